@@ -370,9 +370,7 @@ fn duration(text: &str) -> Result<f64, &'static str> {
 }
 
 fn known_bugs() -> String {
-    let lines = Bug::ALL
-        .iter()
-        .map(|bug| format!("  {:<32} {}\n", bug.as_str(), bug.explanation()));
+    let lines = Bug::ALL.iter().map(|bug| format!("  {:<32} {}\n", bug.as_str(), bug.explanation()));
     format!("Bugs:\n{}", lines.collect::<String>())
 }
 

@@ -77,10 +77,7 @@ pub(crate) struct ReplacesSource(PathBuf);
 
 /// Refuses an output that would replace a scenario, a lesson or a failure.
 pub(crate) fn check_output(output: &Path) -> Result<(), ReplacesSource> {
-    let is_source = |real: PathBuf| {
-        real.extension()
-            .is_some_and(|it| it.eq_ignore_ascii_case("toml"))
-    };
+    let is_source = |real: PathBuf| real.extension().is_some_and(|it| it.eq_ignore_ascii_case("toml"));
     if output.canonicalize().is_ok_and(is_source) {
         return Err(ReplacesSource(output.to_owned()));
     }
@@ -112,33 +109,24 @@ impl Case {
             || args.duration.or(args.seconds).is_some()
             || args.failing_sync.is_some();
         if says_more {
-            bail!(
-                "a failure's file says by itself what its seed, length, faults and bug are: leave them out"
-            );
+            bail!("a failure's file says by itself what its seed, length, faults and bug are: leave them out");
         }
         let path = &args.scenario;
         let text = read(path).with_context(|| format!("{path} cannot be read"))?;
         let case: Case = toml::from_str(&text).with_context(|| format!("{path} is wrong"))?;
-        Ok(Case {
-            file: Some(path.clone()),
-            ..case
-        })
+        Ok(Case { file: Some(path.clone()), ..case })
     }
 
     /// Its scenario, with what the seed draws of it.
     pub(crate) fn scenario(&self) -> anyhow::Result<Scenario> {
         let mut scenario = scenario(&self.scenario)?;
         if scenario.workload.drawn && scenario.cluster.is_unset() {
-            scenario.cluster = scenario
-                .cluster
-                .draw(&mut Seeded::new(self.seed, "cluster"));
+            scenario.cluster = scenario.cluster.draw(&mut Seeded::new(self.seed, "cluster"));
             if scenario.network == Network::default() {
                 scenario.network = Network::draw(&mut Seeded::new(self.seed, "network"));
             }
         }
-        scenario
-            .cluster
-            .draw_switches(&mut Seeded::new(self.seed, "switches"));
+        scenario.cluster.draw_switches(&mut Seeded::new(self.seed, "switches"));
         if scenario.workload.drawn && self.seed.is_multiple_of(4) {
             scenario.random = None;
         }
@@ -150,9 +138,7 @@ impl Case {
 
     /// Writes the case to a file for `replay` and `shrink`, below these lines as a comment.
     pub(crate) fn write(&self, path: &Path, comment: &[String]) -> anyhow::Result<()> {
-        let comment = comment
-            .iter()
-            .map(|line| format!("# {}\n", line.replace(char::is_control, " ")));
+        let comment = comment.iter().map(|line| format!("# {}\n", line.replace(char::is_control, " ")));
         let text = comment.chain([toml::to_string(self)?]).collect::<String>();
         std::fs::write(path, text).with_context(|| format!("{} cannot be written", path.display()))
     }

@@ -34,14 +34,8 @@ const CLIENTS: u64 = 6;
 const SHORT_RUN: Duration = Duration::from_millis(300);
 const LONG_RUN: Duration = Duration::from_secs(1);
 /// The simulation itself and its clients.
-const HARNESS_CRATES: [&str; 6] = [
-    "turmoil",
-    "zonemq_history",
-    "zonemq_scenario",
-    "zonemq_sim",
-    "zonemq_sim_determinism",
-    "zonemq_workload",
-];
+const HARNESS_CRATES: [&str; 6] =
+    ["turmoil", "zonemq_history", "zonemq_scenario", "zonemq_sim", "zonemq_sim_determinism", "zonemq_workload"];
 /// The count may exceed the recorded one by this much.
 const TOLERANCE_PERCENT: u64 = 5;
 
@@ -65,10 +59,7 @@ pub(crate) fn count(args: &InstructionsArgs) -> anyhow::Result<ExitCode> {
     let folder = tempfile::tempdir().context("a folder for the counts")?;
     let (short, few) = run(args, folder.path(), SHORT_RUN)?;
     let (long, many) = run(args, folder.path(), LONG_RUN)?;
-    ensure!(
-        many > few,
-        "the longer run sent no more messages: {few} and {many}"
-    );
+    ensure!(many > few, "the longer run sent no more messages: {few} and {many}");
     let messages = many - few;
     let mut counts: Vec<(u64, &str)> = long
         .iter()
@@ -83,9 +74,7 @@ pub(crate) fn count(args: &InstructionsArgs) -> anyhow::Result<ExitCode> {
         println!("{count:>9}  {name}");
     }
     let total: u64 = counts.iter().map(|(count, _)| count).sum();
-    println!(
-        "{total:>9}  instructions for each of {messages} messages, sent, received and deleted"
-    );
+    println!("{total:>9}  instructions for each of {messages} messages, sent, received and deleted");
     let Some(path) = &args.recorded else {
         return Ok(ExitCode::SUCCESS);
     };
@@ -105,28 +94,11 @@ pub(crate) fn count(args: &InstructionsArgs) -> anyhow::Result<ExitCode> {
 
 /// Lets clients work without faults, and returns the number of messages whose sending was acknowledged.
 fn send_for(busy: Duration, without_recording: bool) -> anyhow::Result<usize> {
-    let load = Load {
-        senders: CLIENTS,
-        receivers: CLIENTS,
-        send_pause_millis: 0,
-        ..Load::default()
-    };
+    let load = Load { senders: CLIENTS, receivers: CLIENTS, send_pause_millis: 0, ..Load::default() };
     let (size, store) = (Size::default(), Store::default());
-    let recorder = if without_recording {
-        Recorder::default
-    } else {
-        || Recorder::new(last_step)
-    };
+    let recorder = if without_recording { Recorder::default } else { || Recorder::new(last_step) };
     let sim = simulation(SEED);
-    let mut cluster = Cluster::start(
-        sim,
-        SEED,
-        size,
-        store.into(),
-        CLIENT_HOSTS,
-        Builds::Newest,
-        recorder,
-    );
+    let mut cluster = Cluster::start(sim, SEED, size, store.into(), CLIENT_HOSTS, Builds::Newest, recorder);
     let pool = ClientPool::new(&load, workload::recorder());
     let clients = workload::workers(&cluster, &pool, &load, (SEED, None));
     workload::start(&mut cluster, clients, Vec::new());
@@ -138,13 +110,10 @@ fn send_for(busy: Duration, without_recording: bool) -> anyhow::Result<usize> {
     for event in pool.recorder.events() {
         history.push(event)?;
     }
-    let sent = history
-        .calls()
-        .iter()
-        .map(|call| match (&call.operation, &call.end) {
-            (Operation::Send { messages, .. }, End::Ok(_)) => messages.len(),
-            _ => 0,
-        });
+    let sent = history.calls().iter().map(|call| match (&call.operation, &call.end) {
+        (Operation::Send { messages, .. }, End::Ok(_)) => messages.len(),
+        _ => 0,
+    });
     Ok(sent.sum())
 }
 
@@ -157,26 +126,15 @@ fn run(args: &InstructionsArgs, folder: &Path, busy: Duration) -> anyhow::Result
         .arg("--tool=callgrind")
         .arg(format!("--callgrind-out-file={}", counted.display()))
         .arg(program)
-        .args([
-            "instructions",
-            "--work-for-millis",
-            &busy.as_millis().to_string(),
-        ])
+        .args(["instructions", "--work-for-millis", &busy.as_millis().to_string()])
         .args(args.without_recording.then_some("--without-recording"))
         .output()
-        .with_context(|| {
-            format!(
-                "{} does not start; on Debian: apt install valgrind",
-                valgrind.display()
-            )
-        })?;
+        .with_context(|| format!("{} does not start; on Debian: apt install valgrind", valgrind.display()))?;
     let printed = String::from_utf8_lossy(&output.stdout);
-    let sent = printed.trim().parse().with_context(|| {
-        format!(
-            "a run under valgrind failed: {}",
-            String::from_utf8_lossy(&output.stderr)
-        )
-    })?;
+    let sent = printed
+        .trim()
+        .parse()
+        .with_context(|| format!("a run under valgrind failed: {}", String::from_utf8_lossy(&output.stderr)))?;
     let counted = std::fs::read_to_string(&counted).context("valgrind's counts")?;
     Ok((by_crate(&counted), sent))
 }
@@ -201,10 +159,7 @@ fn by_crate(text: &str) -> Counts {
         } else if line.starts_with("calls=") {
             is_of_call = true;
         } else if line.starts_with(|first: char| first.is_ascii_digit() || "+-*".contains(first)) {
-            let count = line
-                .split(' ')
-                .nth(1)
-                .and_then(|count| count.parse::<u64>().ok());
+            let count = line.split(' ').nth(1).and_then(|count| count.parse::<u64>().ok());
             let name = crate_of(names.get(function).unwrap_or(&""));
             if !std::mem::take(&mut is_of_call) && !HARNESS_CRATES.contains(&name) {
                 *counts.entry(name.to_owned()).or_default() += count.unwrap_or_default();
@@ -218,14 +173,8 @@ fn by_crate(text: &str) -> Counts {
 fn crate_of(function: &str) -> &str {
     let is_name = |sign: char| sign.is_alphanumeric() || sign == '_';
     let end = function.find("::").unwrap_or_default();
-    let start = function[..end]
-        .rfind(|sign| !is_name(sign))
-        .map_or(0, |before| before + 1);
-    if start == end {
-        "libc"
-    } else {
-        &function[start..end]
-    }
+    let start = function[..end].rfind(|sign| !is_name(sign)).map_or(0, |before| before + 1);
+    if start == end { "libc" } else { &function[start..end] }
 }
 
 #[cfg(test)]

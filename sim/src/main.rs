@@ -110,10 +110,7 @@ fn dispatch(args: &Args) -> anyhow::Result<ExitCode> {
 
 fn run(args: &RunArgs) -> anyhow::Result<ExitCode> {
     let case = Case::of(&args.case)?;
-    for output in [&args.report, &args.history, &args.trace]
-        .into_iter()
-        .flatten()
-    {
+    for output in [&args.report, &args.history, &args.trace].into_iter().flatten() {
         case::check_output(output)?;
     }
     let scenario = case.scenario()?;
@@ -121,16 +118,10 @@ fn run(args: &RunArgs) -> anyhow::Result<ExitCode> {
         zonemq_bug_injection::inject(bug);
     }
     let is_traced = args.trace_hash || args.trace.is_some();
-    let trace = is_traced
-        .then(|| Trace::begin(args.trace.as_deref()))
-        .transpose()?;
-    let observer = (args.report.is_some() || !args.brief || !scenario.expect.is_empty())
-        .then(Observer::default);
+    let trace = is_traced.then(|| Trace::begin(args.trace.as_deref())).transpose()?;
+    let observer = (args.report.is_some() || !args.brief || !scenario.expect.is_empty()).then(Observer::default);
     let listener = observer.as_ref().filter(|_| args.report.is_some());
-    tracing_subscriber::registry()
-        .with(trace.as_ref().map(Trace::layer))
-        .with(listener.map(Observer::layer))
-        .init();
+    tracing_subscriber::registry().with(trace.as_ref().map(Trace::layer)).with(listener.map(Observer::layer)).init();
     let finished = run::run(&scenario, &case, observer.as_ref())?;
     let timeline = observer.map(|it| timeline::timeline(&case, &scenario, &finished, it.seen()));
     if let Some(timeline) = timeline.as_ref().filter(|_| !args.brief) {

@@ -11,11 +11,7 @@ pub(crate) fn count(wanted: Option<usize>) -> usize {
 }
 
 /// Does the work for each item, on this many threads. An item is taken only when a thread is free.
-pub(crate) fn for_each<T>(
-    jobs: Option<usize>,
-    items: impl Iterator<Item = T> + Send,
-    work: impl Fn(T) + Sync,
-) {
+pub(crate) fn for_each<T>(jobs: Option<usize>, items: impl Iterator<Item = T> + Send, work: impl Fn(T) + Sync) {
     let items = Mutex::new(items);
     let next = || items.lock().next();
     std::thread::scope(|scope| {

@@ -16,11 +16,7 @@ pub(crate) trait Scripted: Sized {
     }
 
     /// Waits until the condition is true. Returns whether this happened in time.
-    fn until(
-        &mut self,
-        within: Duration,
-        mut is_so: impl FnMut(&Self) -> bool,
-    ) -> anyhow::Result<bool> {
+    fn until(&mut self, within: Duration, mut is_so: impl FnMut(&Self) -> bool) -> anyhow::Result<bool> {
         let end = self.now() + within;
         while !is_so(self) {
             if self.now() >= end {

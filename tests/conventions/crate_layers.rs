@@ -14,27 +14,11 @@ pub(crate) const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("zonemq-recording", &[]),
     ("zonemq-queue", &["zonemq-filter", "zonemq-bug-injection"]),
     ("zonemq-sqs", &["zonemq-policy", "zonemq-queue"]),
-    (
-        "zonemq-sns",
-        &[
-            "zonemq-contracts",
-            "zonemq-filter",
-            "zonemq-policy",
-            "zonemq-queue",
-            "zonemq-sqs",
-        ],
-    ),
+    ("zonemq-sns", &["zonemq-contracts", "zonemq-filter", "zonemq-policy", "zonemq-queue", "zonemq-sqs"]),
     ("zonemq-wal", &["zonemq-bug-injection", "zonemq-world"]),
     (
         "zonemq-raft",
-        &[
-            "zonemq-keys",
-            "zonemq-bug-injection",
-            "zonemq-queue",
-            "zonemq-recording",
-            "zonemq-wal",
-            "zonemq-world",
-        ],
+        &["zonemq-keys", "zonemq-bug-injection", "zonemq-queue", "zonemq-recording", "zonemq-wal", "zonemq-world"],
     ),
     (
         "zonemq-node",
@@ -55,32 +39,12 @@ pub(crate) const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
             "zonemq-world",
         ],
     ),
-    (
-        "zonemq-admin",
-        &[
-            "zonemq-recording",
-            "zonemq-bug-injection",
-            "zonemq-faults",
-            "zonemq-queue",
-        ],
-    ),
+    ("zonemq-admin", &["zonemq-recording", "zonemq-bug-injection", "zonemq-faults", "zonemq-queue"]),
     ("zonemq-operator", &["zonemq-admin", "zonemq-bug-injection"]),
-    (
-        "zonemq-console",
-        &[
-            "zonemq-admin",
-            "zonemq-faults",
-            "zonemq-lessons",
-            "zonemq-node",
-            "zonemq-recording",
-        ],
-    ),
+    ("zonemq-console", &["zonemq-admin", "zonemq-faults", "zonemq-lessons", "zonemq-node", "zonemq-recording"]),
     ("zonemq-cloudwatch", &["zonemq-queue", "zonemq-sqs"]),
     ("zonemq-plot", &[]),
-    (
-        "zonemq-bench",
-        &["zonemq-keys", "zonemq-plot", "zonemq-signature"],
-    ),
+    ("zonemq-bench", &["zonemq-keys", "zonemq-plot", "zonemq-signature"]),
     ("zonemq-trigger", &["zonemq-keys", "zonemq-signature"]),
     ("zonemq-history", &[]),
     ("zonemq-lessons", &["zonemq-scenario"]),
@@ -148,10 +112,7 @@ pub(crate) const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
         ],
     ),
     ("zonemq-tests", &[]),
-    (
-        "zonemq-checks",
-        &["zonemq-bench", "zonemq-test", "zonemq-tests"],
-    ),
+    ("zonemq-checks", &["zonemq-bench", "zonemq-test", "zonemq-tests"]),
     ("zonemq-conventions", &[]),
     (WIRE_SAMPLES, &[]),
 ];

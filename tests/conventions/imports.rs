@@ -68,9 +68,7 @@ fn read_paths(words: &[&str], before: &[String], found: &mut Vec<(String, Module
     }
     let mut name = path.last().cloned().unwrap_or_default();
     if words.get(at) == Some(&"as") {
-        name = words
-            .get(at + 1)
-            .map_or_else(String::new, ToString::to_string);
+        name = words.get(at + 1).map_or_else(String::new, ToString::to_string);
         at += 2;
     }
     found.push((name, path));
@@ -78,11 +76,7 @@ fn read_paths(words: &[&str], before: &[String], found: &mut Vec<(String, Module
 }
 
 /// The same path from the crate's root on. Nothing if it leads to another crate.
-fn from_root(
-    path: &[String],
-    module: &[String],
-    children: &BTreeSet<String>,
-) -> Option<ModulePath> {
+fn from_root(path: &[String], module: &[String], children: &BTreeSet<String>) -> Option<ModulePath> {
     let mut base = match path.first()?.as_str() {
         "crate" => Vec::new(),
         "self" | "super" => module.to_vec(),
@@ -102,10 +96,7 @@ fn from_root(
 
 fn read_module(text: &str, module: &[String], children: &BTreeSet<String>) -> Module {
     // Inline unit tests stand at the end of a file. The declaration of a file of tests can stand anywhere.
-    let code = text
-        .split("#[cfg(test)]\nmod tests {")
-        .next()
-        .unwrap_or(text);
+    let code = text.split("#[cfg(test)]\nmod tests {").next().unwrap_or(text);
     let without_comment = |line: &str| line.split("//").next().unwrap_or(line).to_owned();
     let code: Vec<String> = code.lines().map(without_comment).collect();
     let code = code.join("\n");
@@ -114,8 +105,7 @@ fn read_module(text: &str, module: &[String], children: &BTreeSet<String>) -> Mo
     let mut at = 0;
     while at < words.len() {
         let is_use = words[at] == "use";
-        let is_path =
-            ["crate", "self", "super"].contains(&words[at]) && words.get(at + 1) == Some(&"::");
+        let is_path = ["crate", "self", "super"].contains(&words[at]) && words.get(at + 1) == Some(&"::");
         // `pub(in crate::a)` imports nothing.
         let is_visibility = words[..at].ends_with(&["(", "in"]);
         if is_visibility || (!is_use && !is_path) {
@@ -142,13 +132,8 @@ fn read_module(text: &str, module: &[String], children: &BTreeSet<String>) -> Mo
 fn modules_of(source: &Path) -> Modules {
     let mut found = BTreeMap::new();
     for file in crate::files(source, "rs") {
-        let inside = file
-            .strip_prefix(source)
-            .expect("a path below the sources")
-            .with_extension("");
-        let names = inside
-            .iter()
-            .map(|name| name.to_string_lossy().into_owned());
+        let inside = file.strip_prefix(source).expect("a path below the sources").with_extension("");
+        let names = inside.iter().map(|name| name.to_string_lossy().into_owned());
         let mut module: ModulePath = names.collect();
         if !module.iter().any(|name| name == "tests") {
             module.pop_if(|name| ["lib", "main", "mod"].contains(&name.as_str()));
@@ -156,25 +141,17 @@ fn modules_of(source: &Path) -> Modules {
         }
     }
     let children = |of: &ModulePath| -> BTreeSet<String> {
-        let is_child =
-            |path: &&ModulePath| path.split_last().is_some_and(|(_, parent)| parent == of);
-        found
-            .keys()
-            .filter(is_child)
-            .filter_map(|path| path.last().cloned())
-            .collect()
+        let is_child = |path: &&ModulePath| path.split_last().is_some_and(|(_, parent)| parent == of);
+        found.keys().filter(is_child).filter_map(|path| path.last().cloned()).collect()
     };
-    let read = |(path, text): (&ModulePath, &String)| {
-        (path.clone(), read_module(text, path, &children(path)))
-    };
+    let read = |(path, text): (&ModulePath, &String)| (path.clone(), read_module(text, path, &children(path)));
     found.iter().map(read).collect()
 }
 
 /// The module that defines the item of a path, after following all re-exports.
 fn owner<'a>(modules: &'a Modules, path: &[String], chain: usize) -> Option<&'a ModulePath> {
     let mut ends = (0..=path.len()).rev();
-    let (end, (module, read)) =
-        ends.find_map(|end| Some((end, modules.get_key_value(&path[..end])?)))?;
+    let (end, (module, read)) = ends.find_map(|end| Some((end, modules.get_key_value(&path[..end])?)))?;
     match path.get(end).and_then(|name| read.exported.get(name)) {
         Some(behind) if chain < MAX_REEXPORTS => owner(modules, behind, chain + 1),
         _ => Some(module),
@@ -208,44 +185,24 @@ fn import_cycles_stay_within_their_limit() {
         let imports: BTreeMap<&ModulePath, BTreeSet<&ModulePath>> = modules
             .iter()
             .map(|(path, module)| {
-                let owners = module
-                    .named
-                    .iter()
-                    .filter_map(|named| owner(&modules, named, 0));
+                let owners = module.named.iter().filter_map(|named| owner(&modules, named, 0));
                 (path, owners.filter(|owner| *owner != path).collect())
             })
             .collect();
-        let all_reached: BTreeMap<_, _> = modules
-            .keys()
-            .map(|path| (path, reached(&imports, path)))
-            .collect();
+        let all_reached: BTreeMap<_, _> = modules.keys().map(|path| (path, reached(&imports, path))).collect();
         for (path, reaches) in &all_reached {
             let cycle: Vec<String> = reaches
                 .iter()
                 .filter(|other| all_reached[*other].contains(path))
-                .map(|module| {
-                    if module.is_empty() {
-                        "(root)".to_owned()
-                    } else {
-                        module.join("::")
-                    }
-                })
+                .map(|module| if module.is_empty() { "(root)".to_owned() } else { module.join("::") })
                 .collect();
             if cycle.len() > max_cycle_files {
-                too_large.insert(format!(
-                    "{name}, {} files: {}",
-                    cycle.len(),
-                    cycle.join(", ")
-                ));
+                too_large.insert(format!("{name}, {} files: {}", cycle.len(), cycle.join(", ")));
             }
         }
     }
     let too_large: Vec<String> = too_large.into_iter().collect();
-    assert!(
-        too_large.is_empty(),
-        "files that import each other in a cycle:\n  {}",
-        too_large.join("\n  ")
-    );
+    assert!(too_large.is_empty(), "files that import each other in a cycle:\n  {}", too_large.join("\n  "));
 }
 
 #[test]
@@ -264,9 +221,7 @@ fn assert_layers(name: &str) {
     let root = fs::read_to_string(source.join("lib.rs")).expect("a readable file");
     let mut layers = BTreeMap::new();
     for (layer, paragraph) in root.split("\n\n").enumerate() {
-        let declared = paragraph
-            .lines()
-            .filter_map(|line| line.split_once("mod ")?.1.strip_suffix(';'));
+        let declared = paragraph.lines().filter_map(|line| line.split_once("mod ")?.1.strip_suffix(';'));
         layers.extend(declared.map(|name| (name, layer)));
     }
     let modules = modules_of(&source);
@@ -282,8 +237,5 @@ fn assert_layers(name: &str) {
         }
     }
     assert!(downwards > 100, "the imports were not found");
-    assert!(
-        wrong.is_empty(),
-        "imports against the order in crates/{name}/src/lib.rs: {wrong:#?}"
-    );
+    assert!(wrong.is_empty(), "imports against the order in crates/{name}/src/lib.rs: {wrong:#?}");
 }

@@ -35,10 +35,7 @@ fn links(text: &str) -> Vec<String> {
 fn anchors(text: &str) -> BTreeSet<String> {
     let prose = prose(text);
     let written = prose.split("<a id=\"").skip(1);
-    let mut anchors: BTreeSet<String> = written
-        .filter_map(|rest| rest.split('"').next())
-        .map(str::to_owned)
-        .collect();
+    let mut anchors: BTreeSet<String> = written.filter_map(|rest| rest.split('"').next()).map(str::to_owned).collect();
     for line in prose.lines().filter(|line| line.starts_with('#')) {
         let heading = line.trim_start_matches('#').trim().to_lowercase();
         let name: String = heading
@@ -48,9 +45,7 @@ fn anchors(text: &str) -> BTreeSet<String> {
             .collect();
         // Headings with the same words are numbered.
         let numbered = (1..).map(|number| format!("{name}-{number}"));
-        let free = std::iter::once(name.clone())
-            .chain(numbered)
-            .find(|name| !anchors.contains(name));
+        let free = std::iter::once(name.clone()).chain(numbered).find(|name| !anchors.contains(name));
         anchors.extend(free);
     }
     anchors
@@ -79,17 +74,12 @@ fn links_in_markdown_files_lead_to_files_and_headings_that_exist() {
             }
         }
     }
-    assert!(
-        broken.is_empty(),
-        "broken links:\n  {}",
-        broken.join("\n  ")
-    );
+    assert!(broken.is_empty(), "broken links:\n  {}", broken.join("\n  "));
 }
 
 #[test]
 fn heading_anchors_follow_the_rules_of_github() {
-    let text =
-        "# Who, `when` & snake_case?\n<a id=\"old\"></a>\n## Same\n```\n# code\n```\n## Same\n";
+    let text = "# Who, `when` & snake_case?\n<a id=\"old\"></a>\n## Same\n```\n# code\n```\n## Same\n";
     let expected = ["old", "same", "same-1", "who-when--snake_case"];
     assert_eq!(anchors(text), expected.map(str::to_owned).into());
 }

@@ -30,24 +30,12 @@ const PURE: [&str; 17] = [
     "zonemq-sns",
     "zonemq-sqs",
 ];
-const NOT_IN_PURE: [&str; 9] = [
-    "axum",
-    "hyper",
-    "hyper-util",
-    "nix",
-    "openraft",
-    "rand",
-    "reqwest",
-    "tokio",
-    "tracing",
-];
+const NOT_IN_PURE: [&str; 9] =
+    ["axum", "hyper", "hyper-util", "nix", "openraft", "rand", "reqwest", "tokio", "tracing"];
 
 /// Dependencies that one crate hides from all others.
-const WRAPPED: [(&str, &str); 3] = [
-    ("jsonschema", "zonemq-contracts"),
-    ("openraft", "zonemq-raft"),
-    ("bincode", "zonemq-raft"),
-];
+const WRAPPED: [(&str, &str); 3] =
+    [("jsonschema", "zonemq-contracts"), ("openraft", "zonemq-raft"), ("bincode", "zonemq-raft")];
 
 /// I/O, time and randomness that bypass `world`, which the simulator could not control.
 const DIRECT_IO: [&str; 14] = [
@@ -82,9 +70,7 @@ const MAY_USE_DIRECT_IO: &[&str] = &[
 const REAL_WORLD_FILES: [&str; 2] = ["crates/world/src/real.rs", "crates/world/src/real/tcp.rs"];
 
 const MAX_FILE_LINES: usize = 500;
-const GENERIC_NAMES: [&str; 7] = [
-    "common", "helper", "helpers", "manager", "misc", "util", "utils",
-];
+const GENERIC_NAMES: [&str; 7] = ["common", "helper", "helpers", "manager", "misc", "util", "utils"];
 
 const MACHINE_SPECIFIC_PATHS: [&str; 3] = ["/home/", "/root/", "/work/"];
 const THIS_FILE: &str = "tests/conventions/tidy.rs";
@@ -99,13 +85,7 @@ struct Crate {
 
 fn our_crates() -> Vec<Crate> {
     let output = Command::new(env!("CARGO"))
-        .args([
-            "metadata",
-            "--format-version",
-            "1",
-            "--no-deps",
-            "--offline",
-        ])
+        .args(["metadata", "--format-version", "1", "--no-deps", "--offline"])
         .current_dir(root())
         .output()
         .expect("cargo metadata runs");
@@ -136,10 +116,7 @@ fn our_crates() -> Vec<Crate> {
 }
 
 fn relative(path: &Path) -> String {
-    path.strip_prefix(root())
-        .unwrap_or(path)
-        .display()
-        .to_string()
+    path.strip_prefix(root()).unwrap_or(path).display().to_string()
 }
 
 /// The lines of a file without comments, numbered from 1.
@@ -157,8 +134,7 @@ fn code_lines(path: &Path) -> Vec<(usize, String)> {
 
 /// Whether a file holds tests only: those may write files and open sockets.
 fn is_test_file(path: &Path) -> bool {
-    path.components()
-        .any(|part| part.as_os_str() == "tests" || part.as_os_str() == "tests.rs")
+    path.components().any(|part| part.as_os_str() == "tests" || part.as_os_str() == "tests.rs")
 }
 
 fn assert_none(what: &str, found: &[String]) {
@@ -170,11 +146,7 @@ fn crates_depend_only_on_lower_layers() {
     let allowed: BTreeMap<&str, &[&str]> = ALLOWED_DEPENDENCIES.iter().copied().collect();
     let crates = our_crates();
     let ours: BTreeSet<&str> = crates.iter().map(|known| known.name.as_str()).collect();
-    assert_eq!(
-        ours,
-        allowed.keys().copied().collect(),
-        "every crate must be listed here and in crates/README.md"
-    );
+    assert_eq!(ours, allowed.keys().copied().collect(), "every crate must be listed here and in crates/README.md");
     let wrong: Vec<String> = crates
         .iter()
         .flat_map(|from| {
@@ -239,23 +211,15 @@ fn server_crates_use_io_time_and_randomness_only_through_the_world_trait() {
                 continue;
             }
             // By convention, unit tests are at the end of a file.
-            for (number, line) in code_lines(&file)
-                .into_iter()
-                .take_while(|(_, line)| !line.contains("#[cfg(test)]"))
-            {
+            for (number, line) in code_lines(&file).into_iter().take_while(|(_, line)| !line.contains("#[cfg(test)]")) {
                 for name in DIRECT_IO {
                     if line.contains(name) {
                         wrong.push(format!("{}:{number}: {name}", relative(&file)));
                     }
                 }
                 // `use std::time::{Duration, Instant}` hides from the names above.
-                if line.contains("std::time::{")
-                    && (line.contains("Instant") || line.contains("SystemTime"))
-                {
-                    wrong.push(format!(
-                        "{}:{number}: a clock of std::time",
-                        relative(&file)
-                    ));
+                if line.contains("std::time::{") && (line.contains("Instant") || line.contains("SystemTime")) {
+                    wrong.push(format!("{}:{number}: a clock of std::time", relative(&file)));
                 }
             }
         }
@@ -280,11 +244,7 @@ fn every_rust_file_starts_with_a_module_comment() {
     let wrong: Vec<String> = files(root(), "rs")
         .into_iter()
         .filter(|file| !is_test_file(file) || file.starts_with(root().join("tests")))
-        .filter(|file| {
-            !fs::read_to_string(file)
-                .expect("readable")
-                .starts_with("//!")
-        })
+        .filter(|file| !fs::read_to_string(file).expect("readable").starts_with("//!"))
         .map(|file| relative(&file))
         .collect();
     assert_none("files without a module comment", &wrong);
@@ -310,10 +270,7 @@ fn no_file_has_a_generic_name_such_as_utils() {
     let wrong: Vec<String> = files(root(), "rs")
         .into_iter()
         .filter(|file| {
-            file.file_stem().is_some_and(|stem| {
-                stem.to_str()
-                    .is_none_or(|stem| GENERIC_NAMES.contains(&stem))
-            })
+            file.file_stem().is_some_and(|stem| stem.to_str().is_none_or(|stem| GENERIC_NAMES.contains(&stem)))
         })
         .map(|file| relative(&file))
         .collect();
@@ -329,11 +286,7 @@ fn no_source_file_contains_a_machine_specific_path() {
             let name = relative(&file);
             code_lines(&file)
                 .into_iter()
-                .filter(|(_, line)| {
-                    MACHINE_SPECIFIC_PATHS
-                        .iter()
-                        .any(|path| line.contains(path))
-                })
+                .filter(|(_, line)| MACHINE_SPECIFIC_PATHS.iter().any(|path| line.contains(path)))
                 .map(move |(number, _)| format!("{name}:{number}"))
         })
         .collect();

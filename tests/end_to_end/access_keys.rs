@@ -20,18 +20,13 @@ fn printed(cluster: &TestCluster, words: &[&str]) -> (String, String) {
         let line = reported.lines().find_map(|line| line.strip_prefix(name));
         line.expect(&reported).to_owned()
     };
-    (
-        value("export AWS_ACCESS_KEY_ID="),
-        value("export AWS_SECRET_ACCESS_KEY="),
-    )
+    (value("export AWS_ACCESS_KEY_ID="), value("export AWS_SECRET_ACCESS_KEY="))
 }
 
 /// The error code with which a node rejects a key, or `None` if it accepts the key.
 async fn refusal(api: SocketAddr, (id, secret): &(String, String)) -> Option<String> {
     let listed = connect_as(api, id, secret).list_queues().send().await;
-    listed
-        .err()
-        .and_then(|error| error.code().map(str::to_owned))
+    listed.err().and_then(|error| error.code().map(str::to_owned))
 }
 
 #[tokio::test]
@@ -52,10 +47,7 @@ async fn access_key_is_valid_on_every_node_until_it_is_disabled() {
     }
     let entries = || {
         let nodes = cluster.status().nodes.into_iter();
-        nodes
-            .filter_map(|node| node.last_log_index)
-            .max()
-            .expect("a log")
+        nodes.filter_map(|node| node.last_log_index).max().expect("a log")
     };
     let before = entries();
     for _ in 0..20 {
@@ -117,12 +109,7 @@ async fn queue_policy_grants_another_account_only_the_listed_actions() {
         let shop = connect_as(api, &id, &secret);
         let sent = shop.send_message().queue_url(&queue).message_body("shoes");
         let refused = sent.send().await.err();
-        refused.map(|error| {
-            (
-                error.code().map(str::to_owned),
-                error.message().map(str::to_owned),
-            )
-        })
+        refused.map(|error| (error.code().map(str::to_owned), error.message().map(str::to_owned)))
     };
     let why = "User: arn:aws:iam::222222222222:user/shop is not authorized to perform: sqs:sendmessage on \
                resource: arn:aws:sqs:us-east-1:000000000000:orders because no resource-based policy allows the \
@@ -133,9 +120,7 @@ async fn queue_policy_grants_another_account_only_the_listed_actions() {
     }
 
     let permit = owner.add_permission().queue_url(&queue).label("shop");
-    let permit = permit
-        .aws_account_ids("222222222222")
-        .actions("SendMessage");
+    let permit = permit.aws_account_ids("222222222222").actions("SendMessage");
     permit.send().await.expect("it is the owner's");
     for api in &nodes {
         assert_eq!(send(*api).await, None, "the leader decides");
@@ -146,31 +131,16 @@ async fn queue_policy_grants_another_account_only_the_listed_actions() {
 
     let shop = connect_as(nodes[1], &id, &secret);
     let began = Instant::now();
-    let received = shop
-        .receive_message()
-        .queue_url(&queue)
-        .wait_time_seconds(20);
+    let received = shop.receive_message().queue_url(&queue).wait_time_seconds(20);
     let refused = received.send().await.expect_err("only sends are allowed");
     assert_eq!(refused.code(), Some("AccessDenied"));
-    assert!(
-        began.elapsed() < Duration::from_secs(10),
-        "nobody waits for a refusal"
-    );
+    assert!(began.elapsed() < Duration::from_secs(10), "nobody waits for a refusal");
 
-    let asked = format!(
-        "http://{}/?Action=ReceiveMessage&QueueUrl={queue}",
-        nodes[0]
-    );
+    let asked = format!("http://{}/?Action=ReceiveMessage&QueueUrl={queue}", nodes[0]);
     let stranger = web::get(asked).await.expect("an answer");
     assert_eq!(stranger.status().as_u16(), 403);
     let reported = stranger.text().await.expect("text");
-    assert!(
-        reported.contains(&format!(
-            "Access to the resource http://{}/ is denied.",
-            nodes[0]
-        )),
-        "{reported}"
-    );
+    assert!(reported.contains(&format!("Access to the resource http://{}/ is denied.", nodes[0])), "{reported}");
 }
 
 #[tokio::test]
@@ -185,42 +155,24 @@ async fn scoped_access_key_is_limited_to_its_actions_and_queues() {
     let (id, secret) = printed(cluster, &shop);
     let shop = connect_as(api, &id, &secret);
 
-    let send = |queue: &str| {
-        shop.send_message()
-            .queue_url(queue)
-            .message_body("shoes")
-            .send()
-    };
+    let send = |queue: &str| shop.send_message().queue_url(queue).message_body("shoes").send();
     send(&orders).await.expect("it is for this");
     let refused = send(&refunds).await.expect_err("not for that");
     let why = "User: arn:aws:iam::000000000000:user/shop is not authorized to perform: sqs:sendmessage on resource: \
                arn:aws:sqs:us-east-1:000000000000:refunds because no identity-based policy allows the \
                sqs:sendmessage action";
-    assert_eq!(
-        (refused.code(), refused.message()),
-        (Some("AccessDenied"), Some(why))
-    );
+    assert_eq!((refused.code(), refused.message()), (Some("AccessDenied"), Some(why)));
     let receive = shop.receive_message().queue_url(&orders).send().await;
-    assert_eq!(
-        receive.expect_err("it may only send").code(),
-        Some("AccessDenied")
-    );
+    assert_eq!(receive.expect_err("it may only send").code(), Some("AccessDenied"));
 
     let list = cluster.stdout(&["keys", "list"]);
     assert!(list.contains("send: queues orders*"), "{list}");
     let list = cluster.stdout(&["keys", "list", "--json"]);
     let keys: Vec<serde_json::Value> = serde_json::from_str(&list).expect("JSON");
     assert!(keys.iter().any(|key| key["user"] == "shop"), "{list}");
-    let explain =
-        |queue| cluster.stdout(&["policy", "explain", queue, "SendMessage", "--user", "shop"]);
-    assert_eq!(
-        explain("orders-eu"),
-        "allowed: a statement without a Sid of the access key's policy allows it\n"
-    );
-    assert_eq!(
-        explain("refunds"),
-        "denied: the policy of the access key does not allow it\n"
-    );
+    let explain = |queue| cluster.stdout(&["policy", "explain", queue, "SendMessage", "--user", "shop"]);
+    assert_eq!(explain("orders-eu"), "allowed: a statement without a Sid of the access key's policy allows it\n");
+    assert_eq!(explain("refunds"), "denied: the policy of the access key does not allow it\n");
 }
 
 #[tokio::test]
@@ -228,10 +180,7 @@ async fn imported_access_key_is_accepted_and_cannot_replace_the_root_key() {
     let cluster = &TestCluster::start_with(&["--auth", "on", "--zones", "a"]);
     let api = cluster.api(1);
     let key = ("AKIDEXAMPLE".to_owned(), "a/secret+of=his".to_owned());
-    assert_eq!(
-        refusal(api, &key).await.as_deref(),
-        Some("InvalidClientTokenId")
-    );
+    assert_eq!(refusal(api, &key).await.as_deref(), Some("InvalidClientTokenId"));
     let import = |id: &str, secret: &str| {
         let import = binary::command()
             .args(["keys", "import", "baker", "--data"])
@@ -247,10 +196,7 @@ async fn imported_access_key_is_accepted_and_cannot_replace_the_root_key() {
     assert!(!String::from_utf8_lossy(&imported.stdout).contains(&key.1));
     assert_eq!(refusal(api, &key).await, None);
     let root = printed(cluster, &["root"]);
-    assert!(
-        !import(&root.0, "mine").status.success(),
-        "the operator's stays his"
-    );
+    assert!(!import(&root.0, "mine").status.success(), "the operator's stays his");
     assert_eq!(refusal(api, &root).await, None);
 }
 
@@ -260,10 +206,7 @@ async fn invalid_key_is_rejected_before_the_body_is_read() {
     let api = cluster.api(1);
     let since_1970 = SystemTime::now().duration_since(UNIX_EPOCH).expect("later");
     let now = DateTime::from_secs(since_1970.as_secs().try_into().expect("a time"));
-    let now = now
-        .fmt(DateTimeFormat::DateTime)
-        .expect("a date")
-        .replace(['-', ':'], "");
+    let now = now.fmt(DateTimeFormat::DateTime).expect("a date").replace(['-', ':'], "");
     let day = &now[..8];
     let head = format!(
         "POST / HTTP/1.1\r\nhost: {api}\r\nx-amz-date: {now}\r\nexpect: 100-continue\r\ncontent-length: 1000000\r\n\
@@ -289,9 +232,6 @@ async fn auth_advise_mode_serves_invalid_signatures_and_logs_them() {
     assert_eq!(refusal(api, &(id.clone(), secret)).await, None);
     assert_eq!(run(), 0);
     assert_eq!(refusal(api, &(id, "another".to_owned())).await, None);
-    assert_eq!(
-        refusal(api, &("any".to_owned(), "any".to_owned())).await,
-        None
-    );
+    assert_eq!(refusal(api, &("any".to_owned(), "any".to_owned())).await, None);
     assert_eq!(run(), 2);
 }

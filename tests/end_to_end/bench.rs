@@ -17,9 +17,7 @@ fn results(output: &Output) -> Value {
 }
 
 fn number(value: &Value) -> f64 {
-    value
-        .as_f64()
-        .unwrap_or_else(|| panic!("{value} is no number"))
+    value.as_f64().unwrap_or_else(|| panic!("{value} is no number"))
 }
 
 /// The names in a JSON object, in alphabetical order.
@@ -46,17 +44,10 @@ async fn each_benchmark_workload_reports_results_and_deletes_its_queues() {
 }
 
 fn rate_limits_the_sends_and_reports_the_time_to_the_receiver(cluster: &TestCluster) {
-    let results =
-        results(&cluster.zonemq(&["bench", "--rate", "20", "--duration", "1s", "--json"]));
+    let results = results(&cluster.zonemq(&["bench", "--rate", "20", "--duration", "1s", "--json"]));
     let planned = 1.0 + 20.0 * number(&results["seconds"]);
-    assert!(
-        (1.0..=planned + 1.0).contains(&number(&results["send"]["messages"])),
-        "{results}"
-    );
-    assert!(
-        number(&results["send_to_receive"]["p99_9_ms"]) > 0.0,
-        "{results}"
-    );
+    assert!((1.0..=planned + 1.0).contains(&number(&results["send"]["messages"])), "{results}");
+    assert!(number(&results["send_to_receive"]["p99_9_ms"]) > 0.0, "{results}");
 }
 
 async fn mixed_workload_reports_rates_latencies_and_a_timeline(cluster: &TestCluster) {
@@ -105,10 +96,7 @@ async fn mixed_workload_reports_rates_latencies_and_a_timeline(cluster: &TestClu
         let latency = &results[operation]["latency"];
         let percentiles = ["min_ms", "p50_ms", "p99_ms", "p99_9_ms", "max_ms"];
         let values = percentiles.map(|name| number(&latency[name]));
-        assert!(
-            values.is_sorted() && values[0] > 0.0,
-            "{operation}: {values:?}"
-        );
+        assert!(values.is_sorted() && values[0] > 0.0, "{operation}: {values:?}");
     }
     assert!(number(&results["send_to_receive"]["p50_ms"]) > 0.0);
     assert!(number(&results["servers"]["cpu_seconds"]) > 0.0);
@@ -152,9 +140,7 @@ async fn publish_workload_measures_a_topic_with_subscribed_queues(cluster: &Test
 
 async fn interrupted_benchmark_reports_partial_results(cluster: &TestCluster) {
     let bench = binary::command()
-        .args(words(
-            "bench wait --clients 3 --duration 300s --json --data",
-        ))
+        .args(words("bench wait --clients 3 --duration 300s --json --data"))
         .arg(cluster.data())
         .stdin(Stdio::null())
         .stdout(Stdio::piped())
@@ -169,10 +155,7 @@ async fn interrupted_benchmark_reports_partial_results(cluster: &TestCluster) {
         }
         tokio::task::yield_now().await;
     };
-    let queue = Queue {
-        client: cluster.client(1),
-        url,
-    };
+    let queue = Queue { client: cluster.client(1), url };
     queue.send("wakes one").await;
     while queue.counts().await.in_flight != 1 {
         tokio::task::yield_now().await;
@@ -191,11 +174,7 @@ fn bad_endpoint_or_option_fails_the_benchmark_with_a_one_line_error() {
     let output_of = |output: Output, code| {
         let output_of = String::from_utf8_lossy(&output.stderr).into_owned();
         assert_eq!(output.status.code(), Some(code), "{output_of}");
-        assert_eq!(
-            output_of.trim().lines().count(),
-            1,
-            "one sentence: {output_of}"
-        );
+        assert_eq!(output_of.trim().lines().count(), 1, "one sentence: {output_of}");
         output_of
     };
     // The port is closed once the listener is dropped.

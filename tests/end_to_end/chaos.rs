@@ -38,21 +38,10 @@ impl Server {
             .spawn()
             .unwrap();
         let mut line = String::new();
-        BufReader::new(process.stdout.as_mut().unwrap())
-            .read_line(&mut line)
-            .unwrap();
+        BufReader::new(process.stdout.as_mut().unwrap()).read_line(&mut line).unwrap();
         let ready: Value = serde_json::from_str(&line).unwrap();
-        let api = ready["endpoint"]
-            .as_str()
-            .unwrap()
-            .trim_start_matches("http://")
-            .parse()
-            .unwrap();
-        Server {
-            process,
-            api,
-            data: ready["data"].as_str().unwrap().to_owned(),
-        }
+        let api = ready["endpoint"].as_str().unwrap().trim_start_matches("http://").parse().unwrap();
+        Server { process, api, data: ready["data"].as_str().unwrap().to_owned() }
     }
 
     /// Runs `zonemq fault`, and returns whether it succeeded, and its errors.
@@ -62,13 +51,9 @@ impl Server {
     }
 
     async fn acted(&self, behaviour: Behaviour) -> u64 {
-        let report = web::get(format!("http://{}/admin/chaos", self.api))
-            .await
-            .unwrap();
+        let report = web::get(format!("http://{}/admin/chaos", self.api)).await.unwrap();
         let report: Value = serde_json::from_str(&report.text().await.unwrap()).unwrap();
-        report["behaviours"][behaviour.name()]["acted"]
-            .as_u64()
-            .unwrap_or(0)
+        report["behaviours"][behaviour.name()]["acted"].as_u64().unwrap_or(0)
     }
 }
 
@@ -84,24 +69,10 @@ async fn history_with(behaviour: Behaviour) -> Recorder {
     let start = move || Server::start(&["--chaos", behaviour.name()]);
     let server = tokio::task::spawn_blocking(start).await.unwrap();
     // Standard and FIFO queues, and redrive policies that allow one, two and three receives.
-    let workloads = vec![
-        Workload::Standard,
-        Workload::Fifo,
-        Workload::Retries,
-        Workload::FifoTopics,
-    ];
-    let load = Load {
-        workloads,
-        senders: 1,
-        receivers: 1,
-        send_pause_millis: 150,
-        ..Load::default()
-    };
+    let workloads = vec![Workload::Standard, Workload::Fifo, Workload::Retries, Workload::FifoTopics];
+    let load = Load { workloads, senders: 1, receivers: 1, send_pause_millis: 150, ..Load::default() };
     let began = Instant::now();
-    let pool = ClientPool::new(
-        &load,
-        Recorder::new(Stopwatch::new(move || began.elapsed())),
-    );
+    let pool = ClientPool::new(&load, Recorder::new(Stopwatch::new(move || began.elapsed())));
     let mut clients = JoinSet::new();
     for (number, (workload, role)) in load.roles().into_iter().enumerate() {
         let name = format!("client-{number}");
@@ -119,10 +90,7 @@ async fn history_with(behaviour: Behaviour) -> Recorder {
     }
     while server.acted(behaviour).await < 12 {
         // These clients repeat no failed entry, so chaos spares most of their batches, and needs almost a minute.
-        assert!(
-            began.elapsed() < Duration::from_mins(3),
-            "{behaviour} does not act"
-        );
+        assert!(began.elapsed() < Duration::from_mins(3), "{behaviour} does not act");
         tokio::time::sleep(Duration::from_millis(100)).await;
     }
     pool.begin_drain(zonemq_workload::QUIET);
@@ -136,10 +104,7 @@ fn broken(recorder: &Recorder) -> BTreeSet<Invariant> {
         Verdict::Pass(_) => BTreeSet::new(),
         Verdict::Violated(_, violations) => {
             println!("{violations:#?}");
-            violations
-                .iter()
-                .map(|violation| violation.invariant)
-                .collect()
+            violations.iter().map(|violation| violation.invariant).collect()
         }
         Verdict::Unknown(why) => panic!("{why}"),
     }
@@ -154,15 +119,9 @@ async fn chaos_breaks_no_guarantee_but_those_that_standard_queues_of_aws_do_not_
         (Behaviour::Duplicate, Some(Invariant::VisibilityExclusivity)),
         (Behaviour::Redelivery, Some(Invariant::NoResurrection)),
     ];
-    for (behaviour, expected, run) in
-        runs.map(|(it, expected)| (it, expected, tokio::spawn(history_with(it))))
-    {
+    for (behaviour, expected, run) in runs.map(|(it, expected)| (it, expected, tokio::spawn(history_with(it)))) {
         let recorder = run.await.unwrap();
-        assert_eq!(
-            broken(&recorder),
-            BTreeSet::from_iter(expected),
-            "{behaviour}"
-        );
+        assert_eq!(broken(&recorder), BTreeSet::from_iter(expected), "{behaviour}");
         // This excuses only standard queues.
         recorder.note(EventKind::DuplicatesAllowed);
         assert_eq!(broken(&recorder), BTreeSet::new(), "{behaviour}");
@@ -192,17 +151,8 @@ async fn only_short_polls_of_standard_queues_are_falsely_empty_and_no_message_is
         (&long, None),
         (&fifo, Some(0)),
     ] {
-        let receive = queue
-            .receiver()
-            .max_number_of_messages(1)
-            .set_wait_time_seconds(wait);
-        seen += receive
-            .send()
-            .await
-            .unwrap()
-            .messages()
-            .first()
-            .map_or("-", |message| message.body().unwrap());
+        let receive = queue.receiver().max_number_of_messages(1).set_wait_time_seconds(wait);
+        seen += receive.send().await.unwrap().messages().first().map_or("-", |message| message.body().unwrap());
     }
     assert_eq!(seen, "-ab-cde");
 }
@@ -211,65 +161,25 @@ async fn only_short_polls_of_standard_queues_are_falsely_empty_and_no_message_is
 async fn failed_entry_of_a_publish_reaches_no_queue_and_its_repetition_keeps_the_fifo_order() {
     let server = Server::start(&["--chaos=failed-publish"]);
     let queue = Queue::create_fifo(&client::connect(server.api), "orders.fifo", &[]).await;
-    let mut sns = zonemq_workload::Client::new(
-        RealWorld::new().network().clone(),
-        vec![server.api],
-        0,
-        None,
-    );
-    let mut call = async |form: String| {
-        sns.ask_topics(&form, Duration::from_secs(30))
-            .await
-            .unwrap()
-    };
-    let (topic, arn) = (
-        Names::default().topic_arn("news.fifo"),
-        Names::default().arn("orders.fifo"),
-    );
-    let attribute =
-        |name: &str| format!("Attributes.entry.1.key={name}&Attributes.entry.1.value=true");
-    call(format!(
-        "Action=CreateTopic&Name=news.fifo&{}",
-        attribute("FifoTopic")
-    ))
-    .await;
-    call(format!(
-        "Action=Subscribe&TopicArn={topic}&Protocol=sqs&Endpoint={arn}&{}",
-        attribute("RawMessageDelivery")
-    ))
-    .await;
+    let mut sns = zonemq_workload::Client::new(RealWorld::new().network().clone(), vec![server.api], 0, None);
+    let mut call = async |form: String| sns.ask_topics(&form, Duration::from_secs(30)).await.unwrap();
+    let (topic, arn) = (Names::default().topic_arn("news.fifo"), Names::default().arn("orders.fifo"));
+    let attribute = |name: &str| format!("Attributes.entry.1.key={name}&Attributes.entry.1.value=true");
+    call(format!("Action=CreateTopic&Name=news.fifo&{}", attribute("FifoTopic"))).await;
+    call(format!("Action=Subscribe&TopicArn={topic}&Protocol=sqs&Endpoint={arn}&{}", attribute("RawMessageDelivery")))
+        .await;
     let batch = |bodies: &[&str]| {
         let entries = bodies.iter().zip(1..).flat_map(|(body, number)| {
-            [
-                ("Id", *body),
-                ("Message", body),
-                ("MessageDeduplicationId", body),
-                ("MessageGroupId", "g"),
-            ]
-            .map(|(key, value)| {
-                format!("&PublishBatchRequestEntries.member.{number}.{key}={value}")
-            })
+            [("Id", *body), ("Message", body), ("MessageDeduplicationId", body), ("MessageGroupId", "g")]
+                .map(|(key, value)| format!("&PublishBatchRequestEntries.member.{number}.{key}={value}"))
         });
-        format!(
-            "Action=PublishBatch&TopicArn={topic}{}",
-            entries.collect::<String>()
-        )
+        format!("Action=PublishBatch&TopicArn={topic}{}", entries.collect::<String>())
     };
     let first = call(batch(&["a", "b"])).await;
-    assert!(
-        first.contains("<Failed><member><Id>b</Id><Code>ServiceUnavailable</Code>"),
-        "{first}"
-    );
-    assert!(
-        first.contains("<SenderFault>false</SenderFault>"),
-        "{first}"
-    );
+    assert!(first.contains("<Failed><member><Id>b</Id><Code>ServiceUnavailable</Code>"), "{first}");
+    assert!(first.contains("<SenderFault>false</SenderFault>"), "{first}");
     assert!(call(batch(&["b"])).await.contains("<Failed></Failed>"));
-    assert!(
-        call(batch(&["c"]))
-            .await
-            .contains("<Successful></Successful>")
-    );
+    assert!(call(batch(&["c"])).await.contains("<Successful></Successful>"));
     assert_eq!(bodies(&queue.receive().await), ["a", "b"]);
 }
 

@@ -47,15 +47,9 @@ fn typed_option_beats_the_variable_of_an_option_that_it_excludes() {
     let copy = tempfile::tempdir().expect("a folder");
     let mut recover = binary::command();
     recover.args(["recover", "n1", "--copy"]).arg(copy.path());
-    let output = recover
-        .env("ZONEMQ_DATA", "other")
-        .output()
-        .expect("it starts");
+    let output = recover.env("ZONEMQ_DATA", "other").output().expect("it starts");
     let errors = String::from_utf8_lossy(&output.stderr);
-    assert!(
-        errors.contains("is not the data folder of a node"),
-        "{errors}"
-    );
+    assert!(errors.contains("is not the data folder of a node"), "{errors}");
 }
 
 #[test]
@@ -111,31 +105,19 @@ fn with_obeys_the_variable_for_queue_urls_only_on_a_fixed_port() {
         with.arg("with").args(binary::words(options));
         with.args(["--", "sh", "-c", "cat \"$ZONEMQ_DATA/cluster.json\""]);
         let output = with.env("ZONEMQ_PUBLIC_URL", "http://127.0.0.1:1").output();
-        let cluster: serde_json::Value =
-            serde_json::from_slice(&output.expect("it starts").stdout).expect("JSON");
-        (
-            cluster["service"]["public_url"].clone(),
-            cluster["nodes"][0]["api"].clone(),
-        )
+        let cluster: serde_json::Value = serde_json::from_slice(&output.expect("it starts").stdout).expect("JSON");
+        (cluster["service"]["public_url"].clone(), cluster["nodes"][0]["api"].clone())
     };
     assert_eq!(public_url("--public-url http://queues").0, "http://queues");
     let (url, address) = public_url("");
     assert_eq!(url, serde_json::Value::Null);
-    let free_port = address
-        .as_str()
-        .and_then(|it| it.rsplit(':').next())
-        .expect("a port");
-    assert_eq!(
-        public_url(&format!("--port {free_port}")).0,
-        "http://127.0.0.1:1"
-    );
+    let free_port = address.as_str().and_then(|it| it.rsplit(':').next()).expect("a port");
+    assert_eq!(public_url(&format!("--port {free_port}")).0, "http://127.0.0.1:1");
 }
 
 #[test]
 fn policy_explain_looks_in_the_region_and_account_of_the_cluster() {
-    let cluster = TestCluster::start_with(&binary::words(
-        "--zones a --region eu-west-1 --account 123456789012",
-    ));
+    let cluster = TestCluster::start_with(&binary::words("--zones a --region eu-west-1 --account 123456789012"));
     cluster.stdout(&["send", "orders", "one", "--create"]);
     let output = cluster.zonemq(&["policy", "explain", "orders", "SendMessage"]);
     assert!(output.status.success(), "{output:?}");
@@ -145,10 +127,6 @@ fn policy_explain_looks_in_the_region_and_account_of_the_cluster() {
 fn new_volume_counts_as_empty_and_a_router_on_the_port_is_named() {
     let (first, volume) = (single_node(), tempfile::tempdir().expect("a folder"));
     std::fs::create_dir(volume.path().join("lost+found")).expect("writable");
-    let up = format!(
-        "up --zones a --port {} --data {}",
-        first.regional().port(),
-        volume.path().display()
-    );
+    let up = format!("up --zones a --port {} --data {}", first.regional().port(), volume.path().display());
     binary::assert_usage_error(&binary::run(&binary::words(&up)), "is the regional address");
 }

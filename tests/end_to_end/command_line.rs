@@ -43,17 +43,11 @@ fn usage_errors_print_one_line_and_exit_with_code_2() {
         let up = zonemq(&format!("up --port {port}"));
         assert_refused(&up, &format!("port {port}"));
     }
-    assert!(
-        !home.path().join("data/cluster.json").exists(),
-        "nothing was left behind"
-    );
+    assert!(!home.path().join("data/cluster.json").exists(), "nothing was left behind");
 
     std::fs::create_dir_all(&data).expect("a folder");
     std::fs::write(home.path().join("data/thesis.txt"), "years").expect("a file");
-    assert_refused(
-        &zonemq("up --port 0 --fresh"),
-        "is not the data folder of a cluster",
-    );
+    assert_refused(&zonemq("up --port 0 --fresh"), "is not the data folder of a cluster");
 }
 
 #[test]
@@ -61,11 +55,9 @@ fn bootstrap_is_rejected_if_one_zone_has_most_of_the_nodes() {
     let home = tempfile::tempdir().expect("a folder");
     let data = home.path().join("n1").display().to_string();
     let mut words = vec!["node", "--cluster", "new", "--id", "1", "--data", &data];
-    for member in [
-        "1=a@127.0.0.1:1001/127.0.0.1:1002",
-        "2=a@127.0.0.1:1003/127.0.0.1:1004",
-        "3=b@127.0.0.1:1005/127.0.0.1:1006",
-    ] {
+    for member in
+        ["1=a@127.0.0.1:1001/127.0.0.1:1002", "2=a@127.0.0.1:1003/127.0.0.1:1004", "3=b@127.0.0.1:1005/127.0.0.1:1006"]
+    {
         words.extend(["--member", member]);
     }
     words.push("--bootstrap");
@@ -108,10 +100,7 @@ fn cluster_exits_with_an_error_when_its_data_folder_is_removed() {
     let ended = up.wait_with_output().expect("it ends");
     let why = String::from_utf8_lossy(&ended.stderr);
     assert_eq!(ended.status.code(), Some(66), "{actual:?} {why}");
-    assert!(
-        why.contains("was removed while the cluster was running"),
-        "{why}"
-    );
+    assert!(why.contains("was removed while the cluster was running"), "{why}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -129,10 +118,7 @@ fn up_rejects_a_running_cluster_and_changed_zones(cluster: &mut TestCluster) {
     assert_refused(&cluster.zonemq(&["fault", "kill", "n7"]), "only n1, n2, n3");
     assert_refused(&cluster.zonemq(&["fault", "kill", "zone:x"]), "no zone x");
     cluster.down();
-    assert_refused(
-        &cluster.zonemq(&["up", "--zones", "a,b"]),
-        "has zones a,b,c",
-    );
+    assert_refused(&cluster.zonemq(&["up", "--zones", "a,b"]), "has zones a,b,c");
 
     // A node's folder of another cluster.
     let file = cluster.data().join("cluster.json");
@@ -146,10 +132,7 @@ fn up_rejects_a_running_cluster_and_changed_zones(cluster: &mut TestCluster) {
 async fn status_json_has_the_documented_fields(cluster: &TestCluster) {
     cluster.leader().await;
     let status = cluster.json(&["status"]);
-    assert_eq!(
-        keys(&status),
-        ["cluster", "diagnosis", "nodes", "queue_groups"]
-    );
+    assert_eq!(keys(&status), ["cluster", "diagnosis", "nodes", "queue_groups"]);
     let nodes = status["nodes"].as_array().expect("nodes");
     assert_eq!(nodes.len(), 3);
     for (node, zone) in nodes.iter().zip(["a", "b", "c"]) {
@@ -180,13 +163,7 @@ async fn status_json_has_the_documented_fields(cluster: &TestCluster) {
         );
         assert_eq!(node["zone"], zone);
         assert_eq!(node["alive"], true);
-        for number in [
-            "pid",
-            "term",
-            "last_log_index",
-            "committed_index",
-            "applied_index",
-        ] {
+        for number in ["pid", "term", "last_log_index", "committed_index", "applied_index"] {
             assert!(node[number].is_u64(), "{number} of {node}");
         }
     }
@@ -215,11 +192,7 @@ async fn nodes_stop_when_zonemq_up_is_killed_or_zonemq_down_is_run() {
     let up = cluster.zonemq(&["up", "--detach"]);
     assert!(up.status.success(), "{up:?}");
     let printed = String::from_utf8_lossy(&up.stdout);
-    for part in [
-        "AWS_ENDPOINT_URL_SQS=http://127.0.0.1:",
-        "AWS_ACCESS_KEY_ID=",
-        "n3",
-    ] {
+    for part in ["AWS_ENDPOINT_URL_SQS=http://127.0.0.1:", "AWS_ACCESS_KEY_ID=", "n3"] {
         assert!(printed.contains(part), "{part} is missing: {printed}");
     }
     // The cluster answers as soon as a majority does.
@@ -242,15 +215,9 @@ async fn status_marks_a_leader_without_a_quorum(cluster: &TestCluster) {
         };
         hearing(false).any(|node| node.id == leader) && hearing(true).count() == 1
     };
-    cluster
-        .wait_until("one leads alone, and one a majority", is_alone)
-        .await;
+    cluster.wait_until("one leads alone, and one a majority", is_alone).await;
     for words in [&["status"][..], &["top"]] {
-        assert!(
-            run(words).contains("leader without majority"),
-            "{}",
-            run(words)
-        );
+        assert!(run(words).contains("leader without majority"), "{}", run(words));
     }
     let status = run(&["status"]);
     assert_eq!(status.matches(but).count(), 1, "{status}");
@@ -260,12 +227,7 @@ async fn status_marks_a_leader_without_a_quorum(cluster: &TestCluster) {
     assert!(why.contains("hears no majority"), "{why}");
     assert_eq!(cluster.get(leader, "/health/live").await.0, 200);
     cluster.zonemq(&["fault", "heal"]);
-    let nobody = |status: &Status| {
-        status
-            .nodes
-            .iter()
-            .all(|node| node.hears_majority != Some(false))
-    };
+    let nobody = |status: &Status| status.nodes.iter().all(|node| node.hears_majority != Some(false));
     cluster.wait_until("nobody leads alone", nobody).await;
     assert!(!run(&["status"]).contains("majority"));
 }
@@ -282,20 +244,12 @@ async fn commands_finish_quietly_when_stdout_is_closed(cluster: &TestCluster) {
     let data = cluster.data().display().to_string();
     let zonemq = |line: &str| {
         let mut command = binary::command();
-        command
-            .args(line.split_whitespace())
-            .args(["--data", &data]);
+        command.args(line.split_whitespace()).args(["--data", &data]);
         command.stdin(Stdio::null());
         command
     };
-    for line in [
-        "status",
-        "status --json",
-        "top",
-        "fault status",
-        "fault slow n1-n2 --latency 1ms --no-watch",
-        "learn",
-    ] {
+    for line in ["status", "status --json", "top", "fault status", "fault slow n1-n2 --latency 1ms --no-watch", "learn"]
+    {
         let ended = zonemq(line).stdout(unread()).output().expect("it starts");
         let printed = String::from_utf8_lossy(&ended.stderr);
         assert_eq!((ended.status.code(), &*printed), (Some(0), ""), "{line}");
@@ -304,10 +258,7 @@ async fn commands_finish_quietly_when_stdout_is_closed(cluster: &TestCluster) {
     assert!(broken.contains("slow n1-n2"), "it was done: {broken}");
     cluster.fault_json("heal");
     // A usage error keeps its exit code, even if standard error is closed too.
-    let mistake = zonemq("peek nowhere")
-        .stdout(unread())
-        .stderr(unread())
-        .status();
+    let mistake = zonemq("peek nowhere").stdout(unread()).stderr(unread()).status();
     assert_eq!(mistake.expect("it starts").code(), Some(2));
 }
 
@@ -321,16 +272,8 @@ fn check_command_prints_the_verdict_on_a_history_and_sets_the_exit_code() {
     let drained = r#"{"at":4,"event":"drained","queue":"q"}"#;
     for (lines, code, printed) in [
         (&[created, sent, drained][..], 0, "pass: 0 calls answered"),
-        (
-            &[created, sent, accepted, drained],
-            1,
-            "violation of no loss",
-        ),
-        (
-            &[created, sent, accepted],
-            2,
-            "unknown: no queue was drained",
-        ),
+        (&[created, sent, accepted, drained], 1, "violation of no loss"),
+        (&[created, sent, accepted], 2, "unknown: no queue was drained"),
         (&["{}"], 3, ""),
     ] {
         std::fs::write(&file, lines.join("\n")).expect("written");
@@ -346,11 +289,7 @@ fn check_command_prints_the_verdict_on_a_history_and_sets_the_exit_code() {
         let first_line = match word("/verdict") {
             "pass" => format!("pass: {}", word("/summary")),
             "unknown" => format!("unknown: {}", word("/reason")),
-            "violation" => format!(
-                "violation of {}: {}",
-                word("/violations/0/promise"),
-                word("/violations/0/story")
-            ),
+            "violation" => format!("violation of {}: {}", word("/violations/0/promise"), word("/violations/0/story")),
             _ => String::new(),
         };
         assert_eq!(first_line, text.lines().next().unwrap_or_default());
@@ -363,9 +302,8 @@ fn commands_ignore_proxy_variables_and_follow_no_redirect() {
     let url = |of: &TcpListener| format!("http://{}", of.local_addr().expect("an address"));
     let (node, other) = (listen(), listen());
     let (endpoint, elsewhere) = (url(&node), url(&other));
-    let redirect = format!(
-        "HTTP/1.1 307 Temporary Redirect\r\nlocation: {elsewhere}/health\r\ncontent-length: 5\r\n\r\nmoved"
-    );
+    let redirect =
+        format!("HTTP/1.1 307 Temporary Redirect\r\nlocation: {elsewhere}/health\r\ncontent-length: 5\r\n\r\nmoved");
     std::thread::spawn(move || {
         let (mut stream, _) = node.accept().expect("a connection");
         let mut request = BufReader::new(&stream).lines().map_while(Result::ok);
@@ -393,9 +331,6 @@ fn piped_list_of_scenarios_has_only_their_names_at_the_margin() {
     let names: Vec<_> = lines.filter_map(|line| line.split(' ').next()).collect();
     assert!(names.contains(&"leader-kill"), "{list}");
     for name in names {
-        assert!(
-            binary::run(&["run", name, "--print"]).status.success(),
-            "{name:?}"
-        );
+        assert!(binary::run(&["run", name, "--print"]).status.success(), "{name:?}");
     }
 }

@@ -56,9 +56,7 @@ async fn peeking_does_not_receive_messages_or_write_to_the_raft_log() {
     let before = before.expect("an index");
     let mut peeked = Value::Null;
     for _ in 0..5 {
-        peeked = cluster
-            .get_json(leader, "/admin/queues/orders/messages?limit=10")
-            .await;
+        peeked = cluster.get_json(leader, "/admin/queues/orders/messages?limit=10").await;
     }
     let messages = peeked["messages"].as_array().expect("a list");
     assert_eq!(messages[0]["body"], "<b>one</b>");
@@ -66,10 +64,7 @@ async fn peeking_does_not_receive_messages_or_write_to_the_raft_log() {
     assert_eq!(last["body_bytes"], 600 << 10);
     assert_eq!(last["body_is_truncated"], true);
     assert_eq!(last["body"].as_str().expect("text").len(), 256 << 10);
-    let whole = format!(
-        "/admin/messages/{}/body",
-        last["id"].as_str().expect("an id")
-    );
+    let whole = format!("/admin/messages/{}/body", last["id"].as_str().expect("an id"));
     assert_eq!(cluster.get(leader, &whole).await.1, long);
     for message in messages {
         assert_eq!(message["receive_count"], 0, "nobody received it");
@@ -82,10 +77,7 @@ async fn peeking_does_not_receive_messages_or_write_to_the_raft_log() {
     let commands = new.filter_map(|entry| entry["commands"].as_array());
     let of_queue = commands.flatten().find(|it| !it["queue"].is_null());
     assert_eq!(of_queue, None, "no entry was written for a queue");
-    assert_eq!(
-        cluster.get(leader, "/admin/queues/other/messages").await.0,
-        404
-    );
+    assert_eq!(cluster.get(leader, "/admin/queues/other/messages").await.0, 404);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -107,9 +99,7 @@ async fn message_trace_shows_the_same_log_position_on_every_node() {
         let traces = cluster.get_json(1, &path).await;
         // A follower that was not needed for the majority applies and syncs the entry later.
         let is_durable = |node: &Value| node["trace"]["entry"]["durable"] == true;
-        if nodes(&traces).iter().all(is_durable)
-            && places(&traces).iter().all(|(index, _)| index.is_u64())
-        {
+        if nodes(&traces).iter().all(is_durable) && places(&traces).iter().all(|(index, _)| index.is_u64()) {
             break traces;
         }
         assert!(Instant::now() < deadline, "{traces:#}");
@@ -118,26 +108,15 @@ async fn message_trace_shows_the_same_log_position_on_every_node() {
     assert!(places.iter().all(|place| *place == places[0]), "{traces:#}");
 
     let printed = cluster.stdout(&["trace", id]);
-    assert!(
-        printed.contains("visible in traced, received 0 times"),
-        "{printed}"
-    );
+    assert!(printed.contains("visible in traced, received 0 times"), "{printed}");
     assert!(printed.contains("On the disk of 3 of 3 nodes"), "{printed}");
-    assert!(
-        !printed.contains('\u{1b}'),
-        "no colours where there is no terminal"
-    );
+    assert!(!printed.contains('\u{1b}'), "no colours where there is no terminal");
 
     queue.delete(&queue.receive_one().await).await;
     let leader = cluster.leader().await;
-    let trace = cluster
-        .get_json(leader, &format!("/admin/messages/{id}"))
-        .await;
+    let trace = cluster.get_json(leader, &format!("/admin/messages/{id}")).await;
     assert_eq!(trace["message"], Value::Null, "no queue holds it");
-    assert_eq!(
-        trace["entry"]["index"], places[0].0,
-        "its entry is still there"
-    );
+    assert_eq!(trace["entry"]["index"], places[0].0, "its entry is still there");
 
     assert_eq!(cluster.get(1, "/admin/messages/17").await.0, 400);
 }
@@ -149,9 +128,7 @@ async fn console_shows_each_sent_message() {
     let mut views = ClusterViews::of(cluster, 3).await;
     views.until("all nodes are seen", all_seen).await;
     let visible = |view: &Value| {
-        let counts = nodes(view)
-            .iter()
-            .map(|node| &node["seen"]["queues"][0]["visible"]);
+        let counts = nodes(view).iter().map(|node| &node["seen"]["queues"][0]["visible"]);
         counts.filter_map(Value::as_u64).max()
     };
     let mut took = Vec::new();
@@ -177,19 +154,14 @@ async fn expired_visibility_timeout_shows_in_the_counts_of_an_idle_queue() {
     let are = |view: &Value, expected: (u64, u64)| {
         let queues = nodes(view).iter().map(|node| &node["seen"]["queues"][0]);
         let mut actual = queues.filter(|queue| !queue.is_null()).peekable();
-        actual.peek().is_some()
-            && actual.all(|it| it["visible"] == expected.0 && it["in_flight"] == expected.1)
+        actual.peek().is_some() && actual.all(|it| it["visible"] == expected.0 && it["in_flight"] == expected.1)
     };
     let mut views = ClusterViews::of(cluster, 2).await;
     views.until("in flight", |now| are(now, (0, 1))).await;
     queue.change_visibility(&received, 2).await;
     let changed_at = Instant::now();
     views.until("visible", |now| are(now, (1, 0))).await;
-    benchmark::at_most(
-        "a timeout of 2 s",
-        changed_at.elapsed(),
-        Duration::from_secs(3),
-    );
+    benchmark::at_most("a timeout of 2 s", changed_at.elapsed(), Duration::from_secs(3));
     let shown_at = Instant::now();
     for id in 1..=3 {
         let is_visible = |line: &str| line.contains("state=\"visible\"") && line.ends_with(" 1");
@@ -236,9 +208,7 @@ async fn console_injects_shows_and_removes_a_partition_from_the_isolated_node() 
     let (_, set) = api.post("/console/faults", &cut).await;
     let set: Value = serde_json::from_str(&set).expect("JSON");
     assert_eq!(set["number"], 1, "{set:#}");
-    let done = |answer: &Value| {
-        nodes(answer).len() == 3 && nodes(answer).iter().all(|node| node["done"] == true)
-    };
+    let done = |answer: &Value| nodes(answer).len() == 3 && nodes(answer).iter().all(|node| node["done"] == true);
     assert!(done(&set), "{set:#}");
     let shows_fault = |view: &Value| {
         let has = |node: &Value| node["seen"]["faults"][0]["words"] == "isolate n1";
@@ -331,18 +301,13 @@ async fn console_and_admin_paths_reject_foreign_hosts_and_origins() {
         "/health",
     ];
     for path in paths {
-        let asked = http
-            .get(url(cluster, 1, path))
-            .header(HOST, "evil.example:9324");
+        let asked = http.get(url(cluster, 1, path)).header(HOST, "evil.example:9324");
         let refused = asked.send().await.expect("an answer");
         assert_eq!(refused.status(), 403, "{path}");
         // Without CORS headers, a browser does not let another origin read the response.
-        let asked = http
-            .get(url(cluster, 1, path))
-            .header(ORIGIN, "http://evil.example");
+        let asked = http.get(url(cluster, 1, path)).header(ORIGIN, "http://evil.example");
         let answer = asked.send().await.expect("an answer");
-        let permits =
-            |name: &&reqwest::header::HeaderName| name.as_str().starts_with("access-control");
+        let permits = |name: &&reqwest::header::HeaderName| name.as_str().starts_with("access-control");
         assert_eq!(answer.headers().keys().find(permits), None, "{path}");
     }
     for (method, path) in [
@@ -354,9 +319,7 @@ async fn console_and_admin_paths_reject_foreign_hosts_and_origins() {
         (Method::POST, "/admin/recover"),
     ] {
         let asked = http.request(method, url(cluster, 1, path));
-        let asked = asked
-            .header(HOST, "evil.example")
-            .header(CONTENT_TYPE, "application/json");
+        let asked = asked.header(HOST, "evil.example").header(CONTENT_TYPE, "application/json");
         let refused = asked.body("{}").send().await.expect("an answer");
         assert_eq!(refused.status(), 403, "{path}");
     }
@@ -364,26 +327,14 @@ async fn console_and_admin_paths_reject_foreign_hosts_and_origins() {
     for path in ["/console/faults", "/console/nodes/1"] {
         let form = http.post(url(cluster, 1, path));
         let form = form.header(CONTENT_TYPE, "text/plain").body("{}");
-        assert_eq!(
-            form.send().await.expect("an answer").status(),
-            415,
-            "{path}"
-        );
+        assert_eq!(form.send().await.expect("an answer").status(), 415, "{path}");
     }
     for path in ["/console/faults", "/console/faults/1", "/console/nodes/1"] {
         assert_eq!(cluster.get(1, path).await.0, 405, "{path}");
     }
-    let page = web::get(url(cluster, 1, "/console"))
-        .await
-        .expect("an answer");
-    let policy = page.headers()["content-security-policy"]
-        .to_str()
-        .expect("text");
-    for part in [
-        "default-src 'none'",
-        "script-src 'self'",
-        "frame-ancestors 'none'",
-    ] {
+    let page = web::get(url(cluster, 1, "/console")).await.expect("an answer");
+    let policy = page.headers()["content-security-policy"].to_str().expect("text");
+    for part in ["default-src 'none'", "script-src 'self'", "frame-ancestors 'none'"] {
         assert!(policy.contains(part), "{policy}");
     }
 }
@@ -406,10 +357,7 @@ async fn peek_top_and_status_commands_show_messages_and_nodes() {
         assert!(top.contains(part), "{part} in {top}");
     }
     let status = cluster.stdout(&["status"]);
-    assert!(
-        status.contains("leader") && !status.contains('\u{1b}'),
-        "{status}"
-    );
+    assert!(status.contains("leader") && !status.contains('\u{1b}'), "{status}");
 
     let no_queue = cluster.zonemq(&["peek", "other"]);
     assert_eq!(no_queue.status.code(), Some(2), "{no_queue:?}");

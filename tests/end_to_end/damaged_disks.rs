@@ -32,9 +32,7 @@ fn files(folder: &Path, part: &str) -> Vec<PathBuf> {
 }
 
 fn newest_segment(cluster: &TestCluster, node: u64) -> PathBuf {
-    files(&cluster.node_folder(node).join("store/log"), ".log")
-        .pop()
-        .unwrap()
+    files(&cluster.node_folder(node).join("store/log"), ".log").pop().unwrap()
 }
 
 /// The end of the last write in these bytes. No test writes more than a MiB.
@@ -45,13 +43,10 @@ fn end_of(segment: &[u8]) -> usize {
 
 /// Waits until the end mark covers all that was written to this segment.
 async fn until_marked(segment: &Path) {
-    let end_in =
-        |mark: &PathBuf| usize::from_le_bytes(fs::read(mark).unwrap()[52..60].try_into().unwrap());
+    let end_in = |mark: &PathBuf| usize::from_le_bytes(fs::read(mark).unwrap()[52..60].try_into().unwrap());
     until("the end is marked", async || {
         let end = end_of(&fs::read(segment).unwrap());
-        files(segment.parent().unwrap(), "end-mark")
-            .iter()
-            .any(|mark| end_in(mark) == end)
+        files(segment.parent().unwrap(), "end-mark").iter().any(|mark| end_in(mark) == end)
     })
     .await;
 }
@@ -84,10 +79,7 @@ fn flip_before(segment: &Path, end: usize) {
 
 fn check_store(cluster: &TestCluster, node: u64) -> (Option<i32>, String) {
     let output = binary::run(&["check-store", cluster.node_folder(node).to_str().unwrap()]);
-    (
-        output.status.code(),
-        String::from_utf8(output.stdout).unwrap(),
-    )
+    (output.status.code(), String::from_utf8(output.stdout).unwrap())
 }
 
 async fn send(queue: &Queue, count: u64) {
@@ -98,44 +90,26 @@ async fn send(queue: &Queue, count: u64) {
 
 /// Receives and deletes all messages, of which there must be this many.
 async fn assert_drained(queue: &Queue, count: u64) {
-    let counts = until_seen(
-        "the queue is served",
-        async || queue.try_counts().await,
-        Option::is_some,
-    )
-    .await;
+    let counts = until_seen("the queue is served", async || queue.try_counts().await, Option::is_some).await;
     assert_eq!(counts.unwrap().visible, count);
-    let received =
-        zonemq_tests::drain::drain(std::slice::from_ref(&queue.client), &queue.url).await;
+    let received = zonemq_tests::drain::drain(std::slice::from_ref(&queue.client), &queue.url).await;
     assert_eq!(received.len() as u64, count);
 }
 
 async fn until_status_says(cluster: &TestCluster, words: &str) {
-    let diagnosis =
-        async || String::from_utf8(cluster.zonemq(&["status", "--json"]).stdout).unwrap();
+    let diagnosis = async || String::from_utf8(cluster.zonemq(&["status", "--json"]).stdout).unwrap();
     until_seen(words, diagnosis, |status| status.contains(words)).await;
 }
 
 async fn until_available(cluster: &TestCluster) {
-    let groups = async || {
-        cluster.get_json(1, "/admin/diagnosis").await["groups"]
-            .as_array()
-            .unwrap()
-            .clone()
-    };
-    until_seen("all groups are available", groups, |all| {
-        all.iter().all(|it| it["state"] == "available")
-    })
-    .await;
+    let groups = async || cluster.get_json(1, "/admin/diagnosis").await["groups"].as_array().unwrap().clone();
+    until_seen("all groups are available", groups, |all| all.iter().all(|it| it["state"] == "available")).await;
 }
 
 /// n3 is behind, n2 is damaged, and both start before n1.
 async fn survives_each_damage(arguments: &[&str]) {
     let mut cluster = TestCluster::start_with(arguments);
-    let (quiet, busy) = (
-        cluster.create_queue(1, "quiet").await,
-        cluster.create_queue(1, "busy").await,
-    );
+    let (quiet, busy) = (cluster.create_queue(1, "quiet").await, cluster.create_queue(1, "busy").await);
     for damage in [
         Damage::LastBlockZeroed,
         Damage::LastWriteDropped,
@@ -212,10 +186,7 @@ async fn a_single_node_keeps_the_entries_after_a_flipped_bit_and_recover_names_t
     until_status_says(&cluster, "n1 lacks data, because its log is damaged").await;
 
     let said = cluster.stdout(&["recover", "--yes"]);
-    assert!(
-        said.contains("gives up 100 entries (intact: at least 99)"),
-        "{said}"
-    );
+    assert!(said.contains("gives up 100 entries (intact: at least 99)"), "{said}");
     assert_drained(&queue, 5).await;
     cluster.fault("kill", "n1");
     cluster.fault("restart", "n1");

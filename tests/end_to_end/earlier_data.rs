@@ -113,10 +113,7 @@ impl TwoNodes {
         let cluster: serde_json::Value = serde_json::from_slice(&file).expect("JSON");
         let free = [(); 6].map(|()| TcpListener::bind("127.0.0.1:0").expect("a free port"));
         let at = free.map(|it| it.local_addr().expect("an address"));
-        let members = format!(
-            "1=a@{}/{},2=b@{}/{},3=c@{}/{}",
-            at[0], at[1], at[2], at[3], at[4], at[5]
-        );
+        let members = format!("1=a@{}/{},2=b@{}/{},3=c@{}/{}", at[0], at[1], at[2], at[3], at[4], at[5]);
         let processes = [1, 2].map(|id| {
             let words = format!("node --id {id} --data n{id} --raise-rules never");
             let mut node = binary::command();
@@ -129,10 +126,7 @@ impl TwoNodes {
             node.current_dir(data).stderr(Stdio::null());
             node.spawn().expect("it starts")
         });
-        TwoNodes {
-            api: at[0],
-            processes,
-        }
+        TwoNodes { api: at[0], processes }
     }
 
     async fn until_healthy(&self) {
@@ -157,8 +151,7 @@ fn unpack(format: u32) -> TempDir {
     let home = tempfile::tempdir().expect("a folder");
     let archive = format!("../../tests/earlier-data/format-{format}.tar.gz");
     let mut tar = Command::new("tar");
-    tar.arg("-xzf")
-        .arg(Path::new(env!("CARGO_MANIFEST_DIR")).join(archive));
+    tar.arg("-xzf").arg(Path::new(env!("CARGO_MANIFEST_DIR")).join(archive));
     let unpacked = tar.current_dir(&home).status();
     assert!(unpacked.expect("tar starts").success());
     home
@@ -166,10 +159,7 @@ fn unpack(format: u32) -> TempDir {
 
 async fn check(format: u32) {
     let home = unpack(format);
-    let checked = binary::run(&[
-        "check-store",
-        &home.path().join("data").display().to_string(),
-    ]);
+    let checked = binary::run(&["check-store", &home.path().join("data").display().to_string()]);
     assert!(checked.status.success(), "{checked:?}");
 
     let cluster = TestCluster::start_in(home.path(), &[]);
@@ -181,17 +171,14 @@ async fn check(format: u32) {
 }
 
 async fn check_backup(home: &TempDir, name: &str, format: u32) {
-    let [file, key] =
-        [name, "data/cluster.key"].map(|it| home.path().join(it).display().to_string());
+    let [file, key] = [name, "data/cluster.key"].map(|it| home.path().join(it).display().to_string());
     let restored = TestCluster::start_with(&["--restore", &file, "--cluster-key", &key]);
     contents_are_kept(&restored, format).await;
 }
 
 async fn contents_are_kept(cluster: &TestCluster, format: u32) {
-    let queue = |name: &str| Queue {
-        client: cluster.client(2),
-        url: format!("http://{}/000000000000/{name}", cluster.api(2)),
-    };
+    let queue =
+        |name: &str| Queue { client: cluster.client(2), url: format!("http://{}/000000000000/{name}", cluster.api(2)) };
     settings_are_kept(&queue("orders")).await;
     let dead = receive_all(&queue("failed")).await;
     assert_eq!(sorted(&dead), ["dead early", "dead late"]);
@@ -210,31 +197,17 @@ async fn contents_are_kept(cluster: &TestCluster, format: u32) {
     }
 
     let later = queue("later");
-    let hidden = Counts {
-        visible: 0,
-        in_flight: 2,
-        delayed: 2,
-    };
+    let hidden = Counts { visible: 0, in_flight: 2, delayed: 2 };
     assert_eq!(later.counts().await, hidden);
     cluster.advance_clock(1, Duration::from_hours(2)).await;
     assert_eq!(
         sorted(&receive_all(&later).await),
-        [
-            "delayed early",
-            "delayed late",
-            "in flight early",
-            "in flight late"
-        ]
+        ["delayed early", "delayed late", "in flight early", "in flight late"]
     );
 }
 
 async fn settings_are_kept(orders: &Queue) {
-    assert_eq!(
-        orders
-            .attribute(QueueAttributeName::VisibilityTimeout)
-            .await,
-        "3600"
-    );
+    assert_eq!(orders.attribute(QueueAttributeName::VisibilityTimeout).await, "3600");
     let redrive = orders.attribute(QueueAttributeName::RedrivePolicy).await;
     assert!(redrive.contains(":failed"), "{redrive}");
     let tags = orders.client.list_queue_tags().queue_url(&orders.url);
@@ -253,8 +226,7 @@ async fn order_and_deduplication_are_kept(jobs: &Queue) {
 
 async fn attributes_of_messages_are_kept(wide: &Queue) {
     let messages = receive_all(wide).await;
-    let sent =
-        [1, 2, 3].map(|number| ["early", "late"].map(|half| format!("größe {number} {half}")));
+    let sent = [1, 2, 3].map(|number| ["early", "late"].map(|half| format!("größe {number} {half}")));
     assert_eq!(sorted(&messages), sent.concat());
     for message in messages {
         let half = message.message_attributes().expect("attributes")["half"].string_value();

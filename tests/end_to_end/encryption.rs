@@ -48,17 +48,10 @@ async fn bodies_are_not_stored_in_plaintext_and_survive_a_restart(cluster: &Test
 
     let actual = queue.attribute(QueueAttributeName::SqsManagedSseEnabled);
     assert_eq!(actual.await, "true");
-    let missing =
-        json!({"QueueUrl": format!("{}x", queue.url), "MessageBody": "marked-of-no-queue"});
+    let missing = json!({"QueueUrl": format!("{}x", queue.url), "MessageBody": "marked-of-no-queue"});
     assert_eq!(topics.call("SendMessage", &missing).await.status, 400);
     cluster.kill_and_restart_all().await;
-    let encrypted = [
-        "of-a-queue",
-        "of-a-key",
-        "once",
-        "of-a-topic",
-        "of-no-queue",
-    ];
+    let encrypted = ["of-a-queue", "of-a-key", "once", "of-a-topic", "of-no-queue"];
     for text in encrypted.map(|text| format!("marked-{text}")) {
         assert_eq!(files_with(&text, &cluster.data()), 0, "{text}");
     }
@@ -68,11 +61,7 @@ async fn bodies_are_not_stored_in_plaintext_and_survive_a_restart(cluster: &Test
     let mut texts = bodies(&received);
     texts.sort_unstable();
     assert_eq!(texts, ["marked-of-a-queue", "marked-of-a-topic"]);
-    for (queue, text) in [
-        (&with_key, "marked-of-a-key"),
-        (&fifo, "marked-once"),
-        (&clear, "marked-in-clear"),
-    ] {
+    for (queue, text) in [(&with_key, "marked-of-a-key"), (&fifo, "marked-once"), (&clear, "marked-in-clear")] {
         assert_eq!(queue.receive_one().await.body(), Some(text));
     }
 }
@@ -91,15 +80,10 @@ async fn content_based_deduplication_id_does_not_depend_on_encryption(cluster: &
     let original = sent("x", None).await;
     assert_eq!(sent("x", None).await, original);
     assert_eq!(sent("y", Some(SHA256_OF_X)).await, original);
-    queue
-        .set_attribute(QueueAttributeName::SqsManagedSseEnabled, "false")
-        .await;
+    queue.set_attribute(QueueAttributeName::SqsManagedSseEnabled, "false").await;
     assert_eq!(sent("x", None).await, original);
 
     let received = queue.receive_one().await;
-    let id = system(
-        &received,
-        &MessageSystemAttributeName::MessageDeduplicationId,
-    );
+    let id = system(&received, &MessageSystemAttributeName::MessageDeduplicationId);
     assert_eq!((received.body(), id), (Some("x"), SHA256_OF_X));
 }

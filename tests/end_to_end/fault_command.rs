@@ -61,12 +61,7 @@ fn faults_are_injected_and_healed_through_an_endpoint(test: &FaultCluster) {
 async fn fault_injection_is_forbidden_unless_enabled_at_startup() {
     let node = SingleNode::start(&[], &[]);
     let api = Api::at(node.api);
-    let answers = async || {
-        api.request(Method::GET, "/admin/faults")
-            .send()
-            .await
-            .is_ok()
-    };
+    let answers = async || api.request(Method::GET, "/admin/faults").send().await.is_ok();
     until("the node answers", answers).await;
     let call = serde_json::json!({ "operation": "ListQueues", "input": {} });
     for (status, printed) in [

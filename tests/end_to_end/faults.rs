@@ -25,9 +25,7 @@ async fn only_the_majority_side_of_a_partition_elects_a_leader() {
     assert!(fault["observation"]["leaderless_millis"].as_u64() > Some(100));
     assert_unavailable(&test.send(test.leader, SHORT_TIMEOUT).await);
     for follower in &test.followers {
-        test.send(*follower, SHORT_TIMEOUT)
-            .await
-            .expect("acknowledged");
+        test.send(*follower, SHORT_TIMEOUT).await.expect("acknowledged");
     }
     test.undo(&fault);
     test.wait_until_recovered().await;
@@ -35,11 +33,7 @@ async fn only_the_majority_side_of_a_partition_elects_a_leader() {
     // With each node isolated, there is no leader, and no send is acknowledged.
     let fault = test.inject("partition a b c");
     assert_eq!(fault["prediction"]["leadership"]["outlook"], "nobody");
-    let sent = tokio::join!(
-        test.send(1, SHORT_TIMEOUT),
-        test.send(2, SHORT_TIMEOUT),
-        test.send(3, SHORT_TIMEOUT)
-    );
+    let sent = tokio::join!(test.send(1, SHORT_TIMEOUT), test.send(2, SHORT_TIMEOUT), test.send(3, SHORT_TIMEOUT));
     for sent in <[_; 3]>::from(sent) {
         assert_unavailable(&sent);
     }
@@ -84,10 +78,7 @@ async fn leader_that_can_send_but_not_receive_is_replaced() {
     let test = &FaultCluster::new().await;
     let fault = test.inject("cut all->leader");
     let gap = fault["observation"]["leaderless_millis"].as_u64();
-    assert!(
-        gap > Some(1000),
-        "its heartbeats are heard first: {fault:#}"
-    );
+    assert!(gap > Some(1000), "its heartbeats are heard first: {fault:#}");
     assert_ne!(test.cluster.leader().await, test.leader);
     test.undo(&fault);
     test.wait_until_recovered().await;
@@ -125,13 +116,9 @@ async fn link_latency_adds_one_round_trip_to_each_send() {
     test.wait_until_faster_than(Duration::from_millis(44)).await;
 
     // One of two followers: the other one makes the majority.
-    let one = format!(
-        "slow n{}-n{} --latency 200ms",
-        test.leader, test.followers[0]
-    );
+    let one = format!("slow n{}-n{} --latency 200ms", test.leader, test.followers[0]);
     test.inject(&one);
-    test.wait_until_faster_than(Duration::from_millis(200))
-        .await;
+    test.wait_until_faster_than(Duration::from_millis(200)).await;
     test.cluster.fault_json("heal");
     test.wait_until_recovered().await;
 }
@@ -144,11 +131,7 @@ async fn jitter_and_packet_loss_delay_some_sends() {
     let jittery = test.sends(test.leader, 20).await;
     let least = Duration::from_millis(8);
     assert!(jittery[10] > least, "{jittery:?}");
-    benchmark::at_most(
-        "median send without jitter",
-        usual[10],
-        jittery[10].saturating_sub(least),
-    );
+    benchmark::at_most("median send without jitter", usual[10], jittery[10].saturating_sub(least));
     test.undo(&fault);
 
     let fault = test.inject("slow all --loss 30%");
@@ -181,14 +164,12 @@ async fn slow_disks_delay_sends_only_if_a_majority_is_slow() {
     let test = &FaultCluster::new().await;
     let one = format!("slow-disk n{} --fsync 400ms", test.followers[0]);
     test.inject(&one);
-    test.wait_until_faster_than(Duration::from_millis(400))
-        .await;
+    test.wait_until_faster_than(Duration::from_millis(400)).await;
     test.inject("slow-disk all --fsync 400ms");
     let slow = test.sends(test.leader, 3).await;
     assert!(slow[0] >= Duration::from_millis(400), "{slow:?}");
     test.cluster.fault_json("heal");
-    test.wait_until_faster_than(Duration::from_millis(400))
-        .await;
+    test.wait_until_faster_than(Duration::from_millis(400)).await;
     test.wait_until_recovered().await;
 }
 
@@ -229,9 +210,7 @@ async fn leader_with_a_full_disk_transfers_leadership() {
 #[tokio::test(flavor = "multi_thread")]
 async fn full_disks_on_a_majority_reject_sends_but_allow_receives_and_deletes() {
     let test = &FaultCluster::new().await;
-    test.send(test.leader, SHORT_TIMEOUT)
-        .await
-        .expect("acknowledged");
+    test.send(test.leader, SHORT_TIMEOUT).await.expect("acknowledged");
     let [one, other] = test.followers;
     let fault = test.inject(&format!("full-disk n{one},n{other}"));
     let until = Instant::now() + LONG_TIMEOUT;
@@ -253,10 +232,7 @@ async fn full_disks_on_a_majority_reject_sends_but_allow_receives_and_deletes() 
     let (health, says) = test.cluster.get(test.leader, "/health").await;
     assert!(health == 200 && says.contains(&named), "{says}");
     let shown = test.cluster.stdout(&["status"]);
-    assert!(
-        shown.contains(&format!("The disk of n{one} is full")),
-        "{shown}"
-    );
+    assert!(shown.contains(&format!("The disk of n{one} is full")), "{shown}");
     test.undo(&fault);
     test.wait_until_serving(test.leader).await;
     test.wait_until_recovered().await;
@@ -269,9 +245,7 @@ async fn node_cut_off_from_its_clients_keeps_replicating() {
     let fault = test.inject(&format!("clients-only n{away}"));
     let held = test.send(away, Duration::from_secs(1)).await;
     assert!(held.is_err_and(|why| why.contains("timeout")));
-    test.send(test.leader, SHORT_TIMEOUT)
-        .await
-        .expect("acknowledged");
+    test.send(test.leader, SHORT_TIMEOUT).await.expect("acknowledged");
     test.cluster.caught_up().await;
     // A waiting request continues when the fault is removed.
     let held_for = Duration::from_millis(500);
@@ -345,9 +319,7 @@ async fn restart_transfers_leadership_and_keeps_active_faults() {
     // A paused node learns of added and removed faults when it resumes.
     test.cluster.fault("pause", &format!("n{away}"));
     test.undo(&cut);
-    let slow = test
-        .cluster
-        .fault_json("slow all --latency 10ms --no-watch");
+    let slow = test.cluster.fault_json("slow all --latency 10ms --no-watch");
     assert_eq!(slow["untold"], Value::from(vec![away]));
     test.cluster.fault("resume", &format!("n{away}"));
     let active = test.cluster.fault_json("status");

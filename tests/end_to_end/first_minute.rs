@@ -17,11 +17,7 @@ async fn message_is_sent_received_and_deleted_through_different_nodes() {
     let path = |url: &str| url.splitn(4, '/').last().map(str::to_owned);
     assert_eq!(path(&url), path(&found), "only the host differs by node");
 
-    let attribute = MessageAttributeValue::builder()
-        .data_type("String")
-        .string_value("blue")
-        .build()
-        .expect("whole");
+    let attribute = MessageAttributeValue::builder().data_type("String").string_value("blue").build().expect("whole");
     let sent = three
         .send_message()
         .queue_url(&url)
@@ -30,10 +26,7 @@ async fn message_is_sent_received_and_deleted_through_different_nodes() {
         .send()
         .await
         .expect("sent");
-    assert_eq!(
-        sent.md5_of_message_body(),
-        Some("a90284d5adbca8b3afcdaba80d78bcb9")
-    );
+    assert_eq!(sent.md5_of_message_body(), Some("a90284d5adbca8b3afcdaba80d78bcb9"));
 
     let received = one
         .receive_message()
@@ -51,10 +44,7 @@ async fn message_is_sent_received_and_deleted_through_different_nodes() {
     let attributes = message.message_attributes().expect("attributes");
     assert_eq!(attributes["colour"].string_value(), Some("blue"));
     let system = message.attributes().expect("system attributes");
-    assert_eq!(
-        system[&MessageSystemAttributeName::ApproximateReceiveCount],
-        "1"
-    );
+    assert_eq!(system[&MessageSystemAttributeName::ApproximateReceiveCount], "1");
 
     two.delete_message()
         .queue_url(&url)
@@ -79,9 +69,7 @@ async fn commands_of_the_readme_cause_a_failover_and_the_first_message_survives_
     for command in commands_of_the_readme() {
         let leader = cluster.leader().await;
         let mut shell = binary::command_of("sh");
-        shell
-            .args(["-c", &format!("\"$0\" {command}")])
-            .arg(binary::path());
+        shell.args(["-c", &format!("\"$0\" {command}")]).arg(binary::path());
         let output = shell.env("ZONEMQ_DATA", cluster.data()).output();
         let output = output.expect("a shell starts");
         assert!(output.status.success(), "{command}: {output:?}");

@@ -122,23 +122,12 @@ struct Trigger {
 impl Trigger {
     async fn start(cluster: &TestCluster, url: &str, options: &str) -> Trigger {
         let mut command = Command::from(binary::command());
-        command
-            .args(["trigger", "--url", url])
-            .args(binary::words(options));
-        command
-            .env("ZONEMQ_DATA", cluster.data())
-            .kill_on_drop(true);
-        let child = command
-            .stdout(Stdio::piped())
-            .stderr(Stdio::piped())
-            .spawn();
+        command.args(["trigger", "--url", url]).args(binary::words(options));
+        command.env("ZONEMQ_DATA", cluster.data()).kill_on_drop(true);
+        let child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn();
         let mut child = child.expect("it starts");
         let output = child.stdout.as_mut().expect("piped");
-        assert!(
-            line(&mut BufReader::new(output).lines())
-                .await
-                .starts_with("Calling")
-        );
+        assert!(line(&mut BufReader::new(output).lines()).await.starts_with("Calling"));
         let errors = BufReader::new(child.stderr.take().expect("piped")).lines();
         Trigger { child, errors }
     }
@@ -156,9 +145,7 @@ impl Trigger {
 
 async fn line(lines: &mut Lines<BufReader<impl AsyncRead + Unpin>>) -> String {
     let line = tokio::time::timeout(DEADLINE, lines.next_line()).await;
-    line.expect("a line in time")
-        .expect("text")
-        .expect("a line")
+    line.expect("a line in time").expect("text").expect("a line")
 }
 
 /// The folder of a queue file, and its path.
@@ -179,12 +166,7 @@ async fn with_one_receive() -> (TestCluster, Queue, Queue) {
 }
 
 async fn until_counts(queue: &Queue, wanted: Counts) {
-    wait::until_seen(
-        "the counts",
-        async || queue.try_counts().await,
-        |it| *it == Some(wanted),
-    )
-    .await;
+    wait::until_seen("the counts", async || queue.try_counts().await, |it| *it == Some(wanted)).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -197,18 +179,11 @@ async fn only_the_messages_that_the_function_lists_become_dead_letters() {
     let (url, mut function) = (&port.url, port.serve());
     let refused = cluster.zonemq(&["trigger", "orders", "--url", url, "--timeout", "31"]);
     assert_usage_error(&refused, "exceeds the queue's visibility timeout of 30 s");
-    assert_usage_error(
-        &cluster.zonemq(&["trigger", "order", "--url", url]),
-        "there is no queue order",
-    );
+    assert_usage_error(&cluster.zonemq(&["trigger", "order", "--url", url]), "there is no queue order");
 
     let mut trigger = Trigger::start(&cluster, url, "orders --partial-failures").await;
     let call = function.next().await;
-    let bad = call
-        .records()
-        .iter()
-        .find(|it| it["body"] == "bad")
-        .expect("one batch");
+    let bad = call.records().iter().find(|it| it["body"] == "bad").expect("one batch");
     let failures = json!({ "batchItemFailures": [{ "itemIdentifier": bad["messageId"] }] });
     call.respond(failures.to_string());
     trigger.says("orders: 1 of 3 messages failed").await;
@@ -241,12 +216,8 @@ async fn batch_whose_function_has_gone_waits_for_it_without_another_receive() {
     let (cluster, orders, dead) = with_one_receive().await;
     let port = Port::new();
     let function = port.serve();
-    let mut trigger =
-        Trigger::start(&cluster, &port.url, "orders --batch-size 2 --window 29").await;
-    let in_flight = |in_flight| Counts {
-        in_flight,
-        ..Counts::NONE
-    };
+    let mut trigger = Trigger::start(&cluster, &port.url, "orders --batch-size 2 --window 29").await;
+    let in_flight = |in_flight| Counts { in_flight, ..Counts::NONE };
     orders.send("first").await;
     until_counts(&orders, in_flight(1)).await;
     function.stop().await;
@@ -256,10 +227,7 @@ async fn batch_whose_function_has_gone_waits_for_it_without_another_receive() {
     assert_eq!(orders.counts().await, in_flight(2));
 
     let call = port.serve().next().await;
-    let counts = call
-        .records()
-        .iter()
-        .map(|it| &it["attributes"]["ApproximateReceiveCount"]);
+    let counts = call.records().iter().map(|it| &it["attributes"]["ApproximateReceiveCount"]);
     assert_eq!(counts.collect::<Vec<_>>(), ["1", "1"]);
     call.respond("null");
     until_counts(&orders, Counts::NONE).await;
@@ -312,23 +280,14 @@ async fn failure_in_a_fifo_batch_that_is_too_large_for_one_event_holds_back_only
     let cluster = TestCluster::start_with(&["--zones", "a"]);
     let orders = Queue::create_fifo(&cluster.client(1), "orders.fifo", &[]).await;
     for (number, group) in "aaaaaab".chars().enumerate() {
-        orders
-            .send_to(
-                &group.to_string(),
-                &"x".repeat(1 << 20),
-                &number.to_string(),
-            )
-            .await;
+        orders.send_to(&group.to_string(), &"x".repeat(1 << 20), &number.to_string()).await;
     }
     let port = Port::new();
     let _trigger = Trigger::start(&cluster, &port.url, "orders.fifo").await;
     let mut function = port.serve();
     function.next().await.respond(THROWN);
     let call = function.next().await;
-    let groups = call
-        .records()
-        .iter()
-        .map(|it| &it["attributes"]["MessageGroupId"]);
+    let groups = call.records().iter().map(|it| &it["attributes"]["MessageGroupId"]);
     assert_eq!(groups.collect::<Vec<_>>(), ["b"]);
 }
 
@@ -342,16 +301,10 @@ async fn each_message_is_handled_although_the_leader_is_killed() {
     for first in (0..MESSAGES).step_by(10) {
         let entries = (first..first + 10).map(|number| {
             let entry = SendMessageBatchRequestEntry::builder().id(number.to_string());
-            entry
-                .message_body(number.to_string())
-                .build()
-                .expect("complete")
+            entry.message_body(number.to_string()).build().expect("complete")
         });
         let send = orders.client.send_message_batch().queue_url(&orders.url);
-        send.set_entries(Some(entries.collect()))
-            .send()
-            .await
-            .expect("sent");
+        send.set_entries(Some(entries.collect())).send().await.expect("sent");
     }
     let port = Port::new();
     let options = format!("orders --concurrency 4 --endpoint {}", cluster.api(leader));
@@ -382,27 +335,15 @@ async fn function_behind_a_topic_gets_three_attempts_from_a_detached_cluster_unt
     cluster.stdout(&["publish", "events", "filtered"]);
     let id = cluster.stdout(&["publish", "events", "shoes", "--attribute", "kind=paid"]);
     let log = || std::fs::read_to_string(cluster.data().join("functions.log")).expect("a log");
-    for (attempt, next, wait) in [
-        (1, "tried again in 60 s", 60),
-        (2, "tried again in 120 s", 120),
-        (3, "dropped", 0),
-    ] {
+    for (attempt, next, wait) in [(1, "tried again in 60 s", 60), (2, "tried again in 120 s", 120), (3, "dropped", 0)] {
         let call = function.next().await;
         assert_eq!(call.records()[0]["Sns"]["Message"], "shoes");
         call.respond(THROWN);
-        let line = format!(
-            "message {} failed in attempt {attempt}, and is {next}: Error: no card\n",
-            id.trim()
-        );
+        let line = format!("message {} failed in attempt {attempt}, and is {next}: Error: no card\n", id.trim());
         wait::until_seen("its line", async || log(), |it| it.ends_with(&line)).await;
-        cluster
-            .advance_clock(1, Duration::from_secs(wait.max(1)))
-            .await;
+        cluster.advance_clock(1, Duration::from_secs(wait.max(1))).await;
     }
-    assert_eq!(
-        cluster.json(&["peek", "function-mail"])["messages"],
-        json!([])
-    );
+    assert_eq!(cluster.json(&["peek", "function-mail"])["messages"], json!([]));
 
     let pid = std::fs::read_to_string(cluster.data().join("functions.pid")).expect("a process");
     let status = format!("/proc/{}/cmdline", pid.trim());
@@ -411,10 +352,7 @@ async fn function_behind_a_topic_gets_three_attempts_from_a_detached_cluster_unt
     cluster.stdout(&["down"]);
     wait::until("it has ended", async || !is_running()).await;
     let restarted = errors(&cluster.zonemq(&["up", "--detach"]));
-    assert!(
-        restarted.contains("functions of the last start are not called"),
-        "{restarted}"
-    );
+    assert!(restarted.contains("functions of the last start are not called"), "{restarted}");
     cluster.stdout(&["down"]);
 }
 
@@ -422,10 +360,7 @@ async fn function_behind_a_topic_gets_three_attempts_from_a_detached_cluster_unt
 async fn http_endpoint_of_a_queue_file_is_asked_to_confirm_only_if_a_client_subscribes_it() {
     let port = Port::new();
     let urls = (0..10).map(|it| format!("'{}{it}' = {{}}\n", port.url));
-    let (_folder, file) = queue_file(&format!(
-        "[topics.events.subscribers]\n{}",
-        urls.collect::<Vec<_>>().concat()
-    ));
+    let (_folder, file) = queue_file(&format!("[topics.events.subscribers]\n{}", urls.collect::<Vec<_>>().concat()));
     let mut endpoint = port.serve();
     let cluster = TestCluster::start_with(&["--queue-groups", "3", "--queues", &file]);
     let api = Api::at(cluster.api(1));
@@ -446,18 +381,8 @@ async fn http_endpoint_of_a_queue_file_is_asked_to_confirm_only_if_a_client_subs
     }
 
     reset("/admin/reset").await;
-    let (topic, url) = (
-        api.create_topic("events", &[]).await,
-        format!("{}0", port.url),
-    );
-    let subscription = [
-        ("TopicArn", &*topic),
-        ("Protocol", "http"),
-        ("Endpoint", &url),
-    ];
+    let (topic, url) = (api.create_topic("events", &[]).await, format!("{}0", port.url));
+    let subscription = [("TopicArn", &*topic), ("Protocol", "http"), ("Endpoint", &url)];
     api.sns("Subscribe", &subscription).await.ok();
-    assert_eq!(
-        endpoint.next().await.event["Type"],
-        "SubscriptionConfirmation"
-    );
+    assert_eq!(endpoint.next().await.event["Type"], "SubscriptionConfirmation");
 }

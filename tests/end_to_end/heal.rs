@@ -14,9 +14,7 @@ use zonemq_history::{Verdict, judge};
 use zonemq_scenario::{Load, Workload};
 use zonemq_tests::benchmark;
 use zonemq_tests::cluster::TestCluster;
-use zonemq_workload::{
-    ClientConfig, ClientPool, DRAIN_TIMEOUT, Names, Nodes, QUIET, Recorder, Seeded, Stopwatch,
-};
+use zonemq_workload::{ClientConfig, ClientPool, DRAIN_TIMEOUT, Names, Nodes, QUIET, Recorder, Seeded, Stopwatch};
 use zonemq_world::World;
 use zonemq_world::real::RealWorld;
 
@@ -40,9 +38,7 @@ const NODE_FAULTS: [&str; 13] = [
     "pause *",
     "kill *",
 ];
-const NODES: [&str; 8] = [
-    "n1", "n2", "n3", "leader", "follower", "minority", "majority", "zone:b",
-];
+const NODES: [&str; 8] = ["n1", "n2", "n3", "leader", "follower", "minority", "majority", "zone:b"];
 const OTHER_FAULTS: [&str; 9] = [
     "partition leader rest",
     "partition a b c",
@@ -69,18 +65,9 @@ fn random_fault(random: &mut StdRng) -> String {
 
 /// Starts four senders and four receivers for each workload, spread over the nodes.
 fn start_clients(cluster: &TestCluster, seed: u64) -> (ClientPool, JoinSet<()>) {
-    let load = Load {
-        workloads: WORKLOADS.into(),
-        senders: 4,
-        receivers: 4,
-        send_pause_millis: 15,
-        ..Load::default()
-    };
+    let load = Load { workloads: WORKLOADS.into(), senders: 4, receivers: 4, send_pause_millis: 15, ..Load::default() };
     let start = Instant::now();
-    let pool = ClientPool::new(
-        &load,
-        Recorder::new(Stopwatch::new(move || start.elapsed())),
-    );
+    let pool = ClientPool::new(&load, Recorder::new(Stopwatch::new(move || start.elapsed())));
     let nodes = Nodes::from([1, 2, 3].map(|id| cluster.api(id)).to_vec());
     let mut clients = JoinSet::new();
     for (number, (workload, role)) in load.roles().into_iter().enumerate() {
@@ -106,11 +93,7 @@ async fn wait_for_sends(recorder: &Recorder, more: usize) {
         let mut sends = BTreeSet::new();
         let events = recorder.events().into_iter();
         let acknowledgements = events.filter(|event| match &event.kind {
-            EventKind::Invoke {
-                call,
-                operation: Operation::Send { queue, .. },
-                ..
-            } if queue == workload.target() => {
+            EventKind::Invoke { call, operation: Operation::Send { queue, .. }, .. } if queue == workload.target() => {
                 sends.insert(*call);
                 false
             }
@@ -148,20 +131,11 @@ async fn cluster_recovers_from_twenty_random_faults_without_losing_messages() {
     let mut set = 0;
     while set < FAULTS {
         let words = random_fault(&mut random);
-        pool.recorder.note(EventKind::Note {
-            text: words.clone(),
-        });
+        pool.recorder.note(EventKind::Note { text: words.clone() });
         let output = cluster.try_fault(&format!("{words} --no-watch"));
         let why = String::from_utf8_lossy(&output.stderr).trim().to_owned();
         // A fault can fail: there may be no leader, or the node may be dead already.
-        println!(
-            "{words}: {}",
-            if output.status.success() {
-                "done"
-            } else {
-                &why
-            }
-        );
+        println!("{words}: {}", if output.status.success() { "done" } else { &why });
         assert_matches!(output.status.code(), Some(0 | 1), "{words}: {why}");
         set += usize::from(output.status.success());
         tokio::time::sleep(Duration::from_millis(random.random_range(0..300))).await;
@@ -206,11 +180,7 @@ async fn heal_can_race_with_the_expiry_of_a_fault(cluster: &TestCluster) {
         let at = set + Duration::from_millis(1200 - early);
         tokio::time::sleep_until(at.into()).await;
         cluster.fault_json("heal");
-        assert_eq!(
-            cluster.fault_json("status"),
-            json!({ "faults": [] }),
-            "{early}"
-        );
+        assert_eq!(cluster.fault_json("status"), json!({ "faults": [] }), "{early}");
         cluster.caught_up().await;
     }
 }
@@ -220,9 +190,8 @@ async fn node_restarts_immediately_after_a_kill(cluster: &TestCluster) {
     cluster.leader().await;
     for _ in 0..KILLS {
         // Open connections make a dying process hold its ports a little longer.
-        let open: Vec<_> = (0..100)
-            .map(|_| std::net::TcpStream::connect(cluster.api(1)).expect("it listens"))
-            .collect();
+        let open: Vec<_> =
+            (0..100).map(|_| std::net::TcpStream::connect(cluster.api(1)).expect("it listens")).collect();
         cluster.fault("kill", "n1");
         cluster.fault("restart", "n1");
         drop(open);

@@ -29,11 +29,7 @@ async fn oversized_request_is_rejected(cluster: &TestCluster) {
     assert_eq!(send(MIB).await.status, 200, "the limit itself is allowed");
     for bytes in [MIB + 1, 2 * MIB + 1, 4 * MIB] {
         let refused = send(bytes).await;
-        refused.assert_json_error(
-            "InvalidParameterValueException",
-            "InvalidParameterValue",
-            400,
-        );
+        refused.assert_json_error("InvalidParameterValueException", "InvalidParameterValue", 400);
         let response: Value = serde_json::from_str(&refused.body).expect("JSON");
         assert_eq!(
             response["message"],
@@ -48,11 +44,7 @@ async fn oversized_request_is_rejected(cluster: &TestCluster) {
     let entry = |id: &str, bytes: usize| json!({ "Id": id, "MessageBody": "a".repeat(bytes) });
     let input = json!({ "QueueUrl": url, "Entries": [entry("a", MIB), entry("b", 1)] });
     let refused = api.json("SendMessageBatch", input.to_string()).await;
-    refused.assert_json_error(
-        "BatchRequestTooLong",
-        "AWS.SimpleQueueService.BatchRequestTooLong",
-        400,
-    );
+    refused.assert_json_error("BatchRequestTooLong", "AWS.SimpleQueueService.BatchRequestTooLong", 400);
 
     // Larger than any valid request, so it is rejected without parsing. The client gets the response although it is
     // still sending.
@@ -80,13 +72,8 @@ async fn chunked_body_is_accepted(cluster: &TestCluster) {
         api.address
     );
     let chunks = ["{\"Queue", "NamePrefix\"", ":\"ord\"}", ""];
-    let chunks: Vec<String> = chunks
-        .iter()
-        .map(|chunk| format!("{:x}\r\n{chunk}\r\n", chunk.len()))
-        .collect();
-    let answer = api
-        .exchange((head.clone() + &chunks.concat()).as_bytes())
-        .await;
+    let chunks: Vec<String> = chunks.iter().map(|chunk| format!("{:x}\r\n{chunk}\r\n", chunk.len())).collect();
+    let answer = api.exchange((head.clone() + &chunks.concat()).as_bytes()).await;
     let (text, body) = answer.split_once("\r\n\r\n").expect("a head");
     assert!(text.starts_with("HTTP/1.1 200 "), "{answer}");
     assert!(text.contains("x-amzn-requestid: "), "{answer}");
@@ -97,13 +84,8 @@ async fn chunked_body_is_accepted(cluster: &TestCluster) {
     let answer = api.exchange((head.clone() + "0\r\n\r\n").as_bytes()).await;
     assert!(answer.starts_with("HTTP/1.1 200 "), "{answer}");
     // A chunk without a size is malformed. The connection closes, with or without a response.
-    let answer = api
-        .exchange((head + "many\r\n{}\r\n0\r\n\r\n").as_bytes())
-        .await;
-    assert!(
-        answer.is_empty() || answer.starts_with("HTTP/1.1 4"),
-        "{answer}"
-    );
+    let answer = api.exchange((head + "many\r\n{}\r\n0\r\n\r\n").as_bytes()).await;
+    assert!(answer.is_empty() || answer.starts_with("HTTP/1.1 4"), "{answer}");
     assert_eq!(api.json("ListQueues", "{}").await.status, 200);
 }
 
@@ -117,10 +99,7 @@ async fn truncated_body_is_not_reported_as_too_large(cluster: &TestCluster) {
     );
     let answer = api.send_truncated(request.as_bytes()).await;
     // The node need not respond, but if it does, the status is 400.
-    assert!(
-        answer.is_empty() || answer.starts_with("HTTP/1.1 400 "),
-        "{answer}"
-    );
+    assert!(answer.is_empty() || answer.starts_with("HTTP/1.1 400 "), "{answer}");
     let lists = api.json("ListQueues", "{}").await;
     assert_eq!(lists.value(), json!({}), "half a request does nothing");
 }

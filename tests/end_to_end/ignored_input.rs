@@ -13,41 +13,20 @@ fn warnings(line: &str, file: &str) -> String {
     let (mut command, words) = (binary::command(), words(line));
     let variables: Vec<_> = words.iter().map_while(|it| it.split_once('=')).collect();
     command.args(&words[variables.len()..]).envs(variables);
-    errors(
-        &command
-            .current_dir(&folder)
-            .stdin(Stdio::null())
-            .output()
-            .expect("it runs"),
-    )
+    errors(&command.current_dir(&folder).stdin(Stdio::null()).output().expect("it runs"))
 }
 
 #[test]
 fn variables_and_options_without_their_effect_are_named_once() {
     for (line, warning) in [
-        (
-            "ZONEMQ_REGOIN=x with -- true",
-            "did you mean ZONEMQ_REGION?",
-        ),
+        ("ZONEMQ_REGOIN=x with -- true", "did you mean ZONEMQ_REGION?"),
         ("zonemq_data=x status", "did you mean ZONEMQ_DATA?"),
-        (
-            "ZONEMQ_QUEUES=f.toml with -- true",
-            "is ignored: use --queues",
-        ),
-        (
-            "ZONEMQ_ACCOUNT=123456789012 keys create a",
-            "is ignored: use --account",
-        ),
-        (
-            "ZONEMQ_ENDPOINT=127.0.0.1:1 status --data x",
-            "a typed option excludes it",
-        ),
+        ("ZONEMQ_QUEUES=f.toml with -- true", "is ignored: use --queues"),
+        ("ZONEMQ_ACCOUNT=123456789012 keys create a", "is ignored: use --account"),
+        ("ZONEMQ_ENDPOINT=127.0.0.1:1 status --data x", "a typed option excludes it"),
         ("ZONEMQ_ENDPOINT=127.0.0.1:1 recover", "use --endpoint"),
         ("ZONEMQ_LOG=warning status", "switches the log off"),
-        (
-            "ZONEMQ_AUTH=off up --listen --queues none",
-            "beats --listen",
-        ),
+        ("ZONEMQ_AUTH=off up --listen --queues none", "beats --listen"),
         (
             "AWS_ENDPOINT_URL_S3=http://127.0.0.1:2 with --other-services http://127.0.0.1:1 -- true",
             "beats --other-services",
@@ -55,16 +34,10 @@ fn variables_and_options_without_their_effect_are_named_once() {
         ("ZONEMQ_LOG_LEVEL=debug status", "did you mean ZONEMQ_LOG?"),
         ("ZONEMQ_LOG=inf,openraft=off status", "switches the log off"),
         ("ZONEMQ_QUEUE_GROUPS=3 run", "use --queue-groups"),
-        (
-            "status --data x --endpoint http://127.0.0.1:1",
-            "--data is ignored",
-        ),
+        ("status --data x --endpoint http://127.0.0.1:1", "--data is ignored"),
         ("peek --region eu-west-1", "no queue is named"),
         ("bench --fill 3", "it is for the workload"),
-        (
-            "run smoke --data none --report out --history ./out",
-            "name the same file",
-        ),
+        ("run smoke --data none --report out --history ./out", "name the same file"),
         ("run f.toml --print", "f.toml is empty"),
         ("play f.toml", "it has no steps"),
         ("with --queues f.toml -- true", "no queues and no topics"),
@@ -90,22 +63,17 @@ fn setting_of_a_scenario_without_an_effect_is_named() {
 #[test]
 fn unknown_field_of_a_history_is_named_with_the_likely_one() {
     let check = |settings: &str| {
-        let operation =
-            format!(r#"{{"name": "CreateQueue", "queue": "q", "settings": {{{settings}}}}}"#);
+        let operation = format!(r#"{{"name": "CreateQueue", "queue": "q", "settings": {{{settings}}}}}"#);
         warnings(
             "check f.toml",
-            &format!(
-                r#"{{"at": 0, "event": "invoke", "client": "c", "call": 1, "operation": {operation}}}"#
-            ),
+            &format!(r#"{{"at": 0, "event": "invoke", "client": "c", "call": 1, "operation": {operation}}}"#),
         )
     };
     assert_eq!(check(r#""fifo": true, "subscribed": false"#), "");
     for name in ["FifoQueue", "FIFO"] {
         let printed = check(&format!(r#""{name}": true"#));
         assert!(
-            printed.contains(&format!(
-                r#"line 1: the unknown field "{name}" is ignored: did you mean "fifo"?"#
-            )),
+            printed.contains(&format!(r#"line 1: the unknown field "{name}" is ignored: did you mean "fifo"?"#)),
             "{printed}"
         );
     }
@@ -113,18 +81,10 @@ fn unknown_field_of_a_history_is_named_with_the_likely_one() {
 
 #[test]
 fn action_of_a_policy_that_matches_no_request_is_named_with_the_likely_one() {
-    let actions =
-        r#""sqs:Purge", "sqs:SendMessageBatch", "cloudwatch:ListMetrics", "SQS:Get*", "*""#;
-    let printed = warnings(
-        "keys create a --policy f.toml",
-        &format!(r#"{{"Statement": {{"Action": [{actions}]}}}}"#),
-    );
+    let actions = r#""sqs:Purge", "sqs:SendMessageBatch", "cloudwatch:ListMetrics", "SQS:Get*", "*""#;
+    let printed = warnings("keys create a --policy f.toml", &format!(r#"{{"Statement": {{"Action": [{actions}]}}}}"#));
     assert_eq!(printed.matches("warning").count(), 3, "{printed}");
-    for hint in [
-        "sqs:PurgeQueue?",
-        "sqs:SendMessage?",
-        "need sqs:GetQueueAttributes",
-    ] {
+    for hint in ["sqs:PurgeQueue?", "sqs:SendMessage?", "need sqs:GetQueueAttributes"] {
         assert!(printed.contains(hint), "{printed}");
     }
 }
@@ -132,15 +92,10 @@ fn action_of_a_policy_that_matches_no_request_is_named_with_the_likely_one() {
 #[test]
 fn simulator_of_another_version_is_named_as_the_cause_of_its_failure() {
     // In the file system of the program, which finds the simulator beside itself.
-    let folder =
-        tempfile::tempdir_in(binary::path().parent().expect("a folder")).expect("writable");
+    let folder = tempfile::tempdir_in(binary::path().parent().expect("a folder")).expect("writable");
     let [program, simulator] = ["zonemq", "zonemq-sim"].map(|it| folder.path().join(it));
     fs::hard_link(binary::path(), &program).expect("writable");
-    fs::write(
-        &simulator,
-        "#!/bin/sh\n[ $1 = --version ] || exit 2\necho zonemq-sim 0.2.0\n",
-    )
-    .expect("writable");
+    fs::write(&simulator, "#!/bin/sh\n[ $1 = --version ] || exit 2\necho zonemq-sim 0.2.0\n").expect("writable");
     fs::set_permissions(simulator, PermissionsExt::from_mode(0o755)).expect("it is ours");
     for line in ["run smoke --engine sim --json", "run smoke --engine sim"] {
         let printed = errors(&binary::run_of(&program, &words(line)));

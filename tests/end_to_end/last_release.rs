@@ -19,27 +19,16 @@ use zonemq_tests::raw_http::{Api, FORM, JSON};
 type Answers = BTreeMap<String, String>;
 
 /// Members whose values differ from run to run.
-const VARYING: [&str; 6] = [
-    "ReceiptHandle",
-    "TaskHandle",
-    "Signature",
-    "SigningCertURL",
-    "Timestamp",
-    "version",
-];
+const VARYING: [&str; 6] = ["ReceiptHandle", "TaskHandle", "Signature", "SigningCertURL", "Timestamp", "version"];
 const HEADERS: [&str; 2] = ["content-type", "x-amzn-query-error"];
 
 fn file(name: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR"))
-        .join("../../tests/surface/last-release")
-        .join(name)
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/surface/last-release").join(name)
 }
 
 fn lines(name: &str) -> Vec<String> {
     let text = fs::read_to_string(file(name)).expect("readable");
-    let lines = text
-        .lines()
-        .filter(|line| !line.is_empty() && !line.starts_with('#'));
+    let lines = text.lines().filter(|line| !line.is_empty() && !line.starts_with('#'));
     lines.map(str::to_owned).collect()
 }
 
@@ -65,10 +54,7 @@ impl Transcript {
         // The metrics of a follower could lag behind.
         let cluster = TestCluster::started_in_zones(program, "a");
         let node = Api::of(&cluster, 1);
-        let mut transcript = Transcript {
-            address: node.address.to_string(),
-            ..Transcript::default()
-        };
+        let mut transcript = Transcript { address: node.address.to_string(), ..Transcript::default() };
         for line in lines("requests.txt") {
             transcript.ask(&node, &line).await;
         }
@@ -121,27 +107,16 @@ impl Transcript {
 
     /// What `zonemq with` makes of the variables of a developer who also uses other servers.
     fn add_environment(&mut self, program: &Path) {
-        let endpoints =
-            ["", "_SQS", "_SNS", "_STS", "_S3"].map(|it| format!("AWS_ENDPOINT_URL{it}"));
-        let others = [
-            "AWS_REGION",
-            "AWS_DEFAULT_REGION",
-            "AWS_ACCESS_KEY_ID",
-            "AWS_PROFILE",
-        ];
+        let endpoints = ["", "_SQS", "_SNS", "_STS", "_S3"].map(|it| format!("AWS_ENDPOINT_URL{it}"));
+        let others = ["AWS_REGION", "AWS_DEFAULT_REGION", "AWS_ACCESS_KEY_ID", "AWS_PROFILE"];
         let names = || endpoints.iter().map(String::as_str).chain(others);
         let mut with = binary::command_of(program);
-        with.args(["with", "--", "env"])
-            .envs(names().map(|name| (name, "kept")));
+        with.args(["with", "--", "env"]).envs(names().map(|name| (name, "kept")));
         let output = String::from_utf8(with.output().expect("it runs").stdout).expect("text");
-        let variables: BTreeMap<_, _> =
-            output.lines().filter_map(|it| it.split_once('=')).collect();
+        let variables: BTreeMap<_, _> = output.lines().filter_map(|it| it.split_once('=')).collect();
         self.address = variables["AWS_ENDPOINT_URL_SQS"].replace("http://", "");
         for name in names() {
-            self.add(
-                &format!("with.{name}"),
-                variables.get(name).unwrap_or(&"removed"),
-            );
+            self.add(&format!("with.{name}"), variables.get(name).unwrap_or(&"removed"));
         }
     }
 
@@ -161,21 +136,15 @@ impl Transcript {
         } else {
             without_ids(&text.replace(&self.address, "HOST"))
         };
-        self.answers
-            .insert(place.to_owned(), Value::from(value).to_string());
+        self.answers.insert(place.to_owned(), Value::from(value).to_string());
     }
 
     fn add_json(&mut self, place: &str, json: &Value) {
         match json {
             Value::Object(members) if !members.is_empty() => {
                 // An SNS envelope contains an id and a time, so its MD5 varies.
-                let is_envelope = json["Body"]
-                    .as_str()
-                    .is_some_and(|it| it.contains("TopicArn"));
-                for (name, member) in members
-                    .iter()
-                    .filter(|it| !is_envelope || it.0 != "MD5OfBody")
-                {
+                let is_envelope = json["Body"].as_str().is_some_and(|it| it.contains("TopicArn"));
+                for (name, member) in members.iter().filter(|it| !is_envelope || it.0 != "MD5OfBody") {
                     self.add_json(&format!("{place}.{name}"), member);
                 }
             }
@@ -192,10 +161,7 @@ impl Transcript {
 
     /// The entries of maps are named after their keys, and other repeated elements are numbered.
     fn add_xml(&mut self, place: &str, node: roxmltree::Node<'_, '_>) {
-        let children: Vec<_> = node
-            .children()
-            .filter(roxmltree::Node::is_element)
-            .collect();
+        let children: Vec<_> = node.children().filter(roxmltree::Node::is_element).collect();
         match children[..] {
             [] => self.add(place, node.text().unwrap_or_default()),
             [key, value] if ["key", "Key", "Name"].contains(&key.tag_name().name()) => {
@@ -207,14 +173,9 @@ impl Transcript {
                 for child in children {
                     let name = child.tag_name().name();
                     let before = counts.entry(name).or_default();
-                    let number = Some(*before)
-                        .filter(|it| *it > 0)
-                        .map(|it| format!("[{it}]"));
+                    let number = Some(*before).filter(|it| *it > 0).map(|it| format!("[{it}]"));
                     *before += 1;
-                    self.add_xml(
-                        &format!("{place}.{name}{}", number.unwrap_or_default()),
-                        child,
-                    );
+                    self.add_xml(&format!("{place}.{name}{}", number.unwrap_or_default()), child);
                 }
             }
         }
@@ -236,9 +197,7 @@ async fn responses_match_the_last_release_except_for_listed_differences() {
         None => read("answers.txt"),
     };
     if std::env::var_os("REWRITE").is_some() {
-        let mut text =
-            "# What the last release answers to requests.txt, as recorded by the test.\n"
-                .to_owned();
+        let mut text = "# What the last release answers to requests.txt, as recorded by the test.\n".to_owned();
         for (place, value) in &old {
             writeln!(text, "{place} = {value}").expect("written");
         }
@@ -254,9 +213,6 @@ async fn responses_match_the_last_release_except_for_listed_differences() {
             writeln!(problems, "# was {was}\n{place} = {is}").expect("written");
         }
     }
-    assert!(
-        problems.is_empty(),
-        "if these changes are meant, add them to differences.txt:\n{problems}"
-    );
+    assert!(problems.is_empty(), "if these changes are meant, add them to differences.txt:\n{problems}");
     assert!(meant.is_empty(), "these do not differ: {meant:#?}");
 }

@@ -39,11 +39,7 @@ async fn repeated_leader_kills_under_load_cause_no_loss_and_no_client_errors() {
             .await;
         let outcome = senders.finish().await;
 
-        assert!(
-            outcome.errors.is_empty(),
-            "kill {kill}: clients of surviving nodes saw errors: {:#?}",
-            outcome.errors
-        );
+        assert!(outcome.errors.is_empty(), "kill {kill}: clients of surviving nodes saw errors: {:#?}", outcome.errors);
         gaps.push(outcome.longest_gap(killed_at));
         acknowledged.extend(outcome.acknowledged);
         cluster.caught_up().await;

@@ -56,15 +56,9 @@ async fn lesson_requires_a_terminal_or_demo_mode_and_a_healthy_cluster() {
     let waits = cluster.zonemq(&["learn", "quorum"]);
     assert_usage_error(&waits, "use --demo to run it without one");
     let unknown = cluster.zonemq(&["learn", "juggling", "--demo"]);
-    assert_usage_error(
-        &unknown,
-        "invalid value 'juggling' for '[LESSON]...' [possible values: single-node, quorum,",
-    );
+    assert_usage_error(&unknown, "invalid value 'juggling' for '[LESSON]...' [possible values: single-node, quorum,");
     let simulated = cluster.zonemq(&["learn", "power", "--demo"]);
-    assert_usage_error(
-        &simulated,
-        "run `zonemq learn power --lecture lecture.html`",
-    );
+    assert_usage_error(&simulated, "run `zonemq learn power --lecture lecture.html`");
     cluster.fault_json("slow n1-n2 --latency 1ms --no-watch");
     let broken = cluster.zonemq(&["learn", "quorum", "--demo"]);
     assert_usage_error(&broken, "`zonemq fault heal` repairs it");

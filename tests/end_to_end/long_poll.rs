@@ -22,10 +22,7 @@ async fn until_one_waits(cluster: &TestCluster) {
 }
 
 /// Starts the only long poll of the cluster, and returns once it is waiting.
-async fn waiting_receiver(
-    cluster: &TestCluster,
-    queue: &Queue,
-) -> JoinHandle<(ReceiveMessageOutput, Instant)> {
+async fn waiting_receiver(cluster: &TestCluster, queue: &Queue) -> JoinHandle<(ReceiveMessageOutput, Instant)> {
     let receive = queue.receiver().wait_time_seconds(20);
     let receiver = tokio::spawn(async move {
         let received = receive.send().await.expect("a long poll never fails");
@@ -69,21 +66,13 @@ async fn message_for_a_waiting_receiver_costs_one_entry_and_its_deletion_another
     let cluster = TestCluster::start();
     let last_index = async || {
         let status = cluster.caught_up().await;
-        status
-            .leader()
-            .and_then(|it| it.applied_index)
-            .expect("a leader")
+        status.leader().and_then(|it| it.applied_index).expect("a leader")
     };
     for node in 1..=3 {
         let queue = cluster.create_queue(node, "orders").await;
         let waiting = waiting_receiver(&cluster, &queue).await;
         // The receiver finds nothing in this entry, and waits on.
-        queue
-            .message("delayed")
-            .delay_seconds(900)
-            .send()
-            .await
-            .expect("sent");
+        queue.message("delayed").delay_seconds(900).send().await.expect("sent");
         until_one_waits(&cluster).await;
         let before = last_index().await;
         queue.send("now").await;
@@ -121,28 +110,15 @@ async fn long_poll_that_moves_a_dead_letter_to_another_group_gets_the_next_messa
 #[tokio::test(flavor = "multi_thread")]
 async fn receiver_whose_key_is_deleted_while_it_waits_gets_no_message() {
     let cluster = TestCluster::start_with(&["--auth", "on"]);
-    let [user, root] =
-        [&["keys", "create", "user"][..], &["keys", "root"]].map(|words| cluster.access_key(words));
-    let [as_user, as_root] =
-        [&user, &root].map(|(id, secret)| connect_as(cluster.api(2), id, secret));
+    let [user, root] = [&["keys", "create", "user"][..], &["keys", "root"]].map(|words| cluster.access_key(words));
+    let [as_user, as_root] = [&user, &root].map(|(id, secret)| connect_as(cluster.api(2), id, secret));
     let queue = Queue::create(&as_root, "orders", &[]).await;
-    let waiting = tokio::spawn(
-        queue
-            .through(&as_user)
-            .receiver()
-            .wait_time_seconds(20)
-            .send(),
-    );
+    let waiting = tokio::spawn(queue.through(&as_user).receiver().wait_time_seconds(20).send());
     until_one_waits(&cluster).await;
     cluster.stdout(&["keys", "delete", &user.0]);
     queue.send("secret").await;
     let refused = waiting.await.expect("no panic").expect_err("refused");
-    assert!(
-        refused
-            .code()
-            .is_some_and(|code| code.contains("AccessDenied")),
-        "{refused:?}"
-    );
+    assert!(refused.code().is_some_and(|code| code.contains("AccessDenied")), "{refused:?}");
     assert_eq!(bodies(&queue.receive().await), ["secret"]);
 }
 

@@ -40,10 +40,7 @@ async fn without_a_majority_a_send_waits_and_then_fails_with_the_reason() {
     let answer = refused.raw_response().expect("the node answered");
     assert_eq!(answer.status().as_u16(), 503);
     let reason = refused.message().expect("the answer names the reason");
-    assert!(
-        reason.contains("majority") || reason.contains("leader"),
-        "{reason}"
-    );
+    assert!(reason.contains("majority") || reason.contains("leader"), "{reason}");
 
     cluster.fault("restart", &format!("n{other}"));
     cluster.leader().await;
@@ -52,9 +49,7 @@ async fn without_a_majority_a_send_waits_and_then_fails_with_the_reason() {
 
     // The refused send was never acknowledged: it may have happened, at most once.
     let mut received = drain(std::slice::from_ref(&client), &url).await;
-    let refused: Vec<_> = received
-        .extract_if(.., |(_, body)| body == "nobody may promise this")
-        .collect();
+    let refused: Vec<_> = received.extract_if(.., |(_, body)| body == "nobody may promise this").collect();
     assert!(refused.len() <= 1, "{refused:?}");
     let acknowledged = [before.acknowledged, after.acknowledged].concat();
     assert_exactly_as_sent(&acknowledged, &received);
@@ -161,16 +156,11 @@ async fn node_with_a_rolled_back_disk_forms_no_quorum_with_a_stale_node() {
     cluster.fault_nodes("restart", &[1, 2]);
     let log = cluster.node_folder(2).join("node.log");
     let is_noticed = |status: &Status| {
-        assert!(
-            status.leader().is_none(),
-            "a majority has forgotten: {status:#?}"
-        );
+        assert!(status.leader().is_none(), "a majority has forgotten: {status:#?}");
         let logged = fs::read_to_string(&log).expect("a log");
         logged.contains("this node's disk was rolled back to an older state")
     };
-    cluster
-        .wait_until("n2 notices its old disk", is_noticed)
-        .await;
+    cluster.wait_until("n2 notices its old disk", is_noticed).await;
     cluster.fault("restart", "n3");
     cluster.caught_up().await;
     let all = cluster.clients_except(0);

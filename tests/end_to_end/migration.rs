@@ -54,11 +54,7 @@ impl Server {
             let cluster: Value = serde_json::from_slice(&text).ok()?;
             cluster["nodes"][0]["api"].as_str()?.parse().ok()
         });
-        Server {
-            api: Api::at(address.await),
-            process: process.expect("it starts"),
-            folder,
-        }
+        Server { api: Api::at(address.await), process: process.expect("it starts"), folder }
     }
 
     /// Waits for the first response with status 200, and returns its body.
@@ -107,11 +103,7 @@ async fn sns(api: &Api, form: &str) -> String {
 }
 
 async fn publish(api: &Api, message: &str) {
-    sns(
-        api,
-        &format!("Action=Publish&TopicArn={TOPIC}&Message={message}"),
-    )
-    .await;
+    sns(api, &format!("Action=Publish&TopicArn={TOPIC}&Message={message}")).await;
 }
 
 async fn receive(api: &Api, url: &str) -> Value {
@@ -144,11 +136,7 @@ async fn only_queues_from_an_elasticmq_config_are_found_by_name_alone() {
     for client in [&server.api, &elsewhere, &worker] {
         let response = client.call("GetQueueUrl", &orders).await.value();
         let response = response["QueueUrl"].as_str().expect("a URL");
-        for url in [
-            response,
-            "http://h/queue/orders",
-            "http://h/000000000000/orders",
-        ] {
+        for url in [response, "http://h/queue/orders", "http://h/000000000000/orders"] {
             assert_eq!(attributes(client, url).await["QueueArn"], arn, "{url}");
         }
     }
@@ -170,8 +158,7 @@ async fn only_queues_from_an_elasticmq_config_are_found_by_name_alone() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn arn_with_the_name_of_a_queue_from_an_elasticmq_config_means_that_queue() {
-    let file =
-        "aws { region = us-west-2, accountId = \"123456789012\" }\nqueues { orders {}, dead {} }";
+    let file = "aws { region = us-west-2, accountId = \"123456789012\" }\nqueues { orders {}, dead {} }";
     let server = Server::ready(&[("q.conf", file)], "--queues q.conf --queue-groups 3").await;
     let client = |key, service| server.api.claiming(key, "us-east-1", service);
     let (sqs, topics) = (client("x", "sqs"), client("x", "sns"));
@@ -196,13 +183,8 @@ async fn arn_with_the_name_of_a_queue_from_an_elasticmq_config_means_that_queue(
         let at_once = json!({"QueueUrl": "own", "VisibilityTimeout": 0});
         sqs.call("ReceiveMessage", &at_once).await.value();
     }
-    assert_eq!(
-        attributes(&sqs, "dead").await["ApproximateNumberOfMessages"],
-        "1"
-    );
-    sqs.call("StartMessageMoveTask", &json!({"SourceArn": real}))
-        .await
-        .value();
+    assert_eq!(attributes(&sqs, "dead").await["ApproximateNumberOfMessages"], "1");
+    sqs.call("StartMessageMoveTask", &json!({"SourceArn": real})).await.value();
     let returned = json!({"QueueUrl": "own", "WaitTimeSeconds": 20});
     let returned = sqs.call("ReceiveMessage", &returned).await.value();
     assert_eq!(returned["Messages"][0]["Body"], "poison");
@@ -225,40 +207,20 @@ async fn other_accounts_keep_their_own_arns_beside_an_elasticmq_config() {
     let topic = "arn:aws:sns:us-east-1:111111111111:events";
     sns(&topics, "Action=CreateTopic&Name=events").await;
     let queue = format!("Protocol=sqs&Endpoint={}", own("orders"));
-    sns(
-        &topics,
-        &format!("Action=Subscribe&TopicArn={topic}&{queue}"),
-    )
-    .await;
+    sns(&topics, &format!("Action=Subscribe&TopicArn={topic}&{queue}")).await;
     let allowed = json!({"redrivePermission": "byQueue", "sourceQueueArns": [own("orders")]});
-    assert_eq!(
-        create(&worker, "dead", "RedriveAllowPolicy", allowed).await,
-        200
-    );
-    assert_eq!(
-        create(&worker, "orders", "RedrivePolicy", redrive.clone()).await,
-        200
-    );
+    assert_eq!(create(&worker, "dead", "RedriveAllowPolicy", allowed).await, 200);
+    assert_eq!(create(&worker, "orders", "RedrivePolicy", redrive.clone()).await, 200);
 
     // Another account names one that exists.
     let shared = server.api.create_topic("events", &[]).await;
     server.api.subscribe(&shared, &own("orders"), &[]).await;
     server.api.publish(&shared, "shared").await;
-    sns(
-        &topics,
-        &format!("Action=Publish&TopicArn={topic}&Message=own"),
-    )
-    .await;
-    assert_eq!(
-        attributes(&worker, "orders").await["ApproximateNumberOfMessages"],
-        "2"
-    );
+    sns(&topics, &format!("Action=Publish&TopicArn={topic}&Message=own")).await;
+    assert_eq!(attributes(&worker, "orders").await["ApproximateNumberOfMessages"], "2");
 
     let stranger = server.api.claiming("222222222222", "us-east-1", "sqs");
-    assert_eq!(
-        create(&stranger, "orders", "RedrivePolicy", redrive).await,
-        400
-    );
+    assert_eq!(create(&stranger, "orders", "RedrivePolicy", redrive).await, 400);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -356,11 +318,7 @@ async fn changed_queue_file_is_applied_unless_it_could_delete_messages() {
     let mut cluster = TestCluster::start_with(&["--queues", &file]);
     cluster.down();
     let in_body = "attributes.FilterPolicyScope = 'MessageBody'";
-    write(
-        20,
-        900,
-        &format!("{{ raw = true, filter = {{ a.b = [1] }}, {in_body} }}"),
-    );
+    write(20, 900, &format!("{{ raw = true, filter = {{ a.b = [1] }}, {in_body} }}"));
     cluster.up(&["--queues", &file]);
     let api = Api::of(&cluster, 3);
     assert_eq!(attributes(&api, "a").await["VisibilityTimeout"], "20");
@@ -385,18 +343,12 @@ async fn localstack_readiness_checks_wait_for_init_scripts() {
     let port = gate.local_addr().expect("an address").port();
     let waits = format!("#!/usr/bin/env bash\nread -r < /dev/tcp/127.0.0.1/{port}\nexit 3\n");
     let calls = "aws --endpoint-url=http://localhost:4566 sqs a\nawslocal s3 b\n";
-    let files = [
-        ("ready.d/1.sh", waits.as_str()),
-        ("ready.d/2.sh", calls),
-        ("bin/aws", "#!/bin/sh\necho \"$@\" >> calls\n"),
-    ];
+    let files =
+        [("ready.d/1.sh", waits.as_str()), ("ready.d/2.sh", calls), ("bin/aws", "#!/bin/sh\necho \"$@\" >> calls\n")];
     let server = Server::start(&files, "--init-scripts ready.d").await;
     let first_script = tokio::task::spawn_blocking(move || gate.accept());
     let first_script = tokio::time::timeout(WITHIN, first_script).await;
-    let (mut first_script, _) = first_script
-        .expect("in time")
-        .expect("no panic")
-        .expect("it calls");
+    let (mut first_script, _) = first_script.expect("in time").expect("no panic").expect("it calls");
 
     let health = server.until_ok("/_localstack/health").await;
     for text in [
@@ -407,23 +359,16 @@ async fn localstack_readiness_checks_wait_for_init_scripts() {
         assert!(health.contains(text), "{health}");
     }
     serde_json::from_str::<Value>(&health).expect("JSON");
-    let (status, init) = server
-        .api
-        .page(Method::GET, "/_localstack/init/ready")
-        .await;
+    let (status, init) = server.api.page(Method::GET, "/_localstack/init/ready").await;
     assert_eq!(status, 503);
     assert!(init.starts_with(r#"{"completed": false, "#), "{init}");
 
     first_script.write_all(b"\n").expect("it waits");
     assert_eq!(first_script.read(&mut [0]).expect("it ends"), 0);
-    let init: Value =
-        serde_json::from_str(&server.until_ok("/_localstack/init").await).expect("JSON");
+    let init: Value = serde_json::from_str(&server.until_ok("/_localstack/init").await).expect("JSON");
     assert_eq!(init["completed"]["READY"], true);
     let script = |name, state| json!({"stage": "READY", "name": name, "state": state});
-    assert_eq!(
-        init["scripts"],
-        json!([script("1.sh", "ERROR"), script("2.sh", "SUCCESSFUL")])
-    );
+    assert_eq!(init["scripts"], json!([script("1.sh", "ERROR"), script("2.sh", "SUCCESSFUL")]));
     let here = format!("--endpoint-url http://{}", server.api.address);
     assert_eq!(
         fs::read_to_string(server.folder.path().join("calls")).expect("written"),
@@ -454,10 +399,7 @@ async fn localstack_peek_endpoint_shows_messages_without_receiving_them() {
     let all = peek("/us-east-1/000000000000/orders?ShowInvisible=true&ShowDelayed=true").await;
     assert_eq!(all.as_array().map(Vec::len), Some(3), "{all}");
     let of_first = all[0]["Attribute"].as_array().expect("attributes");
-    assert!(
-        of_first.contains(&json!({"Name": "IsVisible", "Value": "false"})),
-        "{all}"
-    );
+    assert!(of_first.contains(&json!({"Name": "IsVisible", "Value": "false"})), "{all}");
     assert_eq!(all[1]["Body"], "delayed");
     let envelope = |body: &str| serde_json::from_str::<Value>(body).expect("JSON");
     let listed = envelope(visible["Body"].as_str().expect("a body"));

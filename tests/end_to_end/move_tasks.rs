@@ -6,9 +6,7 @@ use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use aws_sdk_sqs::Client;
-use aws_sdk_sqs::types::{
-    ListMessageMoveTasksResultEntry as Task, QueueAttributeName, SendMessageBatchRequestEntry,
-};
+use aws_sdk_sqs::types::{ListMessageMoveTasksResultEntry as Task, QueueAttributeName, SendMessageBatchRequestEntry};
 use tokio::task::JoinSet;
 use zonemq_tests::cluster::TestCluster;
 use zonemq_tests::drain::{assert_empty, drain};
@@ -22,9 +20,8 @@ const MOVED_PER_SECOND: i32 = 150;
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 fn moved_messages() -> usize {
-    std::env::var("ZONEMQ_MOVED_MESSAGES").map_or(DEFAULT_MOVED_MESSAGES, |text| {
-        text.parse().expect("ZONEMQ_MOVED_MESSAGES is a number")
-    })
+    std::env::var("ZONEMQ_MOVED_MESSAGES")
+        .map_or(DEFAULT_MOVED_MESSAGES, |text| text.parse().expect("ZONEMQ_MOVED_MESSAGES is a number"))
 }
 
 /// A dead-letter queue, and another one.
@@ -37,14 +34,10 @@ impl Queues {
     async fn create(client: &Client) -> Queues {
         let dead_letters = Queue::create(client, "graves", &[]).await;
         let target = dead_letters.arn().await;
-        let policy =
-            serde_json::json!({ "deadLetterTargetArn": target, "maxReceiveCount": 1 }).to_string();
+        let policy = serde_json::json!({ "deadLetterTargetArn": target, "maxReceiveCount": 1 }).to_string();
         let attributes = [(QueueAttributeName::RedrivePolicy, policy.as_str())];
         Queue::create(client, "orders", &attributes).await;
-        Queues {
-            elsewhere: Queue::create(client, "elsewhere", &[]).await,
-            dead_letters,
-        }
+        Queues { elsewhere: Queue::create(client, "elsewhere", &[]).await, dead_letters }
     }
 
     /// Starts to move the dead letters elsewhere, and returns the task's handle.
@@ -60,12 +53,7 @@ impl Queues {
 }
 
 /// Waits until the latest task of this queue meets the condition, and returns it.
-async fn until_task(
-    client: &Client,
-    source: &str,
-    deadline: Instant,
-    condition: impl Fn(&Task) -> bool,
-) -> Task {
+async fn until_task(client: &Client, source: &str, deadline: Instant, condition: impl Fn(&Task) -> bool) -> Task {
     loop {
         let list = client.list_message_move_tasks().source_arn(source);
         let listed = list.max_results(1).send().await.expect("listed");
@@ -82,18 +70,12 @@ async fn until_task(
 async fn send_many(clients: &[Client], queue: &Queue, count: usize) -> BTreeSet<String> {
     const ENTRIES: usize = 10;
     const TASKS: usize = 12;
-    let bodies: Vec<String> = (0..count)
-        .map(|number| format!("letter {number}"))
-        .collect();
+    let bodies: Vec<String> = (0..count).map(|number| format!("letter {number}")).collect();
     let mut tasks = JoinSet::new();
     for (task, client) in (0..TASKS).zip(clients.iter().cycle()) {
         let queue = queue.through(client);
-        let batches: Vec<Vec<String>> = bodies
-            .chunks(ENTRIES)
-            .skip(task)
-            .step_by(TASKS)
-            .map(<[String]>::to_vec)
-            .collect();
+        let batches: Vec<Vec<String>> =
+            bodies.chunks(ENTRIES).skip(task).step_by(TASKS).map(<[String]>::to_vec).collect();
         tasks.spawn(async move {
             for batch in batches {
                 let mut send = queue.client.send_message_batch().queue_url(&queue.url);
@@ -115,8 +97,7 @@ async fn send_many(clients: &[Client], queue: &Queue, count: usize) -> BTreeSet<
 async fn move_task_moves_each_message_exactly_once_despite_leader_kills() {
     let count = moved_messages();
     // Twice what the rate needs, and the pauses without a leader.
-    let seconds =
-        u64::try_from(2 * count).expect("small") / u64::from(MOVED_PER_SECOND.unsigned_abs());
+    let seconds = u64::try_from(2 * count).expect("small") / u64::from(MOVED_PER_SECOND.unsigned_abs());
     let within = Duration::from_mins(2) + Duration::from_secs(seconds);
     let cluster = TestCluster::start();
     let clients = cluster.clients_except(0);
@@ -143,10 +124,7 @@ async fn move_task_moves_each_message_exactly_once_despite_leader_kills() {
     }
     let is_completed = |task: &Task| task.status() == Some("COMPLETED");
     let completed = until_task(&clients[0], &source, Instant::now() + within, is_completed).await;
-    println!(
-        "{count} messages moved through {LEADER_KILLS} leader kills in {:.0?}",
-        began.elapsed()
-    );
+    println!("{count} messages moved through {LEADER_KILLS} leader kills in {:.0?}", began.elapsed());
     let moved = completed.approximate_number_of_messages_moved();
     assert_eq!(usize::try_from(moved), Ok(count));
 

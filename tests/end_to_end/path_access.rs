@@ -14,10 +14,7 @@ use zonemq_tests::cluster::TestCluster;
 use zonemq_tests::wait::until;
 use zonemq_tests::web;
 
-const PAGES: &str = concat!(
-    include_str!("../../docs/security.md"),
-    include_str!("../../docs/http.md")
-);
+const PAGES: &str = concat!(include_str!("../../docs/security.md"), include_str!("../../docs/http.md"));
 
 /// The table rows of the pages: the first cell, the code spans in it, and the other cells.
 pub(crate) fn rows() -> impl Iterator<Item = (&'static str, Vec<&'static str>, Vec<&'static str>)> {
@@ -53,10 +50,7 @@ pub(crate) async fn console_session(cluster: &TestCluster, node: SocketAddr) -> 
     let cookie = entered.headers()["set-cookie"].to_str().expect("text");
     let (cookie, _) = cookie.split_once(';').expect("it has an end");
     let text = |text: &str| HeaderValue::from_str(text).expect("a header");
-    HeaderMap::from_iter([
-        (COOKIE, text(cookie)),
-        (ORIGIN, text(&format!("http://{node}"))),
-    ])
+    HeaderMap::from_iter([(COOKIE, text(cookie)), (ORIGIN, text(&format!("http://{node}")))])
 }
 
 /// Fills the parameters of a path with example values.
@@ -80,19 +74,15 @@ async fn admin_paths_require_the_operator_when_auth_is_on() {
     let http = web::client();
     let ask = async |at: SocketAddr, method: Method, path: &str, headers: HeaderMap| {
         let asked = http.request(method, format!("http://{at}{}", example(path)));
-        let asked = asked
-            .headers(headers)
-            .header(CONTENT_TYPE, "application/json");
+        let asked = asked.headers(headers).header(CONTENT_TYPE, "application/json");
         let answer = asked.body("{}").send().await.expect("an answer");
         answer.status().as_u16()
     };
     let mut closed = 0;
-    for (_, paths, who) in rows().filter(|(_, names, _)| names.iter().any(|it| it.starts_with('/')))
-    {
+    for (_, paths, who) in rows().filter(|(_, names, _)| names.iter().any(|it| it.starts_with('/'))) {
         for path in paths {
-            for (at, method) in [node, proxy]
-                .into_iter()
-                .flat_map(|at| [Method::GET, Method::POST, Method::DELETE].map(|it| (at, it)))
+            for (at, method) in
+                [node, proxy].into_iter().flat_map(|at| [Method::GET, Method::POST, Method::DELETE].map(|it| (at, it)))
             {
                 let status = ask(at, method.clone(), path, HeaderMap::new()).await;
                 if ["everyone", "monitoring"].contains(&who[0]) {
@@ -123,11 +113,7 @@ async fn admin_request_with_proxy_headers_is_not_trusted_as_local() {
         asked.send().await.expect("an answer")
     };
     assert_eq!(ask(("accept", "*/*")).await.status(), 200);
-    for header in [
-        ("x-forwarded-for", "203.0.113.9"),
-        ("forwarded", "for=203.0.113.9"),
-        ("via", "1.1 proxy"),
-    ] {
+    for header in [("x-forwarded-for", "203.0.113.9"), ("forwarded", "for=203.0.113.9"), ("via", "1.1 proxy")] {
         let refused = ask(header).await;
         assert_eq!(refused.status(), 403, "{header:?}");
         let sentence = refused.text().await.expect("a sentence");
@@ -159,9 +145,7 @@ async fn image_on_a_web_page_cannot_change_a_queue() {
     let node = cluster.api(1);
     let ask = async |action: &str, headers: &[(&str, &str)]| {
         let asked = web::client().get(format!("http://{node}/?QueueName=orders&Action={action}"));
-        let asked = headers
-            .iter()
-            .fold(asked, |asked, it| asked.header(it.0, it.1));
+        let asked = headers.iter().fold(asked, |asked, it| asked.header(it.0, it.1));
         asked.send().await.expect("an answer").status()
     };
     let [agent, language] = [("user-agent", "Mozilla/5.0"), ("accept-language", "en")];
@@ -196,9 +180,7 @@ async fn commands_use_the_given_endpoint_and_sign_with_the_cluster_key() {
     // Its advertised address is unreachable, as that of a remote machine may be.
     let member = format!("--member 1=a@127.0.0.1:1/{peer} --listen {api}");
     let node = binary::command()
-        .args(words(
-            "node --cluster alone --id 1 --bootstrap --enable-faults",
-        ))
+        .args(words("node --cluster alone --id 1 --bootstrap --enable-faults"))
         .args(words(&member))
         .args(words("--auth on --cluster-key cluster.key --data n1"))
         .current_dir(&home)

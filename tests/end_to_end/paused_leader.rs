@@ -17,25 +17,14 @@ async fn deposed_leader_causes_no_duplicates_or_stale_reads_after_a_pause() {
     // Sends are on their way to the leader at this moment.
     cluster.fault("pause", &format!("n{old}"));
     let is_new = |id: u64| id != old;
-    cluster
-        .wait_until("another node leads", |status| {
-            status.leader().is_some_and(|leader| is_new(leader.id))
-        })
-        .await;
+    cluster.wait_until("another node leads", |status| status.leader().is_some_and(|leader| is_new(leader.id))).await;
     senders.acknowledge(200).await;
-    queue
-        .through(&others[0])
-        .set_attribute(QueueAttributeName::VisibilityTimeout, "77")
-        .await;
+    queue.through(&others[0]).set_attribute(QueueAttributeName::VisibilityTimeout, "77").await;
 
     // These requests are the first that it handles when it resumes.
     let asleep = queue.through(&old_client);
     let sent_asleep = asleep.message("sent to a sleeper").send();
-    let asked_asleep = tokio::spawn(async move {
-        asleep
-            .attribute(QueueAttributeName::VisibilityTimeout)
-            .await
-    });
+    let asked_asleep = tokio::spawn(async move { asleep.attribute(QueueAttributeName::VisibilityTimeout).await });
     let sent_asleep = tokio::spawn(sent_asleep);
     // After these sends, both requests are in the socket buffers of the paused node.
     senders.acknowledge(50).await;
@@ -50,9 +39,7 @@ async fn deposed_leader_causes_no_duplicates_or_stale_reads_after_a_pause() {
     cluster.caught_up().await;
 
     let mut received = drain(&cluster.clients_except(0), &queue.url).await;
-    let to_sleeper = received
-        .extract_if(.., |(_, body)| body == "sent to a sleeper")
-        .count();
+    let to_sleeper = received.extract_if(.., |(_, body)| body == "sent to a sleeper").count();
     assert_eq!(to_sleeper, 1);
     assert_exactly_as_sent(&sent.acknowledged, &received);
     assert_empty(&old_client, &queue.url).await;

@@ -31,9 +31,7 @@ async fn raft_groups_are_rebalanced_under_load_when_a_node_joins_and_leaves() {
         let leaders: BTreeSet<_> = status.queue_groups.iter().map(|it| it.leader).collect();
         status.are_groups_placed() && groups_on(status, 4) == 2 && leaders.len() == 4
     };
-    let status = cluster
-        .wait_until("each node leads a group", is_spread)
-        .await;
+    let status = cluster.wait_until("each node leads a group", is_spread).await;
     assert_eq!([1, 2, 3].map(|node| groups_on(&status, node)), [2, 4, 4]);
     queues.acknowledge(5).await;
     let queues = queues.finish().await;
@@ -46,10 +44,7 @@ async fn raft_groups_are_rebalanced_under_load_when_a_node_joins_and_leaves() {
     let folder = cluster.node_folder(1).display().to_string();
     let stored = binary::run(&["check-store", &folder]);
     let stored = String::from_utf8_lossy(&stored.stdout);
-    assert!(
-        stored.contains("of 4 queue groups, only") && stored.contains("intact"),
-        "{stored}"
-    );
+    assert!(stored.contains("of 4 queue groups, only") && stored.contains("intact"), "{stored}");
     cluster.fault("restart", "n1");
 
     cluster.stdout(&["member", "remove", "n4"]);
@@ -63,10 +58,7 @@ async fn raft_groups_are_rebalanced_under_load_when_a_node_joins_and_leaves() {
 
 async fn a_node_shows_the_queues_of_groups_that_it_does_not_hold(cluster: &TestCluster) {
     let page = admin(cluster, 4, "queues?offset=2&limit=20").await;
-    assert_eq!(
-        (&page["all"], page["queues"].as_array().map(Vec::len)),
-        (&json!(12), Some(10))
-    );
+    assert_eq!((&page["all"], page["queues"].as_array().map(Vec::len)), (&json!(12), Some(10)));
     let overview = admin(cluster, 4, "overview").await;
     assert_eq!(overview["queues"].as_array().map(Vec::len), Some(12));
     for queue in (0..12).map(|number| format!("queues/busy-{number}")) {
@@ -99,10 +91,7 @@ async fn queues_on_different_nodes(cluster: &TestCluster, status: &Status) -> [S
     found.map(|queue| queue.expect("each group has a queue"))
 }
 
-async fn a_dead_letter_queue_shows_its_sources_on_other_nodes(
-    cluster: &TestCluster,
-    [target, source]: &[String; 2],
-) {
+async fn a_dead_letter_queue_shows_its_sources_on_other_nodes(cluster: &TestCluster, [target, source]: &[String; 2]) {
     let client = cluster.client(2);
     let arn = Queue::create(&client, target, &[]).await.arn().await;
     let policy = json!({"deadLetterTargetArn": arn, "maxReceiveCount": 100}).to_string();
@@ -124,11 +113,7 @@ async fn a_fault_hits_the_leader_of_a_queue(cluster: &TestCluster, queue: &str) 
     let fault = cluster.fault_json(&format!("kill leader --queue {queue}"));
     assert_eq!(fault["fault"], "kill leader (n4)");
     let seen = &fault["observation"];
-    assert_eq!(
-        (&seen["before"]["leader"], &seen["as_expected"]),
-        (&json!(4), &json!(true)),
-        "{fault}"
-    );
+    assert_eq!((&seen["before"]["leader"], &seen["as_expected"]), (&json!(4), &json!(true)), "{fault}");
     cluster.fault_json("heal");
 }
 
@@ -153,23 +138,11 @@ async fn existing_queues_exchange_dead_letters_with_queues_in_new_raft_groups() 
     old.receive_one().await;
     assert_matches!(old.receive().await[..], []);
     let has_letter = |status: &Status| status.queue_groups.iter().any(|it| it.messages == 1);
-    cluster
-        .wait_until("a queue group has the letter", has_letter)
-        .await;
+    cluster.wait_until("a queue group has the letter", has_letter).await;
 
-    let back = new
-        .client
-        .start_message_move_task()
-        .source_arn(new.arn().await);
-    back.send()
-        .await
-        .expect("its source is in the cluster's own group");
-    let returned = old
-        .receiver()
-        .wait_time_seconds(20)
-        .send()
-        .await
-        .expect("received");
+    let back = new.client.start_message_move_task().source_arn(new.arn().await);
+    back.send().await.expect("its source is in the cluster's own group");
+    let returned = old.receiver().wait_time_seconds(20).send().await.expect("received");
     assert_eq!(returned.messages()[0].body(), Some("letter"));
     let listed = old.client.list_queues().send().await.expect("listed");
     assert_eq!(listed.queue_urls().len(), 2);

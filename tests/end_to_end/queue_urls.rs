@@ -16,9 +16,7 @@ async fn unsigned_request_finds_a_queue_in_the_default_region_or_by_unique_name(
     let first = Api::of(&cluster, 1);
     let create = async |region| {
         let client = first.claiming("key", region, "sqs");
-        let created = client
-            .call("CreateQueue", &json!({"QueueName": "orders"}))
-            .await;
+        let created = client.call("CreateQueue", &json!({"QueueName": "orders"})).await;
         created.value()["QueueUrl"].take()
     };
     let url = create("eu-west-1").await;

@@ -22,10 +22,7 @@ async fn raft_traffic_recording_shows_replication_but_no_message_bodies() {
     assert_eq!(recording["clock_error"], 0, "one machine has one clock");
 
     let sent = list("entries");
-    let sent: Vec<&Value> = sent
-        .iter()
-        .filter(|entry| entry["command"] == "SendMessages recorded")
-        .collect();
+    let sent: Vec<&Value> = sent.iter().filter(|entry| entry["command"] == "SendMessages recorded").collect();
     assert_eq!(sent.len(), 3, "each node has the entry");
     let index = &sent[0]["index"];
     let words = format!("entries {index} to {index}");
@@ -40,8 +37,5 @@ async fn raft_traffic_recording_shows_replication_but_no_message_bodies() {
     let calls = list("calls");
     let call = calls.iter().find(|call| call["operation"] == "SendMessage");
     let call = call.expect("the call of the client");
-    assert_eq!(
-        (&call["queue"], &call["outcome"]),
-        (&"recorded".into(), &"OK".into())
-    );
+    assert_eq!((&call["queue"], &call["outcome"]), (&"recorded".into(), &"OK".into()));
 }

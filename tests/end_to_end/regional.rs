@@ -39,10 +39,7 @@ async fn sdk_and_console_go_on_at_the_regional_address_when_the_leader_is_killed
     send.send().await.expect("acknowledged");
     let answer = receiver.await.expect("no panic").expect("received");
     assert_eq!(answer.messages()[0].body(), Some("after"));
-    assert_ne!(
-        ClusterViews::at(regional).await.next().await["from"],
-        leader
-    );
+    assert_ne!(ClusterViews::at(regional).await.next().await["from"], leader);
     let status = cluster.stdout(&["status"]);
     assert!(!status.contains("replace"), "{status}");
     let fault = format!("kill leader (n{leader}).");
@@ -52,14 +49,12 @@ async fn sdk_and_console_go_on_at_the_regional_address_when_the_leader_is_killed
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn after_lost_responses_a_send_is_stored_once_and_a_long_poll_gets_the_message_that_it_took()
-{
+async fn after_lost_responses_a_send_is_stored_once_and_a_long_poll_gets_the_message_that_it_took() {
     let cluster = TestCluster::start();
     let regional = cluster.regional();
     let orders = Queue::create(&connect(regional), "orders", &[]).await;
     let receive = json!({"QueueUrl": orders.url, "WaitTimeSeconds": 20, "VisibilityTimeout": 600});
-    let receiver =
-        tokio::spawn(async move { Api::at(regional).call("ReceiveMessage", &receive).await });
+    let receiver = tokio::spawn(async move { Api::at(regional).call("ReceiveMessage", &receive).await });
     until_orders_have(&cluster, "waiting_receivers", 1).await;
 
     let leader = cluster.leader().await;
@@ -87,10 +82,7 @@ async fn receiver_that_hangs_up_at_the_router_takes_no_message() {
     let began = Instant::now();
     receiver.abort();
     until_orders_have(&cluster, "waiting_receivers", 0).await;
-    assert!(
-        began.elapsed() < Duration::from_secs(19),
-        "it has only timed out"
-    );
+    assert!(began.elapsed() < Duration::from_secs(19), "it has only timed out");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -106,12 +98,7 @@ async fn response_of_megabytes_arrives_whole_through_the_router() {
     let received = receive.max_number_of_messages(10).send().await;
     let received = received.expect("received");
     assert_eq!(received.messages().len(), 3);
-    assert!(
-        received
-            .messages()
-            .iter()
-            .all(|it| it.body() == Some(&body))
-    );
+    assert!(received.messages().iter().all(|it| it.body() == Some(&body)));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -131,17 +118,12 @@ async fn router_follows_a_cluster_whose_only_node_is_replaced() {
 async fn queue_url_has_the_port_of_the_router_even_if_the_client_names_no_port() {
     let cluster = TestCluster::start_with(&["--zones", "a"]);
     let request = Api::at(cluster.regional()).request(reqwest::Method::POST, "/");
-    let request = (request
-        .header("host", "localhost")
-        .header("content-type", JSON))
-    .header("x-amz-target", "AmazonSQS.CreateQueue")
-    .body(r#"{"QueueName": "orders"}"#);
+    let request = (request.header("host", "localhost").header("content-type", JSON))
+        .header("x-amz-target", "AmazonSQS.CreateQueue")
+        .body(r#"{"QueueName": "orders"}"#);
     let created = answer(request).await.value();
     let port = cluster.regional().port();
-    assert_eq!(
-        created["QueueUrl"],
-        format!("http://localhost:{port}/000000000000/orders")
-    );
+    assert_eq!(created["QueueUrl"], format!("http://localhost:{port}/000000000000/orders"));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -164,10 +146,7 @@ async fn regional_port_is_kept_across_restarts_and_replaced_if_it_is_taken() {
     assert_eq!(printed["endpoint"], printed["nodes"][0]["endpoint"]);
     create_queue(&connect(second), "orders").await;
     cluster.stdout(&["down"]);
-    assert!(
-        TcpStream::connect(second).is_err(),
-        "the router has stopped"
-    );
+    assert!(TcpStream::connect(second).is_err(), "the router has stopped");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -177,10 +156,6 @@ async fn single_node_without_a_given_key_treats_a_router_without_one_like_any_pr
     for (path, status) in [("/admin/router", 200), ("/admin/overview", 403)] {
         let request = Api::at(node.api).request(reqwest::Method::GET, path);
         let request = request.header("x-forwarded-zonemq-caller", "127.0.0.1:1 plain 1 unsigned");
-        assert_eq!(
-            request.send().await.expect("an answer").status(),
-            status,
-            "{path}"
-        );
+        assert_eq!(request.send().await.expect("an answer").status(), status, "{path}");
     }
 }

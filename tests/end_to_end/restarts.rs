@@ -35,24 +35,16 @@ async fn deduplication_receives_and_cooldowns_survive_failovers_and_restarts() {
     duplicates.assert_known(&cluster, "before all").await;
 
     first_short_poll_after_a_failover_finds_acknowledged_messages(&cluster).await;
-    duplicates
-        .assert_known(&cluster, "after leader kills")
-        .await;
-    attempt
-        .assert_repeated(&cluster, "after leader kills")
-        .await;
+    duplicates.assert_known(&cluster, "after leader kills").await;
+    attempt.assert_repeated(&cluster, "after leader kills").await;
     letter.die().await;
 
     let cooldowns = Cooldowns::begin(&cluster).await;
     cluster.kill_and_restart_all().await;
     cooldowns.assert_last(&cluster).await;
-    duplicates
-        .assert_known(&cluster, "after a restart of all nodes")
-        .await;
+    duplicates.assert_known(&cluster, "after a restart of all nodes").await;
     duplicates.assert_older_than_the_next().await;
-    attempt
-        .assert_repeated(&cluster, "after a restart of all nodes")
-        .await;
+    attempt.assert_repeated(&cluster, "after a restart of all nodes").await;
     letter.assert_dead().await;
     assert_eq!(young.counts().await, Counts::visible(1), "not 100 days old");
     young.send("younger").await;
@@ -184,12 +176,7 @@ impl DeadLetter {
         let orders = Queue::create(client, "orders", &attributes).await;
         let sent = orders.send("poison").await;
         let delivered = orders.receive_one().await;
-        DeadLetter {
-            orders,
-            dead_letters,
-            sent,
-            delivered,
-        }
+        DeadLetter { orders, dead_letters, sent, delivered }
     }
 
     async fn die(&self) {
@@ -235,18 +222,12 @@ impl Cooldowns {
     }
 }
 
-async fn create(
-    cluster: &TestCluster,
-    name: &str,
-) -> Result<CreateQueueOutput, Box<CreateQueueError>> {
+async fn create(cluster: &TestCluster, name: &str) -> Result<CreateQueueOutput, Box<CreateQueueError>> {
     let create = cluster.client(1).create_queue().queue_name(name).send();
     create.await.map_err(|it| Box::new(it.into_service_error()))
 }
 
-async fn purge(
-    cluster: &TestCluster,
-    queue: &Queue,
-) -> Result<PurgeQueueOutput, Box<PurgeQueueError>> {
+async fn purge(cluster: &TestCluster, queue: &Queue) -> Result<PurgeQueueOutput, Box<PurgeQueueError>> {
     let purge = cluster.client(2).purge_queue().queue_url(&queue.url).send();
     purge.await.map_err(|it| Box::new(it.into_service_error()))
 }
@@ -254,11 +235,7 @@ async fn purge(
 #[tokio::test(flavor = "multi_thread")]
 async fn plain_up_keeps_signatures_and_tls_until_they_get_another_value() {
     let mut cluster = TestCluster::start_with(&["--zones", "a", "--auth", "on", "--tls", "auto"]);
-    for (arguments, is_protected) in [
-        (&[][..], true),
-        (&["--auth", "off", "--tls", "off"], false),
-        (&[], false),
-    ] {
+    for (arguments, is_protected) in [(&[][..], true), (&["--auth", "off", "--tls", "off"], false), (&[], false)] {
         cluster.down();
         cluster.up(arguments);
         let unsigned = Api::of(&cluster, 1).call("ListQueues", &json!({})).await;
@@ -271,8 +248,5 @@ async fn plain_up_keeps_signatures_and_tls_until_they_get_another_value() {
     let failed = cluster.zonemq(&["up", "--detach", "--auth", "off", "--kms-keys", "missing"]);
     assert!(!failed.status.success());
     let printed = cluster.stdout(&["up", "--detach"]);
-    assert!(
-        printed.starts_with("As at the last start: --auth on."),
-        "{printed}"
-    );
+    assert!(printed.starts_with("As at the last start: --auth on."), "{printed}");
 }

@@ -73,13 +73,9 @@ fn fault_scenario_passes_on_real_processes_and_its_report_lists_the_faults() {
     let home = tempfile::tempdir().expect("a folder");
     let report = home.path().join("out.html");
     let report_name = report.display().to_string();
-    let output = run(
-        home.path(),
-        TWO_FAULTS,
-        &["--json", "--report", &report_name],
-    );
-    let json: Value = serde_json::from_slice(&output.stdout)
-        .unwrap_or_else(|error| panic!("it prints JSON: {error}: {output:?}"));
+    let output = run(home.path(), TWO_FAULTS, &["--json", "--report", &report_name]);
+    let json: Value =
+        serde_json::from_slice(&output.stdout).unwrap_or_else(|error| panic!("it prints JSON: {error}: {output:?}"));
     println!("{json:#}");
     assert_eq!(output.status.code(), Some(0), "{json:#}");
     let mut shape = Shape::default();
@@ -90,10 +86,7 @@ fn fault_scenario_passes_on_real_processes_and_its_report_lists_the_faults() {
     assert!(json["figures"]["elections"].as_u64() >= Some(1));
     assert!(json["figures"]["longest_gap_millis"].as_f64() > Some(100.0));
     let faults = json["faults"].as_array().expect("a list");
-    let words: Vec<&str> = faults
-        .iter()
-        .map(|fault| fault["words"].as_str().unwrap_or("nothing"))
-        .collect();
+    let words: Vec<&str> = faults.iter().map(|fault| fault["words"].as_str().unwrap_or("nothing")).collect();
     assert_eq!(words.len(), 2, "{words:?}");
     assert!(words[0].starts_with("kill leader (n"), "{words:?}");
     assert!(words[1].starts_with("isolate leader (n"), "{words:?}");
@@ -108,8 +101,7 @@ fn fault_scenario_passes_on_real_processes_and_its_report_lists_the_faults() {
     assert!(page.contains("SendMessage"));
 }
 
-const SLOW_DISKS: &str =
-    "run.seconds = 3\n[[fault]]\nkind = 'slow-disk'\ntarget = 'all'\nat = 0\nlasts = 3";
+const SLOW_DISKS: &str = "run.seconds = 3\n[[fault]]\nkind = 'slow-disk'\ntarget = 'all'\nat = 0\nlasts = 3";
 
 #[test]
 fn parameter_sweep_measures_each_value_and_links_each_report() {
@@ -124,10 +116,7 @@ fn parameter_sweep_measures_each_value_and_links_each_report() {
     assert_eq!(rows[1][..3], ["1", "7", "pass"]);
     assert_eq!(rows[2][..3], ["100", "7", "pass"]);
     assert_eq!(rows[0][5], "p99_millis");
-    assert!(
-        rows[2][5].parse::<f64>().expect("a number") >= 100.0,
-        "{csv}"
-    );
+    assert!(rows[2][5].parse::<f64>().expect("a number") >= 100.0, "{csv}");
     assert!(read("sweep.svg").contains(">fault 0 amount<"));
     let report = "sweep.runs/variant-2-seed-7.html";
     assert!(read("sweep.html").contains(report));
@@ -178,15 +167,9 @@ async fn scenario_on_an_existing_cluster_deletes_only_its_own_queues() {
 #[test]
 fn simulator_only_faults_are_rejected_on_real_processes() {
     let home = tempfile::tempdir().expect("a folder");
-    let rot = TWO_FAULTS.replace(
-        "\"isolate\"\ntarget = \"leader\"",
-        "\"bit-flip\"\ntarget = \"n1\"",
-    );
+    let rot = TWO_FAULTS.replace("\"isolate\"\ntarget = \"leader\"", "\"bit-flip\"\ntarget = \"n1\"");
     let refused = run(home.path(), &rot, &[]);
-    assert_refused(
-        &refused,
-        &["cannot have the faults bit-flip", "--engine sim"],
-    );
+    assert_refused(&refused, &["cannot have the faults bit-flip", "--engine sim"]);
     assert!(refused.stdout.is_empty(), "{refused:?}");
     let clocks = binary::run(&["run", "clocks"]);
     assert_refused(&clocks, &["clock-jump, clock-drift", "--engine sim"]);
@@ -195,19 +178,13 @@ fn simulator_only_faults_are_rejected_on_real_processes() {
 #[test]
 fn fault_with_an_impossible_target_or_time_is_rejected_before_the_run() {
     let home = tempfile::tempdir().expect("a folder");
-    let nobody = TWO_FAULTS.replace(
-        "\"isolate\"\ntarget = \"leader\"",
-        "\"kill\"\ntarget = \"n9\"",
-    );
+    let nobody = TWO_FAULTS.replace("\"isolate\"\ntarget = \"leader\"", "\"kill\"\ntarget = \"n9\"");
     let refused = run(home.path(), &nobody, &[]);
     assert_refused(&refused, &["kill cannot happen to n9", "n1, n2, n3"]);
     let refused = run(home.path(), "run.seconds = 5", &["--seconds", "0"]);
     assert_refused(&refused, &["nothing to judge"]);
     let refused = run(home.path(), TWO_FAULTS, &["--seconds", "2"]);
-    assert_refused(
-        &refused,
-        &["isolate of leader begins after 4 s", "use a longer run"],
-    );
+    assert_refused(&refused, &["isolate of leader begins after 4 s", "use a longer run"]);
 }
 
 #[test]
@@ -242,10 +219,7 @@ fn sim_engine_runs_the_simulator_program_or_explains_how_to_get_it() {
     let refused = run("/nowhere");
     assert_refused(
         &refused,
-        &[
-            "install the package zonemq-sim",
-            "`cargo install --locked --profile simulator --path sim`",
-        ],
+        &["install the package zonemq-sim", "`cargo install --locked --profile simulator --path sim`"],
     );
 
     let real = binary::run(&["run", "smoke", "--plant", "sync-skipped"]);

@@ -18,60 +18,27 @@ async fn send_signs_its_request_creates_a_queue_only_on_request_and_keeps_the_bo
     let cluster = TestCluster::start_with(&["--auth", "on", "--region", "eu-west-1"]);
     let body = "a&b=c + <ü>\r\n";
     for (words, says) in [
-        (
-            &["send", "orders", body][..],
-            "there is no queue orders: add --create",
-        ),
-        (
-            &["publish", "news", body],
-            "there is no topic news: add --create",
-        ),
-        (
-            &["send", "orders", body, "--create", "--delay", "901"],
-            "InvalidParameterValue",
-        ),
-        (
-            &["send", "orders", body, "--attribute", "colour"],
-            "NAME=VALUE",
-        ),
+        (&["send", "orders", body][..], "there is no queue orders: add --create"),
+        (&["publish", "news", body], "there is no topic news: add --create"),
+        (&["send", "orders", body, "--create", "--delay", "901"], "InvalidParameterValue"),
+        (&["send", "orders", body, "--attribute", "colour"], "NAME=VALUE"),
     ] {
         assert_usage_error(&cluster.zonemq(words), says);
     }
     let options = ["--delay", "60", "--attribute", "price:Number=12"];
     let id = cluster.stdout(&[&["send", "orders", body][..], &options].concat());
     let sent = &peek(&cluster, "orders")[0];
-    assert_eq!(
-        [&sent["id"], &sent["body"], &sent["state"]],
-        [id.trim(), body, "delayed"]
-    );
-    assert_eq!(
-        sent["message_attributes"],
-        json!({"price": {"data_type": "Number", "value": "12"}})
-    );
+    assert_eq!([&sent["id"], &sent["body"], &sent["state"]], [id.trim(), body, "delayed"]);
+    assert_eq!(sent["message_attributes"], json!({"price": {"data_type": "Number", "value": "12"}}));
 
     for _ in 0..2 {
         let mut command = binary::command();
-        command
-            .args(["send", "jobs.fifo", "--create", "--data"])
-            .arg(cluster.data());
-        let mut child = command
-            .stdin(Stdio::piped())
-            .stdout(Stdio::null())
-            .spawn()
-            .expect("it starts");
-        child
-            .stdin
-            .take()
-            .expect("a pipe")
-            .write_all(body.as_bytes())
-            .expect("it reads");
+        command.args(["send", "jobs.fifo", "--create", "--data"]).arg(cluster.data());
+        let mut child = command.stdin(Stdio::piped()).stdout(Stdio::null()).spawn().expect("it starts");
+        child.stdin.take().expect("a pipe").write_all(body.as_bytes()).expect("it reads");
         assert!(child.wait().expect("it ends").success());
     }
-    assert_eq!(
-        peek(&cluster, "jobs.fifo")[1]["body"],
-        body,
-        "the second is no duplicate"
-    );
+    assert_eq!(peek(&cluster, "jobs.fifo")[1]["body"], body, "the second is no duplicate");
     cluster.stdout(&["publish", "news.fifo", body, "--create"]);
 }
 

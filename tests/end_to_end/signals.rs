@@ -116,10 +116,7 @@ async fn up_waits_for_nodes_and_ports_that_are_about_to_be_released() {
     };
 
     let (up, lock) = (Up::start(&home, TERMINAL), home.path().join("data/up.pid"));
-    until("it has its lock", async || {
-        pid_in(&lock) == Some(pid_of(&up.0))
-    })
-    .await;
+    until("it has its lock", async || pid_in(&lock) == Some(pid_of(&up.0))).await;
     kill(node, Signal::SIGKILL).expect("it runs");
     stop(up);
 
@@ -147,10 +144,7 @@ async fn nodes_of_a_killed_up_stop_even_if_the_next_up_already_has_its_lock() {
     let mut next = Up::start(&home, TERMINAL);
     next.wait_until_ready();
     kill(pid, Signal::SIGCONT).expect("it runs");
-    until("it stops", async || {
-        node.process.try_wait().expect("a child").is_some()
-    })
-    .await;
+    until("it stops", async || node.process.try_wait().expect("a child").is_some()).await;
     kill(pid_of(&next.0), Signal::SIGTERM).expect("it runs");
     assert_eq!(next.0.wait().expect("a child").code(), Some(0));
 }

@@ -21,8 +21,7 @@ const REPEATS: usize = 10;
 
 /// Writes a program that runs zonemq with `sleeping_clock.c`. Returns it, and the file that the library reads.
 fn program_with_sleeping_clock(folder: &Path) -> (PathBuf, File) {
-    let [source, library, state, program] =
-        ["clock.c", "clock.so", "sleep", "zonemq"].map(|it| folder.join(it));
+    let [source, library, state, program] = ["clock.c", "clock.so", "sleep", "zonemq"].map(|it| folder.join(it));
     fs::write(&source, include_str!("sleeping_clock.c")).expect("written");
     let mut compiler = Command::new("cc");
     compiler.args(["-shared", "-fPIC", "-o"]).arg(&library);
@@ -62,10 +61,7 @@ async fn no_read_and_no_empty_receive_is_stale_after_the_leader_has_slept() {
     let sleeper = Api::of(&cluster, old.id);
     let receive = json!({"QueueUrl": orders.url, "WaitTimeSeconds": 0});
     let calls = [
-        (
-            request("GetQueueUrl", &json!({"QueueName": "created"})),
-            "/created",
-        ),
+        (request("GetQueueUrl", &json!({"QueueName": "created"})), "/created"),
         (request("ListQueues", &json!({})), "/created"),
         (request("ReceiveMessage", &receive), "\"sent\""),
     ];

@@ -22,26 +22,16 @@ async fn log_status_and_recording_say_why_leadership_has_left_a_slow_zone() {
             hand_over => break hand_over,
         }
     };
-    assert_eq!(
-        (&hand_over["from"], &hand_over["to"]),
-        (&json!(test.leader), &json!(cluster.leader().await))
-    );
+    assert_eq!((&hand_over["from"], &hand_over["to"]), (&json!(test.leader), &json!(cluster.leader().await)));
     let commit = hand_over["commit_millis"].as_u64().expect("a number");
-    assert!(
-        Some(commit / 2) >= hand_over["expected_millis"].as_u64(),
-        "{hand_over}"
-    );
+    assert!(Some(commit / 2) >= hand_over["expected_millis"].as_u64(), "{hand_over}");
 
     let reason = format!("estimated at {commit} ms or more on n{}", test.leader);
     let status = cluster.stdout(&["status"]);
     let status = status.split_whitespace().collect::<Vec<_>>().join(" ");
     let log = std::fs::read_to_string(cluster.node_folder(test.leader).join("node.log"));
     let recording = cluster.get_json(follower, "/console/recording").await;
-    for text in [
-        status,
-        log.expect("a log"),
-        recording["hand_overs"].to_string(),
-    ] {
+    for text in [status, log.expect("a log"), recording["hand_overs"].to_string()] {
         assert!(text.contains(&reason), "{text}");
     }
 }

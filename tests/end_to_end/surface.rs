@@ -20,12 +20,7 @@ use self::content::Content;
 fn commands_keep_their_flags_variables_and_exit_codes() {
     let mut lines = BTreeSet::new();
     // The help does not list the other names of a fault.
-    for command in [
-        "",
-        "fault clients-only",
-        "fault full-disk",
-        "fault throttle-disk",
-    ] {
+    for command in ["", "fault clients-only", "fault full-disk", "fault throttle-disk"] {
         commands::describe(command, &mut lines);
     }
     baseline::check("commands.txt", &lines);

@@ -39,11 +39,7 @@ async fn test_server_recreates_deleted_queues_at_once_and_is_empty_after_a_reset
     let response: Value = serde_json::from_str(&reset.expect("text")).expect("JSON");
     assert_eq!(response, json!({ "queues": 1, "topics": 1 }));
     let left = api.call("ListQueues", &json!({})).await.value();
-    assert_eq!(
-        left["QueueUrls"].as_array().map_or(0, Vec::len),
-        0,
-        "{left}"
-    );
+    assert_eq!(left["QueueUrls"].as_array().map_or(0, Vec::len), 0, "{left}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -114,10 +110,7 @@ async fn a_queue_of_another_region_is_found_by_its_name() {
     create("eu-west-2").await;
     let output = peek(&[]);
     let output = String::from_utf8_lossy(&output.stderr).into_owned();
-    assert!(
-        output.contains("eu-west-1") && output.contains("eu-west-2"),
-        "{output}"
-    );
+    assert!(output.contains("eu-west-1") && output.contains("eu-west-2"), "{output}");
     assert!(peek(&["--region", "eu-west-2"]).status.success());
 }
 
@@ -127,8 +120,7 @@ async fn chain_of_dead_letter_queues_from_a_template_keeps_its_settings() {
     let create = async |name: &str, next: &str| {
         let target = format!("arn:aws:sqs:us-east-1:000000000000:{next}");
         let policy = json!({"deadLetterTargetArn": target, "maxReceiveCount": 2}).to_string();
-        let attributes =
-            json!({"QueueName": name, "VisibilityTimeout": "120", "RedrivePolicy": policy});
+        let attributes = json!({"QueueName": name, "VisibilityTimeout": "120", "RedrivePolicy": policy});
         let input = json!({"QueueName": name, "Attributes": attributes});
         api.call("CreateQueue", &input).await.value()
     };
@@ -143,34 +135,23 @@ fn json_comes_before_all_warnings_and_a_failed_start_prints_them_too() {
     let folder = tempfile::tempdir().expect("a folder");
     let file = folder.path().join("queues.toml");
     let printed = |attributes: &str| {
-        let text = format!(
-            "[topics.events]\nsubscribers = {{ email = {{}}, emails = {{}} }}\n{attributes}"
-        );
+        let text = format!("[topics.events]\nsubscribers = {{ email = {{}}, emails = {{}} }}\n{attributes}");
         std::fs::write(&file, text).expect("written");
         let (reader, writer) = std::io::pipe().expect("a pipe");
         let mut server = binary::command()
-            .args(binary::words(
-                "test --local --port 0 --json --stop-with-input --hints off --queues",
-            ))
+            .args(binary::words("test --local --port 0 --json --stop-with-input --hints off --queues"))
             .arg(&file)
             .stdin(Stdio::piped())
             .stdout(writer.try_clone().expect("shared"))
             .stderr(writer)
             .spawn()
             .expect("it starts");
-        let lines: Vec<String> = BufReader::new(reader)
-            .lines()
-            .map_while(Result::ok)
-            .take(2)
-            .collect();
+        let lines: Vec<String> = BufReader::new(reader).lines().map_while(Result::ok).take(2).collect();
         server.wait().expect("it stops with its input");
         lines
     };
     let lines = printed("");
-    assert!(
-        lines[0].starts_with('{') && lines[1].contains("warning"),
-        "{lines:?}"
-    );
+    assert!(lines[0].starts_with('{') && lines[1].contains("warning"), "{lines:?}");
     let lines = printed("attributes = { SignatureVersion = 9 }");
     assert!(lines[0].contains("warning"), "{lines:?}");
 }

@@ -42,11 +42,7 @@ fn localhost() -> CertificateParams {
 fn issue(authority: &CertifiedIssuer<'_, KeyPair>, about: &CertificateParams) -> Issued {
     let key = KeyPair::generate().expect("a key");
     let certificate = about.signed_by(&key, authority).expect("a certificate");
-    Issued {
-        der: certificate.der().clone(),
-        certificate: certificate.pem(),
-        key: key.serialize_pem(),
-    }
+    Issued { der: certificate.der().clone(), certificate: certificate.pem(), key: key.serialize_pem() }
 }
 
 fn start_node(shown: &Issued) -> SingleNode {
@@ -93,15 +89,9 @@ async fn certificate_is_reloaded_without_failed_requests_once_its_key_matches() 
     trusting.resumption = Resumption::disabled();
     let tls = TlsConnector::from(Arc::new(trusting));
 
-    let (first, second) = (
-        issue(&authority, &localhost()),
-        issue(&authority, &localhost()),
-    );
+    let (first, second) = (issue(&authority, &localhost()), issue(&authority, &localhost()));
     let node = start_node(&first);
-    until("the node answers", async || {
-        call(node.api, &tls).await.is_ok()
-    })
-    .await;
+    until("the node answers", async || call(node.api, &tls).await.is_ok()).await;
 
     // These start a handshake, and then stall.
     let mut silent = Vec::new();
@@ -110,10 +100,7 @@ async fn certificate_is_reloaded_without_failed_requests_once_its_key_matches() 
         stream.write_all(&[0x16]).await.expect("written");
         silent.push(stream);
     }
-    let (stop, calls) = (
-        Arc::new(AtomicBool::new(false)),
-        Arc::new(AtomicUsize::new(0)),
-    );
+    let (stop, calls) = (Arc::new(AtomicBool::new(false)), Arc::new(AtomicUsize::new(0)));
     let callers: Vec<_> = (0..CALLERS)
         .map(|_| {
             let (stop, calls) = (stop.clone(), calls.clone());
@@ -130,10 +117,7 @@ async fn certificate_is_reloaded_without_failed_requests_once_its_key_matches() 
 
     replace(&node.file("cert"), &second.certificate);
     let refusal = "still using the previous certificate";
-    until("the node refuses what does not fit", async || {
-        node.count_in_log(refusal) > 0
-    })
-    .await;
+    until("the node refuses what does not fit", async || node.count_in_log(refusal) > 0).await;
     assert_eq!(call(node.api, &tls).await, Ok(first.der));
     replace(&node.file("key"), &second.key);
     let is_new = async || call(node.api, &tls).await == Ok(second.der.clone());
@@ -154,16 +138,12 @@ async fn certificate_expiry_is_reported_in_the_log_and_in_metrics() {
     about.not_before = date_time_ymd(2000, 1, 1);
     about.not_after = date_time_ymd(2001, 1, 1);
     let node = start_node(&issue(&authority(), &about));
-    until("the log tells of it", async || {
-        node.count_in_log("/cert expired on 2001-01-01, and clients reject it") == 1
-    })
-    .await;
+    until("the log tells of it", async || node.count_in_log("/cert expired on 2001-01-01, and clients reject it") == 1)
+        .await;
     let url = format!("http://{}/metrics", node.api);
     until("metrics tell of it", async || {
         let response = web::get(&url).await.ok();
-        let response = async { response?.text().await.ok() }
-            .await
-            .unwrap_or_default();
+        let response = async { response?.text().await.ok() }.await.unwrap_or_default();
         response.contains("\nzonemq_certificate_expiration_timestamp_seconds 978307200\n")
     })
     .await;
@@ -180,18 +160,12 @@ async fn commands_accept_https_endpoints_only_with_a_trusted_certificate() {
         let file = file.to_str().expect("UTF-8");
         zonemq_tests::binary::run(&[command, "--endpoint", &endpoint, "--ca", file])
     };
-    until("the node is healthy", async || {
-        run("health", &trusted).status.success()
-    })
-    .await;
+    until("the node is healthy", async || run("health", &trusted).status.success()).await;
     for command in ["health", "status", "peek", "top", "events"] {
         let output = run(command, &trusted);
         assert!(output.status.success(), "{command}: {output:?}");
         let error = String::from_utf8(run(command, &other).stderr).expect("UTF-8");
-        assert!(
-            error.contains("certificate is not trusted") && error.contains("--ca"),
-            "{command}: {error}"
-        );
+        assert!(error.contains("certificate is not trusted") && error.contains("--ca"), "{command}: {error}");
     }
 }
 

@@ -47,10 +47,7 @@ impl HttpEndpoint {
             .with_single_cert(vec![certified.cert.der().clone()], key.into());
         let tls = TlsAcceptor::from(Arc::new(config.expect("a certificate with its key")));
         let (server, address) = HttpEndpoint::start().await;
-        let server = HttpEndpoint {
-            tls: Some(tls),
-            ..server
-        };
+        let server = HttpEndpoint { tls: Some(tls), ..server };
         (server, address, certified.cert.pem())
     }
 
@@ -134,8 +131,7 @@ async fn http_and_https_subscribers_receive_published_messages() {
     let file = file.to_str().expect("a name");
     let cluster = TestCluster::start_with(&["--zones", "a", "--webhooks-ca", file]);
     slow_http_delivery_does_not_block_other_messages(&cluster).await;
-    https_endpoint_confirms_receives_unsubscribes_and_resubscribes(&cluster, &server, address)
-        .await;
+    https_endpoint_confirms_receives_unsubscribes_and_resubscribes(&cluster, &server, address).await;
 }
 
 async fn slow_http_delivery_does_not_block_other_messages(cluster: &TestCluster) {
@@ -194,11 +190,8 @@ async fn failed_http_delivery_is_retried_by_the_next_leader() {
     let (server, address) = HttpEndpoint::start().await;
     let topic = topics.create_topic("orders", &[]).await;
     let endpoint = format!("http://{address}/");
-    let at_once =
-        r#"{"healthyRetryPolicy":{"numRetries":100,"minDelayTarget":1,"maxDelayTarget":1}}"#;
-    topics
-        .subscribe(&topic, &endpoint, &[("DeliveryPolicy", at_once)])
-        .await;
+    let at_once = r#"{"healthyRetryPolicy":{"numRetries":100,"minDelayTarget":1,"maxDelayTarget":1}}"#;
+    topics.subscribe(&topic, &endpoint, &[("DeliveryPolicy", at_once)]).await;
     let asked = server.answer("200 OK").await;
     let secret = asked["Token"].as_str().expect("a token");
     let confirm = [("TopicArn", topic.as_str()), ("Token", secret)];
@@ -221,9 +214,7 @@ async fn rejected_message_is_not_posted_again_while_its_dead_letter_queue_is_ful
     let topic = topics.create_topic("orders", &[]).await;
     let redrive = format!(r#"{{"deadLetterTargetArn":"{}"}}"#, dead.arn().await);
     let endpoint = format!("http://{address}/");
-    topics
-        .subscribe(&topic, &endpoint, &[("RedrivePolicy", &redrive)])
-        .await;
+    topics.subscribe(&topic, &endpoint, &[("RedrivePolicy", &redrive)]).await;
     let asked = server.answer("200 OK").await;
     let link = asked["SubscribeURL"].as_str().expect("a link");
     assert_eq!(web::get(link).await.expect("an answer").status(), 200);
@@ -231,10 +222,7 @@ async fn rejected_message_is_not_posted_again_while_its_dead_letter_queue_is_ful
     topics.publish(&topic, "an order").await;
     let (call, _) = server.listener.accept().await.expect("a call");
     cluster.fault("disk-full", "n1");
-    until("sends are refused", async || {
-        other.message("probe").send().await.is_err()
-    })
-    .await;
+    until("sends are refused", async || other.message("probe").send().await.is_err()).await;
     answer_on(call, "404 Not Found").await;
     let log = cluster.node_folder(1).join("node.log");
     until("the dead letter is refused", async || {
@@ -265,9 +253,7 @@ async fn old_messages_of_an_endpoint_that_has_failed_for_an_hour_become_dead_let
     // No message runs out of attempts.
     let retries = r#"{"healthyRetryPolicy":{"numRetries":100}}"#;
     let attributes = [("RedrivePolicy", &*redrive), ("DeliveryPolicy", retries)];
-    topics
-        .subscribe(&topic, &format!("http://{address}/"), &attributes)
-        .await;
+    topics.subscribe(&topic, &format!("http://{address}/"), &attributes).await;
     let asked = server.answer("200 OK").await;
     let link = asked["SubscribeURL"].as_str().expect("a link");
     assert_eq!(web::get(link).await.expect("an answer").status(), 200);
@@ -287,8 +273,7 @@ async fn old_messages_of_an_endpoint_that_has_failed_for_an_hour_become_dead_let
     .await;
     while dead.counts().await.visible > 0 {
         for letter in dead.receive().await {
-            let envelope: Value =
-                serde_json::from_str(letter.body().expect("a body")).expect("JSON");
+            let envelope: Value = serde_json::from_str(letter.body().expect("a body")).expect("JSON");
             assert_eq!(envelope["Message"], "old");
             dead.delete(&letter).await;
         }
@@ -314,11 +299,7 @@ async fn https_endpoint_confirms_receives_unsubscribes_and_resubscribes(
     visit(&asked, "SubscribeURL").await;
 
     let texts = r#"{"default": "for all", "sqs": "for queues", "https": "for web servers"}"#;
-    let publish = [
-        ("TopicArn", topic.as_str()),
-        ("Message", texts),
-        ("MessageStructure", "json"),
-    ];
+    let publish = [("TopicArn", topic.as_str()), ("Message", texts), ("MessageStructure", "json")];
     topics.sns("Publish", &publish).await.ok();
     let response = server.answer("200 OK").await;
     assert_eq!(response["Message"], "for web servers");

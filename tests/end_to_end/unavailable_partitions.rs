@@ -29,36 +29,21 @@ async fn cluster_with_spread_queues() -> (TestCluster, Vec<Queue>) {
             let (client, url) = (cluster.client(node), queue.url.clone());
             Queue { client, url }.send("work").await;
         }
-        let is_counted =
-            |it: &Value| it["visible"] == MESSAGES && it["partitions"][1]["uncounted"] == false;
+        let is_counted = |it: &Value| it["visible"] == MESSAGES && it["partitions"][1]["uncounted"] == false;
         let report = until_listed(&cluster, 1, name, is_counted).await;
         assert_eq!(report["group"], home);
         assert!((1..MESSAGES).contains(&messages_in(&report, 1)), "{report}");
         queues.push(queue);
     }
     // Like the metrics, the count of an unavailable partition is that of the last periodic reading.
-    let is_full =
-        |it: &&str| it.starts_with("zonemq_messages{") && it.ends_with(&format!(" {MESSAGES}"));
-    let full = async || {
-        cluster
-            .get(1, "/metrics")
-            .await
-            .1
-            .lines()
-            .filter(is_full)
-            .count()
-    };
+    let is_full = |it: &&str| it.starts_with("zonemq_messages{") && it.ends_with(&format!(" {MESSAGES}"));
+    let full = async || cluster.get(1, "/metrics").await.1.lines().filter(is_full).count();
     until_seen("a reading of all messages", full, |it| *it == QUEUES.len()).await;
     (cluster, queues)
 }
 
 /// The entry of a queue in the console's list on this node, once it meets the condition.
-async fn until_listed(
-    cluster: &TestCluster,
-    node: u64,
-    name: &str,
-    is_so: impl Fn(&Value) -> bool,
-) -> Value {
+async fn until_listed(cluster: &TestCluster, node: u64, name: &str, is_so: impl Fn(&Value) -> bool) -> Value {
     let entry = async || {
         let list = cluster.get_json(node, "/admin/queues?partial=true").await;
         let all = list["queues"].as_array().expect("queues");
@@ -77,15 +62,11 @@ fn has_reason(report: &Value, end: &str) -> bool {
 fn messages_in(report: &Value, group: u32) -> u64 {
     let mut partitions = report["partitions"].as_array().expect("partitions").iter();
     let partition = partitions.find(|it| it["group"] == group);
-    partition
-        .and_then(|it| it["messages"].as_u64())
-        .expect("a count")
+    partition.and_then(|it| it["messages"].as_u64()).expect("a count")
 }
 
 async fn peek(cluster: &TestCluster, name: &str) -> (Vec<Value>, Value) {
-    let page = cluster
-        .get_json(1, &format!("/admin/queues/{name}/messages?limit=100"))
-        .await;
+    let page = cluster.get_json(1, &format!("/admin/queues/{name}/messages?limit=100")).await;
     let messages = page["messages"].as_array().expect("messages").iter();
     (messages.map(|it| it["id"].clone()).collect(), page)
 }
@@ -107,33 +88,18 @@ async fn peek_and_delete_by_id_use_the_available_partitions_and_name_the_others(
     }
     cluster.fault_nodes("kill", &SECOND_GROUP);
     for (name, all) in QUEUES.into_iter().zip(before) {
-        let report = until_listed(&cluster, 1, name, |it| {
-            has_reason(it, "counted as last seen")
-        })
-        .await;
+        let report = until_listed(&cluster, 1, name, |it| has_reason(it, "counted as last seen")).await;
         let (ids, page) = peek(&cluster, name).await;
         assert_eq!(ids.len() as u64, messages_in(&report, 1));
         assert_eq!(page["skipped_groups"], json!([2]));
         let printed = cluster.stdout(&["peek", name]);
-        assert!(
-            printed.contains(&format!("incomplete: {OUTAGE} (group 2)")),
-            "{printed}"
-        );
+        assert!(printed.contains(&format!("incomplete: {OUTAGE} (group 2)")), "{printed}");
 
-        assert_eq!(
-            delete(&cluster, name, &[&ids[0]]).await,
-            (200, r#"{"deleted":1}"#.to_owned())
-        );
-        let unreachable = all
-            .iter()
-            .find(|id| !ids.contains(id))
-            .expect("one in group 2");
+        assert_eq!(delete(&cluster, name, &[&ids[0]]).await, (200, r#"{"deleted":1}"#.to_owned()));
+        let unreachable = all.iter().find(|id| !ids.contains(id)).expect("one in group 2");
         let (status, text) = delete(&cluster, name, &[&ids[1], unreachable]).await;
         assert_eq!(status, 503);
-        assert!(
-            text.starts_with("messages deleted: 1. Not found: 1") && text.contains(OUTAGE),
-            "{text}"
-        );
+        assert!(text.starts_with("messages deleted: 1. Not found: 1") && text.contains(OUTAGE), "{text}");
         let left = async || peek(&cluster, name).await.0;
         until_seen(name, left, |left| *left == ids[2..]).await;
     }
@@ -144,48 +110,24 @@ async fn spread_queue_stays_listed_without_its_home_and_partial_counts_are_marke
     let (cluster, _) = cluster_with_spread_queues().await;
     cluster.fault_nodes("kill", &SECOND_GROUP);
     for name in QUEUES {
-        let listed = until_listed(&cluster, 1, name, |it| {
-            has_reason(it, "counted as last seen")
-        })
-        .await;
+        let listed = until_listed(&cluster, 1, name, |it| has_reason(it, "counted as last seen")).await;
         assert_eq!(listed["visible"], MESSAGES);
         let report = cluster.get_json(1, &format!("/admin/queues/{name}")).await;
-        assert_eq!(
-            (&report["group"], &report["condition"]),
-            (&listed["group"], &json!("partitions_unavailable"))
-        );
+        assert_eq!((&report["group"], &report["condition"]), (&listed["group"], &json!("partitions_unavailable")));
     }
     let counts = async |node| {
         let metrics = cluster.get(node, "/metrics").await.1;
-        let value = |start: &str| {
-            metrics
-                .lines()
-                .find(|it| it.starts_with(start))?
-                .rsplit(' ')
-                .next()?
-                .parse::<u64>()
-                .ok()
-        };
+        let value =
+            |start: &str| metrics.lines().find(|it| it.starts_with(start))?.rsplit(' ').next()?.parse::<u64>().ok();
         [value("zonemq_messages{"), value("zonemq_uncounted_groups")]
     };
     cluster.fault_nodes("restart", &[2]);
-    until_seen(
-        "the count of its peers",
-        async || counts(2).await,
-        |it| *it == [Some(MESSAGES), Some(0)],
-    )
-    .await;
+    until_seen("the count of its peers", async || counts(2).await, |it| *it == [Some(MESSAGES), Some(0)]).await;
     cluster.fault_nodes("kill", &[1, 2, 3]);
     // Now no node has seen group 2, and n4 has a replica of it that cannot apply its log.
     cluster.fault_nodes("restart", &[1, 2, 3, 4]);
-    for (node, name) in [1, 4]
-        .into_iter()
-        .flat_map(|node| QUEUES.map(|name| (node, name)))
-    {
-        let listed = until_listed(&cluster, node, name, |it| {
-            has_reason(it, "missing from the counts")
-        })
-        .await;
+    for (node, name) in [1, 4].into_iter().flat_map(|node| QUEUES.map(|name| (node, name))) {
+        let listed = until_listed(&cluster, node, name, |it| has_reason(it, "missing from the counts")).await;
         assert_eq!(listed["visible"], messages_in(&listed, 1));
         let partitions = listed["partitions"].as_array().expect("partitions").iter();
         let uncounted = partitions.filter(|it| it["uncounted"] == true);
@@ -198,10 +140,7 @@ async fn spread_queue_stays_listed_without_its_home_and_partial_counts_are_marke
 async fn status_shows_unavailable_partitions_once_and_a_change_until_it_has_reached_them() {
     let (cluster, queues) = cluster_with_spread_queues().await;
     cluster.fault_nodes("kill", &SECOND_GROUP);
-    let change = queues[0]
-        .client
-        .set_queue_attributes()
-        .queue_url(&queues[0].url);
+    let change = queues[0].client.set_queue_attributes().queue_url(&queues[0].url);
     let change = change.attributes(QueueAttributeName::VisibilityTimeout, "5");
     change.send().await.expect_err("a partition is down");
 
@@ -211,10 +150,7 @@ async fn status_shows_unavailable_partitions_once_and_a_change_until_it_has_reac
     };
     let pending = "settings or permissions of basket is stored in group 1, but has not reached queue group 2.";
     let outage = format!("Spread queues basket, dead: {OUTAGE}.");
-    let text = until_seen("status", status, |it| {
-        it.contains(pending) && it.contains(&outage)
-    })
-    .await;
+    let text = until_seen("status", status, |it| it.contains(pending) && it.contains(&outage)).await;
     assert_eq!(text.matches(OUTAGE).count(), 1, "{text}");
     let found = cluster.json(&["status"]);
     assert_eq!(
@@ -231,10 +167,7 @@ async fn status_shows_unavailable_partitions_once_and_a_change_until_it_has_reac
     }
 
     cluster.fault_json("heal");
-    until_seen("status", status, |it| {
-        !it.contains("has not reached") && !it.contains("unavailable")
-    })
-    .await;
+    until_seen("status", status, |it| !it.contains("has not reached") && !it.contains("unavailable")).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -32,14 +32,11 @@ struct Caller {
 
 impl Caller {
     async fn call(&self, asked: &Call) -> (u16, String) {
-        let Call {
-            operation, input, ..
-        } = asked;
+        let Call { operation, input, .. } = asked;
         let url = format!("http://{}/", self.node);
         let call = self.http.post(url).headers(self.headers.clone());
         let call = if asked.is_of_topics {
-            let input: BTreeMap<String, String> =
-                serde_json::from_value(input.clone()).expect("texts");
+            let input: BTreeMap<String, String> = serde_json::from_value(input.clone()).expect("texts");
             let mut form = format!("Action={operation}&Version=2010-03-31");
             for (name, value) in input {
                 // Writing to a string cannot fail.
@@ -60,11 +57,7 @@ impl Caller {
 
     /// The answer of SQS to a call that is allowed.
     async fn asked(&self, operation: &'static str, input: Value) -> Value {
-        let call = Call {
-            operation,
-            is_of_topics: false,
-            input,
-        };
+        let call = Call { operation, is_of_topics: false, input };
         let (status, answer) = self.call(&call).await;
         assert_eq!(status, 200, "{operation}: {answer}");
         serde_json::from_str(&answer).unwrap_or_default()
@@ -72,11 +65,7 @@ impl Caller {
 
     /// The answer of SNS to a call that is allowed.
     async fn asked_of_topics(&self, operation: &'static str, input: Value) -> String {
-        let call = Call {
-            operation,
-            is_of_topics: true,
-            input,
-        };
+        let call = Call { operation, is_of_topics: true, input };
         let (status, answer) = self.call(&call).await;
         assert_eq!(status, 200, "{operation}: {answer}");
         answer
@@ -86,9 +75,7 @@ impl Caller {
 /// All operations that the page names, and whether they are of SNS.
 fn operations() -> impl Iterator<Item = (&'static str, bool)> {
     let is_operation = |documented_access: &str| {
-        ["if the ", "never", "with the link"]
-            .iter()
-            .any(|it| documented_access.starts_with(it))
+        ["if the ", "never", "with the link"].iter().any(|it| documented_access.starts_with(it))
     };
     let rows = rows().filter(move |(_, _, cells)| cells.len() == 1 && is_operation(cells[0]));
     rows.flat_map(|(first, names, _)| {
@@ -111,9 +98,7 @@ struct Resources {
 impl Resources {
     async fn made_by(operator: &Caller) -> Resources {
         let create = async |name: &str| {
-            let made = operator
-                .asked("CreateQueue", json!({ "QueueName": name }))
-                .await;
+            let made = operator.asked("CreateQueue", json!({ "QueueName": name })).await;
             made["QueueUrl"].as_str().expect("a URL").to_owned()
         };
         let (queue, dead_letters) = (create("orders").await, create("dead").await);
@@ -142,20 +127,12 @@ impl Resources {
         let topic = arn("sns", "news");
         for (operation, input) in [
             ("CreateTopic", json!({ "Name": "news" })),
-            (
-                "Subscribe",
-                json!({ "TopicArn": topic, "Protocol": "sqs", "Endpoint": arn("sqs", "orders") }),
-            ),
+            ("Subscribe", json!({ "TopicArn": topic, "Protocol": "sqs", "Endpoint": arn("sqs", "orders") })),
         ] {
             operator.asked_of_topics(operation, input).await;
         }
-        let listed = operator
-            .asked_of_topics("ListSubscriptions", json!({}))
-            .await;
-        let subscription = listed
-            .split("<SubscriptionArn>")
-            .nth(1)
-            .expect("it is there");
+        let listed = operator.asked_of_topics("ListSubscriptions", json!({})).await;
+        let subscription = listed.split("<SubscriptionArn>").nth(1).expect("it is there");
         Resources {
             receipt: receipt.expect("a receipt").to_owned(),
             task: started["TaskHandle"].as_str().expect("a task").to_owned(),
@@ -180,91 +157,48 @@ impl Resources {
             operator.asked("SetQueueAttributes", set).await;
         }
         let policy = policy("SNS:*", &self.topic);
-        let set =
-            json!({ "TopicArn": self.topic, "AttributeName": "Policy", "AttributeValue": policy });
+        let set = json!({ "TopicArn": self.topic, "AttributeName": "Policy", "AttributeValue": policy });
         operator.asked_of_topics("SetTopicAttributes", set).await;
     }
 
     /// A request for each operation, in an order in which each could be done.
     fn requests(&self) -> Vec<Call> {
-        let asked = |is_of_topics| {
-            move |(operation, input)| Call {
-                operation,
-                is_of_topics,
-                input,
-            }
-        };
+        let asked = |is_of_topics| move |(operation, input)| Call { operation, is_of_topics, input };
         let of_queues = self.of_queues().into_iter().map(asked(false));
         let of_topics = self.of_topics().into_iter().map(asked(true));
         of_queues.chain(of_topics).collect()
     }
 
     fn of_queues(&self) -> Vec<(&'static str, Value)> {
-        let Resources {
-            queue,
-            dead_letters,
-            receipt,
-            task,
-            ..
-        } = self;
+        let Resources { queue, dead_letters, receipt, task, .. } = self;
         let source = arn("sqs", "dead");
         let hidden = json!({ "Id": "a", "ReceiptHandle": receipt, "VisibilityTimeout": 600 });
         let gone = json!({ "Id": "a", "ReceiptHandle": receipt });
         vec![
             ("GetQueueUrl", json!({ "QueueName": "orders" })),
-            (
-                "GetQueueAttributes",
-                json!({ "QueueUrl": queue, "AttributeNames": ["All"] }),
-            ),
-            (
-                "ListDeadLetterSourceQueues",
-                json!({ "QueueUrl": dead_letters }),
-            ),
-            (
-                "SendMessage",
-                json!({ "QueueUrl": queue, "MessageBody": "two" }),
-            ),
-            (
-                "SendMessageBatch",
-                json!({ "QueueUrl": queue, "Entries": [{ "Id": "a", "MessageBody": "three" }] }),
-            ),
+            ("GetQueueAttributes", json!({ "QueueUrl": queue, "AttributeNames": ["All"] })),
+            ("ListDeadLetterSourceQueues", json!({ "QueueUrl": dead_letters })),
+            ("SendMessage", json!({ "QueueUrl": queue, "MessageBody": "two" })),
+            ("SendMessageBatch", json!({ "QueueUrl": queue, "Entries": [{ "Id": "a", "MessageBody": "three" }] })),
             ("ReceiveMessage", json!({ "QueueUrl": queue })),
             (
                 "ChangeMessageVisibility",
                 json!({ "QueueUrl": queue, "ReceiptHandle": receipt, "VisibilityTimeout": 600 }),
             ),
-            (
-                "ChangeMessageVisibilityBatch",
-                json!({ "QueueUrl": queue, "Entries": [hidden] }),
-            ),
-            (
-                "DeleteMessageBatch",
-                json!({ "QueueUrl": queue, "Entries": [gone] }),
-            ),
-            (
-                "DeleteMessage",
-                json!({ "QueueUrl": queue, "ReceiptHandle": receipt }),
-            ),
+            ("ChangeMessageVisibilityBatch", json!({ "QueueUrl": queue, "Entries": [hidden] })),
+            ("DeleteMessageBatch", json!({ "QueueUrl": queue, "Entries": [gone] })),
+            ("DeleteMessage", json!({ "QueueUrl": queue, "ReceiptHandle": receipt })),
             ("PurgeQueue", json!({ "QueueUrl": queue })),
             ("ListQueues", json!({})),
-            (
-                "TagQueue",
-                json!({ "QueueUrl": queue, "Tags": { "a": "b" } }),
-            ),
+            ("TagQueue", json!({ "QueueUrl": queue, "Tags": { "a": "b" } })),
             ("ListQueueTags", json!({ "QueueUrl": queue })),
             ("UntagQueue", json!({ "QueueUrl": queue, "TagKeys": ["a"] })),
             (
                 "AddPermission",
                 json!({ "QueueUrl": queue, "Label": "a", "AWSAccountIds": ["222222222222"], "Actions": ["SendMessage"] }),
             ),
-            (
-                "RemovePermission",
-                json!({ "QueueUrl": queue, "Label": "a" }),
-            ),
-            (
-                "SetQueueAttributes",
-                json!({ "QueueUrl": queue, "Attributes": { "VisibilityTimeout": "40" } }),
-            ),
+            ("RemovePermission", json!({ "QueueUrl": queue, "Label": "a" })),
+            ("SetQueueAttributes", json!({ "QueueUrl": queue, "Attributes": { "VisibilityTimeout": "40" } })),
             ("ListMessageMoveTasks", json!({ "SourceArn": source })),
             ("CancelMessageMoveTask", json!({ "TaskHandle": task })),
             ("StartMessageMoveTask", json!({ "SourceArn": source })),
@@ -274,11 +208,7 @@ impl Resources {
     }
 
     fn of_topics(&self) -> Vec<(&'static str, Value)> {
-        let Resources {
-            topic,
-            subscription,
-            ..
-        } = self;
+        let Resources { topic, subscription, .. } = self;
         vec![
             ("GetTopicAttributes", json!({ "TopicArn": topic })),
             ("ListSubscriptionsByTopic", json!({ "TopicArn": topic })),
@@ -293,14 +223,8 @@ impl Resources {
                     "PublishBatchRequestEntries.member.1.Message": "one",
                 }),
             ),
-            (
-                "Subscribe",
-                json!({ "TopicArn": topic, "Protocol": "sqs", "Endpoint": arn("sqs", "orders") }),
-            ),
-            (
-                "GetSubscriptionAttributes",
-                json!({ "SubscriptionArn": subscription }),
-            ),
+            ("Subscribe", json!({ "TopicArn": topic, "Protocol": "sqs", "Endpoint": arn("sqs", "orders") })),
+            ("GetSubscriptionAttributes", json!({ "SubscriptionArn": subscription })),
             (
                 "SetSubscriptionAttributes",
                 json!({
@@ -313,15 +237,9 @@ impl Resources {
                 "SetTopicAttributes",
                 json!({ "TopicArn": topic, "AttributeName": "DisplayName", "AttributeValue": "News" }),
             ),
-            (
-                "TagResource",
-                json!({ "ResourceArn": topic, "Tags.member.1.Key": "a", "Tags.member.1.Value": "b" }),
-            ),
+            ("TagResource", json!({ "ResourceArn": topic, "Tags.member.1.Key": "a", "Tags.member.1.Value": "b" })),
             ("ListTagsForResource", json!({ "ResourceArn": topic })),
-            (
-                "UntagResource",
-                json!({ "ResourceArn": topic, "TagKeys.member.1": "a" }),
-            ),
+            ("UntagResource", json!({ "ResourceArn": topic, "TagKeys.member.1": "a" })),
             (
                 "AddPermission",
                 json!({
@@ -331,10 +249,7 @@ impl Resources {
                     "ActionName.member.1": "Publish",
                 }),
             ),
-            (
-                "RemovePermission",
-                json!({ "TopicArn": topic, "Label": "a" }),
-            ),
+            ("RemovePermission", json!({ "TopicArn": topic, "Label": "a" })),
             ("CreateTopic", json!({ "Name": "other" })),
             ("DeleteTopic", json!({ "TopicArn": topic })),
         ]
@@ -347,9 +262,8 @@ fn arn(service: &str, name: &str) -> String {
 
 /// What the page says of an operation without a signature.
 fn documented_access(operation: &str, is_of_topics: bool) -> &'static str {
-    let mut found = rows().filter(|(first, names, _)| {
-        first.starts_with("SNS: ") == is_of_topics && names.contains(&operation)
-    });
+    let mut found =
+        rows().filter(|(first, names, _)| first.starts_with("SNS: ") == is_of_topics && names.contains(&operation));
     let (_, _, cells) = found.next().expect(operation);
     cells[0]
 }
@@ -358,11 +272,7 @@ fn documented_access(operation: &str, is_of_topics: bool) -> &'static str {
 async fn unsigned_requests_succeed_only_where_a_policy_allows_them() {
     let cluster = TestCluster::start_with(&["--auth", "on", "--zones", "a"]);
     let node = cluster.api(1);
-    let caller = |node, headers| Caller {
-        node,
-        http: web::client(),
-        headers,
-    };
+    let caller = |node, headers| Caller { node, http: web::client(), headers };
     let operator = caller(node, console_session(&cluster, node).await);
     let stranger = caller(node, HeaderMap::new());
     let proxied = caller(proxy_to(node).await, HeaderMap::new());
@@ -373,10 +283,7 @@ async fn unsigned_requests_succeed_only_where_a_policy_allows_them() {
         // The link in a notification is its own authorization.
         let is_linked = documented_access(name, is_of_topics) == "with the link in a message";
         let mut asked = requests.iter().map(|it| (it.operation, it.is_of_topics));
-        assert!(
-            is_linked || asked.any(|it| it == (name, is_of_topics)),
-            "{name} is not tried"
-        );
+        assert!(is_linked || asked.any(|it| it == (name, is_of_topics)), "{name} is not tried");
     }
     for request in &requests {
         for caller in [&stranger, &proxied] {

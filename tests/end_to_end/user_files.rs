@@ -45,10 +45,7 @@ fn elasticmq_config_loads_includes_and_warns_once_per_adjusted_setting() {
     fs::write(config.join("more.conf"), more).expect("a file");
     let mut with = with_queues(home.path(), "config/X.CONF");
     let output = with.env("TRIES", "5000").output().expect("it runs");
-    assert_eq!(
-        queue_names(&output),
-        ["bills.fifo", "failed", "orders", "unpaid.fifo"]
-    );
+    assert_eq!(queue_names(&output), ["bills.fifo", "failed", "orders", "unpaid.fifo"]);
     let warnings = errors(&output);
     assert_eq!(warnings.lines().count(), 8, "{warnings}");
     let of_size = "warning: config/X.CONF, line 5: the queue orders: maximum-message-size";
@@ -58,19 +55,11 @@ fn elasticmq_config_loads_includes_and_warns_once_per_adjusted_setting() {
 #[test]
 fn setting_that_keeps_messages_stops_a_temporary_cluster() {
     let home = tempfile::tempdir().expect("a folder");
-    fs::write(
-        home.path().join("e.conf"),
-        "queues.a {}\nmessages-storage.enabled = true",
-    )
-    .expect("a file");
+    fs::write(home.path().join("e.conf"), "queues.a {}\nmessages-storage.enabled = true").expect("a file");
     let mut test = binary::command();
-    test.args(["test", "--port=0", "--stop-with-input"])
-        .env("PERSISTENCE", "1");
+    test.args(["test", "--port=0", "--stop-with-input"]).env("PERSISTENCE", "1");
     for (mut command, named) in [
-        (
-            with_queues(home.path(), "e.conf"),
-            "e.conf, line 2: messages-storage.enabled = true asks",
-        ),
+        (with_queues(home.path(), "e.conf"), "e.conf, line 2: messages-storage.enabled = true asks"),
         (test, "the variable PERSISTENCE asks"),
     ] {
         let output = command.output().expect("it runs");
@@ -85,9 +74,7 @@ fn queue_file_can_be_read_from_a_pipe() {
     let (reader, mut writer) = std::io::pipe().expect("a pipe");
     writer.write_all(b"[queues.orders]").expect("written");
     drop(writer);
-    let output = with_queues(home.path(), "/dev/stdin")
-        .stdin(reader)
-        .output();
+    let output = with_queues(home.path(), "/dev/stdin").stdin(reader).output();
     assert_eq!(queue_names(&output.expect("it runs")), ["orders"]);
     let left = fs::read_dir(home.path()).expect("a folder").count();
     assert_eq!(left, 0, "the copy is removed");
@@ -115,10 +102,7 @@ fn endless_input_file_is_rejected_with_the_size_limit() {
         (&format!("{node} --cluster-key /dev/zero"), 16),
         (&format!("{node} --kms-keys /dev/zero"), 16),
         (&format!("{node} --webhooks-ca /dev/zero"), 16),
-        (
-            &format!("{node} --tls-cert /dev/zero --tls-key /dev/zero"),
-            1,
-        ),
+        (&format!("{node} --tls-cert /dev/zero --tls-key /dev/zero"), 1),
     ] {
         let mut command = zonemq(home.path(), words);
         command.env("AWS_SHARED_CREDENTIALS_FILE", "/dev/zero");
@@ -137,12 +121,7 @@ fn escape_codes_in_a_file_do_not_reach_the_terminal() {
     let history = json!({"at": 1, "event": red}).to_string();
     fs::write(home.path().join("h"), history).expect("a file");
     fs::write(home.path().join("a.toml"), "\"\\u001b[31m\" = 1").expect("a file");
-    for words in [
-        "check h",
-        "run a.toml",
-        "up --port 0 --queues a.toml",
-        &format!("check {red}"),
-    ] {
+    for words in ["check h", "run a.toml", "up --port 0 --queues a.toml", &format!("check {red}")] {
         let shown = errors(&zonemq(home.path(), words).output().expect("it runs"));
         assert!(shown.contains("\\u001b[31m"), "{words:?}: {shown:?}");
         assert!(!shown.contains(['\u{1b}', '\u{9b}']), "{shown:?}");
@@ -166,25 +145,16 @@ fn error_points_out_a_trailing_comment_in_an_environment_variable() {
         ("ZONEMQ_CLUSTER", "orders # of the shop"),
         ("ZONEMQ_ID", "1\t#first"),
         ("ZONEMQ_BOOTSTRAP", "true # only here"),
-        (
-            "ZONEMQ_MEMBERS",
-            "1=a@127.0.0.1:1/127.0.0.1:2 # one, for now",
-        ),
+        ("ZONEMQ_MEMBERS", "1=a@127.0.0.1:1/127.0.0.1:2 # one, for now"),
     ] {
         let refusal = node_with(home.path(), name, value);
-        assert!(
-            refusal.starts_with(&format!("zonemq: {name} is")),
-            "{refusal}"
-        );
+        assert!(refusal.starts_with(&format!("zonemq: {name} is")), "{refusal}");
         assert!(refusal.ends_with("on a line of its own\n"), "{refusal}");
     }
     let identity = json!({"cluster": "orders # old", "id": 7, "zone": "a"});
     fs::write(home.path().join("identity.json"), identity.to_string()).expect("a file");
     let of_old_node = node_with(home.path(), "ZONEMQ_CLUSTER", "orders # old");
-    assert!(
-        of_old_node.starts_with("zonemq: warning: "),
-        "{of_old_node}"
-    );
+    assert!(of_old_node.starts_with("zonemq: warning: "), "{of_old_node}");
     assert_eq!(of_old_node.lines().count(), 2, "it goes on: {of_old_node}");
 }
 
@@ -230,20 +200,14 @@ fn no_output_replaces_a_source_file() {
             assert!(fs::read(file).expect("readable") == source, "{words}");
         }
         assert!(!output.status.success(), "{words}");
-        assert!(
-            errors(&output).contains("would replace"),
-            "{words}: {output:?}"
-        );
+        assert!(errors(&output).contains("would replace"), "{words}: {output:?}");
     }
 }
 
 #[test]
 fn file_into_which_a_key_is_printed_is_closed_to_other_users() {
     let home = tempfile::tempdir().expect("a folder");
-    for (words, name) in [
-        ("cluster-key", "cluster.key"),
-        ("keys root --cluster-key cluster.key", "root.env"),
-    ] {
+    for (words, name) in [("cluster-key", "cluster.key"), ("keys root --cluster-key cluster.key", "root.env")] {
         let file = File::create(home.path().join(name)).expect("a file");
         let open = fs::Permissions::from_mode(0o644);
         file.set_permissions(open).expect("its mode is set");

@@ -17,11 +17,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// `zonemq with`, using this folder for its temporary files.
 fn with(temporary: &Path, arguments: &[&str]) -> Command {
     let mut command = binary::command();
-    command
-        .arg("with")
-        .args(arguments)
-        .env("TMPDIR", temporary)
-        .stdin(Stdio::null());
+    command.arg("with").args(arguments).env("TMPDIR", temporary).stdin(Stdio::null());
     command
 }
 
@@ -50,10 +46,7 @@ fn wrapped_command_gets_the_sdk_variables_and_its_exit_code_is_returned() {
     assert_eq!(output.status.code(), Some(7), "{output:?}");
     let stdout = stdout_of(&output);
     assert!(stdout.starts_with("http://127.0.0.1:"), "{stdout}");
-    assert!(
-        stdout.ends_with(" us-east-1\n"),
-        "nothing leads elsewhere: {stdout}"
-    );
+    assert!(stdout.ends_with(" us-east-1\n"), "nothing leads elsewhere: {stdout}");
     assert!(is_empty(temporary.path()));
 }
 
@@ -65,10 +58,7 @@ fn only_the_sqs_and_sns_endpoint_variables_are_replaced() {
     command.args(&names);
     command.envs(names.iter().map(|name| (name, "http://other")));
     let stdout = stdout_of(&command.output().expect("it runs"));
-    let stays: Vec<bool> = stdout
-        .lines()
-        .map(|value| value == "http://other")
-        .collect();
+    let stays: Vec<bool> = stdout.lines().map(|value| value == "http://other").collect();
     assert_eq!(stays, [true, true, false, false], "{stdout}");
 }
 
@@ -82,10 +72,7 @@ fn sts_endpoint_that_up_has_printed_is_replaced_but_that_of_an_emulator_stays() 
         (old, "test", true),
         ("http://127.0.0.1:2", "zonemq", true),
     ] {
-        let mut command = with(
-            temporary.path(),
-            &["--", "printenv", "AWS_ENDPOINT_URL_STS"],
-        );
+        let mut command = with(temporary.path(), &["--", "printenv", "AWS_ENDPOINT_URL_STS"]);
         command.env("AWS_ENDPOINT_URL_STS", old);
         command.env("AWS_ENDPOINT_URL_SQS", sqs);
         let output = command.env("AWS_ACCESS_KEY_ID", key).output();
@@ -97,15 +84,10 @@ fn sts_endpoint_that_up_has_printed_is_replaced_but_that_of_an_emulator_stays() 
 
 #[test]
 fn killed_or_missing_command_leaves_no_temporary_files() {
-    for (command, code) in [
-        (&["sh", "-c", "kill -KILL $$"][..], 137),
-        (&["no-such-command"], 127),
-    ] {
+    for (command, code) in [(&["sh", "-c", "kill -KILL $$"][..], 137), (&["no-such-command"], 127)] {
         let temporary = folder();
         let arguments = [&["--"], command].concat();
-        let output = with(temporary.path(), &arguments)
-            .output()
-            .expect("it runs");
+        let output = with(temporary.path(), &arguments).output().expect("it runs");
         assert_eq!(output.status.code(), Some(code), "{output:?}");
         assert!(is_empty(temporary.path()), "{command:?}");
     }
@@ -142,9 +124,7 @@ fn queues_from_a_queue_file_exist_before_the_command_starts() {
     let file = file.display().to_string();
     let zonemq = binary::path().display().to_string();
     let arguments = ["--queues", &file, "--", &zonemq, "peek", "--json"];
-    let output = with(temporary.path(), &arguments)
-        .output()
-        .expect("it runs");
+    let output = with(temporary.path(), &arguments).output().expect("it runs");
     let json: serde_json::Value = serde_json::from_str(&stdout_of(&output)).expect("JSON");
     let queues = json["queues"].as_array().into_iter().flatten();
     let names: Vec<_> = queues.map(|queue| queue["name"].clone()).collect();
@@ -159,24 +139,14 @@ fn own_keys_and_region_take_effect_and_what_may_mislead_the_command_is_named() {
     let queue = "[queues.orders]\nattributes = { KmsMasterKeyId = 'alias/old' }\n";
     std::fs::write(&queues, queue).expect("writable");
     let mut command = with(temporary.path(), &["--region", "eu-west-1"]);
-    command
-        .arg("--kms-keys")
-        .arg(keys)
-        .arg("--queues")
-        .arg(queues);
-    command
-        .args(["--", "sh", "-c", "echo $AWS_REGION; $0 send orders m"])
-        .arg(binary::path());
+    command.arg("--kms-keys").arg(keys).arg("--queues").arg(queues);
+    command.args(["--", "sh", "-c", "echo $AWS_REGION; $0 send orders m"]).arg(binary::path());
     command.env("ZONEMQ_KMS_KEYS", "other-keys");
     command.env("ORDERS", "http://localhost:9879/000000000000/orders");
     let output = command.output().expect("it runs");
     assert_eq!(stdout_of(&output), "eu-west-1\n");
     let errors = binary::errors(&output);
-    for text in [
-        "ZONEMQ_KMS_KEYS is ignored",
-        "ORDERS is the URL of a queue at localhost:9879",
-        "disabled",
-    ] {
+    for text in ["ZONEMQ_KMS_KEYS is ignored", "ORDERS is the URL of a queue at localhost:9879", "disabled"] {
         assert!(errors.contains(text), "{errors}");
     }
 }
@@ -187,17 +157,10 @@ fn aws_cli_gets_the_endpoint_of_the_cluster_only_for_its_services() {
     let aws = programs.path().join("aws");
     std::fs::write(&aws, "#!/bin/sh\necho \"${1%=http://*}\"\n").expect("writable");
     std::fs::set_permissions(aws, PermissionsExt::from_mode(0o755)).expect("it is ours");
-    let calls =
-        "aws --cli-binary-format raw sqs x; aws sts x; aws s3 ls; aws sns x --endpoint-url own";
+    let calls = "aws --cli-binary-format raw sqs x; aws sts x; aws s3 ls; aws sns x --endpoint-url own";
     let mut command = with(temporary.path(), &["--", "/bin/sh", "-c", calls]);
-    let output = command
-        .env("PATH", programs.path())
-        .output()
-        .expect("it runs");
-    assert_eq!(
-        stdout_of(&output),
-        "--endpoint-url\n--endpoint-url\ns3\nsns\n"
-    );
+    let output = command.env("PATH", programs.path()).output().expect("it runs");
+    assert_eq!(stdout_of(&output), "--endpoint-url\n--endpoint-url\ns3\nsns\n");
 }
 
 #[test]
@@ -215,60 +178,26 @@ fn aws_that_calls_the_next_one_in_path_does_not_find_a_wrapper_again() {
     }
     // The script waits until any server responds there.
     let emulator = TestCluster::start_with(&["--zones", "a"]);
-    let words = format!(
-        "--init-scripts init.sh --other-services http://{} -- aws --version",
-        emulator.api(1)
-    );
+    let words = format!("--init-scripts init.sh --other-services http://{} -- aws --version", emulator.api(1));
     let mut command = with(temporary.path(), &binary::words(&words));
-    command.env(
-        "PATH",
-        std::env::join_paths([shims.path(), system.path()]).expect("paths"),
-    );
-    let output = command
-        .current_dir(system.path())
-        .output()
-        .expect("it runs");
+    command.env("PATH", std::env::join_paths([shims.path(), system.path()]).expect("paths"));
+    let output = command.current_dir(system.path()).output().expect("it runs");
     assert!(stdout_of(&output).ends_with(" --version\n"), "{output:?}");
-    assert!(
-        binary::errors(&output).contains("s3 ls --endpoint-url http://127.0.0.1:"),
-        "{output:?}"
-    );
+    assert!(binary::errors(&output).contains("s3 ls --endpoint-url http://127.0.0.1:"), "{output:?}");
 }
 
 #[test]
 fn awslocal_is_redirected_only_for_sqs_and_sns() {
     let (temporary, tools) = (folder(), folder());
     let awslocal = tools.path().join("awslocal");
-    std::fs::write(
-        &awslocal,
-        "#!/bin/sh\necho \"$*\" | sed \"s|$AWS_ENDPOINT_URL_SQS|HERE|\"\n",
-    )
-    .expect("written");
-    std::fs::set_permissions(&awslocal, std::fs::Permissions::from_mode(0o755))
-        .expect("it is ours");
-    let path = format!(
-        "{}:{}",
-        tools.path().display(),
-        std::env::var("PATH").expect("it is set")
-    );
+    std::fs::write(&awslocal, "#!/bin/sh\necho \"$*\" | sed \"s|$AWS_ENDPOINT_URL_SQS|HERE|\"\n").expect("written");
+    std::fs::set_permissions(&awslocal, std::fs::Permissions::from_mode(0o755)).expect("it is ours");
+    let path = format!("{}:{}", tools.path().display(), std::env::var("PATH").expect("it is set"));
     let calls = "for it in sqs sns sts s3; do awslocal $it; done";
-    let output = with(temporary.path(), &["--", "sh", "-c", calls])
-        .env("PATH", path)
-        .output()
-        .expect("it runs");
-    assert_eq!(
-        String::from_utf8_lossy(&output.stdout),
-        "--endpoint-url=HERE sqs\n--endpoint-url=HERE sns\nsts\ns3\n"
-    );
-    let by_path = with(
-        temporary.path(),
-        &["--", &awslocal.to_string_lossy(), "sqs"],
-    )
-    .output();
-    assert_eq!(
-        by_path.expect("it runs").stdout,
-        b"--endpoint-url=HERE sqs\n"
-    );
+    let output = with(temporary.path(), &["--", "sh", "-c", calls]).env("PATH", path).output().expect("it runs");
+    assert_eq!(String::from_utf8_lossy(&output.stdout), "--endpoint-url=HERE sqs\n--endpoint-url=HERE sns\nsts\ns3\n");
+    let by_path = with(temporary.path(), &["--", &awslocal.to_string_lossy(), "sqs"]).output();
+    assert_eq!(by_path.expect("it runs").stdout, b"--endpoint-url=HERE sqs\n");
 }
 
 #[test]
@@ -279,15 +208,9 @@ fn queue_file_may_name_a_later_queue_and_warns_of_settings_for_localstack() {
         queues.z = {}"#;
     std::fs::write(home.path().join("q.toml"), file).expect("written");
     let mut up = binary::command();
-    up.args(binary::words(
-        "test --local --port 0 --json --stop-with-input --queues q.toml",
-    ))
-    .current_dir(&home);
+    up.args(binary::words("test --local --port 0 --json --stop-with-input --queues q.toml")).current_dir(&home);
     up.env("AWS_DEFAULT_REGION", "eu-west-1");
-    let piped = up
-        .stdin(Stdio::piped())
-        .stdout(Stdio::piped())
-        .stderr(Stdio::piped());
+    let piped = up.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
     let mut up = piped.spawn().expect("it starts");
     let ready = std::io::Read::read_exact(up.stdout.as_mut().expect("piped"), &mut [0]);
     let errors = binary::errors(&up.wait_with_output().expect("it ends"));

@@ -6,13 +6,8 @@ use std::process::{Command, Output, Stdio};
 use std::sync::LazyLock;
 
 /// These name no cluster. With the last two, all tests can be run with queue groups.
-const INHERITED: [&str; 5] = [
-    "ZONEMQ_BIN",
-    "ZONEMQ_SIM_BIN",
-    "ZONEMQ_LOG",
-    "ZONEMQ_QUEUE_GROUPS",
-    "ZONEMQ_SPREAD_QUEUES",
-];
+const INHERITED: [&str; 5] =
+    ["ZONEMQ_BIN", "ZONEMQ_SIM_BIN", "ZONEMQ_LOG", "ZONEMQ_QUEUE_GROUPS", "ZONEMQ_SPREAD_QUEUES"];
 
 /// The path in `ZONEMQ_BIN`, or else the `zonemq` that cargo built in the profile of the running executable.
 pub fn path() -> &'static Path {
@@ -50,8 +45,7 @@ pub fn command_of(program: impl AsRef<OsStr>) -> Command {
     let mut command = Command::new(program);
     for (name, _) in std::env::vars_os() {
         let text = name.to_string_lossy();
-        if (text.starts_with("ZONEMQ_") || text.starts_with("AWS_")) && !INHERITED.contains(&&*text)
-        {
+        if (text.starts_with("ZONEMQ_") || text.starts_with("AWS_")) && !INHERITED.contains(&&*text) {
             command.env_remove(name);
         }
     }
@@ -65,11 +59,7 @@ pub fn run(arguments: &[&str]) -> Output {
 
 /// Runs another program to its end.
 pub fn run_of(program: &Path, arguments: &[&str]) -> Output {
-    command_of(program)
-        .args(arguments)
-        .stdin(Stdio::null())
-        .output()
-        .expect("zonemq can be started")
+    command_of(program).args(arguments).stdin(Stdio::null()).output().expect("zonemq can be started")
 }
 
 /// The arguments in a command line that needs no quotes.

@@ -6,9 +6,7 @@ use std::time::Duration;
 use aws_sdk_sqs::Client;
 use aws_sdk_sqs::config::retry::RetryConfig;
 use aws_sdk_sqs::config::timeout::TimeoutConfig;
-use aws_sdk_sqs::config::{
-    BehaviorVersion, Config, Credentials, Region, StalledStreamProtectionConfig,
-};
+use aws_sdk_sqs::config::{BehaviorVersion, Config, Credentials, Region, StalledStreamProtectionConfig};
 
 use crate::queue::Queue;
 
@@ -41,12 +39,7 @@ fn any_key() -> Credentials {
     Credentials::new("zonemq", "zonemq", None, None, "tests")
 }
 
-fn client(
-    api: SocketAddr,
-    request_timeout: Duration,
-    retries: RetryConfig,
-    key: Credentials,
-) -> Client {
+fn client(api: SocketAddr, request_timeout: Duration, retries: RetryConfig, key: Credentials) -> Client {
     let config = Config::builder()
         .behavior_version(BehaviorVersion::latest())
         .region(Region::new("us-east-1"))
@@ -54,11 +47,7 @@ fn client(
         .endpoint_url(format!("http://{api}"))
         .http_client(aws_smithy_http_client::Builder::new().build_http())
         .retry_config(retries)
-        .timeout_config(
-            TimeoutConfig::builder()
-                .operation_timeout(request_timeout)
-                .build(),
-        )
+        .timeout_config(TimeoutConfig::builder().operation_timeout(request_timeout).build())
         .stalled_stream_protection(StalledStreamProtectionConfig::disabled())
         .build();
     Client::from_conf(config)

@@ -95,10 +95,7 @@ pub struct NodeStatus {
 impl Status {
     /// The leader with the highest term.
     pub fn leader(&self) -> Option<&NodeStatus> {
-        self.nodes
-            .iter()
-            .filter(|node| node.role.as_deref() == Some("leader"))
-            .max_by_key(|node| node.term)
+        self.nodes.iter().filter(|node| node.role.as_deref() == Some("leader")).max_by_key(|node| node.term)
     }
 
     /// Whether all nodes are in the leader's term, and have applied its committed entries.
@@ -106,11 +103,9 @@ impl Status {
         let Some(leader) = self.leader() else {
             return false;
         };
-        self.nodes.iter().all(|node| {
-            node.role.is_some()
-                && node.term == leader.term
-                && node.applied_index >= leader.committed_index
-        })
+        self.nodes
+            .iter()
+            .all(|node| node.role.is_some() && node.term == leader.term && node.applied_index >= leader.committed_index)
     }
 }
 
@@ -143,21 +138,13 @@ impl TestCluster {
     /// The same with one node in each of these zones.
     pub fn started_in_zones(program: &Path, zones: &str) -> TestCluster {
         let cluster = TestCluster::at(Home::temporary());
-        let started = cluster.run(
-            program,
-            &["up", "--port", "0", "--detach", "--zones", zones],
-        );
+        let started = cluster.run(program, &["up", "--port", "0", "--detach", "--zones", zones]);
         assert!(started.status.success(), "up: {started:?}");
         cluster
     }
 
     fn at(home: Home) -> TestCluster {
-        TestCluster {
-            home,
-            up: None,
-            ports: None,
-            apis: Mutex::default(),
-        }
+        TestCluster { home, up: None, ports: None, apis: Mutex::default() }
     }
 
     /// Starts a cluster that has lost its majority. It is ready once `zonemq recover` has run with these arguments.
@@ -200,9 +187,7 @@ impl TestCluster {
                 }
             }
         });
-        is_ready
-            .recv_timeout(START_TIMEOUT)
-            .expect("`zonemq up` says that the cluster is ready");
+        is_ready.recv_timeout(START_TIMEOUT).expect("`zonemq up` says that the cluster is ready");
     }
 
     /// Stops the cluster gracefully; its data stays.
@@ -277,9 +262,7 @@ impl TestCluster {
             let (_, text) = self.get(node.id, "/metrics").await;
             let is_it = |line: &&str| line.split(['{', ' ']).next() == Some(name);
             let values = text.lines().filter(is_it);
-            sum += values
-                .filter_map(|line| line.rsplit(' ').next()?.parse::<f64>().ok())
-                .sum::<f64>();
+            sum += values.filter_map(|line| line.rsplit(' ').next()?.parse::<f64>().ok()).sum::<f64>();
         }
         sum
     }
@@ -315,10 +298,7 @@ impl TestCluster {
     /// Runs a command that prints an access key, and returns its id and secret.
     pub fn access_key(&self, words: &[&str]) -> (String, String) {
         let printed = self.stdout(words);
-        let values: Vec<&str> = printed
-            .lines()
-            .filter_map(|line| line.split('=').nth(1))
-            .collect();
+        let values: Vec<&str> = printed.lines().filter_map(|line| line.split('=').nth(1)).collect();
         (values[0].to_owned(), values[1].to_owned())
     }
 
@@ -360,8 +340,7 @@ impl TestCluster {
 
     /// Waits until all nodes have applied all that any of them has, and returns the status.
     pub async fn caught_up(&self) -> Status {
-        self.wait_until("all nodes caught up", Status::all_caught_up)
-            .await
+        self.wait_until("all nodes caught up", Status::all_caught_up).await
     }
 
     /// Polls the status until the condition holds, and returns it.
@@ -377,9 +356,7 @@ impl TestCluster {
 
     /// Waits for a leader, and returns its id.
     pub async fn leader(&self) -> u64 {
-        let status = self
-            .wait_until("a node leads", |status| status.leader().is_some())
-            .await;
+        let status = self.wait_until("a node leads", |status| status.leader().is_some()).await;
         status.leader().expect("just seen").id
     }
 
@@ -395,12 +372,7 @@ impl TestCluster {
 
     /// Clients of all nodes but this one.
     pub fn clients_except(&self, id: u64) -> Vec<Client> {
-        self.status()
-            .nodes
-            .iter()
-            .filter(|node| node.id != id)
-            .map(|node| client::connect(node.api))
-            .collect()
+        self.status().nodes.iter().filter(|node| node.id != id).map(|node| client::connect(node.api)).collect()
     }
 
     /// The folder of the cluster.

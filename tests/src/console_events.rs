@@ -29,10 +29,7 @@ impl ClusterViews {
         let answer = web::get(format!("http://{address}/console/events")).await;
         let answer = answer.expect("the node answers");
         assert_eq!(answer.status(), 200);
-        ClusterViews {
-            answer,
-            part: String::new(),
-        }
+        ClusterViews { answer, part: String::new() }
     }
 
     /// Waits for the next view.
@@ -58,10 +55,7 @@ impl ClusterViews {
             if condition(&view) {
                 return view;
             }
-            assert!(
-                Instant::now() < deadline,
-                "not within the time: {what}: {view:#}"
-            );
+            assert!(Instant::now() < deadline, "not within the time: {what}: {view:#}");
         }
     }
 }

@@ -47,10 +47,7 @@ async fn drain_by_one(client: &Client, queue_url: &str) -> Vec<(String, String)>
                     .build()
                     .expect("a whole entry"),
             );
-            received.push((
-                message.message_id.expect("an id"),
-                message.body.expect("a body"),
-            ));
+            received.push((message.message_id.expect("an id"), message.body.expect("a body")));
         }
         let deleted = delete.send().await.expect("a delete succeeds");
         assert!(deleted.failed.is_empty(), "{:?}", deleted.failed);
@@ -59,37 +56,22 @@ async fn drain_by_one(client: &Client, queue_url: &str) -> Vec<(String, String)>
 
 /// Asserts that each acknowledged message was received exactly once and unchanged, and that nothing else was received.
 pub fn assert_exactly_as_sent(acknowledged: &[Acknowledged], received: &[(String, String)]) {
-    let sent: BTreeMap<&str, &str> = acknowledged
-        .iter()
-        .map(|sent| (sent.message_id.as_str(), sent.body.as_str()))
-        .collect();
-    assert_eq!(
-        sent.len(),
-        acknowledged.len(),
-        "every message has its own id"
-    );
+    let sent: BTreeMap<&str, &str> =
+        acknowledged.iter().map(|sent| (sent.message_id.as_str(), sent.body.as_str())).collect();
+    assert_eq!(sent.len(), acknowledged.len(), "every message has its own id");
     let mut came_out = BTreeMap::new();
     for (id, body) in received {
         let before = came_out.insert(id.as_str(), body.as_str());
         assert!(before.is_none(), "{body:?} ({id}) came out twice");
     }
-    let lost: Vec<_> = sent
-        .iter()
-        .filter(|(id, body)| came_out.get(*id) != Some(body))
-        .collect();
+    let lost: Vec<_> = sent.iter().filter(|(id, body)| came_out.get(*id) != Some(body)).collect();
     assert!(lost.is_empty(), "lost or changed: {lost:?}");
-    let unknown: Vec<_> = came_out
-        .iter()
-        .filter(|(id, _)| !sent.contains_key(*id))
-        .collect();
+    let unknown: Vec<_> = came_out.iter().filter(|(id, _)| !sent.contains_key(*id)).collect();
     assert!(unknown.is_empty(), "never acknowledged: {unknown:?}");
 }
 
 /// Asserts that no message is visible, in flight or delayed.
 pub async fn assert_empty(client: &Client, queue_url: &str) {
-    let queue = Queue {
-        client: client.clone(),
-        url: queue_url.to_owned(),
-    };
+    let queue = Queue { client: client.clone(), url: queue_url.to_owned() };
     assert_eq!(queue.counts().await, Counts::NONE);
 }

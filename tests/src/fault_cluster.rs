@@ -33,12 +33,7 @@ impl FaultCluster {
         let url = create_queue(&cluster.client(1), "work").await;
         let status = cluster.caught_up().await;
         let leader = status.leader().expect("a leader").id;
-        FaultCluster {
-            cluster,
-            url,
-            leader,
-            followers: all_but(leader),
-        }
+        FaultCluster { cluster, url, leader, followers: all_but(leader) }
     }
 
     /// A client of a node, with a timeout for each request.
@@ -52,8 +47,7 @@ impl FaultCluster {
         let began = Instant::now();
         let request = client.send_message().queue_url(&self.url);
         let sent = request.message_body("m").send().await;
-        sent.map(|_| began.elapsed())
-            .map_err(|error| DisplayErrorContext(&error).to_string())
+        sent.map(|_| began.elapsed()).map_err(|error| DisplayErrorContext(&error).to_string())
     }
 
     /// The sorted latencies of this many successful sends through a node.
@@ -125,8 +119,7 @@ impl FaultCluster {
 
     /// Removes a fault, given the JSON of its injection.
     pub fn undo(&self, fault: &Value) {
-        self.cluster
-            .fault_json(&format!("undo {}", fault["number"]));
+        self.cluster.fault_json(&format!("undo {}", fault["number"]));
     }
 
     /// Sends through the leader, and asserts that this node does not apply the messages.

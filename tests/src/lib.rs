@@ -3,10 +3,7 @@
 //! Start with [`cluster::TestCluster`], which runs the built `zonemq` program as a user would. [`client`] creates SDK
 //! clients that never retry, and [`raw_http`] talks to a node without an SDK.
 
-#![allow(
-    missing_docs,
-    reason = "a comment on plain data would only repeat its name"
-)]
+#![allow(missing_docs, reason = "a comment on plain data would only repeat its name")]
 
 pub mod benchmark;
 pub mod binary;

@@ -27,38 +27,23 @@ impl Counts {
 
     /// Only visible messages.
     pub const fn visible(visible: u64) -> Counts {
-        Counts {
-            visible,
-            in_flight: 0,
-            delayed: 0,
-        }
+        Counts { visible, in_flight: 0, delayed: 0 }
     }
 }
 
 impl Queue {
     /// Creates a queue with these attributes.
-    pub async fn create(
-        client: &Client,
-        name: &str,
-        attributes: &[(QueueAttributeName, &str)],
-    ) -> Queue {
+    pub async fn create(client: &Client, name: &str, attributes: &[(QueueAttributeName, &str)]) -> Queue {
         let mut create = client.create_queue().queue_name(name);
         for (attribute, value) in attributes {
             create = create.attributes(attribute.clone(), *value);
         }
         let created = create.send().await.expect("a queue can be created");
-        Queue {
-            client: client.clone(),
-            url: created.queue_url.expect("a created queue has a URL"),
-        }
+        Queue { client: client.clone(), url: created.queue_url.expect("a created queue has a URL") }
     }
 
     /// Creates a FIFO queue with these additional attributes.
-    pub async fn create_fifo(
-        client: &Client,
-        name: &str,
-        attributes: &[(QueueAttributeName, &str)],
-    ) -> Queue {
+    pub async fn create_fifo(client: &Client, name: &str, attributes: &[(QueueAttributeName, &str)]) -> Queue {
         let fifo = [(QueueAttributeName::FifoQueue, "true")];
         Queue::create(client, name, &[&fifo[..], attributes].concat()).await
     }
@@ -66,10 +51,7 @@ impl Queue {
     /// The same queue through another client.
     #[must_use]
     pub fn through(&self, client: &Client) -> Queue {
-        Queue {
-            client: client.clone(),
-            url: self.url.clone(),
-        }
+        Queue { client: client.clone(), url: self.url.clone() }
     }
 
     /// A request builder for a send.
@@ -101,11 +83,7 @@ impl Queue {
     /// A short poll for up to ten messages.
     pub async fn receive(&self) -> Vec<Message> {
         let receive = self.receiver().max_number_of_messages(10).send();
-        receive
-            .await
-            .expect("received")
-            .messages
-            .unwrap_or_default()
+        receive.await.expect("received").messages.unwrap_or_default()
     }
 
     /// A short poll that must return exactly one message.

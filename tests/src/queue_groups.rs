@@ -16,10 +16,7 @@ impl Status {
     pub fn are_groups_placed(&self) -> bool {
         let is_placed = |group: &QueueGroup| {
             let has_voters = group.voters == group.wanted.iter().copied().collect();
-            group.leader.is_some()
-                && has_voters
-                && group.learners.is_empty()
-                && group.behind.is_empty()
+            group.leader.is_some() && has_voters && group.learners.is_empty() && group.behind.is_empty()
         };
         !self.queue_groups.is_empty() && self.queue_groups.iter().all(is_placed)
     }
@@ -28,8 +25,7 @@ impl Status {
 impl TestCluster {
     /// Waits until all queue groups are placed, and returns the status.
     pub async fn groups_placed(&self) -> Status {
-        self.wait_until("groups are placed", Status::are_groups_placed)
-            .await
+        self.wait_until("groups are placed", Status::are_groups_placed).await
     }
 
     /// Waits until each node knows of this many spread queues. A follower learns of one up to a heartbeat after
@@ -51,9 +47,7 @@ impl TestCluster {
         self.fault("restart", "n3");
         self.groups_placed().await;
         // The directory follows a moment later.
-        while self.get_json(self.leader().await, "/admin/status").await["bootstraps_queue_groups"]
-            == true
-        {
+        while self.get_json(self.leader().await, "/admin/status").await["bootstraps_queue_groups"] == true {
             self.caught_up().await;
         }
     }
@@ -99,10 +93,7 @@ pub struct FilledQueues(Vec<(String, Outcome)>);
 impl FilledQueues {
     /// The number of messages in all of them.
     pub fn messages(&self) -> u64 {
-        self.0
-            .iter()
-            .map(|(_, sent)| sent.acknowledged.len() as u64)
-            .sum()
+        self.0.iter().map(|(_, sent)| sent.acknowledged.len() as u64).sum()
     }
 
     /// Drains the queues, which must contain exactly the acknowledged messages.

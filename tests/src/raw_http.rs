@@ -31,10 +31,7 @@ impl Api {
 
     /// The API at this address.
     pub fn at(address: SocketAddr) -> Api {
-        Api {
-            http: web::client(),
-            address,
-        }
+        Api { http: web::client(), address }
     }
 
     /// A client that claims this access key, region and service. Its signatures are not valid.
@@ -44,10 +41,7 @@ impl Api {
         let claim = format!("AWS4-HMAC-SHA256 Credential={scope}, SignedHeaders=host, Signature=0");
         let headers = HeaderMap::from_iter([(AUTHORIZATION, claim.parse().expect("a header"))]);
         let http = web::builder().default_headers(headers);
-        Api {
-            http: http.build().expect("a client"),
-            address: self.address,
-        }
+        Api { http: http.build().expect("a client"), address: self.address }
     }
 
     /// A call in AWS JSON.
@@ -112,20 +106,9 @@ impl Api {
     }
 
     /// Subscribes a queue's ARN or a URL to a topic, and returns the ARN of the subscription.
-    pub async fn subscribe(
-        &self,
-        topic: &str,
-        endpoint: &str,
-        attributes: &[(&str, &str)],
-    ) -> String {
-        let protocol = endpoint
-            .split_once("://")
-            .map_or("sqs", |(scheme, _)| scheme);
-        let parameters = [
-            ("TopicArn", topic),
-            ("Protocol", protocol),
-            ("Endpoint", endpoint),
-        ];
+    pub async fn subscribe(&self, topic: &str, endpoint: &str, attributes: &[(&str, &str)]) -> String {
+        let protocol = endpoint.split_once("://").map_or("sqs", |(scheme, _)| scheme);
+        let parameters = [("TopicArn", topic), ("Protocol", protocol), ("Endpoint", endpoint)];
         let subscribed = self.sns_with_attributes("Subscribe", &parameters, attributes);
         subscribed.await.ok().element("SubscriptionArn").to_owned()
     }
@@ -237,11 +220,7 @@ impl Answer {
     pub fn assert_json_error(&self, shape: &str, code: &str, status: u16) {
         assert_eq!(self.status, status, "{self:#?}");
         assert_eq!(self.header("content-type"), JSON);
-        assert_eq!(
-            self.header("x-amzn-query-error"),
-            format!("{code};Sender"),
-            "{self:#?}"
-        );
+        assert_eq!(self.header("x-amzn-query-error"), format!("{code};Sender"), "{self:#?}");
         let body: Value = serde_json::from_str(&self.body).expect("JSON");
         let actual = body["__type"].as_str().expect("a type");
         assert_eq!(actual.rsplit('#').next(), Some(shape), "{self:#?}");

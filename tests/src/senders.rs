@@ -53,12 +53,7 @@ impl Senders {
                     let number = NEXT_BODY.fetch_add(1, Ordering::Relaxed);
                     // Non-ASCII characters show that every byte is preserved.
                     let body = format!("message {number} · naïve ✓");
-                    let sent = client
-                        .send_message()
-                        .queue_url(&queue_url)
-                        .message_body(&body)
-                        .send()
-                        .await;
+                    let sent = client.send_message().queue_url(&queue_url).message_body(&body).send().await;
                     let mut seen = lock(&seen);
                     match sent {
                         Ok(answer) => seen.acknowledged.push(Acknowledged {
@@ -72,12 +67,7 @@ impl Senders {
                 }
             });
         }
-        Senders {
-            tasks,
-            stop,
-            seen,
-            acknowledgements,
-        }
+        Senders { tasks, stop, seen, acknowledgements }
     }
 
     /// Runs `count` senders until this many sends are acknowledged.
@@ -91,20 +81,13 @@ impl Senders {
     pub async fn acknowledge(&mut self, more: usize) {
         const WITHIN: Duration = Duration::from_mins(1);
         let goal = *self.acknowledgements.borrow() + more;
-        tokio::time::timeout(
-            WITHIN,
-            self.acknowledgements.wait_for(|count| *count >= goal),
-        )
-        .await
-        .unwrap_or_else(|_| {
-            let seen = lock(&self.seen);
-            panic!(
-                "{} of {goal} sends were acknowledged; errors: {:?}",
-                seen.acknowledged.len(),
-                seen.errors
-            )
-        })
-        .expect("the senders send");
+        tokio::time::timeout(WITHIN, self.acknowledgements.wait_for(|count| *count >= goal))
+            .await
+            .unwrap_or_else(|_| {
+                let seen = lock(&self.seen);
+                panic!("{} of {goal} sends were acknowledged; errors: {:?}", seen.acknowledged.len(), seen.errors)
+            })
+            .expect("the senders send");
     }
 
     /// Lets each sender finish its last send, and returns the results.
@@ -119,16 +102,8 @@ impl Senders {
 impl Outcome {
     /// The longest gap between two acknowledgements, starting with the last one before `since`.
     pub fn longest_gap(&self, since: Instant) -> Duration {
-        let first = self
-            .acknowledged
-            .iter()
-            .rposition(|acknowledged| acknowledged.at <= since)
-            .unwrap_or_default();
-        self.acknowledged[first..]
-            .windows(2)
-            .map(|pair| pair[1].at - pair[0].at)
-            .max()
-            .unwrap_or_default()
+        let first = self.acknowledged.iter().rposition(|acknowledged| acknowledged.at <= since).unwrap_or_default();
+        self.acknowledged[first..].windows(2).map(|pair| pair[1].at - pair[0].at).max().unwrap_or_default()
     }
 }
 

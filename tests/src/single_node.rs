@@ -25,11 +25,7 @@ impl SingleNode {
     }
 
     /// The same, with another destination for the log than a file in its folder.
-    pub fn start_with_log(
-        arguments: &[&str],
-        files: &[(&str, &str)],
-        log: Option<Stdio>,
-    ) -> SingleNode {
+    pub fn start_with_log(arguments: &[&str], files: &[(&str, &str)], log: Option<Stdio>) -> SingleNode {
         let home = tempfile::tempdir().expect("a folder");
         let free = || TcpListener::bind("127.0.0.1:0").expect("a free port");
         let [api, peer] = [free(), free()].map(|port| port.local_addr().expect("an address"));

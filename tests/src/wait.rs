@@ -14,11 +14,7 @@ pub async fn until(what: &str, is_so: impl AsyncFnMut() -> bool) {
 }
 
 /// Polls a value until it meets the condition, and returns it.
-pub async fn until_seen<T: Debug>(
-    what: &str,
-    mut look: impl AsyncFnMut() -> T,
-    is_so: impl Fn(&T) -> bool,
-) -> T {
+pub async fn until_seen<T: Debug>(what: &str, mut look: impl AsyncFnMut() -> T, is_so: impl Fn(&T) -> bool) -> T {
     let deadline = Instant::now() + TIMEOUT;
     loop {
         let seen = look().await;

@@ -9,11 +9,7 @@ pub const FUNCTIONS_PATH: &str = "/admin/functions";
 
 /// Such as `function charge`. A pipe is reported like a function named `pipe orders`, which no function can be.
 pub fn title(name: &str) -> String {
-    if name.starts_with("pipe ") {
-        name.to_owned()
-    } else {
-        format!("function {name}")
-    }
+    if name.starts_with("pipe ") { name.to_owned() } else { format!("function {name}") }
 }
 
 /// The body of a `POST`. A `GET` returns the same without calls.

@@ -46,11 +46,7 @@ pub struct LargeQueue {
 }
 
 fn size(bytes: u64) -> String {
-    if bytes >= 10 << 20 {
-        format!("{} MiB", bytes >> 20)
-    } else {
-        format!("{} KiB", bytes >> 10)
-    }
+    if bytes >= 10 << 20 { format!("{} MiB", bytes >> 20) } else { format!("{} KiB", bytes >> 10) }
 }
 
 impl MemoryUse {
@@ -71,15 +67,8 @@ impl MemoryUse {
 
     /// Sentences about these nodes, if any needs attention.
     pub fn warnings<'m>(nodes: impl IntoIterator<Item = (u64, &'m MemoryUse)>) -> Vec<String> {
-        let mut nodes: Vec<_> = nodes
-            .into_iter()
-            .filter(|(_, it)| it.needs_attention())
-            .collect();
-        let paused: BTreeSet<u64> = nodes
-            .iter()
-            .flat_map(|(_, it)| &it.paused_nodes)
-            .copied()
-            .collect();
+        let mut nodes: Vec<_> = nodes.into_iter().filter(|(_, it)| it.needs_attention()).collect();
+        let paused: BTreeSet<u64> = nodes.iter().flat_map(|(_, it)| &it.paused_nodes).copied().collect();
         // Their figures are out of date.
         nodes.retain(|(node, _)| !paused.contains(node));
         let Some((node, fullest)) = nodes.iter().rev().max_by_key(|(_, it)| it.percent()) else {
@@ -93,13 +82,17 @@ impl MemoryUse {
         )];
         if !paused.is_empty() {
             let paused = names(&paused.into_iter().collect::<Vec<_>>());
-            sentences.push(format!("Replication to {paused} is paused, because they do not fit into the memory budget there."));
+            sentences.push(format!(
+                "Replication to {paused} is paused, because they do not fit into the memory budget there."
+            ));
         }
         sentences.push(match nodes.iter().map(|(_, it)| it.refused_queues).max() {
             _ if nodes.iter().any(|(_, it)| it.refuses_all) => "Sends are refused, even to empty queues.".to_owned(),
             Some(1) => "Sends to the largest queue are refused.".to_owned(),
             Some(count @ 2..) => format!("Sends to the {count} largest queues are refused."),
-            _ => format!("From {REFUSAL_PERCENT} % on a majority of the nodes, sends to the largest queues are refused."),
+            _ => {
+                format!("From {REFUSAL_PERCENT} % on a majority of the nodes, sends to the largest queues are refused.")
+            }
         });
         if fullest.refused_queues > 0 && fullest.percent() < SLOWDOWN_END_PERCENT {
             sentences.push(format!(
@@ -108,9 +101,7 @@ impl MemoryUse {
         }
         let largest = &fullest.largest_queues;
         let queues = largest.iter().filter(|it| it.subscription.is_none());
-        let queues: Vec<_> = queues
-            .map(|it| format!("{} ({})", it.name, size(it.bytes)))
-            .collect();
+        let queues: Vec<_> = queues.map(|it| format!("{} ({})", it.name, size(it.bytes))).collect();
         sentences.extend(largest.iter().filter_map(|it| {
             Some(format!(
                 "Messages for an HTTP endpoint take {}. Repair the endpoint, or drop them with its subscription: \
@@ -143,21 +134,13 @@ mod tests {
                 capacity_bytes: 100 << 20,
                 used_bytes: bytes,
                 refused_queues,
-                largest_queues: vec![LargeQueue {
-                    name: "audit".to_owned(),
-                    bytes,
-                    ..LargeQueue::default()
-                }],
+                largest_queues: vec![LargeQueue { name: "audit".to_owned(), bytes, ..LargeQueue::default() }],
                 ..MemoryUse::default()
             };
             MemoryUse::warnings([(1, &MemoryUse::default()), (2, &memory)]).join(" ")
         };
         assert_eq!(said(64, 0), "");
-        for part in [
-            "65 % of the memory that n2 has",
-            "From 80 %",
-            "Largest queues: audit (65 MiB).",
-        ] {
+        for part in ["65 % of the memory that n2 has", "From 80 %", "Largest queues: audit (65 MiB)."] {
             assert!(said(65, 0).contains(part), "{part}");
         }
         assert!(said(85, 3).contains("Sends to the 3 largest queues are refused."));
@@ -168,16 +151,10 @@ mod tests {
     fn backlog_of_an_http_endpoint_is_named_by_its_subscription_and_cannot_be_purged() {
         let memory = MemoryUse {
             refused_queues: 1,
-            largest_queues: vec![LargeQueue {
-                subscription: Some("arn:1".to_owned()),
-                ..LargeQueue::default()
-            }],
+            largest_queues: vec![LargeQueue { subscription: Some("arn:1".to_owned()), ..LargeQueue::default() }],
             ..MemoryUse::default()
         };
         let said = MemoryUse::warnings([(1, &memory)]).join(" ");
-        assert!(
-            said.contains("--subscription-arn arn:1") && !said.contains("purge"),
-            "{said}"
-        );
+        assert!(said.contains("--subscription-arn arn:1") && !said.contains("purge"), "{said}");
     }
 }

@@ -123,9 +123,8 @@ impl TimelineEvent {
     fn put_failures_after_receives(life: &mut [TimelineEvent]) {
         let (mut at, mut is_delivered) = (0, false);
         while let Some(event) = life.get(at) {
-            let is_its_receive = |it: &TimelineEvent| {
-                it.event == "received" && it.at_millis <= event.at_millis + FAILURE_SKEW_MILLIS
-            };
+            let is_its_receive =
+                |it: &TimelineEvent| it.event == "received" && it.at_millis <= event.at_millis + FAILURE_SKEW_MILLIS;
             if event.event != TimelineEvent::FAILED {
                 is_delivered |= event.event == "received";
             } else if !std::mem::take(&mut is_delivered)
@@ -365,14 +364,8 @@ mod tests {
 
     #[test]
     fn failed_call_follows_its_receive_although_its_clock_is_early() {
-        let life = [
-            (0, "sent"),
-            (10, "received"),
-            (1010, "returned"),
-            (1010, "received"),
-            (8, "failed"),
-            (1007, "failed"),
-        ];
+        let life =
+            [(0, "sent"), (10, "received"), (1010, "returned"), (1010, "received"), (8, "failed"), (1007, "failed")];
         let life = life.map(|(at_millis, event)| TimelineEvent {
             at_millis,
             event: event.to_owned(),
@@ -380,10 +373,7 @@ mod tests {
         });
         let merged = TimelineEvent::merged(life.to_vec(), None);
         let events: Vec<&str> = merged.iter().map(|it| it.event.as_str()).collect();
-        assert_eq!(
-            events.join(" "),
-            "sent received failed returned received failed"
-        );
+        assert_eq!(events.join(" "), "sent received failed returned received failed");
         assert!(merged.is_sorted_by_key(|it| it.at_millis));
     }
 }

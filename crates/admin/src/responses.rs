@@ -120,22 +120,12 @@ impl Status {
             memory.largest_queues.clear();
         }
         for replica in self.replicas.iter_mut().flatten() {
-            replica
-                .contents
-                .iter_mut()
-                .for_each(|it| it.queue_names.clear());
-            replica
-                .pending_changes
-                .changes
-                .iter_mut()
-                .for_each(|it| it.queue = None);
+            replica.contents.iter_mut().for_each(|it| it.queue_names.clear());
+            replica.pending_changes.changes.iter_mut().for_each(|it| it.queue = None);
         }
         if let Some(spread) = &mut self.spread {
             spread.queue_names.clear();
-            spread
-                .in_own_group
-                .iter_mut()
-                .for_each(|it| it.queue_names.clear());
+            spread.in_own_group.iter_mut().for_each(|it| it.queue_names.clear());
         }
     }
 }

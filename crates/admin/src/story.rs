@@ -98,39 +98,31 @@ fn with_unknown_attempts(events: Vec<TimelineEvent>) -> Vec<TimelineEvent> {
 
 fn deliveries(life: &[TimelineEvent], awaited: &[&Subscriber]) -> Vec<Delivery> {
     let reported = life.iter().filter_map(|event| {
-        let delivery = Delivery {
-            subscriber: event.subscriber.clone()?,
-            outcome: event.outcome?,
-            says: event.says.clone(),
-        };
+        let delivery =
+            Delivery { subscriber: event.subscriber.clone()?, outcome: event.outcome?, says: event.says.clone() };
         Some((event, delivery))
     });
     let (calls, copies): (Vec<_>, Vec<_>) = reported.partition(|(event, _)| event.is_call());
     let mut all: BTreeMap<String, Delivery> = BTreeMap::new();
     // A new leader may repeat a delivery. The subscriber has the message whatever it answers then.
-    let has_it =
-        |it: &Delivery| matches!(it.outcome, CopyOutcome::Delivered | CopyOutcome::Accepted);
+    let has_it = |it: &Delivery| matches!(it.outcome, CopyOutcome::Delivered | CopyOutcome::Accepted);
     for (_, delivery) in copies {
         if !all.get(&delivery.subscriber.id).is_some_and(has_it) {
             all.insert(delivery.subscriber.id.clone(), delivery);
         }
     }
     for subscriber in awaited {
-        all.entry(subscriber.id.clone())
-            .or_insert_with(|| Delivery {
-                subscriber: Subscriber::clone(subscriber),
-                outcome: CopyOutcome::Waiting,
-                says: format!("queued for {}", subscriber.name),
-            });
+        all.entry(subscriber.id.clone()).or_insert_with(|| Delivery {
+            subscriber: Subscriber::clone(subscriber),
+            outcome: CopyOutcome::Waiting,
+            says: format!("queued for {}", subscriber.name),
+        });
     }
     let mut all: Vec<Delivery> = all.into_values().collect();
     for it in &mut all {
         if it.outcome == CopyOutcome::Waiting && !awaited.contains(&&it.subscriber) {
             it.outcome = CopyOutcome::Unknown;
-            it.says = format!(
-                "no longer waits for {}, with no known outcome",
-                it.subscriber.name
-            );
+            it.says = format!("no longer waits for {}, with no known outcome", it.subscriber.name);
         } else if it.outcome == CopyOutcome::Accepted
             && let Some((_, call)) = calls.iter().rfind(|(_, call)| is_call_of(call, it))
         {
@@ -146,11 +138,7 @@ fn is_call_of(call: &Delivery, delivery: &Delivery) -> bool {
     alias.is_some_and(|it| it.is_empty() || it.starts_with(':'))
 }
 
-fn missing(
-    nodes: &[(u64, Option<NodeEvents>)],
-    first: Option<&TimelineEvent>,
-    is_awaited: bool,
-) -> Option<String> {
+fn missing(nodes: &[(u64, Option<NodeEvents>)], first: Option<&TimelineEvent>, is_awaited: bool) -> Option<String> {
     let names = |is_meant: &dyn Fn(Option<&NodeEvents>) -> bool| {
         let those = nodes.iter().filter(|(_, part)| is_meant(part.as_ref()));
         let names: Vec<String> = those.map(|(id, _)| format!("n{id}")).collect();
@@ -164,9 +152,7 @@ fn missing(
         return (first.is_some() || is_awaited).then(|| why.to_owned());
     };
     let later = names(&|part| part.is_some_and(|it| it.life_since_millis > Some(first.at_millis)))?;
-    Some(format!(
-        "Events may be missing: {later} restarted or dropped older events since this history began."
-    ))
+    Some(format!("Events may be missing: {later} restarted or dropped older events since this history began."))
 }
 
 #[cfg(test)]
@@ -175,46 +161,28 @@ mod tests {
     use crate::messages::Attempt;
 
     fn hook() -> Subscriber {
-        Subscriber {
-            name: "http://hook".to_owned(),
-            id: "7".to_owned(),
-        }
+        Subscriber { name: "http://hook".to_owned(), id: "7".to_owned() }
     }
 
     fn event(at_millis: u64, event: &str) -> TimelineEvent {
-        TimelineEvent {
-            at_millis,
-            event: event.to_owned(),
-            says: event.to_owned(),
-            ..TimelineEvent::default()
-        }
+        TimelineEvent { at_millis, event: event.to_owned(), says: event.to_owned(), ..TimelineEvent::default() }
     }
 
     fn attempt(number: u32, outcome: CopyOutcome) -> TimelineEvent {
         TimelineEvent {
             subscriber: Some(hook()),
             outcome: Some(outcome),
-            attempt: Some(Attempt {
-                number,
-                ..Attempt::default()
-            }),
+            attempt: Some(Attempt { number, ..Attempt::default() }),
             ..event(10 * u64::from(number), "attempt")
         }
     }
 
     fn part(life: &[TimelineEvent], since: u64, waits_for: &[Subscriber]) -> NodeEvents {
-        NodeEvents {
-            life: life.to_vec(),
-            life_since_millis: Some(since),
-            waits_for: waits_for.to_vec(),
-        }
+        NodeEvents { life: life.to_vec(), life_since_millis: Some(since), waits_for: waits_for.to_vec() }
     }
 
     fn story(parts: Vec<NodeEvents>) -> Story {
-        Story::of(
-            &Vec::from_iter((1..).zip(parts.into_iter().map(Some))),
-            None,
-        )
+        Story::of(&Vec::from_iter((1..).zip(parts.into_iter().map(Some))), None)
     }
 
     fn outcomes(story: &Story) -> Vec<CopyOutcome> {
@@ -227,8 +195,7 @@ mod tests {
         let second = [attempt(3, CopyOutcome::Delivered)];
         let story = story(vec![part(&second, 2, &[]), part(&first, 1, &[])]);
         let says: Vec<&str> = story.life.iter().map(|it| it.says.as_str()).collect();
-        let hole =
-            "attempt 2 at http://hook has no known result, as happens when the leader changes";
+        let hole = "attempt 2 at http://hook has no known result, as happens when the leader changes";
         assert_eq!(says, ["published", "attempt", hole, "attempt"]);
         assert_eq!(outcomes(&story), [CopyOutcome::Delivered]);
         assert_eq!((story.life_since_millis, story.missing), (Some(2), None));
@@ -254,27 +221,15 @@ mod tests {
 
     #[test]
     fn repeated_delivery_does_not_undo_the_first_one() {
-        let life = [
-            attempt(1, CopyOutcome::Delivered),
-            attempt(2, CopyOutcome::Dropped),
-        ];
-        assert_eq!(
-            outcomes(&story(vec![part(&life, 0, &[])])),
-            [CopyOutcome::Delivered]
-        );
+        let life = [attempt(1, CopyOutcome::Delivered), attempt(2, CopyOutcome::Dropped)];
+        assert_eq!(outcomes(&story(vec![part(&life, 0, &[])])), [CopyOutcome::Delivered]);
     }
 
     #[test]
     fn delivery_to_a_function_ends_with_its_call_even_if_that_is_reported_first() {
         let of = |name: &str, id: &str| Some(Subscriber::function(name, id.to_owned()));
-        let accepted = TimelineEvent {
-            subscriber: of("reader:live", "7"),
-            ..attempt(1, CopyOutcome::Accepted)
-        };
-        for (function, outcome) in [
-            ("reader", CopyOutcome::Delivered),
-            ("read", CopyOutcome::Accepted),
-        ] {
+        let accepted = TimelineEvent { subscriber: of("reader:live", "7"), ..attempt(1, CopyOutcome::Accepted) };
+        for (function, outcome) in [("reader", CopyOutcome::Delivered), ("read", CopyOutcome::Accepted)] {
             let handled = TimelineEvent {
                 subscriber: of(function, ""),
                 outcome: Some(CopyOutcome::Delivered),
@@ -292,11 +247,7 @@ mod tests {
         for (first, second, words) in [
             (&whole, None, "no response from n2"),
             (&whole, Some(part(&[], 6, &[])), "n2 restarted"),
-            (
-                &rest,
-                Some(part(&[], 6, &[])),
-                "The first events are missing",
-            ),
+            (&rest, Some(part(&[], 6, &[])), "The first events are missing"),
         ] {
             let story = Story::of(&[(1, Some(first.clone())), (2, second)], None);
             assert!(story.missing.unwrap().contains(words), "{words}");

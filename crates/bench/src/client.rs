@@ -110,21 +110,11 @@ impl Client {
         }
         drop(self.ready.take());
         let mut begun = shared.begun.clone();
-        let Some(begun) = begun
-            .wait_for(Option::is_some)
-            .await
-            .ok()
-            .and_then(|it| *it)
-        else {
+        let Some(begun) = begun.wait_for(Option::is_some).await.ok().and_then(|it| *it) else {
             // The run was cancelled.
             return;
         };
-        let mut work = Work {
-            connection,
-            bodies,
-            begun,
-            client: &self,
-        };
+        let mut work = Work { connection, bodies, begun, client: &self };
         loop {
             let done = match &role {
                 Role::Send => work.send(options.batch).await,
@@ -200,11 +190,7 @@ impl Work<'_> {
     async fn replace(&mut self, batch: usize) -> Result<(), CallError> {
         let client = self.client;
         // At most ten; never closed.
-        let permits = client
-            .shared
-            .deleted
-            .acquire_many(u32::try_from(batch).unwrap_or(1))
-            .await;
+        let permits = client.shared.deleted.acquire_many(u32::try_from(batch).unwrap_or(1)).await;
         self.send(batch).await?;
         // An error returns the permits, because the messages were not sent.
         permits.into_iter().for_each(SemaphorePermit::forget);
@@ -217,9 +203,10 @@ impl Work<'_> {
         let (action, body) = self.bodies.receive(WAIT_SECONDS);
         let answer = self.connection.call(action, body).await?;
         let Some(received) = messages(&answer) else {
-            self.client.tally.lock().failed_with("unreadable", || {
-                format!("not an SQS response: {}", start_of(&answer))
-            });
+            self.client
+                .tally
+                .lock()
+                .failed_with("unreadable", || format!("not an SQS response: {}", start_of(&answer)));
             return Ok(());
         };
         if received.is_empty() {
@@ -237,11 +224,7 @@ impl Work<'_> {
         let asked = Instant::now();
         let (action, body) = self.bodies.delete(&received);
         let answer = self.connection.call(action, body).await?;
-        let deleted = if options.receive_up_to == 1 {
-            1
-        } else {
-            successful(&answer)
-        };
+        let deleted = if options.receive_up_to == 1 { 1 } else { successful(&answer) };
         self.count(Operation::Delete, deleted, received.len(), asked);
         if matches!(options.workload, Workload::Mixed { standing: Some(_) }) {
             self.client.shared.deleted.add_permits(deleted);
@@ -262,13 +245,7 @@ impl Work<'_> {
     }
 
     /// Counts a successful request, and returns when it ended.
-    fn count(
-        &self,
-        operation: Operation,
-        messages: usize,
-        asked_for: usize,
-        asked: Instant,
-    ) -> Instant {
+    fn count(&self, operation: Operation, messages: usize, asked_for: usize, asked: Instant) -> Instant {
         let now = Instant::now();
         let mut tally = self.client.tally.lock();
         tally.done(operation, messages, now - asked, now - self.begun);
@@ -288,12 +265,7 @@ mod tests {
 
     #[test]
     fn mixed_workload_gives_every_queue_a_sender_and_a_receiver() {
-        let options = Options {
-            workload: Workload::Mixed { standing: None },
-            clients: 6,
-            queues: 3,
-            ..options()
-        };
+        let options = Options { workload: Workload::Mixed { standing: None }, clients: 6, queues: 3, ..options() };
         let mut parts: Vec<(bool, usize)> = (0..options.clients)
             .map(|client| {
                 let role = Role::of(options.workload, client);
@@ -316,12 +288,7 @@ mod tests {
 
     #[test]
     fn prefill_batches_stay_within_the_request_size_limit() {
-        let of = |body_bytes| {
-            fill_batch(&Options {
-                body_bytes,
-                ..options()
-            })
-        };
+        let of = |body_bytes| fill_batch(&Options { body_bytes, ..options() });
         assert_eq!([of(1), of(1024), of(300_000), of(1 << 20)], [10, 10, 3, 1]);
     }
 }

@@ -65,24 +65,13 @@ impl Action {
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum CallError {
     #[error("{endpoint} cannot be reached ({source})")]
-    Unreachable {
-        endpoint: Endpoint,
-        source: io::Error,
-    },
+    Unreachable { endpoint: Endpoint, source: io::Error },
     #[error("{endpoint} closed the connection ({source})")]
-    BrokenOff {
-        endpoint: Endpoint,
-        source: Box<dyn std::error::Error + Send + Sync>,
-    },
+    BrokenOff { endpoint: Endpoint, source: Box<dyn std::error::Error + Send + Sync> },
     #[error("{endpoint} did not answer within {} s", RESPONSE_TIMEOUT.as_secs())]
     TimedOut { endpoint: Endpoint },
     #[error("{endpoint} refused with {status}: {text}")]
-    Refused {
-        endpoint: Endpoint,
-        status: StatusCode,
-        code: String,
-        text: String,
-    },
+    Refused { endpoint: Endpoint, status: StatusCode, code: String, text: String },
 }
 
 impl CallError {
@@ -118,15 +107,8 @@ struct Open {
 impl Connection {
     /// Creates a connection that is not open yet.
     pub(crate) fn of_client(options: &Options, client: usize) -> Connection {
-        let Credentials {
-            access_key,
-            secret,
-            region,
-        } = &options.credentials;
-        let key = secret.clone().map(|secret| AccessKey {
-            id: access_key.clone(),
-            secret,
-        });
+        let Credentials { access_key, secret, region } = &options.credentials;
+        let key = secret.clone().map(|secret| AccessKey { id: access_key.clone(), secret });
         Connection {
             signs: key.map(|key| (key, region.clone())),
             signing_key: None,
@@ -145,11 +127,7 @@ impl Connection {
 
     /// Opens the connection, if it is not open.
     pub(crate) async fn open(&mut self) -> Result<(), CallError> {
-        if self
-            .open
-            .as_ref()
-            .is_none_or(|open| open.sender.is_closed())
-        {
+        if self.open.as_ref().is_none_or(|open| open.sender.is_closed()) {
             self.open = None;
             self.open = Some(connect(self.endpoint(), &self.trust).await?);
         }
@@ -160,9 +138,7 @@ impl Connection {
     pub(crate) async fn call(&mut self, action: Action, body: Bytes) -> Result<Bytes, CallError> {
         let answer = match tokio::time::timeout(RESPONSE_TIMEOUT, self.ask(action, body)).await {
             Ok(answer) => answer,
-            Err(_) => Err(CallError::TimedOut {
-                endpoint: self.endpoint().clone(),
-            }),
+            Err(_) => Err(CallError::TimedOut { endpoint: self.endpoint().clone() }),
         };
         match &answer {
             Ok(_) => {}
@@ -184,10 +160,7 @@ impl Connection {
         self.open().await?;
         let request = self.request(action, body);
         let endpoint = &self.endpoints[self.current];
-        let broken_off = |source| CallError::BrokenOff {
-            endpoint: endpoint.clone(),
-            source,
-        };
+        let broken_off = |source| CallError::BrokenOff { endpoint: endpoint.clone(), source };
         let Some(Open { sender, driver }) = &mut self.open else {
             // It was just opened, so this is never reached.
             return Err(broken_off("the connection is closed".into()));
@@ -212,14 +185,8 @@ impl Connection {
         if status.is_success() {
             return Ok(body);
         }
-        let (code, text) = error_code(&body)
-            .unwrap_or_else(|| (format!("HTTP {}", status.as_u16()), start_of(&body)));
-        Err(CallError::Refused {
-            endpoint: endpoint.clone(),
-            status,
-            code,
-            text,
-        })
+        let (code, text) = error_code(&body).unwrap_or_else(|| (format!("HTTP {}", status.as_u16()), start_of(&body)));
+        Err(CallError::Refused { endpoint: endpoint.clone(), status, code, text })
     }
 
     fn request(&mut self, action: Action, body: Bytes) -> Request<Full<Bytes>> {
@@ -240,18 +207,10 @@ impl Connection {
             headers.insert(HOST, host);
         }
         if let Some((key, region)) = &self.signs {
-            let service = if action.target().is_some() {
-                "sqs"
-            } else {
-                "sns"
-            };
+            let service = if action.target().is_some() { "sqs" } else { "sns" };
             let since_1970 = SystemTime::now().duration_since(UNIX_EPOCH);
             let now = UnixSeconds(since_1970.unwrap_or_default().as_secs());
-            let signature = Signature {
-                key,
-                region,
-                service,
-            };
+            let signature = Signature { key, region, service };
             signature.add_with(&mut self.signing_key, &mut request, now);
         }
         request.map(Full::new)
@@ -259,30 +218,20 @@ impl Connection {
 }
 
 async fn connect(endpoint: &Endpoint, trust: &Trust) -> Result<Open, CallError> {
-    let unreachable = |source| CallError::Unreachable {
-        endpoint: endpoint.clone(),
-        source,
-    };
+    let unreachable = |source| CallError::Unreachable { endpoint: endpoint.clone(), source };
     let stream = tokio::time::timeout(CONNECT_TIMEOUT, dial(endpoint, trust))
         .await
         .map_err(|_| unreachable(io::ErrorKind::TimedOut.into()))?
         .map_err(unreachable)?;
     let handshake = http1::handshake(TokioIo::new(stream)).await;
-    let (sender, driver) = handshake.map_err(|source| CallError::BrokenOff {
-        endpoint: endpoint.clone(),
-        source: source.into(),
-    })?;
-    Ok(Open {
-        sender,
-        driver: Box::pin(driver),
-    })
+    let (sender, driver) =
+        handshake.map_err(|source| CallError::BrokenOff { endpoint: endpoint.clone(), source: source.into() })?;
+    Ok(Open { sender, driver: Box::pin(driver) })
 }
 
 /// Headers of all requests. The signature is a placeholder, which is replaced if requests are signed.
 fn headers(credentials: &Credentials, service: &str, content_type: &'static str) -> HeaderMap {
-    let Credentials {
-        access_key, region, ..
-    } = credentials;
+    let Credentials { access_key, region, .. } = credentials;
     let authorization = format!(
         "AWS4-HMAC-SHA256 Credential={access_key}/20260101/{region}/{service}/aws4_request, \
          SignedHeaders=content-type;host;x-amz-date;x-amz-target, Signature={:064}",
@@ -331,10 +280,7 @@ mod tests {
             signing_key: None,
             open: None,
         };
-        let (first, stream) = tokio::join!(
-            connection.call(Action::SendMessage, Bytes::new()),
-            answer_one(&listener)
-        );
+        let (first, stream) = tokio::join!(connection.call(Action::SendMessage, Bytes::new()), answer_one(&listener));
         assert_eq!(first.unwrap(), "{}");
         drop(stream);
         // Once this connection is reported, the end of the other one has been reported too.
@@ -344,10 +290,7 @@ mod tests {
         let soon = tokio::time::timeout(RESPONSE_TIMEOUT / 2, call).await;
         let result = soon.expect("no call waits for an answer that cannot come");
         assert_matches!(result, Err(CallError::BrokenOff { .. }));
-        let (again, _stream) = tokio::join!(
-            connection.call(Action::SendMessage, Bytes::new()),
-            answer_one(&listener)
-        );
+        let (again, _stream) = tokio::join!(connection.call(Action::SendMessage, Bytes::new()), answer_one(&listener));
         assert_eq!(again.unwrap(), "{}");
     }
 }

@@ -61,10 +61,7 @@ impl Trust {
 }
 
 fn client_config(roots: RootCertStore) -> Result<ClientConfig, rustls::Error> {
-    #[expect(
-        deprecated,
-        reason = "the library that knows post-quantum keys takes longer to build than all of zonemq"
-    )]
+    #[expect(deprecated, reason = "the library that knows post-quantum keys takes longer to build than all of zonemq")]
     let provider = rustls::crypto::ring::default_provider();
     Ok(ClientConfig::builder_with_provider(provider.into())
         .with_safe_default_protocol_versions()?

@@ -57,11 +57,7 @@ impl FromStr for Endpoint {
             _ => return Err(NotAnEndpoint),
         };
         let port = uri.port_u16().unwrap_or(port);
-        Ok(Endpoint {
-            speaks_tls,
-            authority: format!("{host}:{port}"),
-            path: uri.path().to_owned(),
-        })
+        Ok(Endpoint { speaks_tls, authority: format!("{host}:{port}"), path: uri.path().to_owned() })
     }
 }
 
@@ -95,13 +91,7 @@ mod tests {
 
     #[test]
     fn invalid_endpoint_urls_are_rejected() {
-        for text in [
-            "ftp://127.0.0.1",
-            "127.0.0.1:9324",
-            "http://",
-            "http://h/?a=b",
-            "",
-        ] {
+        for text in ["ftp://127.0.0.1", "127.0.0.1:9324", "http://", "http://h/?a=b", ""] {
             assert_eq!(text.parse::<Endpoint>(), Err(NotAnEndpoint), "{text}");
         }
     }

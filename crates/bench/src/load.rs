@@ -84,15 +84,13 @@ impl From<CallError> for BenchError {
         const TOO_MANY_OPEN_FILES: i32 = 24;
         let reason = error.to_string();
         match error {
-            CallError::Unreachable { source, .. }
-                if source.raw_os_error() == Some(TOO_MANY_OPEN_FILES) =>
-            {
+            CallError::Unreachable { source, .. } if source.raw_os_error() == Some(TOO_MANY_OPEN_FILES) => {
                 BenchError::TooManyOpenFiles { reason }
             }
             CallError::Unreachable { .. } => BenchError::Unreachable { reason },
-            CallError::BrokenOff { .. }
-            | CallError::TimedOut { .. }
-            | CallError::Refused { .. } => BenchError::Refused { reason },
+            CallError::BrokenOff { .. } | CallError::TimedOut { .. } | CallError::Refused { .. } => {
+                BenchError::Refused { reason }
+            }
         }
     }
 }
@@ -219,14 +217,8 @@ async fn fill_queues<Stop: Future<Output = ()>>(
 ) -> Result<(), BenchError> {
     let queues = options.queues as u64;
     let shares = (0..queues).map(|queue| fill / queues + u64::from(queue < fill % queues));
-    let shares: Vec<_> = shares
-        .map(|share| Arc::new(AtomicU64::new(share)))
-        .collect();
-    let filling = Options {
-        clients: FILLING_CLIENTS.max(options.queues),
-        workload: Workload::Send,
-        ..options.clone()
-    };
+    let shares: Vec<_> = shares.map(|share| Arc::new(AtomicU64::new(share))).collect();
+    let filling = Options { clients: FILLING_CLIENTS.max(options.queues), workload: Workload::Send, ..options.clone() };
     let role = |client: usize| Role::Fill(shares[client % shares.len()].clone());
     let client_set = ClientSet::connect(&filling, queue_urls, epoch, role)?;
     let begun = client_set.begin();
@@ -243,9 +235,7 @@ async fn fill_queues<Stop: Future<Output = ()>>(
         }
         if progressed.elapsed() > FILL_TIMEOUT {
             let silence = format!("nothing was accepted for {} s", FILL_TIMEOUT.as_secs());
-            return Err(BenchError::NotFilled {
-                reason: tally.first_error.unwrap_or(silence),
-            });
+            return Err(BenchError::NotFilled { reason: tally.first_error.unwrap_or(silence) });
         }
         report(Progress::Filling { done, of: fill });
     }
@@ -300,12 +290,8 @@ impl ClientSet {
             let mine = (0..options.clients).filter(|client| client / 2 % threads == thread);
             let clients: Vec<_> = mine
                 .map(|number| {
-                    let client = Client {
-                        shared: shared.clone(),
-                        number,
-                        tally: tally.clone(),
-                        ready: Some(ready.clone()),
-                    };
+                    let client =
+                        Client { shared: shared.clone(), number, tally: tally.clone(), ready: Some(ready.clone()) };
                     (client, role(number))
                 })
                 .collect();
@@ -356,9 +342,7 @@ impl ClientSet {
 
 impl ClientThread {
     fn start(clients: Vec<(Client, Role)>, tally: Arc<Mutex<Tally>>) -> io::Result<ClientThread> {
-        let runtime = tokio::runtime::Builder::new_current_thread()
-            .enable_all()
-            .build()?;
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         let (stop, mut stopped) = mpsc::channel(1);
         let run = async move {
             let mut running = JoinSet::new();
@@ -370,14 +354,8 @@ impl ClientThread {
                 () = async { while running.join_next().await.is_some() {} } => {}
             }
         };
-        let handle = std::thread::Builder::new()
-            .name("load".to_owned())
-            .spawn(move || runtime.block_on(run))?;
-        Ok(ClientThread {
-            tally,
-            stop,
-            handle,
-        })
+        let handle = std::thread::Builder::new().name("load".to_owned()).spawn(move || runtime.block_on(run))?;
+        Ok(ClientThread { tally, stop, handle })
     }
 }
 
@@ -391,12 +369,7 @@ struct RateMeter {
 
 impl RateMeter {
     fn new(begun: Instant) -> RateMeter {
-        RateMeter {
-            at: begun,
-            begun,
-            messages: 0,
-            per_second: 0.0,
-        }
+        RateMeter { at: begun, begun, messages: 0, per_second: 0.0 }
     }
 
     fn progress(&mut self, options: &Options, tally: &Tally) -> Progress {
@@ -404,15 +377,8 @@ impl RateMeter {
         const NEW: f64 = 0.3;
         let counted = tally.of(counted(options.workload));
         let now = Instant::now();
-        let latest = quotient(
-            counted.messages.saturating_sub(self.messages),
-            (now - self.at).as_secs_f64(),
-        );
-        self.per_second = if self.at == self.begun {
-            latest
-        } else {
-            self.per_second.mul_add(1.0 - NEW, latest * NEW)
-        };
+        let latest = quotient(counted.messages.saturating_sub(self.messages), (now - self.at).as_secs_f64());
+        self.per_second = if self.at == self.begun { latest } else { self.per_second.mul_add(1.0 - NEW, latest * NEW) };
         (self.at, self.messages) = (now, counted.messages);
         Progress::Running {
             elapsed: now - self.begun,

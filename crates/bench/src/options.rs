@@ -117,12 +117,7 @@ pub enum QueueKind {
 pub enum OptionsError {
     /// A number is out of range.
     #[error("{what}: {given} is not between {least} and {most}")]
-    OutOfBounds {
-        what: &'static str,
-        given: u64,
-        least: u64,
-        most: u64,
-    },
+    OutOfBounds { what: &'static str, given: u64, least: u64, most: u64 },
     /// A rate is given, but no client sends freely.
     #[error("a rate needs the workload send, publish, or mixed without --standing")]
     RateWithoutSenders,
@@ -182,12 +177,7 @@ impl Options {
             _ => MAX_BATCH,
         };
         within("messages in a request", self.batch, 1, most_batch)?;
-        within(
-            "messages received at once",
-            self.receive_up_to,
-            1,
-            MAX_BATCH,
-        )?;
+        within("messages received at once", self.receive_up_to, 1, MAX_BATCH)?;
         within("threads", self.threads, 1, MAX_THREADS)?;
         within("seconds", self.duration.as_secs().max(1), 1, MAX_SECONDS)?;
         if let QueueKind::Fifo { groups } = self.kind {
@@ -205,40 +195,23 @@ impl Options {
             within("messages to begin with", fill, least, MAX_FILL)?;
         }
         if self.batch * self.body_bytes > MAX_BODY_BYTES {
-            return Err(OptionsError::BatchTooLong {
-                batch: self.batch,
-                body_bytes: self.body_bytes,
-            });
+            return Err(OptionsError::BatchTooLong { batch: self.batch, body_bytes: self.body_bytes });
         }
         if self.queues * each > self.clients {
-            return Err(OptionsError::TooFewClients {
-                queues: self.queues,
-                clients: self.clients,
-                each,
-            });
+            return Err(OptionsError::TooFewClients { queues: self.queues, clients: self.clients, each });
         }
         Ok(())
     }
 }
 
-fn within<N: TryInto<u64>>(
-    what: &'static str,
-    given: N,
-    least: N,
-    most: N,
-) -> Result<(), OptionsError> {
+fn within<N: TryInto<u64>>(what: &'static str, given: N, least: N, most: N) -> Result<(), OptionsError> {
     // Values that do not fit are larger than any limit.
     let number = |number: N| number.try_into().unwrap_or(u64::MAX);
     let (given, least, most) = (number(given), number(least), number(most));
     if (least..=most).contains(&given) {
         return Ok(());
     }
-    Err(OptionsError::OutOfBounds {
-        what,
-        given,
-        least,
-        most,
-    })
+    Err(OptionsError::OutOfBounds { what, given, least, most })
 }
 
 #[cfg(test)]
@@ -252,11 +225,7 @@ pub(crate) mod tests {
         Options {
             endpoints: vec!["http://127.0.0.1:9324".parse().expect("an endpoint")],
             trust: Trust::default(),
-            credentials: Credentials {
-                access_key: "zonemq".to_owned(),
-                secret: None,
-                region: "us-east-1".to_owned(),
-            },
+            credentials: Credentials { access_key: "zonemq".to_owned(), secret: None, region: "us-east-1".to_owned() },
             run: "test".to_owned(),
             workload: Workload::Send,
             clients: 64,
@@ -279,57 +248,26 @@ pub(crate) mod tests {
     #[test]
     fn options_beyond_the_limits_of_sqs_are_rejected_before_the_run() {
         assert_eq!(options().check(), Ok(()));
-        let eleven = Options {
-            batch: 11,
-            ..options()
-        };
-        assert_eq!(
-            refusal(&eleven),
-            "messages in a request: 11 is not between 1 and 10"
-        );
-        let long = Options {
-            batch: 10,
-            body_bytes: 200_000,
-            ..options()
-        };
-        assert_eq!(
-            refusal(&long),
-            "10 bodies of 200000 bytes are more than a request may hold, 1048576 bytes"
-        );
-        let no_sender = Options {
-            rate: Some(100),
-            workload: Workload::Wait,
-            ..options()
-        };
+        let eleven = Options { batch: 11, ..options() };
+        assert_eq!(refusal(&eleven), "messages in a request: 11 is not between 1 and 10");
+        let long = Options { batch: 10, body_bytes: 200_000, ..options() };
+        assert_eq!(refusal(&long), "10 bodies of 200000 bytes are more than a request may hold, 1048576 bytes");
+        let no_sender = Options { rate: Some(100), workload: Workload::Wait, ..options() };
         assert_eq!(no_sender.check(), Err(OptionsError::RateWithoutSenders));
-        let no_group = Options {
-            kind: QueueKind::Fifo { groups: 0 },
-            ..options()
-        };
-        assert_eq!(
-            refusal(&no_group),
-            "message groups: 0 is not between 1 and 1000000"
-        );
+        let no_group = Options { kind: QueueKind::Fifo { groups: 0 }, ..options() };
+        assert_eq!(refusal(&no_group), "message groups: 0 is not between 1 and 1000000");
     }
 
     #[test]
     fn mixed_load_requires_a_sending_and_a_receiving_client_for_each_queue() {
         let of = |workload, clients, queues| {
-            let options = Options {
-                workload,
-                clients,
-                queues,
-                ..options()
-            };
+            let options = Options { workload, clients, queues, ..options() };
             options.check()
         };
         assert_eq!(of(Workload::Send, 3, 3), Ok(()));
         let mixed = Workload::Mixed { standing: None };
         assert_eq!(of(mixed, 6, 3), Ok(()));
-        assert_matches!(
-            of(mixed, 5, 3),
-            Err(OptionsError::TooFewClients { each: 2, .. })
-        );
+        assert_matches!(of(mixed, 5, 3), Err(OptionsError::TooFewClients { each: 2, .. }));
         assert!(of(mixed, 1, 1).is_err());
     }
 }

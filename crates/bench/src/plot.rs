@@ -23,13 +23,7 @@ pub fn svg(results: &Results) -> String {
 }
 
 fn headline(results: &Results) -> String {
-    let Results {
-        workload,
-        messages_per_second,
-        messages,
-        seconds,
-        ..
-    } = results;
+    let Results { workload, messages_per_second, messages, seconds, .. } = results;
     format!("{workload}: {messages_per_second:.0} messages/s ({messages} in {seconds:.1} s)")
 }
 
@@ -39,9 +33,7 @@ fn conditions(results: &Results) -> String {
         Some(groups) => format!("FIFO with {groups} message groups"),
     };
     let received = results.receive_up_to.filter(|most| *most != results.batch);
-    let received = received.map_or_else(String::new, |most| {
-        format!(", up to {most} received at once")
-    });
+    let received = received.map_or_else(String::new, |most| format!(", up to {most} received at once"));
     format!(
         "{} clients, {} queues ({kind}), bodies of {} bytes, {} in a request{received}, {} errors, {}",
         results.clients,
@@ -58,11 +50,7 @@ fn over_time(results: &Results) -> Chart {
     let interval = timeline.interval_seconds.max(f64::MIN_POSITIVE);
     // Only complete intervals: a partial one would look like a drop.
     let whole = (results.seconds / interval + 1e-6).floor();
-    let curves = [
-        ("send", &timeline.sent),
-        ("receive", &timeline.received),
-        ("delete", &timeline.deleted),
-    ];
+    let curves = [("send", &timeline.sent), ("receive", &timeline.received), ("delete", &timeline.deleted)];
     let mut lines = Vec::new();
     for (name, counts) in curves {
         if counts.is_empty() {
@@ -82,13 +70,8 @@ fn over_time(results: &Results) -> Chart {
 
 fn by_percentile(results: &Results) -> Chart {
     let ticks = PERCENTILES.map(|(name, above)| (-above.log10(), name.to_owned()));
-    let operations = results
-        .operations()
-        .map(|(name, operation)| (name, &operation.latency));
-    let end_to_end = results
-        .send_to_receive
-        .iter()
-        .map(|latency| ("send to receive", latency));
+    let operations = results.operations().map(|(name, operation)| (name, &operation.latency));
+    let end_to_end = results.send_to_receive.iter().map(|latency| ("send to receive", latency));
     let curves = operations
         .chain(end_to_end)
         .map(|(name, latency)| curve(name, ticks.iter().map(|(x, _)| *x).zip(values(latency))));
@@ -112,11 +95,7 @@ fn values(latency: &Latency) -> [f64; 8] {
 }
 
 fn curve(name: &str, points: impl Iterator<Item = (f64, f64)>) -> Curve {
-    Curve {
-        name: name.to_owned(),
-        points: points.collect(),
-        bars: Vec::new(),
-    }
+    Curve { name: name.to_owned(), points: points.collect(), bars: Vec::new() }
 }
 
 #[expect(clippy::cast_precision_loss, reason = "far below 2^52 messages")]
@@ -133,9 +112,9 @@ mod tests {
 
     fn points(svg: &str, name: &str) -> Vec<Vec<(f64, f64)>> {
         let document = roxmltree::Document::parse(svg).expect("XML");
-        let lines = document.descendants().filter(|node| {
-            node.has_tag_name("polyline") && node.attribute("data-name") == Some(name)
-        });
+        let lines = document
+            .descendants()
+            .filter(|node| node.has_tag_name("polyline") && node.attribute("data-name") == Some(name));
         let number = |text: &str| text.parse::<f64>().expect("a number");
         lines
             .map(|line| {

@@ -23,11 +23,7 @@ impl Queues {
     /// Creates the queues. If one fails, the others are deleted.
     pub(crate) async fn create(options: &Options) -> Result<Queues, BenchError> {
         all_endpoints_answer(options).await?;
-        let mut queues = Queues {
-            connection: Connection::of_client(options, 0),
-            urls: Vec::new(),
-            topic: None,
-        };
+        let mut queues = Queues { connection: Connection::of_client(options, 0), urls: Vec::new(), topic: None };
         let created = queues.create_all(options).await;
         if created.is_err() {
             queues.delete().await;
@@ -58,28 +54,22 @@ impl Queues {
         let name = format!("zonemq-bench-{}", options.run);
         let create = match options.kind {
             QueueKind::Standard => format!("CreateTopic&Name={name}"),
-            QueueKind::Fifo { .. } => format!(
-                "CreateTopic&Name={name}.fifo&Attributes.entry.1.key=FifoTopic&Attributes.entry.1.value=true"
-            ),
+            QueueKind::Fifo { .. } => {
+                format!("CreateTopic&Name={name}.fifo&Attributes.entry.1.key=FifoTopic&Attributes.entry.1.value=true")
+            }
         };
         let answer = self.ask_topics(&create).await?;
         let text = String::from_utf8_lossy(&answer);
-        let mut words = text
-            .split(['<', '>'])
-            .skip_while(|word| *word != "TopicArn");
+        let mut words = text.split(['<', '>']).skip_while(|word| *word != "TopicArn");
         let topic = words.nth(1).map(str::to_owned);
-        let topic = topic.ok_or_else(|| BenchError::NoSqs {
-            answer: start_of(&answer),
-        })?;
+        let topic = topic.ok_or_else(|| BenchError::NoSqs { answer: start_of(&answer) })?;
         self.topic = Some(topic.clone());
         for url in self.urls.clone() {
             let question = json!({ "QueueUrl": url, "AttributeNames": ["QueueArn"] });
             let question = Bytes::from(question.to_string());
             let answer = self.call_with_tries(Action::GetQueueAttributes, &question);
             let answer = answer.await?;
-            let queue = queue_arn(&answer).ok_or_else(|| BenchError::NoSqs {
-                answer: start_of(&answer),
-            })?;
+            let queue = queue_arn(&answer).ok_or_else(|| BenchError::NoSqs { answer: start_of(&answer) })?;
             let subscribe = format!("Subscribe&TopicArn={topic}&Protocol=sqs&Endpoint={queue}");
             self.ask_topics(&subscribe).await?;
         }
@@ -102,9 +92,7 @@ impl Queues {
         };
         let body = Bytes::from(question.to_string());
         let answer = self.call_with_tries(Action::CreateQueue, &body).await?;
-        queue_url(&answer).ok_or_else(|| BenchError::NoSqs {
-            answer: start_of(&answer),
-        })
+        queue_url(&answer).ok_or_else(|| BenchError::NoSqs { answer: start_of(&answer) })
     }
 
     /// Deletes all queues, and returns those that could not be deleted.

@@ -59,11 +59,7 @@ impl RequestBodies {
             head: format!("{{\"QueueUrl\":{}", Value::from(queue_url)),
             buffer: BytesMut::new(),
             receive_up_to: options.receive_up_to,
-            sends: Sends {
-                body_bytes: options.body_bytes,
-                filler: "x".repeat(filler),
-                fifo,
-            },
+            sends: Sends { body_bytes: options.body_bytes, filler: "x".repeat(filler), fifo },
         }
     }
 
@@ -90,15 +86,10 @@ impl RequestBodies {
     /// A request that publishes the next message to a topic, whose name replaces the queue's.
     pub(crate) fn publish(&mut self, since_epoch: Duration) -> Bytes {
         let mut out = TextBuffer(&mut self.buffer);
-        out.push(format_args!(
-            "Action=Publish&Version=2010-03-31&TopicArn={}&Message=",
-            self.target
-        ));
+        out.push(format_args!("Action=Publish&Version=2010-03-31&TopicArn={}&Message=", self.target));
         self.sends.body(&mut out, since_epoch);
         if let Some((group, id)) = self.sends.next_group_and_id() {
-            out.push(format_args!(
-                "&MessageGroupId={group}&MessageDeduplicationId={id}"
-            ));
+            out.push(format_args!("&MessageGroupId={group}&MessageDeduplicationId={id}"));
         }
         self.buffer.split().freeze()
     }
@@ -107,9 +98,7 @@ impl RequestBodies {
     pub(crate) fn receive(&mut self, wait_seconds: u32) -> (Action, Bytes) {
         let most = self.receive_up_to;
         self.write(|out, _| {
-            out.push(format_args!(
-                ",\"MaxNumberOfMessages\":{most},\"WaitTimeSeconds\":{wait_seconds}"
-            ));
+            out.push(format_args!(",\"MaxNumberOfMessages\":{most},\"WaitTimeSeconds\":{wait_seconds}"));
             Action::ReceiveMessage
         })
     }
@@ -137,10 +126,7 @@ impl RequestBodies {
         })
     }
 
-    fn write(
-        &mut self,
-        write: impl FnOnce(&mut TextBuffer<'_>, &mut Sends) -> Action,
-    ) -> (Action, Bytes) {
+    fn write(&mut self, write: impl FnOnce(&mut TextBuffer<'_>, &mut Sends) -> Action) -> (Action, Bytes) {
         let mut out = TextBuffer(&mut self.buffer);
         out.push_str(&self.head);
         let action = write(&mut out, &mut self.sends);
@@ -156,9 +142,7 @@ impl Sends {
         self.body(out, since_epoch);
         out.push_str("\"");
         if let Some((group, id)) = self.next_group_and_id() {
-            out.push(format_args!(
-                ",\"MessageGroupId\":\"{group}\",\"MessageDeduplicationId\":\"{id}\""
-            ));
+            out.push(format_args!(",\"MessageGroupId\":\"{group}\",\"MessageDeduplicationId\":\"{id}\""));
         }
     }
 
@@ -220,10 +204,7 @@ mod tests {
     #[test]
     fn body_has_the_configured_length_and_contains_its_send_time() {
         for body_bytes in [1, 11, 12, 13, 1024] {
-            let options = Options {
-                body_bytes,
-                ..options()
-            };
+            let options = Options { body_bytes, ..options() };
             let mut bodies = RequestBodies::new(&options, 0, "http://h/0/q");
             let at = Duration::from_micros(1_234_567);
             let request = bodies.send(1, at);
@@ -239,10 +220,7 @@ mod tests {
 
     #[test]
     fn fifo_messages_rotate_through_all_groups_with_unique_deduplication_ids() {
-        let options = Options {
-            kind: QueueKind::Fifo { groups: 2 },
-            ..options()
-        };
+        let options = Options { kind: QueueKind::Fifo { groups: 2 }, ..options() };
         let mut bodies = RequestBodies::new(&options, 5, "u");
         let request = bodies.send(3, Duration::ZERO);
         assert_eq!(request.0, Action::SendMessageBatch);
@@ -254,27 +232,18 @@ mod tests {
         };
         assert_eq!(of("MessageGroupId"), ["g1", "g0", "g1"]);
         assert_eq!(of("Id"), ["0", "1", "2"]);
-        assert_eq!(
-            of("MessageDeduplicationId"),
-            ["test-5-0", "test-5-1", "test-5-2"]
-        );
+        assert_eq!(of("MessageDeduplicationId"), ["test-5-0", "test-5-1", "test-5-2"]);
     }
 
     #[test]
     fn single_receives_use_delete_message_and_batch_receives_use_delete_message_batch() {
-        let message = |handle: &'static str| ReceivedMessage {
-            receipt_handle: handle.into(),
-            body: "".into(),
-        };
+        let message = |handle: &'static str| ReceivedMessage { receipt_handle: handle.into(), body: "".into() };
         let mut single = RequestBodies::new(&options(), 0, "u");
         let request = single.delete(&[message("a\"b")]);
         assert_eq!(request.0, Action::DeleteMessage);
         assert_eq!(json(&request)["ReceiptHandle"], "a\"b");
 
-        let batches = Options {
-            receive_up_to: 10,
-            ..options()
-        };
+        let batches = Options { receive_up_to: 10, ..options() };
         let mut batches = RequestBodies::new(&batches, 0, "u");
         let request = batches.delete(&[message("a"), message("b")]);
         assert_eq!(request.0, Action::DeleteMessageBatch);

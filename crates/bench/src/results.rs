@@ -173,13 +173,8 @@ impl Results {
 
     /// The successful operations with their names: send, receive, delete.
     pub fn operations(&self) -> impl Iterator<Item = (&'static str, &OperationResults)> {
-        let all = [
-            ("send", &self.send),
-            ("receive", &self.receive),
-            ("delete", &self.delete),
-        ];
-        all.into_iter()
-            .filter_map(|(name, results)| Some((name, results.as_ref()?)))
+        let all = [("send", &self.send), ("receive", &self.receive), ("delete", &self.delete)];
+        all.into_iter().filter_map(|(name, results)| Some((name, results.as_ref()?)))
     }
 
     /// The number of all errors.
@@ -233,11 +228,7 @@ pub(crate) fn ms(micros: u64) -> f64 {
 /// A rate; zero if no time has passed.
 #[expect(clippy::cast_precision_loss, reason = "far below 2^52 messages")]
 pub(crate) fn quotient(count: u64, units: f64) -> f64 {
-    if units > 0.0 {
-        count as f64 / units
-    } else {
-        0.0
-    }
+    if units > 0.0 { count as f64 / units } else { 0.0 }
 }
 
 #[cfg(test)]
@@ -283,10 +274,7 @@ pub(crate) mod tests {
     fn results_round_trip_through_json() {
         let results = results();
         let text = serde_json::to_string(&results).expect("JSON");
-        assert_eq!(
-            serde_json::from_str::<Results>(&text).expect("read"),
-            results
-        );
+        assert_eq!(serde_json::from_str::<Results>(&text).expect("read"), results);
     }
 
     #[test]

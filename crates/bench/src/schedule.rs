@@ -50,10 +50,7 @@ impl Schedule {
                 thread::sleep(next.saturating_duration_since(Instant::now()));
             }
         };
-        thread::Builder::new()
-            .name("schedule".to_owned())
-            .spawn(pace)
-            .map(drop)
+        thread::Builder::new().name("schedule".to_owned()).spawn(pace).map(drop)
     }
 
     /// Waits until a request is due. Returns its planned time since the start.
@@ -67,8 +64,7 @@ impl Schedule {
 
     fn time_of(&self, request: u64) -> Duration {
         let (messages, rate) = (request * self.batch, self.messages_per_second);
-        Duration::from_secs(messages / rate)
-            + Duration::from_nanos(messages % rate * 1_000_000_000 / rate)
+        Duration::from_secs(messages / rate) + Duration::from_nanos(messages % rate * 1_000_000_000 / rate)
     }
 }
 
@@ -79,9 +75,7 @@ mod tests {
     #[tokio::test]
     async fn requests_keep_their_planned_times_when_senders_are_late_and_are_never_early() {
         let schedule = Schedule::new(1_000, 10);
-        let begun = Instant::now()
-            .checked_sub(Duration::from_secs(1))
-            .expect("the machine has run for a second");
+        let begun = Instant::now().checked_sub(Duration::from_secs(1)).expect("the machine has run for a second");
         schedule.start(begun).expect("a thread");
         for request in 0..103 {
             let planned = schedule.next().await;

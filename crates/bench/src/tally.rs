@@ -88,13 +88,7 @@ impl Tally {
     }
 
     /// Counts a request with this many messages that ended at this time.
-    pub(crate) fn done(
-        &mut self,
-        operation: Operation,
-        messages: usize,
-        took: Duration,
-        at: Duration,
-    ) {
+    pub(crate) fn done(&mut self, operation: Operation, messages: usize, took: Duration, at: Duration) {
         let interval = at.as_nanos() / self.interval.as_nanos().max(1);
         // Requests that end after the duration count for the last interval.
         let interval = usize::try_from(interval).unwrap_or(usize::MAX);

@@ -46,11 +46,7 @@ pub struct Failure {
 }
 
 /// Decodes a request for which [`is_asked`](crate::is_asked) is true.
-pub fn decode(
-    request: &Request<Bytes>,
-    defaults: &Defaults,
-    identity: &Identity,
-) -> Result<Call, Failure> {
+pub fn decode(request: &Request<Bytes>, defaults: &Defaults, identity: &Identity) -> Result<Call, Failure> {
     let protocol = Protocol::of(request);
     let (name, input) = protocol.read(request);
     let Some((operation, parse)) = OPERATIONS.into_iter().find(|(known, _)| *known == name) else {
@@ -58,28 +54,13 @@ pub fn decode(
                        It stores no metrics of others, and has no alarms.";
         return Err(Failure {
             is_unsupported: true,
-            ..Failure::new(
-                protocol,
-                StatusCode::BAD_REQUEST,
-                ["InvalidAction"; 2],
-                message,
-            )
+            ..Failure::new(protocol, StatusCode::BAD_REQUEST, ["InvalidAction"; 2], message)
         });
     };
-    let input = input
-        .filter(Value::is_object)
-        .ok_or_else(|| Invalid::Value("The request cannot be read.".to_owned()));
-    let question = input
-        .and_then(|input| parse(&input))
-        .map_err(|invalid| Failure::invalid(protocol, invalid))?;
+    let input = input.filter(Value::is_object).ok_or_else(|| Invalid::Value("The request cannot be read.".to_owned()));
+    let question = input.and_then(|input| parse(&input)).map_err(|invalid| Failure::invalid(protocol, invalid))?;
     let caller = called_by(request, defaults, identity);
-    Ok(Call {
-        question,
-        operation,
-        protocol,
-        account: caller.account,
-        region: caller.region,
-    })
+    Ok(Call { question, operation, protocol, account: caller.account, region: caller.region })
 }
 
 fn text(text: &str) -> Output {
@@ -94,33 +75,22 @@ impl Call {
 
     /// The queue with this name in the caller's account and region.
     pub fn queue(&self, name: &str) -> QueueKey {
-        QueueKey {
-            account: self.account.clone(),
-            region: self.region.clone(),
-            name: name.to_owned(),
-        }
+        QueueKey { account: self.account.clone(), region: self.region.clone(), name: name.to_owned() }
     }
 
     /// The queues whose samples it needs, each with the seconds between them.
     pub fn wanted_samples(&self) -> BTreeSet<(String, u64)> {
-        let wanted =
-            |series: &Series| Some((series.source.as_ref().ok()?.0.clone(), series.resolution()));
+        let wanted = |series: &Series| Some((series.source.as_ref().ok()?.0.clone(), series.resolution()));
         match &self.question {
             Question::List { .. } | Question::ListOtherNamespace => BTreeSet::new(),
             Question::Statistics { series, .. } => wanted(series).into_iter().collect(),
-            Question::Data { queries, .. } => {
-                queries.iter().filter_map(|it| wanted(&it.series)).collect()
-            }
+            Question::Data { queries, .. } => queries.iter().filter_map(|it| wanted(&it.series)).collect(),
         }
     }
 
     /// The response to `ListMetrics` for as many of these queues as fit into a page.
     pub fn list(&self, queues: &[String], has_more: bool, request_id: &str) -> Response<Bytes> {
-        let names = if let Question::List { metrics, .. } = &self.question {
-            metrics.as_slice()
-        } else {
-            &[]
-        };
+        let names = if let Question::List { metrics, .. } = &self.question { metrics.as_slice() } else { &[] };
         let metric = |queue: &str, name: &str| {
             let dimension = Output::Fields(vec![("Name", text(DIMENSION)), ("Value", text(queue))]);
             Output::Fields(vec![
@@ -135,21 +105,12 @@ impl Call {
             count <= METRICS_PER_PAGE.into()
         });
         let (queues, rest) = queues.split_at(fitting.count());
-        let metrics = queues.iter().flat_map(|queue| {
-            names
-                .iter()
-                .filter(|name| is_of_queue(name, queue))
-                .map(|name| metric(queue, name))
-        });
+        let metrics = queues
+            .iter()
+            .flat_map(|queue| names.iter().filter(|name| is_of_queue(name, queue)).map(|name| metric(queue, name)));
         let mut fields = vec![("Metrics", Output::List(metrics.collect()))];
-        fields.extend(
-            queues
-                .last()
-                .filter(|_| has_more || !rest.is_empty())
-                .map(|last| ("NextToken", text(last))),
-        );
-        self.protocol
-            .write(self.operation, Output::Fields(fields), request_id)
+        fields.extend(queues.last().filter(|_| has_more || !rest.is_empty()).map(|last| ("NextToken", text(last))));
+        self.protocol.write(self.operation, Output::Fields(fields), request_id)
     }
 
     /// The response to the other operations, from the [samples that they want](Call::wanted_samples).
@@ -157,46 +118,23 @@ impl Call {
         let fields = match &self.question {
             Question::List { .. } | Question::ListOtherNamespace => Vec::new(),
             Question::Statistics { series, statistics } => {
-                let unit = series
-                    .source
-                    .as_ref()
-                    .map_or("None", |(_, metric)| metric.unit);
+                let unit = series.source.as_ref().map_or("None", |(_, metric)| metric.unit);
                 let point = |(at, values): (u64, Vec<u64>)| {
-                    let numbers = statistics
-                        .iter()
-                        .map(|name| (*name, Output::Number(statistic(name, &values))));
+                    let numbers = statistics.iter().map(|name| (*name, Output::Number(statistic(name, &values))));
                     Output::Fields(
-                        [("Timestamp", Output::Time(at)), ("Unit", text(unit))]
-                            .into_iter()
-                            .chain(numbers)
-                            .collect(),
+                        [("Timestamp", Output::Time(at)), ("Unit", text(unit))].into_iter().chain(numbers).collect(),
                     )
                 };
                 let points = series.periods(samples).into_iter().map(point);
-                vec![
-                    ("Label", text(&series.name)),
-                    ("Datapoints", Output::List(points.collect())),
-                ]
+                vec![("Label", text(&series.name)), ("Datapoints", Output::List(points.collect()))]
             }
-            Question::Data {
-                queries,
-                is_ascending,
-            } => {
-                let gaps: BTreeSet<Gap> = queries
-                    .iter()
-                    .filter_map(|it| it.series.gap(samples))
-                    .collect();
-                let results = queries
-                    .iter()
-                    .map(|query| result(query, samples, *is_ascending));
-                vec![
-                    ("MetricDataResults", Output::List(results.collect())),
-                    ("Messages", messages(gaps)),
-                ]
+            Question::Data { queries, is_ascending } => {
+                let gaps: BTreeSet<Gap> = queries.iter().filter_map(|it| it.series.gap(samples)).collect();
+                let results = queries.iter().map(|query| result(query, samples, *is_ascending));
+                vec![("MetricDataResults", Output::List(results.collect())), ("Messages", messages(gaps))]
             }
         };
-        self.protocol
-            .write(self.operation, Output::Fields(fields), request_id)
+        self.protocol.write(self.operation, Output::Fields(fields), request_id)
     }
 
     /// The response if a policy denies the caller a queue.
@@ -211,8 +149,7 @@ impl Call {
 }
 
 fn messages(gaps: impl IntoIterator<Item = Gap>) -> Output {
-    let message =
-        |Gap(code, why)| Output::Fields(vec![("Code", text(code)), ("Value", Output::Text(why))]);
+    let message = |Gap(code, why)| Output::Fields(vec![("Code", text(code)), ("Value", Output::Text(why))]);
     Output::List(gaps.into_iter().map(message).collect())
 }
 
@@ -221,16 +158,11 @@ fn result(query: &DataQuery, samples: &Samples, is_ascending: bool) -> Output {
     if !is_ascending {
         periods.reverse();
     }
-    let values = periods
-        .iter()
-        .map(|(_, values)| Output::Number(statistic(query.statistic, values)));
+    let values = periods.iter().map(|(_, values)| Output::Number(statistic(query.statistic, values)));
     Output::Fields(vec![
         ("Id", text(&query.id)),
         ("Label", text(&query.label)),
-        (
-            "Timestamps",
-            Output::List(periods.iter().map(|(at, _)| Output::Time(*at)).collect()),
-        ),
+        ("Timestamps", Output::List(periods.iter().map(|(at, _)| Output::Time(*at)).collect())),
         ("Values", Output::List(values.collect())),
         ("StatusCode", text("Complete")),
         ("Messages", messages(query.series.gap(samples))),
@@ -238,19 +170,8 @@ fn result(query: &DataQuery, samples: &Samples, is_ascending: bool) -> Output {
 }
 
 impl Failure {
-    fn new(
-        protocol: Protocol,
-        status: StatusCode,
-        names: [&'static str; 2],
-        message: &str,
-    ) -> Failure {
-        Failure {
-            protocol,
-            status,
-            names,
-            message: message.to_owned(),
-            is_unsupported: false,
-        }
+    fn new(protocol: Protocol, status: StatusCode, names: [&'static str; 2], message: &str) -> Failure {
+        Failure { protocol, status, names, message: message.to_owned(), is_unsupported: false }
     }
 
     fn invalid(protocol: Protocol, invalid: Invalid) -> Failure {
@@ -260,15 +181,11 @@ impl Failure {
                 ["MissingRequiredParameterException", "MissingParameter"],
                 format!("The parameter {name} is required."),
             ),
-            Invalid::Value(message) | Invalid::Unsupported(message) => (
-                ["InvalidParameterValueException", "InvalidParameterValue"],
-                message,
-            ),
+            Invalid::Value(message) | Invalid::Unsupported(message) => {
+                (["InvalidParameterValueException", "InvalidParameterValue"], message)
+            }
         };
-        Failure {
-            is_unsupported,
-            ..Failure::new(protocol, StatusCode::BAD_REQUEST, names, &message)
-        }
+        Failure { is_unsupported, ..Failure::new(protocol, StatusCode::BAD_REQUEST, names, &message) }
     }
 
     /// Rejects a request, whatever it asks for.
@@ -295,9 +212,7 @@ impl Failure {
 
     /// The error in the protocol of the request.
     pub fn into_response(self, request_id: &str) -> Response<Bytes> {
-        let mut response =
-            self.protocol
-                .write_error(self.status, self.names, &self.message, request_id);
+        let mut response = self.protocol.write_error(self.status, self.names, &self.message, request_id);
         response.extensions_mut().insert(OutcomeCode(self.names[1]));
         response
     }
@@ -321,10 +236,7 @@ mod tests {
             };
             let queues: Vec<_> = (1..=queues).map(|it| format!("q{it}")).collect();
             let page: Value = serde_json::from_slice(call.list(&queues, false, "").body()).unwrap();
-            (
-                page["Metrics"].as_array().unwrap().len(),
-                page["NextToken"].clone(),
-            )
+            (page["Metrics"].as_array().unwrap().len(), page["NextToken"].clone())
         };
         let one = json!({"MetricName": "NumberOfMessagesSent"});
         assert_eq!(page(one, 500), (500, Value::Null));

@@ -40,12 +40,7 @@ pub(crate) enum Output {
 }
 
 fn target(request: &Request<Bytes>) -> Option<&str> {
-    request
-        .headers()
-        .get("x-amz-target")?
-        .to_str()
-        .ok()?
-        .strip_prefix(TARGET)
+    request.headers().get("x-amz-target")?.to_str().ok()?.strip_prefix(TARGET)
 }
 
 /// Whether a request is for CloudWatch, according to its headers.
@@ -69,16 +64,9 @@ impl Protocol {
         let body = &request.body()[..];
         let or_empty = |input: Option<Value>| input.or_else(|| body.is_empty().then(|| json!({})));
         match self {
-            Protocol::Json => (
-                target(request).unwrap_or_default().to_owned(),
-                or_empty(json_size::parse(body)),
-            ),
+            Protocol::Json => (target(request).unwrap_or_default().to_owned(), or_empty(json_size::parse(body))),
             Protocol::Cbor => {
-                let operation = request
-                    .uri()
-                    .path()
-                    .trim_start_matches(CBOR_PATH)
-                    .to_owned();
+                let operation = request.uri().path().trim_start_matches(CBOR_PATH).to_owned();
                 // The key of a member is an item too.
                 let is_small = cbor_items(body) <= 2 * MAX_VALUES;
                 let input = is_small.then(|| ciborium::from_reader(body).ok()).flatten();
@@ -87,10 +75,8 @@ impl Protocol {
             Protocol::Query => {
                 let of_uri = request.uri().query().unwrap_or_default().as_bytes();
                 let (mut input, mut room) = (json!({}), MAX_VALUES);
-                let mut parameters =
-                    form_urlencoded::parse(of_uri).chain(form_urlencoded::parse(body));
-                let read = parameters
-                    .try_for_each(|(name, value)| insert(&mut input, &name, &value, &mut room));
+                let mut parameters = form_urlencoded::parse(of_uri).chain(form_urlencoded::parse(body));
+                let read = parameters.try_for_each(|(name, value)| insert(&mut input, &name, &value, &mut room));
                 let operation = input["Action"].as_str().unwrap_or_default().to_owned();
                 (operation, read.map(|()| input))
             }
@@ -98,12 +84,7 @@ impl Protocol {
     }
 
     /// A response with status 200.
-    pub(crate) fn write(
-        self,
-        operation: &str,
-        output: Output,
-        request_id: &str,
-    ) -> Response<Bytes> {
+    pub(crate) fn write(self, operation: &str, output: Output, request_id: &str) -> Response<Bytes> {
         let xml = |fields: String| {
             let mut metadata = String::new();
             write_text(&mut metadata, "RequestId", request_id);
@@ -124,24 +105,12 @@ impl Protocol {
         request_id: &str,
     ) -> Response<Bytes> {
         let text = |text: &str| Output::Text(text.to_owned());
-        let party = if status.is_client_error() {
-            "Sender"
-        } else {
-            "Receiver"
-        };
+        let party = if status.is_client_error() { "Sender" } else { "Receiver" };
         let fields = match self {
-            Protocol::Query => vec![
-                ("Type", text(party)),
-                ("Code", text(code)),
-                ("Message", text(message)),
-            ],
-            _ => vec![
-                ("__type", text(&format!("com.amazonaws.cloudwatch#{shape}"))),
-                ("message", text(message)),
-            ],
+            Protocol::Query => vec![("Type", text(party)), ("Code", text(code)), ("Message", text(message))],
+            _ => vec![("__type", text(&format!("com.amazonaws.cloudwatch#{shape}"))), ("message", text(message))],
         };
-        let xml =
-            |fields: String| format!("<ErrorResponse><Error>{fields}</Error></ErrorResponse>");
+        let xml = |fields: String| format!("<ErrorResponse><Error>{fields}</Error></ErrorResponse>");
         let mut response = self.response(Output::Fields(fields), xml, request_id);
         *response.status_mut() = status;
         if let Ok(value) = HeaderValue::from_str(&format!("{code};{party}")) {
@@ -150,18 +119,10 @@ impl Protocol {
         response
     }
 
-    fn response(
-        self,
-        output: Output,
-        xml: impl FnOnce(String) -> String,
-        request_id: &str,
-    ) -> Response<Bytes> {
+    fn response(self, output: Output, xml: impl FnOnce(String) -> String, request_id: &str) -> Response<Bytes> {
         let (media_type, body) = match self {
             Protocol::Query => ("text/xml", xml(output.into_xml()).into_bytes()),
-            Protocol::Json => (
-                "application/x-amz-json-1.0",
-                output.into_json().to_string().into_bytes(),
-            ),
+            Protocol::Json => ("application/x-amz-json-1.0", output.into_json().to_string().into_bytes()),
             Protocol::Cbor => {
                 let mut bytes = Vec::new();
                 // Writing to a vector cannot fail.
@@ -188,11 +149,7 @@ fn insert(input: &mut Value, name: &str, value: &str, room: &mut usize) -> Optio
     let (mut place, mut parts) = (input, name.split('.').take(MAX_DEPTH));
     while let Some(part) = parts.next() {
         place = if part == "member" {
-            let number: usize = parts
-                .next()?
-                .parse()
-                .ok()
-                .filter(|it| (1..=MAX_MEMBERS).contains(it))?;
+            let number: usize = parts.next()?.parse().ok().filter(|it| (1..=MAX_MEMBERS).contains(it))?;
             if place.is_null() {
                 *place = json!([]);
             }
@@ -235,9 +192,7 @@ fn from_cbor(value: Cbor) -> Value {
         Cbor::Tag(_, tagged) => from_cbor(*tagged),
         Cbor::Array(items) => items.into_iter().map(from_cbor).collect(),
         Cbor::Map(fields) => {
-            let named = fields
-                .into_iter()
-                .filter_map(|(name, it)| Some((name.into_text().ok()?, from_cbor(it))));
+            let named = fields.into_iter().filter_map(|(name, it)| Some((name.into_text().ok()?, from_cbor(it))));
             Value::Object(named.collect::<Map<_, _>>())
         }
         _ => Value::Null,
@@ -251,10 +206,7 @@ impl Output {
             Output::Number(number) => json!(number),
             Output::Time(seconds) => json!(seconds),
             Output::List(items) => items.into_iter().map(Output::into_json).collect(),
-            Output::Fields(fields) => fields
-                .into_iter()
-                .map(|(name, it)| (name, it.into_json()))
-                .collect(),
+            Output::Fields(fields) => fields.into_iter().map(|(name, it)| (name, it.into_json())).collect(),
         }
     }
 
@@ -264,12 +216,9 @@ impl Output {
             Output::Number(number) => number.into(),
             Output::Time(seconds) => Cbor::Tag(EPOCH_TAG, Box::new(seconds.into())),
             Output::List(items) => Cbor::Array(items.into_iter().map(Output::into_cbor).collect()),
-            Output::Fields(fields) => Cbor::Map(
-                fields
-                    .into_iter()
-                    .map(|(name, it)| (name.into(), it.into_cbor()))
-                    .collect(),
-            ),
+            Output::Fields(fields) => {
+                Cbor::Map(fields.into_iter().map(|(name, it)| (name.into(), it.into_cbor())).collect())
+            }
         }
     }
 

@@ -26,23 +26,13 @@ pub(crate) enum Invalid {
 #[allow(missing_docs, reason = "plain data")]
 pub enum Question {
     /// `ListMetrics`, for one queue or all. `metrics` is empty if the filter matches none.
-    List {
-        queue: Option<String>,
-        after: Option<String>,
-        metrics: Vec<&'static str>,
-    },
+    List { queue: Option<String>, after: Option<String>, metrics: Vec<&'static str> },
     /// `ListMetrics` for another namespace, which is empty unless another emulator has it.
     ListOtherNamespace,
     /// `GetMetricStatistics`
-    Statistics {
-        series: Series,
-        statistics: Vec<&'static str>,
-    },
+    Statistics { series: Series, statistics: Vec<&'static str> },
     /// `GetMetricData`
-    Data {
-        queries: Vec<DataQuery>,
-        is_ascending: bool,
-    },
+    Data { queries: Vec<DataQuery>, is_ascending: bool },
 }
 
 /// One query of `GetMetricData`.
@@ -63,17 +53,13 @@ fn list<'i>(input: &'i Value, name: &str) -> &'i [Value] {
 }
 
 /// Seconds since 1970, from a number or from a text.
-#[expect(
-    clippy::cast_possible_truncation,
-    clippy::cast_sign_loss,
-    reason = "earlier times are 0"
-)]
+#[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "earlier times are 0")]
 fn seconds(input: &Value, name: &'static str) -> Result<u64, Invalid> {
     let parsed = match &input[name] {
         Value::Null => return Err(Invalid::Missing(name)),
-        Value::String(text) => OffsetDateTime::parse(text, &Rfc3339)
-            .ok()
-            .map(|it| it.unix_timestamp().max(0).unsigned_abs()),
+        Value::String(text) => {
+            OffsetDateTime::parse(text, &Rfc3339).ok().map(|it| it.unix_timestamp().max(0).unsigned_abs())
+        }
         number => number.as_f64().map(|it| it as u64),
     };
     parsed.ok_or_else(|| Invalid::Value(format!("The parameter {name} is not a time.")))
@@ -82,10 +68,7 @@ fn seconds(input: &Value, name: &'static str) -> Result<u64, Invalid> {
 fn statistic(name: &Value) -> Result<&'static str, Invalid> {
     let known = STATISTICS.into_iter().find(|known| name == known);
     known.ok_or_else(|| {
-        Invalid::Unsupported(format!(
-            "zonemq has the statistics {}, and not {name}.",
-            STATISTICS.join(", ")
-        ))
+        Invalid::Unsupported(format!("zonemq has the statistics {}, and not {name}.", STATISTICS.join(", ")))
     })
 }
 
@@ -108,34 +91,20 @@ fn series(metric: &Value, form: &Value, input: &Value) -> Result<Series, Invalid
         number => number.as_u64(),
     };
     let period = period.filter(|it| [5, 10, 20, 30].contains(it) || (*it > 0 && it % 60 == 0));
-    let period = period.ok_or_else(|| {
-        Invalid::Value("The parameter Period must be 5, 10, 20, 30 or a multiple of 60.".to_owned())
-    })?;
+    let period = period
+        .ok_or_else(|| Invalid::Value("The parameter Period must be 5, 10, 20, 30 or a multiple of 60.".to_owned()))?;
     let (start, end) = (seconds(input, "StartTime")?, seconds(input, "EndTime")?);
     if start >= end {
-        return Err(Invalid::Value(
-            "The parameter StartTime must be less than the parameter EndTime.".to_owned(),
-        ));
+        return Err(Invalid::Value("The parameter StartTime must be less than the parameter EndTime.".to_owned()));
     }
-    Ok(Series {
-        source: source(&name, list(metric, "Dimensions"), form["Unit"].as_str()),
-        name,
-        period,
-        start,
-        end,
-    })
+    Ok(Series { source: source(&name, list(metric, "Dimensions"), form["Unit"].as_str()), name, period, start, end })
 }
 
 /// CloudWatch has no error for a metric that does not exist.
-fn source(
-    name: &str,
-    dimensions: &[Value],
-    unit: Option<&str>,
-) -> Result<(String, Metric), String> {
+fn source(name: &str, dimensions: &[Value], unit: Option<&str>) -> Result<(String, Metric), String> {
     let known = METRICS.into_iter().find(|it| it.name == name);
-    let metric = known.ok_or_else(|| {
-        format!("The metric {name} is not offered by zonemq. ListMetrics names those that are.")
-    })?;
+    let metric = known
+        .ok_or_else(|| format!("The metric {name} is not offered by zonemq. ListMetrics names those that are."))?;
     let queue = match dimensions {
         [one] if one["Name"] == DIMENSION => one["Value"].as_str(),
         _ => None,
@@ -153,37 +122,25 @@ fn source(
 
 impl Question {
     pub(crate) fn list(input: &Value) -> Question {
-        let has_other_name = input["MetricName"]
-            .as_str()
-            .is_some_and(|name| METRICS.iter().all(|it| it.name != name));
-        if input["Namespace"]
-            .as_str()
-            .map_or(has_other_name, |it| it != NAMESPACE)
-        {
+        let has_other_name = input["MetricName"].as_str().is_some_and(|name| METRICS.iter().all(|it| it.name != name));
+        if input["Namespace"].as_str().map_or(has_other_name, |it| it != NAMESPACE) {
             return Question::ListOtherNamespace;
         }
         let filters = list(input, "Dimensions");
         let can_match = filters.iter().all(|filter| filter["Name"] == DIMENSION);
         let names = METRICS.into_iter().map(|metric| metric.name);
         Question::List {
-            queue: filters
-                .iter()
-                .find_map(|filter| filter["Value"].as_str())
-                .map(str::to_owned),
+            queue: filters.iter().find_map(|filter| filter["Value"].as_str()).map(str::to_owned),
             after: input["NextToken"].as_str().map(str::to_owned),
             metrics: names
-                .filter(|name| {
-                    can_match && input["MetricName"].as_str().is_none_or(|it| it == *name)
-                })
+                .filter(|name| can_match && input["MetricName"].as_str().is_none_or(|it| it == *name))
                 .collect(),
         }
     }
 
     pub(crate) fn statistics(input: &Value) -> Result<Question, Invalid> {
         let series = series(input, input, input)?;
-        let names = list(input, "Statistics")
-            .iter()
-            .chain(list(input, "ExtendedStatistics"));
+        let names = list(input, "Statistics").iter().chain(list(input, "ExtendedStatistics"));
         let mut statistics = names.map(statistic).collect::<Result<Vec<_>, _>>()?;
         statistics.sort_unstable();
         statistics.dedup();
@@ -218,17 +175,14 @@ impl Question {
             }
             if !query["AccountId"].is_null() {
                 return Err(Invalid::Unsupported(
-                    "zonemq answers only for the account of the caller: leave out AccountId."
-                        .to_owned(),
+                    "zonemq answers only for the account of the caller: leave out AccountId.".to_owned(),
                 ));
             }
             let form = &query["MetricStat"];
             let series = series(&form["Metric"], form, input)?;
             let id = text(query, "Id")?;
             if !ids.insert(id) {
-                return Err(Invalid::Value(format!(
-                    "Each query needs an Id of its own, but two have {id}."
-                )));
+                return Err(Invalid::Value(format!("Each query needs an Id of its own, but two have {id}.")));
             }
             let query_of = DataQuery {
                 id: id.to_owned(),
@@ -239,9 +193,6 @@ impl Question {
             let is_returned = query["ReturnData"] != false && query["ReturnData"] != "false";
             queries.extend(is_returned.then_some(query_of));
         }
-        Ok(Question::Data {
-            queries,
-            is_ascending: input["ScanBy"] == "TimestampAscending",
-        })
+        Ok(Question::Data { queries, is_ascending: input["ScanBy"] == "TimestampAscending" })
     }
 }

@@ -47,11 +47,7 @@ pub(crate) struct Metric {
 }
 
 const fn count(name: &'static str, value: fn(&Sample) -> Option<u64>) -> Metric {
-    Metric {
-        name,
-        unit: "Count",
-        value,
-    }
+    Metric { name, unit: "Count", value }
 }
 
 const FIFO_ONLY: &str = "NumberOfDeduplicatedSentMessages";
@@ -62,20 +58,10 @@ pub(crate) fn is_of_queue(metric: &str, queue: &str) -> bool {
 }
 
 pub(crate) const METRICS: [Metric; 8] = [
-    count("ApproximateNumberOfMessagesVisible", |it| {
-        Some(it.depth?.visible)
-    }),
-    count("ApproximateNumberOfMessagesNotVisible", |it| {
-        Some(it.depth?.in_flight)
-    }),
-    count("ApproximateNumberOfMessagesDelayed", |it| {
-        Some(it.depth?.delayed)
-    }),
-    Metric {
-        name: "ApproximateAgeOfOldestMessage",
-        unit: "Seconds",
-        value: |it| Some(it.depth?.oldest_age_seconds),
-    },
+    count("ApproximateNumberOfMessagesVisible", |it| Some(it.depth?.visible)),
+    count("ApproximateNumberOfMessagesNotVisible", |it| Some(it.depth?.in_flight)),
+    count("ApproximateNumberOfMessagesDelayed", |it| Some(it.depth?.delayed)),
+    Metric { name: "ApproximateAgeOfOldestMessage", unit: "Seconds", value: |it| Some(it.depth?.oldest_age_seconds) },
     count("NumberOfMessagesSent", |it| Some(it.flow?.sent)),
     count("NumberOfMessagesReceived", |it| Some(it.flow?.received)),
     count("NumberOfMessagesDeleted", |it| Some(it.flow?.deleted)),
@@ -118,22 +104,11 @@ impl Series {
 
     /// The samples within its times with their values, or why there can be none.
     fn values<'s>(&self, all: &'s Samples) -> Result<Vec<(&'s Sample, Option<u64>)>, Gap> {
-        let (queue, metric) = self
-            .source
-            .as_ref()
-            .map_err(|why| Gap("MetricNotOffered", why.clone()))?;
-        let missing = || {
-            Gap(
-                "QueueDoesNotExist",
-                format!("The queue {queue} does not exist in this account and region."),
-            )
-        };
-        let samples = all
-            .get(&(queue.clone(), self.resolution()))
-            .ok_or_else(missing)?;
-        let within = samples
-            .iter()
-            .filter(|it| (self.first()..self.end).contains(&it.start));
+        let (queue, metric) = self.source.as_ref().map_err(|why| Gap("MetricNotOffered", why.clone()))?;
+        let missing =
+            || Gap("QueueDoesNotExist", format!("The queue {queue} does not exist in this account and region."));
+        let samples = all.get(&(queue.clone(), self.resolution())).ok_or_else(missing)?;
+        let within = samples.iter().filter(|it| (self.first()..self.end).contains(&it.start));
         Ok(within.map(|it| (it, (metric.value)(it))).collect())
     }
 
@@ -142,10 +117,7 @@ impl Series {
         let mut periods: BTreeMap<u64, Vec<u64>> = BTreeMap::new();
         for (Sample { start, .. }, value) in self.values(all).unwrap_or_default() {
             let Some(value) = value else { continue };
-            periods
-                .entry(start - (start - self.first()) % self.period)
-                .or_default()
-                .push(value);
+            periods.entry(start - (start - self.first()) % self.period).or_default().push(value);
         }
         periods
     }
@@ -154,7 +126,8 @@ impl Series {
     pub(crate) fn gap(&self, all: &Samples) -> Option<Gap> {
         let values = match self.values(all) {
             Ok(values) if values.iter().all(|(_, it)| it.is_none()) => {
-                let why = "zonemq has no records for this time. It keeps an hour, and loses them if all nodes stop at once.";
+                let why =
+                    "zonemq has no records for this time. It keeps an hour, and loses them if all nodes stop at once.";
                 return Some(Gap("NoRecords", why.to_owned()));
             }
             Ok(values) => values,
@@ -174,10 +147,7 @@ impl Series {
 }
 
 /// One of [`STATISTICS`].
-#[expect(
-    clippy::cast_precision_loss,
-    reason = "CloudWatch has only floating-point numbers"
-)]
+#[expect(clippy::cast_precision_loss, reason = "CloudWatch has only floating-point numbers")]
 pub(crate) fn statistic(name: &str, values: &[u64]) -> f64 {
     let sum = values.iter().sum::<u64>() as f64;
     match name {

@@ -23,40 +23,15 @@ fn period_keeps_its_other_minutes_if_one_is_missing_and_a_message_says_so() {
     let sample = |(minute, sent): (u64, Option<u64>)| Sample {
         start: 60 * minute,
         depth: None,
-        flow: sent.map(|sent| Flow {
-            sent,
-            received: 0,
-            deleted: 0,
-            duplicates: 0,
-            is_complete: true,
-        }),
+        flow: sent.map(|sent| Flow { sent, received: 0, deleted: 0, duplicates: 0, is_complete: true }),
     };
     // Minute 3 was not counted, and minute 6 is missing.
-    let minutes = [
-        (0, Some(9)),
-        (1, Some(1)),
-        (2, Some(2)),
-        (3, None),
-        (4, Some(4)),
-        (5, Some(5)),
-        (7, Some(7)),
-    ];
+    let minutes = [(0, Some(9)), (1, Some(1)), (2, Some(2)), (3, None), (4, Some(4)), (5, Some(5)), (7, Some(7))];
     let samples = BTreeMap::from([(("orders".to_owned(), 60), minutes.map(sample).to_vec())]);
-    assert_eq!(
-        series.periods(&samples),
-        [
-            (60, vec![1, 2]),
-            (180, vec![4]),
-            (300, vec![5]),
-            (420, vec![7])
-        ]
-        .into()
-    );
+    assert_eq!(series.periods(&samples), [(60, vec![1, 2]), (180, vec![4]), (300, vec![5]), (420, vec![7])].into());
     let gap = |minutes: &[(u64, Option<u64>)]| {
         let samples = minutes.iter().copied().map(sample).collect();
-        series
-            .gap(&[(("orders".to_owned(), 60), samples)].into())
-            .map(|it| it.0)
+        series.gap(&[(("orders".to_owned(), 60), samples)].into()).map(|it| it.0)
     };
     assert_eq!(gap(&minutes[..4]), Some("IncompleteRecords"));
     assert_eq!(gap(&minutes[..3]), None);
@@ -82,12 +57,9 @@ fn call_with_a_metric_of_a_queue_is_not_left_to_another_emulator() {
 #[test]
 fn two_queries_with_the_same_id_are_rejected() {
     let metric = json!({ "Namespace": "AWS/SQS", "MetricName": "NumberOfMessagesSent" });
-    let query =
-        |id| json!({ "Id": id, "MetricStat": { "Metric": metric, "Period": 60, "Stat": "Sum" } });
+    let query = |id| json!({ "Id": id, "MetricStat": { "Metric": metric, "Period": 60, "Stat": "Sum" } });
     let ask = |ids: [&'static str; 2]| {
-        Question::data(
-            &json!({ "MetricDataQueries": ids.map(query), "StartTime": 0, "EndTime": 60 }),
-        )
+        Question::data(&json!({ "MetricDataQueries": ids.map(query), "StartTime": 0, "EndTime": 60 }))
     };
     assert!(ask(["a", "b"]).is_ok());
     assert_matches!(ask(["a", "a"]), Err(Invalid::Value(_)));

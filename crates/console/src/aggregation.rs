@@ -46,9 +46,7 @@ impl Responses {
     async fn all_responded(&self, round: u64, members: &[Member]) {
         let is_in = |member: &Member| {
             let nodes = self.nodes.lock();
-            nodes
-                .get(&member.id)
-                .is_some_and(|(last, _)| *last >= round)
+            nodes.get(&member.id).is_some_and(|(last, _)| *last >= round)
         };
         while !members.iter().all(is_in) {
             self.changed.notified().await;
@@ -58,22 +56,16 @@ impl Responses {
     /// The nodes of a view as a JSON array, once each was queried.
     fn nodes(&self, members: &[Member]) -> Option<String> {
         let nodes = self.nodes.lock();
-        let answers = members
-            .iter()
-            .map(|member| Some((member, &nodes.get(&member.id)?.1)));
+        let answers = members.iter().map(|member| Some((member, &nodes.get(&member.id)?.1)));
         Some(nodes_json(answers.collect::<Option<Vec<_>>>()?))
     }
 
     /// The view with these nodes and faults, and the diagnosis that follows from the responses.
     fn view(&self, from: u64, nodes: &str, stopped: &[Stopped]) -> Bytes {
         let answers = self.nodes.lock();
-        let statuses = answers
-            .values()
-            .filter_map(|(_, answer)| serde_json::from_str(answer.as_ref().ok()?).ok());
+        let statuses = answers.values().filter_map(|(_, answer)| serde_json::from_str(answer.as_ref().ok()?).ok());
         let statuses: Vec<Status> = statuses.collect();
-        let memory = statuses
-            .iter()
-            .filter_map(|it| Some((it.id, it.memory.as_ref()?)));
+        let memory = statuses.iter().filter_map(|it| Some((it.id, it.memory.as_ref()?)));
         let (diagnosis, memory) = (diagnose(&statuses), json!(MemoryUse::warnings(memory)));
         let (description, diagnosis) = (json!(diagnosis.describe()), json!(diagnosis));
         let stopped = json!(stopped);
@@ -82,14 +74,9 @@ impl Responses {
 }
 
 /// Members with their responses, which are not parsed, as a JSON array.
-pub(crate) fn nodes_json<'a>(
-    answers: impl IntoIterator<Item = (&'a Member, &'a Answer)>,
-) -> String {
+pub(crate) fn nodes_json<'a>(answers: impl IntoIterator<Item = (&'a Member, &'a Answer)>) -> String {
     let nodes = answers.into_iter().map(|(member, answer)| {
-        let (seen, why) = (
-            answer.as_deref().unwrap_or("null"),
-            json!(answer.as_ref().err()),
-        );
+        let (seen, why) = (answer.as_deref().unwrap_or("null"), json!(answer.as_ref().err()));
         let (id, zone, api) = (member.id, json!(member.zone), &member.api);
         format!("{{\"id\":{id},\"zone\":{zone},\"api\":\"{api}\",\"why\":{why},\"seen\":{seen}}}")
     });
@@ -97,12 +84,7 @@ pub(crate) fn nodes_json<'a>(
 }
 
 /// Aggregates a view while it has viewers. Runs until it is dropped.
-pub(crate) async fn run(
-    node: Inspector,
-    views: Arc<ClusterViews>,
-    detail: Detail,
-    stopped: Arc<dyn StoppedNodes>,
-) {
+pub(crate) async fn run(node: Inspector, views: Arc<ClusterViews>, detail: Detail, stopped: Arc<dyn StoppedNodes>) {
     let view = views.of(detail);
     let mut viewers = view.viewers.subscribe();
     // The sender lives in the view.
@@ -134,9 +116,7 @@ async fn query_each_round(
 ) {
     while rounds.changed().await.is_ok() {
         let round = *rounds.borrow_and_update();
-        let answer = node
-            .overview(&member, detail.entries(), detail != Detail::Queues)
-            .await;
+        let answer = node.overview(&member, detail.entries(), detail != Detail::Queues).await;
         responses.record(member.id, round, answer);
     }
 }
@@ -177,12 +157,7 @@ mod tests {
     use super::*;
 
     fn member(id: u64, zone: &str) -> Member {
-        Member {
-            id,
-            zone: zone.to_owned(),
-            api: "127.0.0.1:1".parse().unwrap(),
-            peer: "127.0.0.1:2".parse().unwrap(),
-        }
+        Member { id, zone: zone.to_owned(), api: "127.0.0.1:1".parse().unwrap(), peer: "127.0.0.1:2".parse().unwrap() }
     }
 
     #[test]

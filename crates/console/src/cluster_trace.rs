@@ -28,10 +28,7 @@ struct NodeTrace {
 }
 
 /// `GET /console/messages/{id}`
-pub(crate) async fn everywhere(
-    State(node): State<Inspector>,
-    Path(id): Path<String>,
-) -> Result<Json<Traces>, Refusal> {
+pub(crate) async fn everywhere(State(node): State<Inspector>, Path(id): Path<String>) -> Result<Json<Traces>, Refusal> {
     let id = message_id(&id)?;
 
     let mut asked = Vec::new();
@@ -43,25 +40,15 @@ pub(crate) async fn everywhere(
     let mut nodes = Vec::new();
     for (member, asking) in asked {
         let answer = asking.await.unwrap_or_else(|error| Err(error.to_string()));
-        let trace = answer.and_then(|json| {
-            serde_json::from_str(&json).map_err(|_| "its response is invalid".to_owned())
-        });
+        let trace =
+            answer.and_then(|json| serde_json::from_str(&json).map_err(|_| "its response is invalid".to_owned()));
         let (trace, why) = match trace {
             Ok(trace) => (Some(trace), None),
             Err(why) => (None, Some(why)),
         };
-        nodes.push(NodeTrace {
-            id: member.id,
-            zone: member.zone,
-            trace,
-            why,
-        });
+        nodes.push(NodeTrace { id: member.id, zone: member.zone, trace, why });
     }
-    Ok(Json(Traces {
-        story: story_of(&nodes),
-        nodes,
-        message: node.message(id).await,
-    }))
+    Ok(Json(Traces { story: story_of(&nodes), nodes, message: node.message(id).await }))
 }
 
 fn story_of(nodes: &[NodeTrace]) -> Story {

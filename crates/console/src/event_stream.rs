@@ -21,10 +21,7 @@ use crate::viewers::{ClusterViews, Detail, MAX_VIEWERS, Viewer};
 const SEND_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// `GET /console/events?detail=nodes`, `stage`, `log` or `queues`, which is the default.
-pub(crate) async fn events(
-    State((node, views)): State<(Inspector, Arc<ClusterViews>)>,
-    uri: Uri,
-) -> Response {
+pub(crate) async fn events(State((node, views)): State<(Inspector, Arc<ClusterViews>)>, uri: Uri) -> Response {
     let detail = text_in(&uri, "detail");
     let detail = detail.map_or(Some(Detail::Queues), |name| Detail::named(&name));
     let Some(detail) = detail else {
@@ -48,16 +45,11 @@ pub(crate) async fn events(
 }
 
 /// Forwards views until the viewer disconnects or is too slow, or the node stops.
-async fn stream_views(
-    mut viewer: Viewer,
-    to: mpsc::Sender<Bytes>,
-    mut stopping: watch::Receiver<bool>,
-) {
+async fn stream_views(mut viewer: Viewer, to: mpsc::Sender<Bytes>, mut stopping: watch::Receiver<bool>) {
     let published = async {
         loop {
             let view = viewer.views.borrow_and_update().clone();
-            if !view.is_empty() && !matches!(timeout(SEND_TIMEOUT, to.send(view)).await, Ok(Ok(())))
-            {
+            if !view.is_empty() && !matches!(timeout(SEND_TIMEOUT, to.send(view)).await, Ok(Ok(()))) {
                 return;
             }
             if viewer.views.changed().await.is_err() {
@@ -84,10 +76,7 @@ mod tests {
         let begin = || {
             let (to, taken) = mpsc::channel(1);
             let viewer = cluster_view.add_viewer().unwrap();
-            (
-                tokio::spawn(stream_views(viewer, to, stopping.clone())),
-                taken,
-            )
+            (tokio::spawn(stream_views(viewer, to, stopping.clone())), taken)
         };
         let (slow, _not_taken) = begin();
         let (quick, mut taken) = begin();
@@ -106,11 +95,7 @@ mod tests {
         let cluster_view = PublishedView::default();
         let (stop, stopping) = watch::channel(false);
         let (to, mut taken) = mpsc::channel(1);
-        let showing = tokio::spawn(stream_views(
-            cluster_view.add_viewer().unwrap(),
-            to,
-            stopping,
-        ));
+        let showing = tokio::spawn(stream_views(cluster_view.add_viewer().unwrap(), to, stopping));
         stop.send_replace(true);
         assert_eq!(taken.recv().await, None);
         showing.await.unwrap();

@@ -51,11 +51,7 @@ pub(crate) type Rejection = (StatusCode, &'static str);
 
 /// Whether pages may change anything here.
 pub(crate) fn check_enabled(node: &Inspector) -> Result<(), Rejection> {
-    if node.config().faults.is_some() {
-        Ok(())
-    } else {
-        Err((StatusCode::FORBIDDEN, FAULTS_ARE_OFF))
-    }
+    if node.config().faults.is_some() { Ok(()) } else { Err((StatusCode::FORBIDDEN, FAULTS_ARE_OFF)) }
 }
 
 /// `POST /console/faults` with a fault. Its number is assigned here.
@@ -103,9 +99,7 @@ pub(crate) async fn undo(
 }
 
 /// `DELETE /console/faults`: removes all faults.
-pub(crate) async fn heal(
-    State(node): State<Inspector>,
-) -> Result<Json<BroadcastResult>, Rejection> {
+pub(crate) async fn heal(State(node): State<Inspector>) -> Result<Json<BroadcastResult>, Rejection> {
     check_enabled(&node)?;
     let responses = broadcast(&node, &Method::DELETE, ALL, &Bytes::new()).await;
     Ok(Json(to_result(None, responses)))
@@ -113,12 +107,7 @@ pub(crate) async fn heal(
 
 type Answer = Result<(StatusCode, Bytes), String>;
 
-async fn broadcast(
-    node: &Inspector,
-    method: &Method,
-    path: &str,
-    body: &Bytes,
-) -> Vec<(u64, Answer)> {
+async fn broadcast(node: &Inspector, method: &Method, path: &str, body: &Bytes) -> Vec<(u64, Answer)> {
     let mut responses = Vec::new();
     for member in node.members().iter() {
         let (node, api, method) = (node.clone(), member.api.clone(), method.clone());
@@ -126,9 +115,7 @@ async fn broadcast(
         let response = tokio::spawn(async move {
             let asked = node.send_as_operator(&api, json_request(&api, method, &path, body)?);
             let late = || Err("it does not answer".to_owned());
-            timeout(RESPONSE_TIMEOUT, asked)
-                .await
-                .unwrap_or_else(|_| late())
+            timeout(RESPONSE_TIMEOUT, asked).await.unwrap_or_else(|_| late())
         });
         responses.push((member.id, response));
     }
@@ -147,14 +134,7 @@ fn to_result(number: Option<u64>, responses: Vec<(u64, Answer)>) -> BroadcastRes
             Ok((_, body)) => Some(String::from_utf8_lossy(&body).trim_end().to_owned()),
             Err(why) => Some(why),
         };
-        NodeAnswer {
-            id,
-            done: why.is_none(),
-            why,
-        }
+        NodeAnswer { id, done: why.is_none(), why }
     });
-    BroadcastResult {
-        number,
-        nodes: answers.collect(),
-    }
+    BroadcastResult { number, nodes: answers.collect() }
 }

@@ -20,19 +20,10 @@ pub(crate) async fn all(State(node): State<Inspector>) -> Json<BTreeMap<u32, Con
 }
 
 /// `GET /console/groups/{group}?log=N`: the nodes of a group, each with the end of its log.
-pub(crate) async fn one(
-    State(node): State<Inspector>,
-    Path(group): Path<u32>,
-    uri: Uri,
-) -> Result<Response, Refusal> {
+pub(crate) async fn one(State(node): State<Inspector>, Path(group): Path<u32>, uri: Uri) -> Result<Response, Refusal> {
     let entries = number_in(&uri, "log", Detail::Stage.entries())?;
     let members = node.members_of(group)?;
-    let answers = join_all(
-        members
-            .iter()
-            .map(|member| node.log(member, group, entries)),
-    )
-    .await;
+    let answers = join_all(members.iter().map(|member| node.log(member, group, entries))).await;
     let json = format!("{{\"nodes\":{}}}", nodes_json(members.iter().zip(&answers)));
     Ok(([(header::CONTENT_TYPE, "application/json")], json).into_response())
 }

@@ -7,7 +7,8 @@ macro_rules! files {
     ($($name:literal)+) => { [$(include_str!(concat!("../page/", $name))),+] };
 }
 
-const STYLES: [&str; 5] = files!("../../report/page/colours.css" "../../report/page/controls.css" "console.css" "stage.css" "lesson.css");
+const STYLES: [&str; 5] =
+    files!("../../report/page/colours.css" "../../report/page/controls.css" "console.css" "stage.css" "lesson.css");
 /// The modules that play lessons, each after those that it imports.
 const PLAYER: [&str; 18] = files! {
     "elements.js" "recording.js" "explanations.js" "moments.js" "log_grid.js" "stage_layout.js" "stage.js"
@@ -38,16 +39,13 @@ fn joined(module: &str) -> String {
 /// `recorded` is the JSON of the recordings, and `data` an object with all else that the page reads.
 fn page(frame: &str, modules: &[&str], recorded: &str, data: &Value) -> String {
     let data = format!("[{data},{recorded}]");
-    let script: String = PLAYER
-        .iter()
-        .chain(modules)
-        .map(|module| joined(module))
-        .collect();
+    let script: String = PLAYER.iter().chain(modules).map(|module| joined(module)).collect();
     // The data comes last, because it may contain anything. It cannot end its element.
-    frame
-        .replacen("{{style}}", &STYLES.join("\n"), 1)
-        .replacen("{{script}}", &script, 1)
-        .replacen("{{data}}", &data.replace('<', "\\u003c"), 1)
+    frame.replacen("{{style}}", &STYLES.join("\n"), 1).replacen("{{script}}", &script, 1).replacen(
+        "{{data}}",
+        &data.replace('<', "\\u003c"),
+        1,
+    )
 }
 
 /// The lecture file of the bundled lessons.
@@ -61,10 +59,7 @@ fn bundled_recording(name: &str) -> Option<String> {
 
 /// The recordings of a course as a JSON object.
 fn recordings(course: &Course, recording: impl Fn(&str) -> Option<String>) -> String {
-    let names = course
-        .lessons
-        .iter()
-        .flat_map(|lesson| [lesson.name.clone(), format!("{}-without", lesson.name)]);
+    let names = course.lessons.iter().flat_map(|lesson| [lesson.name.clone(), format!("{}-without", lesson.name)]);
     let recorded = names.filter_map(|name| Some(format!("{}:{}", json!(name), recording(&name)?)));
     format!("{{{}}}", recorded.collect::<Vec<_>>().join(","))
 }
@@ -72,27 +67,15 @@ fn recordings(course: &Course, recording: impl Fn(&str) -> Option<String>) -> St
 /// The lecture file of a course. `recording` returns JSON, like [`zonemq_lessons::recording`].
 pub fn lecture_of(course: &Course, recording: impl Fn(&str) -> Option<String>) -> String {
     let frame = include_str!("../page/lecture.html");
-    page(
-        frame,
-        &LECTURE,
-        &recordings(course, recording),
-        &json!({ "course": course }),
-    )
+    page(frame, &LECTURE, &recordings(course, recording), &json!({ "course": course }))
 }
 
 /// The page of `zonemq sandbox`, which begins with this script. It also has the bundled lessons and exercises.
 pub fn sandbox_page(script: &str) -> String {
     let course = Course::bundled();
-    let exercises: Vec<Exercise> = EXERCISES
-        .iter()
-        .filter_map(|(name, _)| Exercise::named(name))
-        .collect();
-    let data = json!({ "course": course, "files": BUNDLED, "exercises": exercises, "rules": Rule::ALL, "script": script });
+    let exercises: Vec<Exercise> = EXERCISES.iter().filter_map(|(name, _)| Exercise::named(name)).collect();
+    let data =
+        json!({ "course": course, "files": BUNDLED, "exercises": exercises, "rules": Rule::ALL, "script": script });
     let frame = include_str!("../page/sandbox/sandbox.html");
-    page(
-        frame,
-        &SANDBOX,
-        &recordings(&course, bundled_recording),
-        &data,
-    )
+    page(frame, &SANDBOX, &recordings(&course, bundled_recording), &data)
 }

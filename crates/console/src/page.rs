@@ -46,17 +46,14 @@ pub(crate) async fn page() -> Response {
 /// `GET /console/{part}`
 pub(crate) async fn part(Path(name): Path<String>) -> Response {
     // The recorded steps of a lesson.
-    let recorded = name
-        .strip_suffix(".json")
-        .and_then(zonemq_lessons::recording);
+    let recorded = name.strip_suffix(".json").and_then(zonemq_lessons::recording);
     if let Some(steps) = recorded {
         return answer("application/json", steps);
     }
     if name == LECTURE {
         let mut file = answer("text/html; charset=utf-8", lecture_page());
         let saved = HeaderValue::from_static("attachment; filename=\"lecture.html\"");
-        file.headers_mut()
-            .insert(header::CONTENT_DISPOSITION, saved);
+        file.headers_mut().insert(header::CONTENT_DISPOSITION, saved);
         return file;
     }
     let Some((name, text)) = PARTS.iter().find(|(known, _)| *known == name) else {
@@ -90,9 +87,7 @@ mod tests {
         let texts = PARTS.iter().map(|(_, text)| *text).chain([FRAME]);
         for text in texts {
             for quoted in text.split('"').skip(1).step_by(2) {
-                let path = quoted
-                    .strip_prefix("/console/")
-                    .or(quoted.strip_prefix("./"));
+                let path = quoted.strip_prefix("/console/").or(quoted.strip_prefix("./"));
                 if let Some(name) = path
                     && name.contains('.')
                     && name != LECTURE
@@ -106,13 +101,7 @@ mod tests {
     #[test]
     fn console_scripts_never_insert_data_as_html() {
         for (name, text) in PARTS {
-            for word in [
-                "innerHTML",
-                "outerHTML",
-                "insertAdjacentHTML",
-                "document.write",
-                "eval(",
-            ] {
+            for word in ["innerHTML", "outerHTML", "insertAdjacentHTML", "document.write", "eval("] {
                 assert!(!text.contains(word), "{name}: {word}");
             }
         }

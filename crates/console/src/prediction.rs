@@ -29,26 +29,13 @@ pub(crate) async fn outlook(
     Json(view): Json<ClusterView>,
 ) -> Result<Json<Outlook>, Refusal> {
     if view.nodes.len() > MAX_NODES || view.effects.len() > MAX_EFFECTS {
-        let why = format!(
-            "a prediction covers at most {MAX_NODES} nodes and {MAX_EFFECTS} effects of faults"
-        );
+        let why = format!("a prediction covers at most {MAX_NODES} nodes and {MAX_EFFECTS} effects of faults");
         return Err(Refusal::bad_request(why));
     }
     let timeout = node.config().request_timeout;
     let mut prediction = predict(&view, &[], timeout, None);
-    let groups: Vec<_> = node
-        .queue_groups()
-        .iter()
-        .map(QueueGroupStatus::view)
-        .collect();
-    prediction
-        .says
-        .extend(describe_groups(&view, &[], &groups, 0));
-    let of_groups = groups
-        .iter()
-        .map(|it| (it.group, predict(&it.seen_in(&view), &[], timeout, None)));
-    Ok(Json(Outlook {
-        prediction,
-        queue_groups: of_groups.collect(),
-    }))
+    let groups: Vec<_> = node.queue_groups().iter().map(QueueGroupStatus::view).collect();
+    prediction.says.extend(describe_groups(&view, &[], &groups, 0));
+    let of_groups = groups.iter().map(|it| (it.group, predict(&it.seen_in(&view), &[], timeout, None)));
+    Ok(Json(Outlook { prediction, queue_groups: of_groups.collect() }))
 }

@@ -10,10 +10,7 @@ use zonemq_node::{Inspector, Member, Refusal};
 use zonemq_recording::{ClockOffset, KEPT_MILLIS, Node, NodeBuffer, Recording, merge, micros};
 
 /// `GET /console/recording?millis=N`, with `&group=N` for a queue group.
-pub(crate) async fn everywhere(
-    State(node): State<Inspector>,
-    uri: Uri,
-) -> Result<Json<Recording>, Refusal> {
+pub(crate) async fn everywhere(State(node): State<Inspector>, uri: Uri) -> Result<Json<Recording>, Refusal> {
     let millis = number_in(&uri, "millis", KEPT_MILLIS)?.min(KEPT_MILLIS);
     let end = now(&node);
     let start = end.saturating_sub(millis.saturating_mul(1000));
@@ -25,10 +22,7 @@ pub(crate) async fn everywhere(
     let failed = |error| Refusal::internal(format!("the recording failed: {error}"));
     let buffers = try_join_all(asked).await.map_err(failed)?;
     let election_timeout = ELECTION_TIMEOUT_MILLIS * 1000;
-    Ok(Json(Recording {
-        election_timeout,
-        ..merge(&buffers, start, end)
-    }))
+    Ok(Json(Recording { election_timeout, ..merge(&buffers, start, end) }))
 }
 
 fn now(node: &Inspector) -> u64 {
@@ -39,20 +33,14 @@ async fn buffer_of(node: &Inspector, member: Member, group: u32, millis: u64) ->
     let asked = now(node);
     let own = node.recording(&member, group, millis).await;
     let answered = now(node);
-    let (recorded, commands) = own
-        .filter(|own| own.group == group)
-        .map_or((None, Vec::new()), |own| (Some(own.recorded), own.commands));
+    let (recorded, commands) =
+        own.filter(|own| own.group == group).map_or((None, Vec::new()), |own| (Some(own.recorded), own.commands));
     let offset = recorded
         .as_ref()
-        .map_or(ClockOffset::default(), |recorded| {
-            ClockOffset::measured(asked, answered, recorded.now)
-        });
+        .map_or(ClockOffset::default(), |recorded| ClockOffset::measured(asked, answered, recorded.now));
     NodeBuffer {
         id: member.id,
-        node: Node {
-            name: format!("n{}", member.id),
-            zone: member.zone,
-        },
+        node: Node { name: format!("n{}", member.id), zone: member.zone },
         recorded,
         offset,
         commands,

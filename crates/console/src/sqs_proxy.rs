@@ -61,54 +61,36 @@ impl IntoResponse for ProxyError {
 }
 
 /// `POST /console/nodes/{id}`: returns the response of that node.
-pub(crate) async fn forward(
-    State(node): State<Inspector>,
-    Path(id): Path<u64>,
-    Json(call): Json<Call>,
-) -> Response {
+pub(crate) async fn forward(State(node): State<Inspector>, Path(id): Path<u64>, Json(call): Json<Call>) -> Response {
     if let Err(error) = check_enabled(&node) {
         return error.into_response();
     }
     match forward_call(&node, id, call).await {
         Ok((status, answer)) => {
-            let headers = [
-                (CONTENT_TYPE, "application/json"),
-                (X_CONTENT_TYPE_OPTIONS, "nosniff"),
-            ];
+            let headers = [(CONTENT_TYPE, "application/json"), (X_CONTENT_TYPE_OPTIONS, "nosniff")];
             (status, headers, answer).into_response()
         }
         Err(error) => error.into_response(),
     }
 }
 
-async fn forward_call(
-    node: &Inspector,
-    id: u64,
-    call: Call,
-) -> Result<(StatusCode, Bytes), ProxyError> {
+async fn forward_call(node: &Inspector, id: u64, call: Call) -> Result<(StatusCode, Bytes), ProxyError> {
     let members = node.members();
     let member = local_member(&members, id)?;
     let request = request(member, call)?;
 
     let no_answer = |why: String| ProxyError::NoAnswer { id, why };
-    timeout(
-        RESPONSE_TIMEOUT,
-        node.send_as_operator(&member.api, request),
-    )
-    .await
-    .map_err(|_| no_answer(format!("timeout after {} s", RESPONSE_TIMEOUT.as_secs())))?
-    .map_err(no_answer)
+    timeout(RESPONSE_TIMEOUT, node.send_as_operator(&member.api, request))
+        .await
+        .map_err(|_| no_answer(format!("timeout after {} s", RESPONSE_TIMEOUT.as_secs())))?
+        .map_err(no_answer)
 }
 
 /// The member with this id, if it runs on this machine.
 fn local_member(members: &[Member], id: u64) -> Result<&Member, ProxyError> {
     let member = members.iter().find(|member| member.id == id);
     let member = member.ok_or(ProxyError::NoSuchNode(id))?;
-    if member.api.is_loopback() {
-        Ok(member)
-    } else {
-        Err(ProxyError::OtherMachine(id))
-    }
+    if member.api.is_loopback() { Ok(member) } else { Err(ProxyError::OtherMachine(id)) }
 }
 
 fn request(member: &Member, call: Call) -> Result<Request<Bytes>, ProxyError> {
@@ -147,14 +129,8 @@ mod tests {
     fn calls_are_forwarded_to_local_nodes_of_the_cluster_only() {
         let members = [member(1, [127, 0, 0, 1]), member(2, [10, 0, 0, 2])];
         assert_eq!(local_member(&members, 1).unwrap().id, 1);
-        assert_eq!(
-            local_member(&members, 2).unwrap_err(),
-            ProxyError::OtherMachine(2)
-        );
-        assert_eq!(
-            local_member(&members, 7).unwrap_err(),
-            ProxyError::NoSuchNode(7)
-        );
+        assert_eq!(local_member(&members, 2).unwrap_err(), ProxyError::OtherMachine(2));
+        assert_eq!(local_member(&members, 7).unwrap_err(), ProxyError::NoSuchNode(7));
     }
 
     #[test]
@@ -164,10 +140,7 @@ mod tests {
         assert_eq!(request.uri(), "/");
         assert_eq!(request.headers()[TARGET], "AmazonSQS.SendMessage");
         assert_eq!(request.headers()[HOST], "127.0.0.1:9324");
-        assert_eq!(
-            request.headers()[CONTENT_TYPE],
-            "application/x-amz-json-1.0"
-        );
+        assert_eq!(request.headers()[CONTENT_TYPE], "application/x-amz-json-1.0");
     }
 
     #[test]

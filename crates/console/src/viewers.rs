@@ -87,10 +87,7 @@ impl PublishedView {
             *viewers += usize::from(has_room);
             has_room
         });
-        joined.then(|| Viewer {
-            views: self.views.subscribe(),
-            viewers: self.viewers.clone(),
-        })
+        joined.then(|| Viewer { views: self.views.subscribe(), viewers: self.viewers.clone() })
     }
 
     pub(crate) fn publish(&self, view: Bytes) {
@@ -111,9 +108,8 @@ mod tests {
     #[test]
     fn number_of_console_clients_is_limited() {
         let cluster_view = PublishedView::default();
-        let mut viewers: Vec<Viewer> = (0..MAX_VIEWERS)
-            .map(|_| cluster_view.add_viewer().expect("there is room"))
-            .collect();
+        let mut viewers: Vec<Viewer> =
+            (0..MAX_VIEWERS).map(|_| cluster_view.add_viewer().expect("there is room")).collect();
         assert!(cluster_view.add_viewer().is_none());
         viewers.pop();
         assert!(cluster_view.add_viewer().is_some(), "one has gone");

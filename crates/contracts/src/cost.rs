@@ -12,9 +12,7 @@ const MAX_CHECKS: u64 = 1_000;
 /// Rejects a schema that could make validation slow: one with two references to itself would take twice as long for each
 /// level of nesting in a message.
 pub fn check_cost(schema: &Value) -> Result<(), InvalidSchema> {
-    size_of(schema, schema, 0, &mut Vec::new(), &mut BTreeMap::new())
-        .map(drop)
-        .map_err(InvalidSchema)
+    size_of(schema, schema, 0, &mut Vec::new(), &mut BTreeMap::new()).map(drop).map_err(InvalidSchema)
 }
 
 /// The number of schemas that apply to one value of a message, including references.
@@ -53,9 +51,7 @@ fn size_of<'s>(
                         let name = name.as_str();
                         let target = name.strip_prefix('#').and_then(|it| root.pointer(it));
                         let target = target.ok_or_else(|| {
-                            format!(
-                                "{name} is not a reference within the schema such as #/$defs/order"
-                            )
+                            format!("{name} is not a reference within the schema such as #/$defs/order")
                         })?;
                         if open.contains(&name) || name == "#" {
                             return Err(format!("{name} refers to itself"));

@@ -44,6 +44,5 @@ fn describe(error: &ValidationError<'_>) -> String {
 fn looks_around(pattern: &str) -> bool {
     let looks = ["(?=", "(?!", "(?<=", "(?<!"];
     let refers_back = |pair: &[u8]| pair[0] == b'\\' && (b'1'..=b'9').contains(&pair[1]);
-    looks.iter().any(|look| pattern.contains(look))
-        || pattern.as_bytes().windows(2).any(refers_back)
+    looks.iter().any(|look| pattern.contains(look)) || pattern.as_bytes().windows(2).any(refers_back)
 }

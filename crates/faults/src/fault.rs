@@ -135,10 +135,7 @@ pub fn check_service(service: &str, share: f64) -> Result<(), FaultError> {
     if ["sqs", "sns"].contains(&service) {
         Err(FaultError::OwnService)
     } else if !(1..=MAX_NAME_BYTES).contains(&service.len()) {
-        Err(FaultError::OutOfRange(
-            "the name of a service",
-            "1 to 256 bytes",
-        ))
+        Err(FaultError::OutOfRange("the name of a service", "1 to 256 bytes"))
     } else if !(0.0..=1.0).contains(&share) {
         Err(FaultError::OutOfRange("share", "from 0 to 1"))
     } else {
@@ -159,14 +156,8 @@ impl Fault {
             return Err(FaultError::OutOfRange("number", "at most 1,000,000,000"));
         }
         let is_long = |millis: u64| millis > MAX_MILLIS;
-        if self
-            .left_millis
-            .is_some_and(|left| left == 0 || is_long(left))
-        {
-            return Err(FaultError::OutOfRange(
-                "the time of a fault",
-                "1 ms to 24 h",
-            ));
+        if self.left_millis.is_some_and(|left| left == 0 || is_long(left)) {
+            return Err(FaultError::OutOfRange("the time of a fault", "1 ms to 24 h"));
         }
         for effect in &self.effects {
             match effect {
@@ -179,25 +170,15 @@ impl Fault {
                     }
                 }
                 Effect::Disk { rule, .. } if is_long(rule.fsync_millis) => {
-                    return Err(FaultError::OutOfRange(
-                        "the delay of an fsync",
-                        "at most 24 h",
-                    ));
+                    return Err(FaultError::OutOfRange("the delay of an fsync", "at most 24 h"));
                 }
                 // They affect requests, which cannot be refused below HTTP.
-                Effect::Clients { rule, .. }
-                    if [rule.requests, rule.answers].contains(&Passage::Refused) =>
-                {
+                Effect::Clients { rule, .. } if [rule.requests, rule.answers].contains(&Passage::Refused) => {
                     let passages = "open, held or swallowed";
                     return Err(FaultError::OutOfRange("the passage of clients", passages));
                 }
-                Effect::Chaos {
-                    queue: Some(name), ..
-                } if !(1..=MAX_NAME_BYTES).contains(&name.len()) => {
-                    return Err(FaultError::OutOfRange(
-                        "the name of a queue or topic",
-                        "1 to 256 bytes",
-                    ));
+                Effect::Chaos { queue: Some(name), .. } if !(1..=MAX_NAME_BYTES).contains(&name.len()) => {
+                    return Err(FaultError::OutOfRange("the name of a queue or topic", "1 to 256 bytes"));
                 }
                 Effect::Service { service, share } => check_service(service, *share)?,
                 Effect::Disk { .. } | Effect::Clients { .. } | Effect::Chaos { .. } => {}

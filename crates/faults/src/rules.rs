@@ -59,10 +59,7 @@ fn is_none(share: &f64) -> bool {
 impl LinkRule {
     /// A rule that only lets data pass or blocks it.
     pub fn passing(passage: Passage) -> LinkRule {
-        LinkRule {
-            passage,
-            ..LinkRule::default()
-        }
+        LinkRule { passage, ..LinkRule::default() }
     }
 
     /// Combines two rules.
@@ -97,11 +94,7 @@ impl DiskRule {
     /// The bytes of a write that count against [`DiskRule::bytes_per_second`]. Zeros do not: they fill new segments of the
     /// log in advance, and would make each byte count twice.
     pub fn throttled_bytes(write: &[u8]) -> u64 {
-        if write.iter().all(|byte| *byte == 0) {
-            0
-        } else {
-            write.len() as u64
-        }
+        if write.iter().all(|byte| *byte == 0) { 0 } else { write.len() as u64 }
     }
 
     /// Combines two rules.
@@ -110,11 +103,7 @@ impl DiskRule {
         DiskRule {
             fsync_millis: self.fsync_millis.saturating_add(other.fsync_millis),
             is_full: self.is_full || other.is_full,
-            bytes_per_second: self
-                .bytes_per_second
-                .into_iter()
-                .chain(other.bytes_per_second)
-                .min(),
+            bytes_per_second: self.bytes_per_second.into_iter().chain(other.bytes_per_second).min(),
         }
     }
 }
@@ -136,10 +125,7 @@ impl ClientRule {
     /// Combines two rules.
     #[must_use]
     pub fn and(self, other: ClientRule) -> ClientRule {
-        ClientRule {
-            requests: self.requests.max(other.requests),
-            answers: self.answers.max(other.answers),
-        }
+        ClientRule { requests: self.requests.max(other.requests), answers: self.answers.max(other.answers) }
     }
 }
 
@@ -167,8 +153,6 @@ impl FaultRules {
 
     /// Whether a connection can be opened, which needs both directions.
     pub fn can_connect(&self, from: u64, to: u64) -> bool {
-        [self.link(from, to), self.link(to, from)]
-            .iter()
-            .all(|rule| rule.passage.is_open())
+        [self.link(from, to), self.link(to, from)].iter().all(|rule| rule.passage.is_open())
     }
 }

@@ -55,9 +55,7 @@ pub enum PolicyError {
     #[error("Value of anything-but must be an array or single string/number value.")]
     NoAnythingButValue,
     /// The values of `anything-but` must be either all strings or all numbers.
-    #[error(
-        "Inside anything but list, either all values are number or string, mixed type is not supported"
-    )]
+    #[error("Inside anything but list, either all values are number or string, mixed type is not supported")]
     MixedAnythingBut,
     /// The value of `numeric` must be a list.
     #[error("Value of numeric must be an array.")]

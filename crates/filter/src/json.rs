@@ -37,9 +37,7 @@ impl Json {
         match self {
             Json::Object(members) => {
                 let members = members.iter();
-                members
-                    .map(|(name, it)| (name.clone(), it.to_value()))
-                    .collect()
+                members.map(|(name, it)| (name.clone(), it.to_value())).collect()
             }
             Json::Array(elements) => elements.iter().map(Json::to_value).collect(),
             Json::Scalar(value) => value.clone(),

@@ -71,10 +71,7 @@ impl Rank<'_> {
 
 impl Message {
     fn new() -> Message {
-        Message {
-            places: vec![Place::Top],
-            ..Message::default()
-        }
+        Message { places: vec![Place::Top], ..Message::default() }
     }
 
     /// Adds a JSON text at a path. Returns `false`, and adds no value, if the text is invalid.
@@ -149,12 +146,7 @@ struct Part<'m> {
 
 impl Part<'_> {
     fn at(message: &mut Message, path: usize, place: usize) -> Part<'_> {
-        Part {
-            message,
-            path,
-            place,
-            list: None,
-        }
+        Part { message, path, place, list: None }
     }
 
     #[expect(clippy::unnecessary_wraps, reason = "it is the result of a visit")]
@@ -215,10 +207,7 @@ impl<'de> Visitor<'de> for Part<'_> {
         let list = Some(self.message.add_place(Place::List(place)));
         loop {
             let element = Part::at(self.message, self.path, place);
-            if elements
-                .next_element_seed(Part { list, ..element })?
-                .is_none()
-            {
+            if elements.next_element_seed(Part { list, ..element })?.is_none() {
                 return Ok(());
             }
         }
@@ -235,9 +224,7 @@ impl<'de> Visitor<'de> for Part<'_> {
             members.next_value_seed(Part::at(message, path, place))?;
             // Of two members with one name, the last counts. No key has the empty path.
             if let Some(earlier) = leaves_by_path.insert(path, first..message.leaves.len()) {
-                message.leaves[earlier]
-                    .iter_mut()
-                    .for_each(|it| it.path = TOP);
+                message.leaves[earlier].iter_mut().for_each(|it| it.path = TOP);
             }
         }
         Ok(())
@@ -252,9 +239,7 @@ pub fn of_body(body: &str) -> Option<Message> {
 
 /// Message attributes, each with name, data type and text. Lists (`String.Array`) have several values. Binary values
 /// cannot be matched.
-pub fn of_attributes<'a>(
-    attributes: impl IntoIterator<Item = (&'a str, &'a str, &'a str)>,
-) -> Message {
+pub fn of_attributes<'a>(attributes: impl IntoIterator<Item = (&'a str, &'a str, &'a str)>) -> Message {
     let mut attributes = attributes.into_iter().peekable();
     let mut message = Message::new();
     message.is_bare = attributes.peek().is_none();
@@ -262,9 +247,7 @@ pub fn of_attributes<'a>(
         let (path, place) = (message.add_path(TOP, name), TOP);
         let mut add = |value| message.leaves.push(Leaf { path, place, value });
         let is_added = match data_type.split_once('.').unwrap_or((data_type, "")) {
-            ("String", "Array") => {
-                text.trim_start().starts_with('[') && message.add_json(path, text)
-            }
+            ("String", "Array") => text.trim_start().starts_with('[') && message.add_json(path, text),
             ("String", _) => {
                 add(text.into());
                 true

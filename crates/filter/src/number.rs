@@ -12,9 +12,7 @@ pub(crate) struct Decimal(i64);
 impl Decimal {
     /// Returns nothing for numbers outside of ±10^9.
     pub(crate) fn of(number: &Number) -> Option<Decimal> {
-        let number = number
-            .as_f64()
-            .filter(|number| number.abs() <= MAX_MAGNITUDE)?;
+        let number = number.as_f64().filter(|number| number.abs() <= MAX_MAGNITUDE)?;
         #[expect(clippy::cast_possible_truncation, reason = "it is below 10^15")]
         Some(Decimal((number * DECIMALS).round() as i64))
     }

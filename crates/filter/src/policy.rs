@@ -13,16 +13,8 @@ const MAX_COMBINATIONS: usize = 150;
 const MAX_KEYS: usize = 5;
 const MAX_NESTED_KEYS: usize = 7;
 /// The match types. An `$or` whose objects use them is an ordinary key, not a choice between keys.
-const OPERATOR_NAMES: [&str; 8] = [
-    "anything-but",
-    "cidr",
-    "equals-ignore-case",
-    "exists",
-    "numeric",
-    "prefix",
-    "suffix",
-    "wildcard",
-];
+const OPERATOR_NAMES: [&str; 8] =
+    ["anything-but", "cidr", "equals-ignore-case", "exists", "numeric", "prefix", "suffix", "wildcard"];
 
 /// The part of a message to which a policy applies: `FilterPolicyScope`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -75,16 +67,9 @@ pub(crate) struct Key {
 impl Key {
     fn wrong_type(&self, message: &Message) -> Option<WrongType> {
         let found = type_of(&message.leaves_at(&self.path).first()?.value)?;
-        let needed: Vec<_> = self
-            .rules
-            .iter()
-            .map(Rule::needed_type)
-            .collect::<Option<_>>()?;
+        let needed: Vec<_> = self.rules.iter().map(Rule::needed_type).collect::<Option<_>>()?;
         let first = *needed.first()?;
-        (!needed.contains(&found)).then_some(WrongType {
-            found,
-            needed: first,
-        })
+        (!needed.contains(&found)).then_some(WrongType { found, needed: first })
     }
 }
 
@@ -109,10 +94,7 @@ impl FilterPolicy {
             return Err(PolicyError::TooComplex);
         }
         let rules = combinations.iter().flatten().flat_map(|key| &key.rules);
-        Ok(FilterPolicy {
-            comparisons: rules.map(Rule::comparisons).sum(),
-            combinations,
-        })
+        Ok(FilterPolicy { comparisons: rules.map(Rule::comparisons).sum(), combinations })
     }
 
     /// The most comparisons that the policy makes with one value of a message.
@@ -132,18 +114,14 @@ impl FilterPolicy {
     /// it matches, or if all keys match only in different elements of a list.
     pub fn mismatches(&self, message: &Message) -> Vec<Mismatch> {
         let fails = |key: &&Key| {
-            message.is_bare
-                || !search::all_match(std::slice::from_ref(key), message, Missing::NullAndEmpty)
+            message.is_bare || !search::all_match(std::slice::from_ref(key), message, Missing::NullAndEmpty)
         };
         let describe = |key: &Key| Mismatch {
             key: key.path.clone(),
             is_missing: !message.has(&key.path),
             wrong_type: key.wrong_type(message),
         };
-        let all = self
-            .combinations
-            .iter()
-            .map(|keys| keys.iter().filter(fails).map(describe).collect());
+        let all = self.combinations.iter().map(|keys| keys.iter().filter(fails).map(describe).collect());
         all.min_by_key(Vec::len).unwrap_or_default()
     }
 
@@ -185,8 +163,7 @@ impl Parser<'_> {
             let with = |keys: &Vec<Key>| {
                 let keys = keys.clone();
                 let ways = ways.iter();
-                ways.map(move |more| [keys.as_slice(), more].concat())
-                    .collect::<Vec<_>>()
+                ways.map(move |more| [keys.as_slice(), more].concat()).collect::<Vec<_>>()
             };
             all = all.iter().flat_map(with).collect();
         }

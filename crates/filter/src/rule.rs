@@ -72,18 +72,15 @@ impl Rule {
         };
         match self {
             Rule::Equal(value) => range(Rank::of(value), &|it| it == Rank::of(value)),
-            Rule::Prefix(prefix) => range(
-                Rank::Text(prefix),
-                &|it| matches!(it, Rank::Text(text) if text.starts_with(prefix)),
-            ),
+            Rule::Prefix(prefix) => {
+                range(Rank::Text(prefix), &|it| matches!(it, Rank::Text(text) if text.starts_with(prefix)))
+            }
             Rule::Numeric(bottom, top) => {
                 let rank = |bound: &Bound<Decimal>, otherwise| match bound {
                     Bound::Included(number) | Bound::Excluded(number) => Rank::Number(*number),
                     Bound::Unbounded => otherwise,
                 };
-                range(rank(bottom, Rank::Other), &|it| {
-                    it <= rank(top, Rank::Text(""))
-                })
+                range(rank(bottom, Rank::Other), &|it| it <= rank(top, Rank::Text("")))
             }
             _ => leaves,
         }
@@ -109,9 +106,7 @@ impl Rule {
         let text = value.as_str();
         match self {
             Rule::Equal(expected) => are_equal(expected, value),
-            Rule::EqualIgnoringCase(lower) => {
-                text.is_some_and(|text| text.to_lowercase() == *lower)
-            }
+            Rule::EqualIgnoringCase(lower) => text.is_some_and(|text| text.to_lowercase() == *lower),
             Rule::Prefix(prefix) => text.is_some_and(|text| text.starts_with(prefix)),
             Rule::Suffix(suffix) => text.is_some_and(|text| text.ends_with(suffix)),
             Rule::Wildcard(pattern) => text.is_some_and(|text| pattern.matches(text)),
@@ -119,9 +114,7 @@ impl Rule {
             Rule::AnythingButAffixes(others) | Rule::AnythingButWildcards(others) => {
                 !text.is_some_and(|text| others.iter().any(|other| other.matches(text)))
             }
-            Rule::AnythingButIgnoringCase(others) => {
-                !text.is_some_and(|text| others.contains(&text.to_lowercase()))
-            }
+            Rule::AnythingButIgnoringCase(others) => !text.is_some_and(|text| others.contains(&text.to_lowercase())),
             Rule::AnythingBut(others) => !others.iter().any(|other| are_equal(other, value)),
             Rule::AnythingButPrefix(prefix) => !text.is_some_and(|text| text.starts_with(prefix)),
             Rule::Numeric(bottom, top) => {
@@ -131,9 +124,8 @@ impl Rule {
             Rule::Network(first, last) => {
                 let address = text.and_then(|text| text.parse::<IpAddr>().ok());
                 // All IPv4 addresses sort before all IPv6 addresses, so a range never contains the other version.
-                address.is_some_and(|address| {
-                    address.is_ipv4() == first.is_ipv4() && (*first..=*last).contains(&address)
-                })
+                address
+                    .is_some_and(|address| address.is_ipv4() == first.is_ipv4() && (*first..=*last).contains(&address))
             }
             Rule::Exists => true,
             Rule::Absent => false,
@@ -238,9 +230,7 @@ fn anything_but_matching(name: &str, value: &Json) -> Result<Rule, PolicyError> 
         if texts.iter().any(String::is_empty) {
             return Err(PolicyError::EmptyAffix);
         }
-        Ok(Rule::AnythingButAffixes(
-            texts.into_iter().map(affix).collect(),
-        ))
+        Ok(Rule::AnythingButAffixes(texts.into_iter().map(affix).collect()))
     };
     match (name, value.as_str()) {
         ("prefix", Some(prefix)) => Ok(Rule::AnythingButPrefix(prefix.to_owned())),
@@ -249,9 +239,7 @@ fn anything_but_matching(name: &str, value: &Json) -> Result<Rule, PolicyError> 
         ("wildcard", _) => {
             let patterns = strings(value, "wildcard")?;
             let patterns = patterns.iter().map(|it| TextMatch::wildcard(it));
-            Ok(Rule::AnythingButWildcards(
-                patterns.collect::<Result<_, _>>()?,
-            ))
+            Ok(Rule::AnythingButWildcards(patterns.collect::<Result<_, _>>()?))
         }
         ("equals-ignore-case", _) => {
             let texts = strings(value, "equals-ignore-case")?;
@@ -297,10 +285,7 @@ fn numeric(expression: &[Value]) -> Result<Rule, PolicyError> {
     let (bottom, lowest) = match operator.as_str() {
         "=" => {
             let number = number(1, "equals")?;
-            return alone(Rule::Numeric(
-                Bound::Included(number),
-                Bound::Included(number),
-            ));
+            return alone(Rule::Numeric(Bound::Included(number), Bound::Included(number)));
         }
         "<" => {
             let top = Bound::Excluded(number(1, "<")?);
@@ -353,18 +338,12 @@ fn network(written: &str) -> Result<Rule, PolicyError> {
     let last = match first {
         IpAddr::V4(first) => {
             let others = u32::MAX.checked_shr(mask).filter(|_| mask < 32);
-            let others = others.ok_or(PolicyError::MaskTooLong {
-                version: 4,
-                bits: 32,
-            })?;
+            let others = others.ok_or(PolicyError::MaskTooLong { version: 4, bits: 32 })?;
             IpAddr::from((first.to_bits() | others).to_be_bytes())
         }
         IpAddr::V6(first) => {
             let others = u128::MAX.checked_shr(mask).filter(|_| mask < 128);
-            let others = others.ok_or(PolicyError::MaskTooLong {
-                version: 6,
-                bits: 128,
-            })?;
+            let others = others.ok_or(PolicyError::MaskTooLong { version: 6, bits: 128 })?;
             IpAddr::from((first.to_bits() | others).to_be_bytes())
         }
     };

@@ -80,9 +80,7 @@ fn match_together(keys: Vec<impl Iterator<Item = usize>>, places: &[Place]) -> b
             // Each list of an object adds to the matches of the others.
             Place::List(parent) => {
                 let before = ways_in.entry(parent).or_insert_with(|| vec![0]);
-                let both = before
-                    .iter()
-                    .flat_map(|met| ways.iter().map(move |more| met | more));
+                let both = before.iter().flat_map(|met| ways.iter().map(move |more| met | more));
                 *before = distinct(both.collect());
             }
         }

@@ -88,11 +88,7 @@ impl History {
         }
         self.last = at;
         match kind {
-            EventKind::Invoke {
-                client,
-                call,
-                operation,
-            } => {
+            EventKind::Invoke { client, call, operation } => {
                 if let Operation::CreateQueue { queue, settings } = &operation {
                     self.settings.insert(queue.clone(), settings.clone());
                 }
@@ -136,10 +132,7 @@ impl History {
     }
 
     fn end(&mut self, call: u64, at: u64, end: End) -> Result<(), EventOrderError> {
-        let index = self
-            .open
-            .remove(&call)
-            .ok_or(EventOrderError::NotPending(call))?;
+        let index = self.open.remove(&call).ok_or(EventOrderError::NotPending(call))?;
         let ended = &mut self.calls[index];
         ended.returned_at = at;
         if end != End::Unknown {

@@ -46,8 +46,7 @@ pub(crate) fn check(messages: &Messages<'_>) -> Vec<Violation> {
         settings::check,
         late_requests::check,
     ];
-    let with_right_clocks: [fn(&Messages<'_>, &mut Report); 3] =
-        [visibility::check, deduplication::check, time::check];
+    let with_right_clocks: [fn(&Messages<'_>, &mut Report); 3] = [visibility::check, deduplication::check, time::check];
     let mut violations = Vec::new();
     let mut run = |checks: &[fn(&Messages<'_>, &mut Report)]| {
         for check in checks {
@@ -63,11 +62,7 @@ pub(crate) fn check(messages: &Messages<'_>) -> Vec<Violation> {
     if messages.history.clocks_are_right() {
         run(&with_right_clocks);
         if messages.history.tells_health() {
-            run(&[
-                progress::check_answers,
-                progress::check_empty_receives,
-                attempts::check,
-            ]);
+            run(&[progress::check_answers, progress::check_empty_receives, attempts::check]);
         }
     }
     violations
@@ -75,9 +70,7 @@ pub(crate) fn check(messages: &Messages<'_>) -> Vec<Violation> {
 
 /// The numbers of the calls that have sent or delivered these messages, and had begun by this time.
 fn calls_with(messages: &Messages<'_>, bodies: &[String], until: u64) -> Vec<u64> {
-    let named = bodies
-        .iter()
-        .filter_map(|body| messages.by_body.get(body.as_str()));
+    let named = bodies.iter().filter_map(|body| messages.by_body.get(body.as_str()));
     let calls = named.flat_map(|message| {
         let sends = message.sends.iter().map(|send| send.call);
         sends.chain(message.deliveries.iter().map(|delivered| delivered.call))
@@ -95,12 +88,7 @@ pub(crate) struct Report {
 impl Report {
     fn add(&mut self, invariant: Invariant, at: u64, bodies: &[&str], story: String) {
         if self.violations.len() < MAX_VIOLATIONS {
-            let violation = Violation {
-                invariant,
-                story,
-                at,
-                calls: Vec::new(),
-            };
+            let violation = Violation { invariant, story, at, calls: Vec::new() };
             let bodies = bodies.iter().map(ToString::to_string).collect();
             self.violations.push((violation, bodies));
         }

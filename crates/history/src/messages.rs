@@ -103,16 +103,8 @@ impl<'h> Messages<'h> {
 
     fn add(&mut self, call: &'h Call) {
         match &call.operation {
-            Operation::Send {
-                queue,
-                messages: sent,
-            } => self.add_sends(call, queue, sent),
-            Operation::Receive {
-                queue,
-                visibility_millis,
-                attempt,
-                ..
-            } => {
+            Operation::Send { queue, messages: sent } => self.add_sends(call, queue, sent),
+            Operation::Receive { queue, visibility_millis, attempt, .. } => {
                 let settings = self.history.settings(queue);
                 let visibility = visibility_millis.unwrap_or(settings.visibility_millis);
                 let of_queue = OfQueue { call, queue };
@@ -121,18 +113,13 @@ impl<'h> Messages<'h> {
             Operation::Delete { handles, .. } => {
                 for (position, handle) in handles.iter().enumerate() {
                     let is_refused = match &call.end {
-                        End::Ok(Outcome::Deleted { refusals }) => {
-                            refusals.get(position).is_some_and(Option::is_some)
-                        }
+                        End::Ok(Outcome::Deleted { refusals }) => refusals.get(position).is_some_and(Option::is_some),
                         End::Ok(_) | End::Unknown => false,
                         End::Failed(_) => true,
                     };
                     if !is_refused {
                         let is_acknowledged = matches!(call.end, End::Ok(_));
-                        let delete = Delete {
-                            call,
-                            is_acknowledged,
-                        };
+                        let delete = Delete { call, is_acknowledged };
                         self.deletes.entry(handle).or_default().push(delete);
                     }
                 }
@@ -143,14 +130,9 @@ impl<'h> Messages<'h> {
             Operation::Purge { queue } if call.may_have_effect() => {
                 self.purges.push(OfQueue { call, queue });
             }
-            Operation::StartMove {
-                source,
-                destination,
-            } if call.may_have_effect() => self.moves.push(Move {
-                call,
-                source,
-                destination: destination.as_deref(),
-            }),
+            Operation::StartMove { source, destination } if call.may_have_effect() => {
+                self.moves.push(Move { call, source, destination: destination.as_deref() })
+            }
             Operation::AdvanceClock { millis } if call.may_have_effect() => {
                 self.advances.push((call, *millis));
             }
@@ -178,13 +160,7 @@ impl<'h> Messages<'h> {
             if message.published {
                 self.with_marked_publishes.insert(queue);
             }
-            let attempt = Send {
-                call,
-                queue,
-                message,
-                accepted,
-                is_refused,
-            };
+            let attempt = Send { call, queue, message, accepted, is_refused };
             if let Some(id) = &message.deduplication_id {
                 let sends = self.by_deduplication_id.entry((queue, id)).or_default();
                 sends.push(attempt);
@@ -225,10 +201,7 @@ impl<'h> Messages<'h> {
     }
 
     /// The sends with the queue and the deduplication id of this one, including itself, and their messages.
-    pub(crate) fn sharing_id_with(
-        &self,
-        send: &Send<'h>,
-    ) -> impl Iterator<Item = (&Message<'h>, &Send<'h>)> {
+    pub(crate) fn sharing_id_with(&self, send: &Send<'h>) -> impl Iterator<Item = (&Message<'h>, &Send<'h>)> {
         let id = send.message.deduplication_id.as_deref();
         let sends = id.and_then(|id| self.by_deduplication_id.get(&(send.queue, id)));
         (sends.into_iter().flatten()).map(|it| (&self.by_body[it.message.body.as_str()], it))
@@ -250,9 +223,9 @@ impl<'h> Messages<'h> {
 
     /// Whether a purge that was requested before `until` may have deleted messages that were sent after `since`.
     pub(crate) fn may_be_purged(&self, queue: &str, since: u64, until: u64) -> bool {
-        self.purges.iter().any(|purge| {
-            purge.queue == queue && purge.call.logged_by >= since && purge.call.invoked_at < until
-        })
+        self.purges
+            .iter()
+            .any(|purge| purge.queue == queue && purge.call.logged_by >= since && purge.call.invoked_at < until)
     }
 
     /// Whether a move task that was requested before this time may have added messages to a queue.
@@ -281,10 +254,7 @@ impl<'h> Messages<'h> {
 
     /// Microseconds by which queue time may have been advanced between these times.
     pub(crate) fn advanced_between(&self, since: u64, until: u64) -> u64 {
-        let within = self
-            .advances
-            .iter()
-            .filter(|(call, _)| call.ended_at >= since && call.invoked_at <= until);
+        let within = self.advances.iter().filter(|(call, _)| call.ended_at >= since && call.invoked_at <= until);
         within.map(|(_, millis)| millis * 1000).sum()
     }
 

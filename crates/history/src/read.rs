@@ -53,11 +53,8 @@ pub fn read(lines: impl IntoIterator<Item = impl AsRef<str>>) -> Result<History,
         if text.trim().is_empty() {
             continue;
         }
-        let event: Event =
-            serde_json::from_str(text).map_err(|why| ReadError::NotAnEvent { line, why })?;
-        history
-            .push(event)
-            .map_err(|why| ReadError::OutOfOrder { line, why })?;
+        let event: Event = serde_json::from_str(text).map_err(|why| ReadError::NotAnEvent { line, why })?;
+        history.push(event).map_err(|why| ReadError::OutOfOrder { line, why })?;
     }
     Ok(history)
 }

@@ -5,11 +5,8 @@ use serde_json::Value;
 use crate::event::Event;
 
 /// Fields that are not written if they have their default, each with a field that is always beside it.
-const OMITTED: [(&str, &str); 3] = [
-    ("wait_millis", "attempt"),
-    ("subscribed", "fifo"),
-    ("published", "deduplication_id"),
-];
+const OMITTED: [(&str, &str); 3] =
+    [("wait_millis", "attempt"), ("subscribed", "fifo"), ("published", "deduplication_id")];
 
 /// Of one line.
 const MAX_FIELDS: usize = 100;
@@ -43,21 +40,15 @@ fn compare(given: &Value, read: &Value, unknown: &mut Vec<UnknownField>) {
             }
         }
         (Value::Object(given), Value::Object(read)) => {
-            let omitted = OMITTED
-                .into_iter()
-                .filter(|(name, beside)| read.contains_key(*beside) && !read.contains_key(*name));
-            let known = read
-                .keys()
-                .map(String::as_str)
-                .chain(omitted.map(|(name, _)| name));
+            let omitted =
+                OMITTED.into_iter().filter(|(name, beside)| read.contains_key(*beside) && !read.contains_key(*name));
+            let known = read.keys().map(String::as_str).chain(omitted.map(|(name, _)| name));
             for (name, value) in given {
                 if let Some(read) = read.get(name) {
                     compare(value, read, unknown);
                 } else if unknown.len() < MAX_FIELDS && known.clone().all(|it| it != name) {
-                    unknown.push(UnknownField {
-                        name: name.clone(),
-                        known: known.clone().map(str::to_owned).collect(),
-                    });
+                    unknown
+                        .push(UnknownField { name: name.clone(), known: known.clone().map(str::to_owned).collect() });
                 }
             }
         }

@@ -163,18 +163,14 @@ pub fn judge(history: &History) -> Verdict {
     }
     if summary.acknowledged > 0 && summary.accounted_for == 0 {
         return Verdict::Unknown(
-            "no queue was drained at the end, so it is unknown whether messages were lost"
-                .to_owned(),
+            "no queue was drained at the end, so it is unknown whether messages were lost".to_owned(),
         );
     }
     Verdict::Pass(summary)
 }
 
 fn summary(messages: &Messages<'_>) -> Summary {
-    let mut summary = Summary {
-        lost: invariants::loss::lost(messages).count() as u64,
-        ..Summary::default()
-    };
+    let mut summary = Summary { lost: invariants::loss::lost(messages).count() as u64, ..Summary::default() };
     for call in messages.history.calls() {
         *match call.end {
             End::Ok(_) => &mut summary.answered,

@@ -78,12 +78,7 @@ impl DataKey {
     }
 
     /// Decrypts a text, given the nonce and the header.
-    pub fn decrypt(
-        &self,
-        nonce: [u8; NONCE_LEN],
-        header: &[u8],
-        encrypted: &[u8],
-    ) -> Result<Vec<u8>, WrongKey> {
+    pub fn decrypt(&self, nonce: [u8; NONCE_LEN], header: &[u8], encrypted: &[u8]) -> Result<Vec<u8>, WrongKey> {
         let mut text = encrypted.to_vec();
         let nonce = Nonce::assume_unique_for_key(nonce);
         let opened = self.0.open_in_place(nonce, Aad::from(header), &mut text);
@@ -114,9 +109,7 @@ mod tests {
         assert_eq!(message.len(), 11 + 16);
         let (header, encrypted) = message.split_at(7);
         let read = |master: &MasterKey, key, first, header: &[u8]| {
-            master
-                .data_key(key)
-                .decrypt(nonce(first), header, encrypted)
+            master.data_key(key).decrypt(nonce(first), header, encrypted)
         };
         assert_eq!(read(&master(), 1, 2, header), Ok(b"text".to_vec()));
         assert_eq!(read(&master(), 2, 2, header), Err(WrongKey));
@@ -129,14 +122,8 @@ mod tests {
     fn bodies_in_the_old_encryption_format_can_be_decrypted() {
         // Computed in Python: hmac, hashlib, and AESGCM of cryptography.
         let mut message = b"headertext".to_vec();
-        master()
-            .named("a")
-            .data_key(1)
-            .encrypt(nonce(2), &mut message, 6);
-        assert_eq!(
-            hex::encode(&message[6..]),
-            "8ae31ad30d83f65a6b4c367cb8039e5bc81de878"
-        );
+        master().named("a").data_key(1).encrypt(nonce(2), &mut message, 6);
+        assert_eq!(hex::encode(&message[6..]), "8ae31ad30d83f65a6b4c367cb8039e5bc81de878");
         assert_eq!(
             hex::encode(master().fingerprint(b"text")),
             "fb963563191614261d024ee3636e335f1777741f365e6cd335fd3ad31300472e"

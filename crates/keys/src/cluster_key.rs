@@ -97,9 +97,7 @@ impl ClusterKey {
         if keys.next().is_some() {
             return Err(InvalidClusterKey::Several);
         }
-        let bytes = hex::decode(digits)
-            .ok()
-            .and_then(|bytes| bytes.try_into().ok());
+        let bytes = hex::decode(digits).ok().and_then(|bytes| bytes.try_into().ok());
         let bytes = bytes.ok_or(InvalidClusterKey::Malformed)?;
         Ok(ClusterKey::new(bytes))
     }
@@ -131,10 +129,7 @@ impl ClusterKey {
         let id = self.derive(Purpose::RootKeyId);
         let secret = self.derive(Purpose::RootKeySecret);
         AccessKey {
-            id: format!(
-                "{ROOT_KEY_PREFIX}{}",
-                hex::encode(&id.expose()[..6]).to_uppercase()
-            ),
+            id: format!("{ROOT_KEY_PREFIX}{}", hex::encode(&id.expose()[..6]).to_uppercase()),
             secret: Secret::new(hex::encode(&secret.expose()[..20])),
         }
     }
@@ -164,20 +159,14 @@ mod tests {
         // Computed in Python: HKDF (RFC 5869) with hmac and hashlib.
         assert_eq!(key().fingerprint(), "3e3895d8");
         let of_node = key().derive(Purpose::Node(2));
-        assert_eq!(
-            hex::encode(of_node.expose()),
-            "6c8e7d136891d348fc95b31e19d76166d1c53694c223e5ef64dbff082922ccc6"
-        );
+        assert_eq!(hex::encode(of_node.expose()), "6c8e7d136891d348fc95b31e19d76166d1c53694c223e5ef64dbff082922ccc6");
     }
 
     #[test]
     fn root_access_key_is_stable_and_has_the_aws_format() {
         let root = key().root_key();
         assert_eq!(root.id, "ZMQROOT078F1AEBD993");
-        assert_eq!(
-            root.secret.expose(),
-            "0a5996d162ad6dde1967daa65117e3166538917a"
-        );
+        assert_eq!(root.secret.expose(), "0a5996d162ad6dde1967daa65117e3166538917a");
     }
 
     #[test]
@@ -202,11 +191,7 @@ mod tests {
         assert_eq!(refused(""), InvalidClusterKey::Missing);
         assert_eq!(refused("0123"), InvalidClusterKey::Missing);
         assert_eq!(refused(&text.repeat(2)), InvalidClusterKey::Several);
-        for cut in [
-            &text[..text.len() - 2],
-            &text.replace("1f", "1g"),
-            &text.replace("1f", "1é"),
-        ] {
+        for cut in [&text[..text.len() - 2], &text.replace("1f", "1g"), &text.replace("1f", "1é")] {
             assert_eq!(refused(cut), InvalidClusterKey::Malformed);
         }
         assert!(!format!("{:?}", key()).contains("01"));

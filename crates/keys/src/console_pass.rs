@@ -41,9 +41,7 @@ impl Passes {
             let (until, mac) = pass.split_once('-')?;
             Some((until.parse::<u64>().ok()?, hex::decode(mac).ok()?))
         };
-        read().is_some_and(|(until, mac)| {
-            now <= until && hmac::verify(&self.0, &until.to_be_bytes(), &mac).is_ok()
-        })
+        read().is_some_and(|(until, mac)| now <= until && hmac::verify(&self.0, &until.to_be_bytes(), &mac).is_ok())
     }
 }
 

@@ -56,9 +56,7 @@ impl KmsKeys {
                 keys.insert(name, KmsKey::Disabled);
                 continue;
             }
-            let bytes = hex::decode(key)
-                .ok()
-                .and_then(|bytes| bytes.try_into().ok());
+            let bytes = hex::decode(key).ok().and_then(|bytes| bytes.try_into().ok());
             let key = MasterKey::new(Secret::new(bytes.ok_or(invalid)?));
             match keys.entry(name).or_insert(KmsKey::Enabled(Vec::new())) {
                 KmsKey::Enabled(keys) => keys.push(key),
@@ -76,9 +74,7 @@ impl KmsKeys {
 
 /// The name of a master key, which a queue may also specify as an ARN: `alias/orders`, or the key's id.
 pub fn master_key_name(named: &str) -> &str {
-    let resource = named
-        .strip_prefix("arn:")
-        .and_then(|rest| rest.splitn(5, ':').last());
+    let resource = named.strip_prefix("arn:").and_then(|rest| rest.splitn(5, ':').last());
     let name = resource.unwrap_or(named);
     name.strip_prefix("key/").unwrap_or(name)
 }
@@ -92,9 +88,7 @@ mod tests {
     #[test]
     fn key_files_list_the_newest_key_first() {
         let (new, old) = ("ab".repeat(32), "cd".repeat(32));
-        let text = format!(
-            "# of orders\r\nalias/orders {new}\r\n\n  alias/orders\t{old}  \nalias/old disabled\n"
-        );
+        let text = format!("# of orders\r\nalias/orders {new}\r\n\n  alias/orders\t{old}  \nalias/old disabled\n");
         let keys = KmsKeys::parse(&text).expect("keys");
         let Some(KmsKey::Enabled(orders)) = keys.get("alias/orders") else {
             panic!("there is one");
@@ -118,10 +112,7 @@ mod tests {
     fn all_forms_of_a_kms_key_id_resolve_to_the_same_key() {
         for (named, name) in [
             ("alias/orders", "alias/orders"),
-            (
-                "arn:aws:kms:eu-central-1:000000000000:alias/orders",
-                "alias/orders",
-            ),
+            ("arn:aws:kms:eu-central-1:000000000000:alias/orders", "alias/orders"),
             ("arn:aws:kms:eu-central-1:000000000000:key/12-34", "12-34"),
             ("12-34", "12-34"),
             ("arn:", ""),

@@ -31,16 +31,8 @@ pub const BUNDLED: &[(&str, &str)] = files! { "course", ".toml":
     "visibility" "duplicate" "lost-response" "fifo"
 };
 
-const PARTS: [Part; 2] = [
-    Part {
-        title: "Part 1: Raft",
-        first: "single-node",
-    },
-    Part {
-        title: "Part 2: Queues",
-        first: "visibility",
-    },
-];
+const PARTS: [Part; 2] =
+    [Part { title: "Part 1: Raft", first: "single-node" }, Part { title: "Part 2: Queues", first: "visibility" }];
 
 const RECORDINGS: &[(&str, &str)] = files! { "recorded", ".json":
     "quorum" "leader-loss" "minority" "election" "visibility" "duplicate" "lost-response" "fifo" "power"
@@ -93,10 +85,7 @@ impl Course {
 
     /// The bundled lessons.
     pub fn bundled() -> Course {
-        Course {
-            parts: &PARTS,
-            ..Course::of(BUNDLED.iter().filter_map(|(name, _)| named(name)).collect())
-        }
+        Course { parts: &PARTS, ..Course::of(BUNDLED.iter().filter_map(|(name, _)| named(name)).collect()) }
     }
 
     /// The heading of the part that begins with this lesson.
@@ -107,10 +96,7 @@ impl Course {
 }
 
 pub(crate) fn find(files: &[(&str, &'static str)], name: &str) -> Option<&'static str> {
-    files
-        .iter()
-        .find(|(known, _)| *known == name)
-        .map(|(_, text)| *text)
+    files.iter().find(|(known, _)| *known == name).map(|(_, text)| *text)
 }
 
 /// The bundled lesson with this name.
@@ -132,10 +118,7 @@ mod tests {
     use crate::{Action, Check, Control, Elections, Picture, RecordedStep, Step, Story, Timing};
 
     fn lessons() -> Vec<Lesson> {
-        BUNDLED
-            .iter()
-            .map(|(name, text)| parse(name, text).expect(name))
-            .collect()
+        BUNDLED.iter().map(|(name, text)| parse(name, text).expect(name)).collect()
     }
 
     fn steps() -> impl Iterator<Item = Step> {
@@ -148,19 +131,11 @@ mod tests {
 
     #[test]
     fn each_step_of_each_lesson_is_recorded_and_its_contrast_breaks_a_guarantee() {
-        for Lesson {
-            name,
-            steps,
-            contrast,
-            ..
-        } in lessons()
-        {
-            let recorded: Vec<RecordedStep<IgnoredAny>> =
-                serde_json::from_str(recording(&name).expect(&name)).unwrap();
+        for Lesson { name, steps, contrast, .. } in lessons() {
+            let recorded: Vec<RecordedStep<IgnoredAny>> = serde_json::from_str(recording(&name).expect(&name)).unwrap();
             assert_eq!(recorded.len(), steps.len(), "{name}");
             let without = recording(&format!("{name}-without"));
-            let without =
-                without.map(|text| serde_json::from_str::<Story<IgnoredAny>>(text).unwrap());
+            let without = without.map(|text| serde_json::from_str::<Story<IgnoredAny>>(text).unwrap());
             let shown = without.map(|story| (story.steps.len(), story.broken.is_empty()));
             assert_eq!(shown, contrast.map(|_| (steps.len(), false)), "{name}");
         }
@@ -169,21 +144,11 @@ mod tests {
     #[test]
     fn lessons_use_each_defined_term_and_show_each_rule() {
         for definition in GLOSSARY {
-            let uses = |step: Step| {
-                [step.title, step.says, step.why]
-                    .iter()
-                    .any(|text| definition.is_used_in(text))
-            };
+            let uses = |step: Step| [step.title, step.says, step.why].iter().any(|text| definition.is_used_in(text));
             assert!(steps().any(uses), "{}", definition.term);
         }
-        let shown: Vec<Rule> = lessons()
-            .into_iter()
-            .filter_map(|lesson| Some(lesson.contrast?.without))
-            .collect();
-        assert!(
-            Rule::ALL.iter().all(|rule| shown.contains(rule)),
-            "{shown:?}"
-        );
+        let shown: Vec<Rule> = lessons().into_iter().filter_map(|lesson| Some(lesson.contrast?.without)).collect();
+        assert!(Rule::ALL.iter().all(|rule| shown.contains(rule)), "{shown:?}");
     }
 
     #[test]
@@ -229,13 +194,8 @@ mod tests {
                 let text = format!("{} {} {}", step.title, step.says, step.why);
                 let new = undefined.extract_if(.., |it| it.is_used_in(&text));
                 let defined: usize = new.map(|it| words(it.term) + words(it.means)).sum();
-                let asked = lesson
-                    .question(number)
-                    .map_or(0, |it| words(&it.asks) + words(&it.answers.join(" ")));
-                let (read, most) = (
-                    words(&text) + defined + asked,
-                    if place == 0 { 40 } else { 70 },
-                );
+                let asked = lesson.question(number).map_or(0, |it| words(&it.asks) + words(&it.answers.join(" ")));
+                let (read, most) = (words(&text) + defined + asked, if place == 0 { 40 } else { 70 });
                 assert!(read <= most, "{}/{number}: {read} words", lesson.name);
             }
         }
@@ -287,17 +247,12 @@ mod tests {
     fn lessons_are_serialized_in_the_format_that_the_console_reads() {
         let json = serde_json::to_value(Course::bundled()).unwrap();
         assert_eq!(json["least_nodes"], 3);
-        assert_eq!(
-            json["lessons"][0]["steps"][1]["act"],
-            serde_json::json!({ "kind": "destroy_disk", "who": "n1" })
-        );
+        assert_eq!(json["lessons"][0]["steps"][1]["act"], serde_json::json!({ "kind": "destroy_disk", "who": "n1" }));
         let quorum = &json["lessons"][1];
         assert_eq!(quorum["name"], "quorum");
-        let letters =
-            serde_json::json!({ "name": "letters", "fifo": false, "visibility_seconds": 2 });
+        let letters = serde_json::json!({ "name": "letters", "fifo": false, "visibility_seconds": 2 });
         assert_eq!(quorum["queues"][0], letters);
-        let message =
-            |body| serde_json::json!({ "queue": letters, "body": body, "through": "former" });
+        let message = |body| serde_json::json!({ "queue": letters, "body": body, "through": "former" });
         let mut send = message("apple");
         send["kind"] = "send".into();
         assert_eq!(quorum["steps"][0]["act"], send);
@@ -309,10 +264,7 @@ mod tests {
                 "send": message("bread"),
             })
         );
-        assert_eq!(
-            quorum["steps"][4]["act"],
-            serde_json::json!({ "kind": "receive", "how": "all", "queue": letters })
-        );
+        assert_eq!(quorum["steps"][4]["act"], serde_json::json!({ "kind": "receive", "how": "all", "queue": letters }));
         let check = &quorum["steps"][4]["check"];
         assert_eq!(check["kind"], "came_at_least");
         assert_eq!(check["bodies"][1], "bread");

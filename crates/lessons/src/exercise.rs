@@ -6,8 +6,7 @@ use serde::{Deserialize, Serialize};
 use crate::course::{files, find};
 use crate::file::{self, from_toml};
 use crate::{
-    BrokenGuarantee, Decision, Elections, FileError, GUARANTEES, Lesson, Rule, RuleVerdict, Step,
-    Story, Verb,
+    BrokenGuarantee, Decision, Elections, FileError, GUARANTEES, Lesson, Rule, RuleVerdict, Step, Story, Verb,
 };
 
 /// The name and the file of each bundled exercise, from easy to hard.
@@ -61,10 +60,7 @@ pub struct Grade {
 }
 
 fn wrong(reason: String) -> Grade {
-    Grade {
-        is_right: false,
-        reason,
-    }
+    Grade { is_right: false, reason }
 }
 
 impl Exercise {
@@ -72,12 +68,7 @@ impl Exercise {
     pub fn parse(name: &str, text: &str) -> Result<Exercise, FileError> {
         let exercise: Exercise = from_toml(text)?;
         let is_free = exercise.step.is_empty() && exercise.voters.is_none();
-        match (
-            exercise.write,
-            exercise.without,
-            &exercise.breaks,
-            &exercise.allowed,
-        ) {
+        match (exercise.write, exercise.without, &exercise.breaks, &exercise.allowed) {
             (Some(_), None, None, None) if is_free => {}
             (None, Some(_), Some(breaks), Some(_)) if GUARANTEES.contains(&breaks.as_str()) => {}
             (None, Some(_), Some(breaks), Some(_)) => {
@@ -91,11 +82,7 @@ impl Exercise {
             return Err(FileError::TitleInExercise);
         }
         let name = name.to_owned();
-        Ok(Exercise {
-            name,
-            given,
-            ..exercise
-        })
+        Ok(Exercise { name, given, ..exercise })
     }
 
     /// Gives an answer the rules under which it is graded. It keeps a written rule only if the exercise asks for that.
@@ -105,9 +92,7 @@ impl Exercise {
             Some(_) => Elections::Paper,
             None => self.elections,
         };
-        answer
-            .written_rule
-            .take_if(|rule| Some(rule.decision) != self.write);
+        answer.written_rule.take_if(|rule| Some(rule.decision) != self.write);
     }
 
     /// The bundled exercise with this name.
@@ -121,10 +106,9 @@ impl Exercise {
         match (self.write, &story.rule) {
             (None, _) => self.grade_steps(answer, &story.broken),
             (Some(decision), None) => wrong(format!("The answer has no `{}`.", decision.key())),
-            (Some(_), Some(verdict)) => Grade {
-                is_right: matches!(verdict, RuleVerdict::Agrees { .. }),
-                reason: verdict.words(),
-            },
+            (Some(_), Some(verdict)) => {
+                Grade { is_right: matches!(verdict, RuleVerdict::Agrees { .. }), reason: verdict.words() }
+            }
         }
     }
 
@@ -142,43 +126,22 @@ impl Exercise {
             return wrong("An answer needs three or five nodes.".to_owned());
         }
         let is_kept = |at: usize, given: &Step| {
-            answer
-                .steps
-                .get(at)
-                .is_some_and(|it| (&it.act, it.via) == (&given.act, given.via))
+            answer.steps.get(at).is_some_and(|it| (&it.act, it.via) == (&given.act, given.via))
         };
-        if let Some((at, _)) = self
-            .given
-            .iter()
-            .enumerate()
-            .find(|(at, given)| !is_kept(*at, given))
-        {
-            return wrong(format!(
-                "Step {} is not the one that the exercise gives.",
-                at + 1
-            ));
+        if let Some((at, _)) = self.given.iter().enumerate().find(|(at, given)| !is_kept(*at, given)) {
+            return wrong(format!("Step {} is not the one that the exercise gives.", at + 1));
         }
         let mut steps = answer.steps.iter().zip(1..).skip(self.given.len());
         let allowed = self.allowed.as_deref().unwrap_or_default();
         if let Some((step, number)) = steps.find(|(step, _)| !allowed.contains(&step.verb)) {
-            return wrong(format!(
-                "Step {number} is `{}`, which this exercise does not allow.",
-                step.verb
-            ));
+            return wrong(format!("Step {number} is `{}`, which this exercise does not allow.", step.verb));
         }
         let wanted = self.breaks.as_deref().unwrap_or_default();
-        match (
-            broken.iter().find(|it| it.guarantee == wanted),
-            broken.first(),
-        ) {
-            (Some(found), _) => Grade {
-                is_right: true,
-                reason: found.evidence.clone(),
-            },
-            (None, Some(other)) => wrong(format!(
-                "The script breaks “{}”, but the exercise asks for “{wanted}”.",
-                other.guarantee
-            )),
+        match (broken.iter().find(|it| it.guarantee == wanted), broken.first()) {
+            (Some(found), _) => Grade { is_right: true, reason: found.evidence.clone() },
+            (None, Some(other)) => {
+                wrong(format!("The script breaks “{}”, but the exercise asks for “{wanted}”.", other.guarantee))
+            }
             (None, None) => wrong("All guarantees are kept.".to_owned()),
         }
     }
@@ -190,14 +153,9 @@ mod tests {
 
     #[test]
     fn each_rule_has_a_bundled_exercise() {
-        let parsed = EXERCISES
-            .iter()
-            .map(|(name, text)| Exercise::parse(name, text).expect(name));
+        let parsed = EXERCISES.iter().map(|(name, text)| Exercise::parse(name, text).expect(name));
         let rules: Vec<Rule> = parsed.filter_map(|exercise| exercise.without).collect();
-        assert!(
-            Rule::ALL.iter().all(|rule| rules.contains(rule)),
-            "{rules:?}"
-        );
+        assert!(Rule::ALL.iter().all(|rule| rules.contains(rule)), "{rules:?}");
     }
 
     #[test]
@@ -206,34 +164,14 @@ mod tests {
         let (kill, heal) = ("{ do = 'kill', target = 'n1' }", "{ do = 'heal' }");
         let hard = format!("voters = 5\nelections = 'paper'\nstep = [{kill}]");
         for (keys, answer, reason) in [
-            (
-                "",
-                format!("voters = 5\nelections = 'paper'\nstep = [{heal}]"),
-                "All guarantees",
-            ),
+            ("", format!("voters = 5\nelections = 'paper'\nstep = [{heal}]"), "All guarantees"),
             ("", format!("step = [{heal}]"), "All guarantees"),
             ("", "voters = 1".to_owned(), "An answer needs three or five"),
-            (
-                &hard,
-                format!("voters = 5\nstep = [{{ do = 'crash', target = 'n1' }}, {heal}]"),
-                "All guarantees",
-            ),
-            (
-                &hard,
-                format!("step = [{kill}]"),
-                "The exercise needs `voters = 5`",
-            ),
+            (&hard, format!("voters = 5\nstep = [{{ do = 'crash', target = 'n1' }}, {heal}]"), "All guarantees"),
+            (&hard, format!("step = [{kill}]"), "The exercise needs `voters = 5`"),
             (&hard, "voters = 5".to_owned(), "Step 1 is not the one"),
-            (
-                &hard,
-                "voters = 5\nstep = [{ do = 'kill', target = 'n2' }]".to_owned(),
-                "Step 1 is not the one",
-            ),
-            (
-                &hard,
-                format!("voters = 5\nstep = [{kill}, {kill}]"),
-                "Step 2 is `kill`",
-            ),
+            (&hard, "voters = 5\nstep = [{ do = 'kill', target = 'n2' }]".to_owned(), "Step 1 is not the one"),
+            (&hard, format!("voters = 5\nstep = [{kill}, {kill}]"), "Step 2 is `kill`"),
         ] {
             let exercise = Exercise::parse("", &format!("{rules}\n{keys}")).unwrap();
             let mut answer = crate::parse("", &answer).unwrap();
@@ -247,19 +185,11 @@ mod tests {
     #[test]
     fn exercise_that_no_answer_could_pass_is_rejected() {
         let parse = |breaks: &str, allowed: &str| {
-            let text =
-                format!("without = 'compare-logs'\nbreaks = '{breaks}'\nallowed = ['{allowed}']");
+            let text = format!("without = 'compare-logs'\nbreaks = '{breaks}'\nallowed = ['{allowed}']");
             Exercise::parse("mine", &text).map_err(|error| error.to_string())
         };
-        assert_eq!(
-            parse("no loss", "crash").unwrap().allowed,
-            Some(vec![Verb::Kill])
-        );
-        assert!(
-            parse("no los", "crash")
-                .unwrap_err()
-                .contains("election safety")
-        );
+        assert_eq!(parse("no loss", "crash").unwrap().allowed, Some(vec![Verb::Kill]));
+        assert!(parse("no los", "crash").unwrap_err().contains("election safety"));
         assert!(parse("no loss", "explode").unwrap_err().contains("line 3"));
     }
 
@@ -279,11 +209,7 @@ mod tests {
 
     #[test]
     fn answer_keeps_its_written_rule_only_in_the_exercise_that_asks_for_it() {
-        for (name, is_kept) in [
-            ("vote-rule", true),
-            ("commit-rule", false),
-            ("lost-in-memory", false),
-        ] {
+        for (name, is_kept) in [("vote-rule", true), ("commit-rule", false), ("lost-in-memory", false)] {
             let mut answer = crate::parse("", "vote_rule = 'true'").unwrap();
             Exercise::named(name).unwrap().apply_to(&mut answer);
             assert_eq!(answer.written_rule.is_some(), is_kept, "{name}");

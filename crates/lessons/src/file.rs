@@ -7,8 +7,8 @@ use serde::de::DeserializeOwned;
 
 use crate::step_file::ParsedStep;
 use crate::{
-    Action, Column, Contrast, Decision, Elections, GUARANTEES, Lesson, MAX_RULE_CHARS, Picture,
-    Question, Rule, Step, WrittenRule,
+    Action, Column, Contrast, Decision, Elections, GUARANTEES, Lesson, MAX_RULE_CHARS, Picture, Question, Rule, Step,
+    WrittenRule,
 };
 
 /// The largest file.
@@ -48,11 +48,7 @@ pub enum FileError {
     Source,
     /// A step names a node that does not exist by then.
     #[error("step {step} names n{node}, but the nodes are n1 to n{nodes}")]
-    NoSuchNode {
-        step: usize,
-        node: u64,
-        nodes: usize,
-    },
+    NoSuchNode { step: usize, node: u64, nodes: usize },
     /// An exercise asks for something that is never judged.
     #[error("there is no guarantee {0:?}: `breaks` is one of {known}", known = GUARANTEES.join(", "))]
     NoSuchGuarantee(String),
@@ -60,14 +56,10 @@ pub enum FileError {
     #[error("the steps of an exercise have no `title`: describe them in `task`")]
     TitleInExercise,
     /// Both sides of the contrast would lack a rule.
-    #[error(
-        "a lesson with [contrast] runs with all rules first: remove the key `without` at the top"
-    )]
+    #[error("a lesson with [contrast] runs with all rules first: remove the key `without` at the top")]
     TwoRules,
     /// A verdict could not say which change has done the harm.
-    #[error(
-        "a script changes only one rule: keep one of `vote_rule`, `commit_rule`, `without` and [contrast]"
-    )]
+    #[error("a script changes only one rule: keep one of `vote_rule`, `commit_rule`, `without` and [contrast]")]
     TwoChangedRules,
     /// A written rule has this many characters.
     #[error("the rule has {0} characters, and at most {MAX_RULE_CHARS} are possible")]
@@ -110,10 +102,7 @@ struct WrittenLesson {
 
 fn wrong(text: &str, start: usize, problem: &str) -> FileError {
     let before = text.bytes().take(start);
-    FileError::Wrong {
-        line: before.filter(|byte| *byte == b'\n').count() + 1,
-        problem: problem.to_owned(),
-    }
+    FileError::Wrong { line: before.filter(|byte| *byte == b'\n').count() + 1, problem: problem.to_owned() }
 }
 
 /// Reads the keys of a file.
@@ -171,9 +160,7 @@ pub fn parse(name: &str, text: &str) -> Result<Lesson, FileError> {
             || voters == 1
             || rule.is_some()
             || written.entries_per_message.is_some()
-            || steps
-                .iter()
-                .any(|step| step.via.is_some() || step.act.needs_simulator()),
+            || steps.iter().any(|step| step.via.is_some() || step.act.needs_simulator()),
         picture: written.picture,
         shows: written.shows.unwrap_or_else(|| Column::DEFAULT.into()),
         seed: written.seed.unwrap_or(1),
@@ -211,27 +198,15 @@ pub(crate) fn steps(
     for (table, number) in tables.into_iter().zip(1..) {
         let start = table.span().start;
         let parsed = ParsedStep::parse(table.into_inner());
-        let parsed =
-            parsed.map_err(|problem| wrong(text, start, &format!("step {number}: {problem}")))?;
+        let parsed = parsed.map_err(|problem| wrong(text, start, &format!("step {number}: {problem}")))?;
         nodes += usize::from(matches!(parsed.step.act, Action::AddNode));
         if nodes > MAX_NODES {
             return Err(FileError::TooManyNodes(MAX_NODES - usize::from(voters)));
         }
-        if let Some(&node) = parsed
-            .nodes
-            .iter()
-            .find(|id| !(1..=nodes as u64).contains(id))
-        {
-            return Err(FileError::NoSuchNode {
-                step: number,
-                node,
-                nodes,
-            });
+        if let Some(&node) = parsed.nodes.iter().find(|id| !(1..=nodes as u64).contains(id)) {
+            return Err(FileError::NoSuchNode { step: number, node, nodes });
         }
-        questions.extend(parsed.question.map(|question| Question {
-            step: number,
-            ..question
-        }));
+        questions.extend(parsed.question.map(|question| Question { step: number, ..question }));
         steps.push(parsed.step);
     }
     Ok((steps, questions))
@@ -248,46 +223,19 @@ mod tests {
         let names = |kind: Kind| kind.names().collect::<Vec<_>>();
         let after_vote = ["power-loss-after-vote", "cut-power-after-vote"].map(String::from);
         for (names, keys, expected) in [
-            (
-                names(Kind::Kill),
-                "target = 'n2'",
-                r#""take_away","who":"n2""#,
-            ),
-            (
-                names(Kind::Isolate),
-                "target = 'all'",
-                r#""cut_off","who":"all""#,
-            ),
-            (
-                names(Kind::Isolate),
-                "target = 'n1-n2'",
-                r#""cut","one":"n1","other":"n2""#,
-            ),
+            (names(Kind::Kill), "target = 'n2'", r#""take_away","who":"n2""#),
+            (names(Kind::Isolate), "target = 'all'", r#""cut_off","who":"all""#),
+            (names(Kind::Isolate), "target = 'n1-n2'", r#""cut","one":"n1","other":"n2""#),
             (names(Kind::LoseResponses), "", r#""lose_answers""#),
-            (
-                names(Kind::PowerLoss),
-                "target = 'n2'",
-                r#""cut_power","who":"n2""#,
-            ),
-            (
-                names(Kind::PowerLoss),
-                "machines = 2",
-                r#""power_failure","machines":2"#,
-            ),
-            (
-                after_vote.into(),
-                "target = 'n2'",
-                r#""cut_power_after_vote","who":"n2""#,
-            ),
+            (names(Kind::PowerLoss), "target = 'n2'", r#""cut_power","who":"n2""#),
+            (names(Kind::PowerLoss), "machines = 2", r#""power_failure","machines":2"#),
+            (after_vote.into(), "target = 'n2'", r#""cut_power_after_vote","who":"n2""#),
             (vec!["swap-sides".to_owned()], "", r#""swap_sides""#),
         ] {
             for name in names {
                 let lesson = parse("script", &format!("[[step]]\ndo = '{name}'\n{keys}"));
                 let json = serde_json::to_string(&lesson.expect(&name).steps[0].act).unwrap();
-                assert!(
-                    json.contains(&format!(r#"{{"kind":{expected}}}"#)),
-                    "{json}"
-                );
+                assert!(json.contains(&format!(r#"{{"kind":{expected}}}"#)), "{json}");
             }
         }
     }
@@ -306,75 +254,27 @@ mod tests {
         let cases = [
             ("titel = 1".to_owned(), "line 1: unknown field `titel`"),
             ("without = \"raft\"".to_owned(), "`wait-for-commit`"),
-            (
-                after_wait("do = \"explode\""),
-                "line 3: step 2: unknown variant `explode`",
-            ),
+            (after_wait("do = \"explode\""), "line 3: step 2: unknown variant `explode`"),
             (after_wait("do = \"send\""), "step 2: `body` is missing"),
-            (
-                after_wait("do = \"send\"\nbody = \"\""),
-                "1 to 40 characters",
-            ),
-            (
-                after_wait("do = \"heal\"\ntarget = \"n1\""),
-                "`target` has no meaning",
-            ),
-            (
-                after_wait("do = \"crash\"\ntarget = \"n4\""),
-                "step 2 names n4, but the nodes are n1 to n3",
-            ),
-            (
-                after_wait("do = \"cut\"\ntarget = \"n1-n1\""),
-                "two nodes, such as",
-            ),
+            (after_wait("do = \"send\"\nbody = \"\""), "1 to 40 characters"),
+            (after_wait("do = \"heal\"\ntarget = \"n1\""), "`target` has no meaning"),
+            (after_wait("do = \"crash\"\ntarget = \"n4\""), "step 2 names n4, but the nodes are n1 to n3"),
+            (after_wait("do = \"cut\"\ntarget = \"n1-n1\""), "two nodes, such as"),
             (after_wait("do = \"wait\"\nseconds = inf"), "at most 10"),
-            (
-                after_wait("do = \"wait\"\nexpect = \"acknowledged\""),
-                "needs a step that sends",
-            ),
-            (
-                after_wait("do = \"wait\"\nquestion = \"?\"\nanswers = [\"a\"]\nright = \"b\""),
-                "one of `answers`",
-            ),
+            (after_wait("do = \"wait\"\nexpect = \"acknowledged\""), "needs a step that sends"),
+            (after_wait("do = \"wait\"\nquestion = \"?\"\nanswers = [\"a\"]\nright = \"b\""), "one of `answers`"),
             ("voters = 4".to_owned(), "`voters` is 3 or 5"),
-            (
-                "code = \"javascript:alert(1)\"".to_owned(),
-                "begins with https://",
-            ),
-            (
-                "source = \"javascript:alert(1)\"".to_owned(),
-                "`source` is an address",
-            ),
+            ("code = \"javascript:alert(1)\"".to_owned(), "begins with https://"),
+            ("source = \"javascript:alert(1)\"".to_owned(), "`source` is an address"),
             ("shows = [\"zone\"]".to_owned(), "`term`, `vote`"),
-            (
-                after_wait("do = \"time-out\"\ntarget = \"n2,n4\""),
-                "step 2 names n4",
-            ),
-            (
-                after_wait("do = \"hold\"\ntarget = \"n2->n2\""),
-                "two nodes, such as",
-            ),
-            (
-                after_wait("do = \"crash\"\ntarget = \"n2\"\ncut = \"drop\""),
-                "`cut` has no meaning",
-            ),
-            (
-                "vote_rule = 'true'\ncommit_rule = 'true'".to_owned(),
-                "changes only one rule",
-            ),
-            (
-                "vote_rule = 'true'\nwithout = 'pre-vote'".to_owned(),
-                "changes only one rule",
-            ),
-            (
-                format!("commit_rule = '{}'", "(".repeat(MAX_RULE_CHARS + 1)),
-                "501 characters, and at most 500",
-            ),
+            (after_wait("do = \"time-out\"\ntarget = \"n2,n4\""), "step 2 names n4"),
+            (after_wait("do = \"hold\"\ntarget = \"n2->n2\""), "two nodes, such as"),
+            (after_wait("do = \"crash\"\ntarget = \"n2\"\ncut = \"drop\""), "`cut` has no meaning"),
+            ("vote_rule = 'true'\ncommit_rule = 'true'".to_owned(), "changes only one rule"),
+            ("vote_rule = 'true'\nwithout = 'pre-vote'".to_owned(), "changes only one rule"),
+            (format!("commit_rule = '{}'", "(".repeat(MAX_RULE_CHARS + 1)), "501 characters, and at most 500"),
             (wait.repeat(MAX_STEPS + 1), "it has 101 steps"),
-            (
-                "[[step]]\ndo = \"add-node\"\n".repeat(5),
-                "more than 4 nodes",
-            ),
+            ("[[step]]\ndo = \"add-node\"\n".repeat(5), "more than 4 nodes"),
             ("#".repeat(MAX_FILE_BYTES + 1), "longer than 256 KiB"),
         ];
         for (text, expected) in cases {

@@ -399,11 +399,8 @@ impl Action {
             Action::Send(message) => vec![message.clone()],
             Action::Fault { send, .. } => send.iter().cloned().collect(),
             Action::SendAll { queue, bodies } => {
-                let message = |body: &String| Message {
-                    queue: *queue,
-                    body: body.clone(),
-                    through: EntryNode::FormerLeader,
-                };
+                let message =
+                    |body: &String| Message { queue: *queue, body: body.clone(), through: EntryNode::FormerLeader };
                 bodies.iter().map(message).collect()
             }
             _ => Vec::new(),
@@ -457,11 +454,7 @@ impl Queue {
 
 impl From<Queue> for Facts {
     fn from(queue: Queue) -> Facts {
-        Facts {
-            name: queue.name(),
-            fifo: queue == Queue::Fifo,
-            visibility_seconds: queue.visibility_seconds(),
-        }
+        Facts { name: queue.name(), fifo: queue == Queue::Fifo, visibility_seconds: queue.visibility_seconds() }
     }
 }
 

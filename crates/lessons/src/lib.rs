@@ -18,25 +18,18 @@ mod step_file;
 mod verb;
 mod written_rule;
 
-pub use self::course::{
-    BUNDLED, Course, LEAST_NODES, MESSAGE_GROUP, SENDER_WAITS_SECONDS, named, recording,
-};
+pub use self::course::{BUNDLED, Course, LEAST_NODES, MESSAGE_GROUP, SENDER_WAITS_SECONDS, named, recording};
 pub use self::exercise::{EXERCISES, Exercise, Grade};
 pub use self::file::{FileError, MAX_FILE_BYTES, parse};
 pub use self::lesson::{
-    Action, Check, Column, Contrast, Control, EntryNode, FaultStep, Lesson, Message, Picture,
-    Question, Queue, Receive, Step, Timing,
+    Action, Check, Column, Contrast, Control, EntryNode, FaultStep, Lesson, Message, Picture, Question, Queue, Receive,
+    Step, Timing,
 };
 pub use self::link::{DamagedLink, LinkedExercise, exercise_in_link, script_in_link};
-pub use self::outcome::{
-    Answer, Asked, Change, ChangeKind, ClientNotes, NodeView, Notes, Outcome, Received, Sent,
-};
+pub use self::outcome::{Answer, Asked, Change, ChangeKind, ClientNotes, NodeView, Notes, Outcome, Received, Sent};
 pub use self::recorded::{
-    BrokenGuarantee, CommitMark, GUARANTEES, HeldLink, QueueMark, QueuedMessage, RecordedStep,
-    SnapshotMark, Story,
+    BrokenGuarantee, CommitMark, GUARANTEES, HeldLink, QueueMark, QueuedMessage, RecordedStep, SnapshotMark, Story,
 };
 pub use self::rule::{Definition, Elections, Rule};
 pub use self::verb::Verb;
-pub use self::written_rule::{
-    Counterexample, Decision, MAX_RULE_CHARS, Moment, RuleVerdict, WrittenRule,
-};
+pub use self::written_rule::{Counterexample, Decision, MAX_RULE_CHARS, Moment, RuleVerdict, WrittenRule};

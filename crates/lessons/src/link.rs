@@ -37,9 +37,7 @@ pub fn script_in_link(link: &str) -> Option<Result<String, DamagedLink>> {
 /// The exercise of a link, or `None` if the text is no link with one.
 pub fn exercise_in_link(link: &str) -> Option<Result<LinkedExercise, DamagedLink>> {
     let own = parameter(link, "task").map(|file| decoded(file).map(LinkedExercise::Own));
-    own.or_else(|| {
-        parameter(link, "exercise").map(|name| Ok(LinkedExercise::Named(name.to_owned())))
-    })
+    own.or_else(|| parameter(link, "exercise").map(|name| Ok(LinkedExercise::Named(name.to_owned()))))
 }
 
 #[cfg(test)]

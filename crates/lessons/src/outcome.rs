@@ -194,9 +194,7 @@ fn leader(nodes: &[NodeView]) -> Option<&NodeView> {
 /// Whether all nodes follow one leader, and have applied its committed entries.
 fn have_converged(nodes: &[NodeView]) -> bool {
     leader(nodes).is_some_and(|leader| {
-        nodes.iter().all(|node| {
-            !node.role.is_empty() && node.term == leader.term && node.applied >= leader.committed
-        })
+        nodes.iter().all(|node| !node.role.is_empty() && node.term == leader.term && node.applied >= leader.committed)
     })
 }
 
@@ -208,11 +206,7 @@ fn committed(nodes: &[NodeView]) -> u64 {
 impl Notes {
     /// The notes before the first step of a lesson.
     pub fn of(lesson: &Lesson) -> Notes {
-        Notes {
-            picture: lesson.picture,
-            hides_terms: !lesson.shows.contains(&Column::Term),
-            ..Notes::default()
-        }
+        Notes { picture: lesson.picture, hides_terms: !lesson.shows.contains(&Column::Term), ..Notes::default() }
     }
 
     fn in_term(&self, term: u64) -> String {
@@ -266,9 +260,7 @@ impl Notes {
                 };
             }
         };
-        self.client
-            .evaluate(&check, self.picture)
-            .unwrap_or_else(|seen| seen)
+        self.client.evaluate(&check, self.picture).unwrap_or_else(|seen| seen)
     }
 
     /// Checks a result.
@@ -285,9 +277,7 @@ impl Notes {
                 Some(_) => Outcome::Missed(format!("{}.", self.leads(nodes))),
             },
             Check::UpToDateLeader => match (self.another_leads(nodes), leader(nodes)) {
-                (Outcome::Seen(words), Some(new)) if Some(new.id) == self.behind => {
-                    Outcome::Missed(words)
-                }
+                (Outcome::Seen(words), Some(new)) if Some(new.id) == self.behind => Outcome::Missed(words),
                 (outcome, _) => outcome,
             },
             _ => match self.client.evaluate(check, self.picture) {
@@ -328,11 +318,9 @@ impl Notes {
             return Outcome::NotYet(format!("{before}, and there is no other one: {now}."));
         }
         let itself = match nodes.iter().find(|node| node.id == former) {
-            Some(node) if !node.role.is_empty() => format!(
-                "; n{former} reports that it is a {}{}",
-                node.role,
-                self.in_term(node.term)
-            ),
+            Some(node) if !node.role.is_empty() => {
+                format!("; n{former} reports that it is a {}{}", node.role, self.in_term(node.term))
+            }
             Some(_) => format!("; n{former} does not respond"),
             None => String::new(),
         };
@@ -351,13 +339,9 @@ impl Notes {
 
 fn joined(nodes: &[NodeView]) -> Outcome {
     let committed = committed(nodes);
-    let is_learner =
-        |node: &&NodeView| !node.role.is_empty() && !node.votes && node.applied >= committed;
+    let is_learner = |node: &&NodeView| !node.role.is_empty() && !node.votes && node.applied >= committed;
     match nodes.iter().find(is_learner) {
-        Some(node) => Outcome::Seen(format!(
-            "n{} has a copy of all data, but does not vote.",
-            node.id
-        )),
+        Some(node) => Outcome::Seen(format!("n{} has a copy of all data, but does not vote.", node.id)),
         None => Outcome::NotYet("there is no new node with a copy of all data.".to_owned()),
     }
 }
@@ -370,14 +354,9 @@ impl ClientNotes {
 
     /// Checks a result that does not depend on the nodes. Describes what was seen in both cases.
     fn evaluate(&self, check: &Check, picture: Picture) -> Result<String, String> {
-        let result =
-            |is_expected: bool, seen: String| if is_expected { Ok(seen) } else { Err(seen) };
+        let result = |is_expected: bool, seen: String| if is_expected { Ok(seen) } else { Err(seen) };
         let received = self.received.as_slice();
-        let client = if picture == Picture::Queue {
-            "a worker"
-        } else {
-            "the client"
-        };
+        let client = if picture == Picture::Queue { "a worker" } else { "the client" };
         let description = format!("{client} received {}.", listed(received));
         let has = |body: &String| received.iter().any(|it| it.body == *body);
         match check {
@@ -393,15 +372,11 @@ impl ClientNotes {
                 None => Err(description),
             },
             Check::ReceivedNothing => match received {
-                [] => Ok(format!(
-                    "no message was received in {}.",
-                    seconds(self.took)
-                )),
+                [] => Ok(format!("no message was received in {}.", seconds(self.took))),
                 _ => Err(description),
             },
             Check::ReceivedByOne { body } => result(
-                matches!(received, [one] if one.body == *body)
-                    && self.received_by_second.is_empty(),
+                matches!(received, [one] if one.body == *body) && self.received_by_second.is_empty(),
                 format!(
                     "one worker received {}, and the other one {}.",
                     listed(received),
@@ -427,19 +402,12 @@ impl ClientNotes {
         let took = seconds(sent.ended.saturating_sub(sent.began));
         let (is_acknowledged, description) = match &sent.answer {
             Answer::Acknowledged => (true, format!("n{through} acknowledged “{body}” in {took}.")),
-            Answer::Unknown => (
-                false,
-                format!("n{through} did not acknowledge “{body}” within {took}."),
-            ),
+            Answer::Unknown => (false, format!("n{through} did not acknowledge “{body}” within {took}.")),
             Answer::Waiting => return Err(format!("“{body}” waits for an answer of n{through}.")),
             // A rejected sender knows that the message was not stored. That is another lesson.
             Answer::Refused(why) => return Err(format!("“{body}” was rejected: {why}")),
         };
-        if is_acknowledged == expects_acknowledgement {
-            Ok(description)
-        } else {
-            Err(description)
-        }
+        if is_acknowledged == expects_acknowledgement { Ok(description) } else { Err(description) }
     }
 }
 
@@ -450,24 +418,12 @@ mod tests {
     use super::*;
 
     fn node(id: u64, role: &str, term: u64) -> NodeView {
-        NodeView {
-            id,
-            role: role.to_owned(),
-            term,
-            committed: 9,
-            applied: 9,
-            votes: true,
-        }
+        NodeView { id, role: role.to_owned(), term, committed: 9, applied: 9, votes: true }
     }
 
     #[test]
     fn election_check_fails_if_the_node_that_missed_a_message_becomes_leader() {
-        let notes = Notes {
-            former: 1,
-            former_term: 2,
-            behind: Some(2),
-            ..Notes::default()
-        };
+        let notes = Notes { former: 1, former_term: 2, behind: Some(2), ..Notes::default() };
         let led_by = |id: u64| {
             let cluster = [node(1, "leader", 2), node(id, "leader", 3)];
             notes.evaluate(&Check::UpToDateLeader, &cluster)

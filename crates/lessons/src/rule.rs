@@ -77,10 +77,7 @@ impl Rule {
 
     /// Whether the log itself can be damaged without it. Reads and progress then mean nothing, and are not judged.
     pub const fn protects_the_log(self) -> bool {
-        !matches!(
-            self,
-            Rule::VaryTimeouts | Rule::ConfirmLeadership | Rule::SendSnapshots | Rule::PreVote
-        )
+        !matches!(self, Rule::VaryTimeouts | Rule::ConfirmLeadership | Rule::SendSnapshots | Rule::PreVote)
     }
 }
 
@@ -109,72 +106,34 @@ const fn define(term: &'static str, means: &'static str) -> Definition {
 }
 
 pub(crate) const GLOSSARY: [Definition; 17] = [
-    define(
-        "Raft",
-        "the algorithm with which the nodes agree on one log.",
-    ),
+    define("Raft", "the algorithm with which the nodes agree on one log."),
     define("leader", "the elected node that orders all requests."),
     define("follower", "a node that copies the leader’s log."),
-    define(
-        "candidate",
-        "a node that asks for votes to become the leader.",
-    ),
-    define(
-        "log",
-        "the numbered list of all requests, its entries. Each node applies them in order.",
-    ),
-    define(
-        "quorum",
-        "a majority of the nodes that vote. Any two quorums share a node.",
-    ),
+    define("candidate", "a node that asks for votes to become the leader."),
+    define("log", "the numbered list of all requests, its entries. Each node applies them in order."),
+    define("quorum", "a majority of the nodes that vote. Any two quorums share a node."),
     define(
         "commit",
         "an entry is committed once the leader that created it has stored it on a quorum. It is never lost then.",
     ),
-    define(
-        "term",
-        "a numbered period that begins with an election, and has at most one leader.",
-    ),
-    define(
-        "pre-vote",
-        "a trial election. A node begins a new term only if a quorum would vote for it.",
-    ),
-    define(
-        "lease",
-        "a short time after each heartbeat, in which a follower refuses all candidates.",
-    ),
-    define(
-        "up to date",
-        "the log that ends in the higher term, or else the longer one.",
-    ),
-    define(
-        "sync",
-        "waiting until the disk itself has the data (fsync). Until then, it is only in memory.",
-    ),
+    define("term", "a numbered period that begins with an election, and has at most one leader."),
+    define("pre-vote", "a trial election. A node begins a new term only if a quorum would vote for it."),
+    define("lease", "a short time after each heartbeat, in which a follower refuses all candidates."),
+    define("up to date", "the log that ends in the higher term, or else the longer one."),
+    define("sync", "waiting until the disk itself has the data (fsync). Until then, it is only in memory."),
     define("heartbeat", "the leader’s regular sign of life."),
     define(
         "joint consensus",
         "a phase in which elections and commits need a quorum of both the old and the new voters.",
     ),
-    define(
-        "split vote",
-        "an election in which no candidate gets the votes of a quorum.",
-    ),
-    define(
-        "snapshot",
-        "the state of the queues after some entry. It replaces the log up to that entry.",
-    ),
-    define(
-        "visibility timeout",
-        "the time for which a received message is hidden from other workers.",
-    ),
+    define("split vote", "an election in which no candidate gets the votes of a quorum."),
+    define("snapshot", "the state of the queues after some entry. It replaces the log up to that entry."),
+    define("visibility timeout", "the time for which a received message is hidden from other workers."),
 ];
 
 impl Definition {
     /// Whether a word of the text begins with this term.
     pub fn is_used_in(&self, text: &str) -> bool {
-        format!(" {text}")
-            .to_lowercase()
-            .contains(&format!(" {}", self.term.to_lowercase()))
+        format!(" {text}").to_lowercase().contains(&format!(" {}", self.term.to_lowercase()))
     }
 }

@@ -6,10 +6,7 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use zonemq_scenario::{Cut, Kind, Links, Target};
 
-use crate::{
-    Action, Check, Control, EntryNode, FaultStep, Message, Question, Queue, Receive, Step, Timing,
-    Verb,
-};
+use crate::{Action, Check, Control, EntryNode, FaultStep, Message, Question, Queue, Receive, Step, Timing, Verb};
 
 /// The longest wait of a step. Long polls of SQS allow 20 seconds.
 const MAX_WAIT: Duration = Duration::from_secs(10);
@@ -57,11 +54,7 @@ pub(crate) struct ParsedStep {
 
 impl ParsedStep {
     pub(crate) fn parse(table: toml::Table) -> Result<ParsedStep, String> {
-        let mut keys = Keys {
-            table,
-            nodes: Vec::new(),
-            via: None,
-        };
+        let mut keys = Keys { table, nodes: Vec::new(), via: None };
         let verb = keys.required("do")?;
         let act = keys.action(verb)?;
         let step = Step {
@@ -76,11 +69,7 @@ impl ParsedStep {
         let question = keys.question()?;
         match keys.table.keys().next() {
             Some(key) => Err(format!("the key `{key}` has no meaning in this step")),
-            None => Ok(ParsedStep {
-                step,
-                question,
-                nodes: keys.nodes,
-            }),
+            None => Ok(ParsedStep { step, question, nodes: keys.nodes }),
         }
     }
 }
@@ -94,55 +83,38 @@ struct Keys {
 
 impl Keys {
     fn optional<T: DeserializeOwned>(&mut self, key: &str) -> Result<Option<T>, String> {
-        let value = self
-            .table
-            .remove(key)
-            .map(toml::Value::try_into)
-            .transpose();
+        let value = self.table.remove(key).map(toml::Value::try_into).transpose();
         value.map_err(|error| format!("{} in `{key}`", error.message().trim_end()))
     }
 
     fn required<T: DeserializeOwned>(&mut self, key: &str) -> Result<T, String> {
-        self.optional(key)?
-            .ok_or_else(|| format!("`{key}` is missing"))
+        self.optional(key)?.ok_or_else(|| format!("`{key}` is missing"))
     }
 
     fn action(&mut self, verb: Verb) -> Result<Action, String> {
         Ok(match verb {
             Verb::Send if self.table.contains_key("bodies") => {
                 self.via_node()?;
-                Action::SendAll {
-                    queue: self.queue()?,
-                    bodies: self.bodies()?,
-                }
+                Action::SendAll { queue: self.queue()?, bodies: self.bodies()? }
             }
             Verb::Send => Action::Send(self.message()?),
             Verb::Receive => self.receive(|queue| Receive::All { queue })?,
             Verb::ReceiveOne => {
                 let wait_seconds = self.seconds()?.unwrap_or_default().as_secs();
-                self.receive(|queue| Receive::One {
-                    queue,
-                    wait_seconds,
-                })?
+                self.receive(|queue| Receive::One { queue, wait_seconds })?
             }
             Verb::ReceiveCompeting => self.receive(|queue| Receive::Competing { queue })?,
-            Verb::ReceiveTooSlowly => self.receive(|queue| Receive::AfterTimeout {
-                queue,
-                wait_seconds: REDELIVERY_WAIT_SECONDS,
-            })?,
+            Verb::ReceiveTooSlowly => {
+                self.receive(|queue| Receive::AfterTimeout { queue, wait_seconds: REDELIVERY_WAIT_SECONDS })?
+            }
             Verb::ReceiveAndExtend => self.receive(|queue| Receive::Extended { queue })?,
             Verb::Delete => {
                 self.via_node()?;
-                Action::Delete {
-                    queue: self.queue()?,
-                    body: self.body()?,
-                }
+                Action::Delete { queue: self.queue()?, body: self.body()? }
             }
             Verb::Wait => {
                 let time = self.seconds()?.unwrap_or(Duration::from_secs(1));
-                Action::Wait {
-                    millis: time.as_secs() * 1000 + u64::from(time.subsec_millis()),
-                }
+                Action::Wait { millis: time.as_secs() * 1000 + u64::from(time.subsec_millis()) }
             }
             Verb::Isolate => {
                 let target = self.nodes_or_link()?;
@@ -154,23 +126,15 @@ impl Keys {
             Verb::PowerLoss => match self.optional("machines")? {
                 None => self.fault_of_nodes(Kind::PowerLoss, Timing::Now)?,
                 Some(0) => return Err("`machines` must be at least 1".to_owned()),
-                Some(machines) => self.fault(
-                    Kind::PowerLoss,
-                    Links::Of(Target::All),
-                    Timing::Brief { machines },
-                )?,
+                Some(machines) => self.fault(Kind::PowerLoss, Links::Of(Target::All), Timing::Brief { machines })?,
             },
             Verb::PowerLossAfterVote => self.fault_of_nodes(Kind::PowerLoss, Timing::AfterVote)?,
             Verb::Reconnect => match self.nodes_or_link()? {
                 Links::Of(who) => Action::Reconnect { who },
                 link => Action::Control(Control::Repair(link)),
             },
-            Verb::Restart => Action::Restart {
-                who: self.target()?,
-            },
-            Verb::DestroyDisk => Action::DestroyDisk {
-                who: self.target()?,
-            },
+            Verb::Restart => Action::Restart { who: self.target()? },
+            Verb::DestroyDisk => Action::DestroyDisk { who: self.target()? },
             Verb::Heal => Action::Heal,
             Verb::AddNode => Action::AddNode,
             Verb::ReplaceNode => Action::ReplaceNode,
@@ -178,9 +142,7 @@ impl Keys {
                 Target::All | Target::List(_) => return Err("a step removes one node".to_owned()),
                 who => Action::Control(Control::RemoveNode { who }),
             },
-            Verb::TimeOut => Action::Control(Control::TimeOut {
-                who: self.target()?,
-            }),
+            Verb::TimeOut => Action::Control(Control::TimeOut { who: self.target()? }),
             Verb::StopTimers => Action::Control(Control::StopTimers),
             Verb::StartTimers => Action::Control(Control::StartTimers),
             Verb::Hold => Action::Control(Control::Hold {
@@ -190,12 +152,8 @@ impl Keys {
             Verb::Deliver => Action::Control(Control::Deliver(self.nodes_or_link()?)),
             Verb::Drop => Action::Control(Control::Drop(self.nodes_or_link()?)),
             Verb::Release => Action::Control(Control::Release(self.nodes_or_link()?)),
-            Verb::TruncateLog => Action::Control(Control::TruncateLog {
-                who: self.target()?,
-            }),
-            Verb::Snapshot => Action::Control(Control::Snapshot {
-                who: self.target()?,
-            }),
+            Verb::TruncateLog => Action::Control(Control::TruncateLog { who: self.target()? }),
+            Verb::Snapshot => Action::Control(Control::Snapshot { who: self.target()? }),
         })
     }
 
@@ -220,19 +178,12 @@ impl Keys {
             _ if !receives => {
                 return Err("this `expect` needs a step that receives messages".to_owned());
             }
-            Expectation::Received => Check::ReceivedExactly {
-                bodies: self.bodies()?,
-            },
-            Expectation::ReceivedAtLeast => Check::ReceivedAtLeast {
-                bodies: self.bodies()?,
-            },
+            Expectation::Received => Check::ReceivedExactly { bodies: self.bodies()? },
+            Expectation::ReceivedAtLeast => Check::ReceivedAtLeast { bodies: self.bodies()? },
             Expectation::ReceiveFailed => Check::ReceiveFailed,
             Expectation::ReceivedNothing => Check::ReceivedNothing,
             Expectation::ReceivedByOne => Check::ReceivedByOne { body: self.body()? },
-            Expectation::Redelivered => Check::Redelivered {
-                body: self.body()?,
-                times: self.required("times")?,
-            },
+            Expectation::Redelivered => Check::Redelivered { body: self.body()?, times: self.required("times")? },
         })
     }
 
@@ -244,12 +195,7 @@ impl Keys {
         let right: String = self.required("right")?;
         let right = answers.iter().position(|answer| *answer == right);
         let right = right.ok_or("`right` must be one of `answers`")?;
-        Ok(Some(Question {
-            step: 0,
-            asks,
-            answers,
-            right,
-        }))
+        Ok(Some(Question { step: 0, asks, answers, right }))
     }
 
     /// Any fault can have a message that is sent at the same moment.
@@ -258,17 +204,8 @@ impl Keys {
             Kind::Isolate => self.optional("cut")?,
             _ => None,
         };
-        let fault = FaultStep {
-            kind,
-            target,
-            timing,
-            cut: cut.unwrap_or(Cut::Hold),
-        };
-        let send = self
-            .table
-            .contains_key("body")
-            .then(|| self.message())
-            .transpose()?;
+        let fault = FaultStep { kind, target, timing, cut: cut.unwrap_or(Cut::Hold) };
+        let send = self.table.contains_key("body").then(|| self.message()).transpose()?;
         Ok(Action::Fault { fault, send })
     }
 
@@ -287,24 +224,15 @@ impl Keys {
             Some("other") => EntryNode::Other,
             _ => EntryNode::FormerLeader,
         };
-        self.table.retain(|key, value| {
-            key != "via" || !matches!(value.as_str(), Some("leader" | "other"))
-        });
+        self.table.retain(|key, value| key != "via" || !matches!(value.as_str(), Some("leader" | "other")));
         self.via_node()?;
-        Ok(Message {
-            queue: self.queue()?,
-            body: self.body()?,
-            through,
-        })
+        Ok(Message { queue: self.queue()?, body: self.body()?, through })
     }
 
     fn via_node(&mut self) -> Result<(), String> {
         if let Some(name) = self.optional::<String>("via")? {
-            let wrong = || {
-                format!(
-                    "`via` is a node such as n2, or for a single message leader or other, and not {name:?}"
-                )
-            };
+            let wrong =
+                || format!("`via` is a node such as n2, or for a single message leader or other, and not {name:?}");
             self.via = Some(self.node(&name).ok_or_else(wrong)?);
         }
         Ok(())
@@ -327,11 +255,7 @@ impl Keys {
             }
             name => {
                 let node = self.node(name).map(Target::Node);
-                node.ok_or_else(|| {
-                    format!(
-                        "`target` is leader, follower, all or a node such as n2, and not {name:?}"
-                    )
-                })
+                node.ok_or_else(|| format!("`target` is leader, follower, all or a node such as n2, and not {name:?}"))
             }
         }
     }
@@ -367,10 +291,7 @@ impl Keys {
         };
         match Duration::try_from_secs_f64(seconds) {
             Ok(time) if time <= MAX_WAIT => Ok(Some(time)),
-            _ => Err(format!(
-                "`seconds` is at least 0 and at most {}",
-                MAX_WAIT.as_secs()
-            )),
+            _ => Err(format!("`seconds` is at least 0 and at most {}", MAX_WAIT.as_secs())),
         }
     }
 
@@ -392,11 +313,8 @@ impl Keys {
 }
 
 fn checked_body(body: String) -> Result<String, String> {
-    if !(1..=MAX_BODY_CHARACTERS).contains(&body.chars().count()) || body.contains(char::is_control)
-    {
-        return Err(format!(
-            "a body is one line of 1 to {MAX_BODY_CHARACTERS} characters"
-        ));
+    if !(1..=MAX_BODY_CHARACTERS).contains(&body.chars().count()) || body.contains(char::is_control) {
+        return Err(format!("a body is one line of 1 to {MAX_BODY_CHARACTERS} characters"));
     }
     Ok(body)
 }

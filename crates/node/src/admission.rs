@@ -36,8 +36,7 @@ impl Admission {
 
     /// Like [`Self::admitted`], for a task that is about to decode or encode `bytes` bytes.
     pub(crate) async fn admitted_with(&self, bytes: u64) {
-        let slots =
-            u32::try_from(bytes.div_ceil(BYTES_PER_TASK).min(MAX_CONCURRENT as u64)).unwrap_or(1);
+        let slots = u32::try_from(bytes.div_ceil(BYTES_PER_TASK).min(MAX_CONCURRENT as u64)).unwrap_or(1);
         // Acquiring fails only if the semaphore is closed, which never happens.
         let _slots = self.0.acquire_many(slots).await;
         yield_now().await;

@@ -63,14 +63,8 @@ impl BodyMemory {
     /// Creates the pools: `limit_bytes` for large bodies, half of that for medium ones, and twice that for escaped
     /// responses.
     pub(crate) fn new(limit_bytes: u64) -> BodyMemory {
-        let pool = |limit_bytes| Pool {
-            limit_bytes,
-            used_bytes: watch::Sender::default(),
-            turn: Mutex::default(),
-        };
-        BodyMemory(Arc::new(
-            [limit_bytes / 2, limit_bytes, limit_bytes * 2].map(pool),
-        ))
+        let pool = |limit_bytes| Pool { limit_bytes, used_bytes: watch::Sender::default(), turn: Mutex::default() };
+        BodyMemory(Arc::new([limit_bytes / 2, limit_bytes, limit_bytes * 2].map(pool)))
     }
 
     fn pool(&self, bytes: u64) -> &Pool {
@@ -148,10 +142,7 @@ impl BodyMemory {
             let _ = timeout(STALL_TIMEOUT, dropped).await;
             drop(reserved);
         });
-        Bytes::from_owner(Counted {
-            body,
-            _guard: guard,
-        })
+        Bytes::from_owner(Counted { body, _guard: guard })
     }
 }
 
@@ -164,21 +155,14 @@ impl Pool {
     async fn reserve(&self, bytes: u64) -> Reservation {
         let _turn = self.turn.lock().await;
         // The wait cannot fail, because `self` owns the sender.
-        let _ = self
-            .used_bytes
-            .subscribe()
-            .wait_for(|used| used + self.counted(bytes) <= self.limit_bytes)
-            .await;
+        let _ = self.used_bytes.subscribe().wait_for(|used| used + self.counted(bytes) <= self.limit_bytes).await;
         self.take(bytes)
     }
 
     fn take(&self, bytes: u64) -> Reservation {
         let bytes = self.counted(bytes);
         self.used_bytes.send_modify(|used| *used += bytes);
-        Reservation {
-            bytes,
-            used_bytes: self.used_bytes.clone(),
-        }
+        Reservation { bytes, used_bytes: self.used_bytes.clone() }
     }
 }
 

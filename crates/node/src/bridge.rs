@@ -22,9 +22,6 @@ pub(crate) const NOT_OFFERED: &str = "x-zonemq-not-offered";
 pub(crate) fn health_before_start() -> Value {
     let names = "acm apigateway cloudwatch dynamodb dynamodbstreams ec2 events firehose iam kinesis kms logs route53 s3 \
                  scheduler secretsmanager ses ssm stepfunctions";
-    let services: Map<_, _> = names
-        .split(' ')
-        .map(|it| (it.to_owned(), json!("available")))
-        .collect();
+    let services: Map<_, _> = names.split(' ').map(|it| (it.to_owned(), json!("available"))).collect();
     json!({ "services": services })
 }

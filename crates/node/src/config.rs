@@ -71,12 +71,7 @@ impl NodeConfig {
         };
         let own = || Some(format!("{scheme}://{}", self.own()?.api));
         Links {
-            endpoint: self
-                .public_url
-                .clone()
-                .or(called)
-                .or_else(own)
-                .unwrap_or_default(),
+            endpoint: self.public_url.clone().or(called).or_else(own).unwrap_or_default(),
             certificate_host: self.sns_certificate_host.clone(),
         }
     }
@@ -204,9 +199,9 @@ impl Authentication {
     pub(crate) fn requires_signatures(self, cluster: &Group) -> bool {
         match self {
             Authentication::Off | Authentication::Advise => false,
-            Authentication::AsBootstrapped(
-                IfUnrecorded::Serve | IfUnrecorded::ServeThisMachine,
-            ) => cluster.read(|state| state.access_keys().requires_signatures()),
+            Authentication::AsBootstrapped(IfUnrecorded::Serve | IfUnrecorded::ServeThisMachine) => {
+                cluster.read(|state| state.access_keys().requires_signatures())
+            }
             Authentication::On | Authentication::AsBootstrapped(_) => true,
         }
     }

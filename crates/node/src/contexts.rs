@@ -68,10 +68,7 @@ impl Contexts {
         metrics: Metrics,
     ) -> Contexts {
         let (config, metrics, groups) = (Arc::new(config), Arc::new(metrics), &router.groups);
-        let (disk_monitor, encryption) = (
-            &groups.of_cluster().disk_monitor,
-            &groups.of_cluster().encryption,
-        );
+        let (disk_monitor, encryption) = (&groups.of_cluster().disk_monitor, &groups.of_cluster().encryption);
         let (clock, cluster) = (world.clock().clone(), groups.cluster().clone());
         let authenticator = Arc::new(Authenticator::new(&config, keyring.clone(), clock, cluster));
         let origin_check = Arc::new(OriginCheck::new(&config));
@@ -238,10 +235,7 @@ fn defaults(config: &NodeConfig) -> Defaults {
         cooldown: config.cooldown,
         is_for_tests: config.setup.is_for_tests,
         is_for_development: config.setup.is_for_development,
-        has_functions: config
-            .other_services
-            .as_ref()
-            .is_some_and(OtherServices::is_bridge),
+        has_functions: config.other_services.as_ref().is_some_and(OtherServices::is_bridge),
         found_by_name: config.setup.found_by_name(),
     }
 }

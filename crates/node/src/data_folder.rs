@@ -31,11 +31,7 @@ pub struct Stored {
 
 impl Stored {
     /// Reads a node's data folder, see [`crate::NodeConfig::data`].
-    pub async fn read<W: World>(
-        world: &W,
-        data: &Path,
-        progress: &Progress,
-    ) -> Result<Stored, OpenError> {
+    pub async fn read<W: World>(world: &W, data: &Path, progress: &Progress) -> Result<Stored, OpenError> {
         let log = OfflineLog::read_with(world, log_options(data, progress.clone())).await?;
         let snapshots = snapshots_folder(data);
         let mut queue_groups = BTreeMap::new();
@@ -70,12 +66,7 @@ impl Stored {
 
     /// Converts the folder `data`, from which `self` was read, into the data of node `voter`, which has lost its own. That
     /// node continues with the data when it is started on this folder.
-    pub async fn inherit<W: World>(
-        &self,
-        world: &W,
-        data: &Path,
-        voter: u64,
-    ) -> Result<(), PromoteError> {
+    pub async fn inherit<W: World>(&self, world: &W, data: &Path, voter: u64) -> Result<(), PromoteError> {
         if !self.is_complete() {
             return Err(PromoteError::Damaged);
         }
@@ -85,10 +76,5 @@ impl Stored {
 }
 
 fn log_options(data: &Path, progress: Progress) -> Options {
-    Options {
-        directory: log_folder(data),
-        segment_bytes: NodeConfig::SEGMENT_BYTES,
-        open_segments: 1,
-        progress,
-    }
+    Options { directory: log_folder(data), segment_bytes: NodeConfig::SEGMENT_BYTES, open_segments: 1, progress }
 }

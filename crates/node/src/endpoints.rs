@@ -61,18 +61,8 @@ pub(crate) struct Origin {
 }
 
 impl Origin {
-    pub(crate) fn routed(
-        caller: SocketAddr,
-        lease: Option<Lease>,
-        identity: Option<Identity>,
-    ) -> Origin {
-        Origin {
-            caller,
-            is_routed: true,
-            lease,
-            identity,
-            guard: None,
-        }
+    pub(crate) fn routed(caller: SocketAddr, lease: Option<Lease>, identity: Option<Identity>) -> Origin {
+        Origin { caller, is_routed: true, lease, identity, guard: None }
     }
 }
 
@@ -82,12 +72,7 @@ impl Endpoints {
         let router_leases = Arc::new(RouterLeases::new(node.api.world.clock().clone(), session.0));
         let own = TowerToHyperService::new(own_endpoints(node, console, &router_leases));
         let router_keys = node.api.config.cluster_keys.iter().map(RouterKey::new);
-        Endpoints {
-            router_keys: router_keys.collect(),
-            node: node.api.clone(),
-            own,
-            router_leases,
-        }
+        Endpoints { router_keys: router_keys.collect(), node: node.api.clone(), own, router_leases }
     }
 
     /// Responds to a request on an HTTP connection. `peer` is its other end, which may be a regional router.
@@ -97,13 +82,8 @@ impl Endpoints {
         mut request: Request<Incoming>,
         guard: CloseGuard,
     ) -> impl Future<Output = ApiResponse> + use<> {
-        let is_plain_proxy =
-            !self.node.config.routers_need_key && regional::caller::is_unsigned(&request);
-        let keys = if is_plain_proxy {
-            &[][..]
-        } else {
-            &self.router_keys
-        };
+        let is_plain_proxy = !self.node.config.routers_need_key && regional::caller::is_unsigned(&request);
+        let keys = if is_plain_proxy { &[][..] } else { &self.router_keys };
         let caller = match regional::caller::restore(&mut request, peer, keys) {
             Ok(caller) => caller,
             Err(error) => return future::Either::Left(future::ready(forbidden(&error))),
@@ -121,10 +101,7 @@ impl Endpoints {
     }
 
     /// Responds to any request on the API port.
-    #[expect(
-        clippy::manual_async_fn,
-        reason = "the future of an `async fn` would hold the request twice"
-    )]
+    #[expect(clippy::manual_async_fn, reason = "the future of an `async fn` would hold the request twice")]
     pub(crate) fn answer_from(
         self: Arc<Self>,
         mut origin: Origin,
@@ -146,9 +123,7 @@ impl Endpoints {
                 if repeatable.is_some_and(Repeatable::is_repeat) {
                     return handler::refuse_repeat();
                 }
-                return Box::pin(emulator.forward(ip, request.map(Body::from)))
-                    .await
-                    .map(Either::Right);
+                return Box::pin(emulator.forward(ip, request.map(Body::from))).await.map(Either::Right);
             }
             if let Err(error) = self.node.origin_check.check_browser(&request)
                 && !self.node.authenticator.requires_signatures()
@@ -160,13 +135,7 @@ impl Endpoints {
             }
             if !is_own_path(request.uri().path()) {
                 // Nearly all requests take this branch, so it bypasses axum's router.
-                let handling = pin!(handler::handle(
-                    &self.node,
-                    ip,
-                    request,
-                    origin.guard,
-                    repeatable
-                ));
+                let handling = pin!(handler::handle(&self.node, ip, request, origin.guard, repeatable));
                 return if origin.is_routed {
                     Lease::scope(lease, Resumable::scope(receive, handling)).await
                 } else {
@@ -174,10 +143,7 @@ impl Endpoints {
                 };
             }
             let node = &self.node;
-            if let Err(error) = node
-                .origin_check
-                .check_host(request.uri(), request.headers())
-            {
+            if let Err(error) = node.origin_check.check_host(request.uri(), request.headers()) {
                 return forbidden(&error);
             }
             let plain_http = node.config.plain_http;
@@ -196,8 +162,7 @@ impl Endpoints {
     /// for it. Otherwise rewrites a probe of `/` to `/health`, and the health check of another emulator to that of
     /// LocalStack, unless the forwarding should pass it on.
     fn reroute_for_tests<B>(&self, request: &mut Request<B>) -> Option<Forwarding<'_>> {
-        let emulator = Forwarding::of(&self.node)
-            .filter(|it| forwarding::is_for_other_service(it.to, request));
+        let emulator = Forwarding::of(&self.node).filter(|it| forwarding::is_for_other_service(it.to, request));
         if emulator.is_none() && self.node.config.setup.is_for_tests {
             if is_probe_of_root(request) {
                 *request.uri_mut() = Uri::from_static("/health");
@@ -241,14 +206,8 @@ fn own_endpoints(node: &Contexts, console: Router, router_leases: &Arc<RouterLea
         .with_state(node.status.clone())
         .route("/metrics", get(endpoint::metrics))
         .with_state(node.scrapes.clone())
-        .route(
-            "/admin/queues/{name}/return",
-            post(chosen_messages::return_messages),
-        )
-        .route(
-            "/admin/queues/{name}/delete",
-            post(chosen_messages::delete_messages),
-        )
+        .route("/admin/queues/{name}/return", post(chosen_messages::return_messages))
+        .route("/admin/queues/{name}/delete", post(chosen_messages::delete_messages))
         .with_state(admin.clone())
         .route("/console/enter", get(console_login::log_in))
         .with_state(node.access.clone())
@@ -256,11 +215,7 @@ fn own_endpoints(node: &Contexts, console: Router, router_leases: &Arc<RouterLea
         .merge(membership::endpoints::routes(&node.membership))
         .merge(scale::routes(admin))
         .merge(certificates::routes(&node.secrets))
-        .merge(regional::probe::routes(
-            &node.status,
-            &node.secrets,
-            router_leases,
-        ))
+        .merge(regional::probe::routes(&node.status, &node.secrets, router_leases))
         .merge(clock::routes(config.clock_command, &admin.router))
         .merge(reset::routes(&node.api))
         .merge(recovery::routes(admin))
@@ -271,15 +226,9 @@ fn own_endpoints(node: &Contexts, console: Router, router_leases: &Arc<RouterLea
         .merge(inspection::endpoints::routes(&node.inspection))
         .merge(console)
         .merge(event_catalog::endpoints::routes(&node.catalog))
-        .merge(fault_injection::endpoints::routes(
-            config.faults.as_ref(),
-            {
-                let api = node.api.clone();
-                move || api.authenticator.requires_signatures()
-            },
-        ))
-        .route_layer(from_fn_with_state(
-            node.access.clone(),
-            path_permissions::check,
-        ))
+        .merge(fault_injection::endpoints::routes(config.faults.as_ref(), {
+            let api = node.api.clone();
+            move || api.authenticator.requires_signatures()
+        }))
+        .route_layer(from_fn_with_state(node.access.clone(), path_permissions::check))
 }

@@ -97,9 +97,7 @@ pub enum NodeFailure {
     #[error("{0}")]
     UnsupportedRules(String),
     /// The node was removed from the cluster for good. Requests in progress are still served.
-    #[error(
-        "this node was removed from its cluster. To join again, start it with an empty folder and --join"
-    )]
+    #[error("this node was removed from its cluster. To join again, start it with an empty folder and --join")]
     NoMember,
     /// Another process runs as the same node.
     #[error(transparent)]

@@ -42,9 +42,7 @@ impl FileDescriptors {
     /// The limit also stays a tenth below that of a node with as many open files, which leaves room for probes there.
     pub(crate) fn clients_of_router(open_files: usize) -> usize {
         let of_node = FileDescriptors::of(open_files).clients;
-        (open_files.saturating_sub(RESERVED) / 2)
-            .min(of_node - of_node / 10)
-            .max(1)
+        (open_files.saturating_sub(RESERVED) / 2).min(of_node - of_node / 10).max(1)
     }
 }
 

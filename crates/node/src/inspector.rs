@@ -69,8 +69,7 @@ impl Inspector {
 
     /// A summary of the queues and messages of each group, by its number. A group that does not answer is missing.
     pub async fn contents(&self) -> BTreeMap<u32, Contents> {
-        let parts = GroupQuery::Contents
-            .ask_all(&self.0.router, |it| ready(contents_in(&it, &self.0.config)));
+        let parts = GroupQuery::Contents.ask_all(&self.0.router, |it| ready(contents_in(&it, &self.0.config)));
         parts.await.into_iter().flatten().flatten().collect()
     }
 
@@ -84,15 +83,7 @@ impl Inspector {
     /// A member's `/admin/overview`, with the last `entries` entries of its log. A member that hears another node as its
     /// leader leaves out the queues, whatever `without_queues` says.
     pub async fn overview(&self, member: &Member, entries: u64, without_queues: bool) -> Answer {
-        query_node(
-            &self.0,
-            member,
-            &Inspection::Overview {
-                entries,
-                without_queues,
-            },
-        )
-        .await
+        query_node(&self.0, member, &Inspection::Overview { entries, without_queues }).await
     }
 
     /// A member's `/admin/messages/{id}`.
@@ -106,12 +97,7 @@ impl Inspector {
     }
 
     /// A member's `/admin/recording` of the last `millis` milliseconds. `None` if the member gives no valid answer.
-    pub async fn recording(
-        &self,
-        member: &Member,
-        group: u32,
-        millis: u64,
-    ) -> Option<OwnRecording> {
+    pub async fn recording(&self, member: &Member, group: u32, millis: u64) -> Option<OwnRecording> {
         if member.id == self.0.config.id {
             return Some(recorded_here(&self.0, group, millis).await);
         }

@@ -90,8 +90,8 @@ pub use backup::restore::{Restore, RestoreError};
 pub use cluster_query::names::is_near_match;
 pub use cluster_query::peer::json_request;
 pub use config::{
-    Authentication, BodyEncryption, ChosenAddresses, ClientTls, ClockCommand, IfUnrecorded, Member,
-    NodeConfig, OtherServices, PlainHttp, TopicSignatures,
+    Authentication, BodyEncryption, ChosenAddresses, ClientTls, ClockCommand, IfUnrecorded, Member, NodeConfig,
+    OtherServices, PlainHttp, TopicSignatures,
 };
 pub use data_folder::Stored;
 pub use errors::{NodeFailure, StartError, UnsafeSettings};

@@ -29,11 +29,7 @@ pub(crate) struct MemberList {
 
 impl MemberList {
     /// Creates the list from the configured members, which count until the replicated state has its own.
-    pub(crate) fn new(
-        members: &[Member],
-        trust: Trust,
-        faults: Option<ActiveFaults>,
-    ) -> MemberList {
+    pub(crate) fn new(members: &[Member], trust: Trust, faults: Option<ActiveFaults>) -> MemberList {
         MemberList {
             configured: members.into(),
             faults,
@@ -50,11 +46,7 @@ impl MemberList {
 
     pub(crate) async fn until_distrusted(&self) {
         // The wait cannot fail, because `self` owns the sender.
-        let _ = self
-            .trust
-            .subscribe()
-            .wait_for(|it| *it == Trust::None)
-            .await;
+        let _ = self.trust.subscribe().wait_for(|it| *it == Trust::None).await;
     }
 
     pub(crate) fn trust(&self) {
@@ -70,15 +62,9 @@ impl MemberList {
         if !self.is_distrusted() && stored.peer != UNKNOWN.into() {
             return stored;
         }
-        let configured = self
-            .configured(stored.id)
-            .map(|it| (it.api.clone(), it.peer.clone()));
+        let configured = self.configured(stored.id).map(|it| (it.api.clone(), it.peer.clone()));
         let (api, peer) = configured.unwrap_or((UNKNOWN.into(), UNKNOWN.into()));
-        Member {
-            api,
-            peer,
-            ..stored
-        }
+        Member { api, peer, ..stored }
     }
 
     pub(crate) fn current(&self) -> Arc<[Member]> {
@@ -123,12 +109,7 @@ impl MemberList {
         }
     }
 
-    fn try_update(
-        &self,
-        state: &Members,
-        served: &GroupMembers,
-        peers: &Peers,
-    ) -> Result<(), LinkKeyError> {
+    fn try_update(&self, state: &Members, served: &GroupMembers, peers: &Peers) -> Result<(), LinkKeyError> {
         if !state.are_known() {
             return Ok(());
         }
@@ -172,9 +153,7 @@ impl MemberList {
 pub(crate) fn initial_members(members: &[Member]) -> MemberCommand {
     let nodes = members.iter();
     let nodes = nodes.map(|member| (member.id, addresses_of(member)));
-    MemberCommand::Bootstrap {
-        nodes: nodes.collect(),
-    }
+    MemberCommand::Bootstrap { nodes: nodes.collect() }
 }
 
 /// Parses a stored member. Returns `None` for an invalid address, which is never recorded.
@@ -189,11 +168,7 @@ fn member_at(id: u64, addresses: &NodeAddresses) -> Option<Member> {
 
 /// A member's zone and addresses in the form in which the state stores them.
 pub(crate) fn addresses_of(member: &Member) -> NodeAddresses {
-    NodeAddresses {
-        zone: member.zone.clone(),
-        api: member.api.to_string(),
-        peer: member.peer.to_string(),
-    }
+    NodeAddresses { zone: member.zone.clone(), api: member.api.to_string(), peer: member.peer.to_string() }
 }
 
 #[cfg(test)]
@@ -212,10 +187,7 @@ mod tests {
         };
         // Node 4 replaces node 2.
         let member_list = MemberList::new(&[1, 3, 4].map(member), Trust::Full, None);
-        let served = |voters| GroupMembers {
-            voters: vec![BTreeSet::from(voters)],
-            learners: BTreeSet::new(),
-        };
+        let served = |voters| GroupMembers { voters: vec![BTreeSet::from(voters)], learners: BTreeSet::new() };
         let replicas = member_list.replicas(&served([1, 2, 3]));
         assert_eq!(replicas, BTreeSet::from([1, 2, 3, 4]));
         let replicas = member_list.replicas(&served([1, 3, 4]));

@@ -20,15 +20,9 @@ use zonemq_queue::topics::report::Rejection;
 /// The `tracing` target of the log lines about mistakes of clients.
 pub const HINT_TARGET: &str = "zonemq::hint";
 /// The rate limit of log lines. Dropped messages and failed requests are limited separately.
-const LINE_RATE: Rate = Rate {
-    burst: 10,
-    refill: Duration::from_mins(1),
-};
+const LINE_RATE: Rate = Rate { burst: 10, refill: Duration::from_mins(1) };
 /// The rate limit of the searches for a similar name, which decide whether a failed `GetQueueUrl` is a mistake.
-const LOOKUP_RATE: Rate = Rate {
-    burst: 100,
-    refill: Duration::from_secs(2),
-};
+const LOOKUP_RATE: Rate = Rate { burst: 100, refill: Duration::from_secs(2) };
 /// How long until a failed lookup is examined again. A queue with a similar name may have been created meanwhile.
 const LOOKUPS_REPEAT: Duration = Duration::from_secs(10);
 /// How long until the same kind of dropped message is logged again, if hints are off. Such a server runs for months, so a
@@ -53,12 +47,7 @@ impl Named {
     pub(crate) fn new(kind: &'static str, parts: [&str; 3]) -> Named {
         let printable = |text: &str| text.escape_debug().take(MAX_CHARACTERS).collect();
         let [account, region, name] = parts.map(printable);
-        Named {
-            kind,
-            account,
-            region,
-            name,
-        }
+        Named { kind, account, region, name }
     }
 
     pub(crate) fn queue(key: &QueueKey) -> Named {
@@ -118,22 +107,13 @@ enum Admission {
 
 impl Limiter {
     fn new(rate: Rate, repeat_after: Duration) -> Limiter {
-        Limiter {
-            rate,
-            repeat_after,
-            busy_until: Instant::now(),
-            seen: BTreeMap::new(),
-        }
+        Limiter { rate, repeat_after, busy_until: Instant::now(), seen: BTreeMap::new() }
     }
 
     fn check(&self, mistake: &Mistake) -> Admission {
         let now = Instant::now();
         let Rate { burst, refill } = self.rate;
-        if self
-            .seen
-            .get(mistake)
-            .is_some_and(|at| now - *at < self.repeat_after)
-        {
+        if self.seen.get(mistake).is_some_and(|at| now - *at < self.repeat_after) {
             Admission::Known
         } else if self.busy_until - now > refill * (burst - 1) {
             Admission::TooMany
@@ -179,24 +159,13 @@ struct State {
 impl Mistakes {
     pub(crate) fn new(gives_hints: bool) -> Mistakes {
         let state = State {
-            drops: Limiter::new(
-                LINE_RATE,
-                if gives_hints {
-                    Duration::MAX
-                } else {
-                    DROPS_REPEAT
-                },
-            ),
+            drops: Limiter::new(LINE_RATE, if gives_hints { Duration::MAX } else { DROPS_REPEAT }),
             requests: Limiter::new(LINE_RATE, Duration::MAX),
             lookups: Limiter::new(LOOKUP_RATE, LOOKUPS_REPEAT),
             has_reported_limit: false,
             waiting: VecDeque::new(),
         };
-        Mistakes {
-            gives_hints,
-            state: Mutex::new(state),
-            has_waiting: Notify::new(),
-        }
+        Mistakes { gives_hints, state: Mutex::new(state), has_waiting: Notify::new() }
     }
 
     /// Notes a request for a queue or topic that does not exist. Deletes and unsubscribes are ignored, because clients
@@ -235,17 +204,13 @@ impl Mistakes {
     fn note_in(&self, operation: &'static str, mistake: Mistake) {
         let mut state = self.state.lock();
         let admission = match &mistake {
-            Mistake::Dropped(..) | Mistake::Undelivered(..) | Mistake::NotReturned(_) => {
-                state.drops.admit(&mistake)
-            }
+            Mistake::Dropped(..) | Mistake::Undelivered(..) | Mistake::NotReturned(_) => state.drops.admit(&mistake),
             _ if !self.gives_hints => return,
-            Mistake::Missing(_)
-            | Mistake::NotCalled(..)
-            | Mistake::NotNotified(..)
-            | Mistake::Other(_) => state.requests.admit(&mistake),
+            Mistake::Missing(_) | Mistake::NotCalled(..) | Mistake::NotNotified(..) | Mistake::Other(_) => {
+                state.requests.admit(&mistake)
+            }
             Mistake::Lookup(named) => {
-                let may_get_line =
-                    state.requests.check(&Mistake::Missing(named.clone())) == Admission::New;
+                let may_get_line = state.requests.check(&Mistake::Missing(named.clone())) == Admission::New;
                 if !may_get_line || state.lookups.admit(&mistake) != Admission::New {
                     return;
                 }
@@ -283,11 +248,7 @@ mod tests {
 
     use super::*;
 
-    fn lines(
-        mistakes: &Mistakes,
-        operation: &'static str,
-        names: impl IntoIterator<Item = u32>,
-    ) -> usize {
+    fn lines(mistakes: &Mistakes, operation: &'static str, names: impl IntoIterator<Item = u32>) -> usize {
         for name in names {
             mistakes.note_missing(operation, Named::queue(&queue_key(&name.to_string())));
         }
@@ -318,10 +279,7 @@ mod tests {
 
     #[test]
     fn name_cannot_control_a_terminal_or_begin_another_line() {
-        assert_eq!(
-            Named::queue(&queue_key("a\n\u{1b}[2J\u{202e}")).name,
-            r"a\n\u{1b}[2J\u{202e}"
-        );
+        assert_eq!(Named::queue(&queue_key("a\n\u{1b}[2J\u{202e}")).name, r"a\n\u{1b}[2J\u{202e}");
     }
 
     #[test]

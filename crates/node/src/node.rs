@@ -14,8 +14,7 @@ use tokio::task::JoinSet;
 use zonemq_admin::prediction;
 use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_raft::{
-    ExclusionReason, Group, GroupId, Host, NodeIdentity, PeerServer, Peers, StopReason, is_replica,
-    timing,
+    ExclusionReason, Group, GroupId, Host, NodeIdentity, PeerServer, Peers, StopReason, is_replica, timing,
 };
 use zonemq_wal::{Options, Wal};
 use zonemq_world::{AnyWorld, Clock, Random, World};
@@ -137,10 +136,7 @@ impl Node {
     }
 
     /// The first half of [`start`](Node::start): opens the data folder and joins the peers, but serves no clients yet.
-    pub fn open(
-        world: AnyWorld,
-        config: NodeConfig,
-    ) -> LocalBoxFuture<'static, Result<StartingNode, StartError>> {
+    pub fn open(world: AnyWorld, config: NodeConfig) -> LocalBoxFuture<'static, Result<StartingNode, StartError>> {
         // Boxed, because an `async fn` is compiled in the crate that awaits it, with all that it spawns.
         Node::assemble(world, config).boxed_local()
     }
@@ -158,11 +154,7 @@ impl Node {
         let shown = config.tls.certificate();
         let mut metrics = Metrics::new(&config, shown.as_ref(), now);
         let file_descriptors = FileDescriptors::of(config.open_files);
-        let limit = ConnectionLimit::new(
-            file_descriptors
-                .clients
-                .min(config.memory_budget.connections()),
-        );
+        let limit = ConnectionLimit::new(file_descriptors.clients.min(config.memory_budget.connections()));
         let connections = limit.usage();
         let tls = shown.clone().map(TlsServer::new).transpose();
         let tls = tls.map_err(StartError::Tls)?;
@@ -175,10 +167,7 @@ impl Node {
         let responses = BodyMemory::new(config.memory_budget.bodies_bytes());
         serving.spawn(server::serve(
             api,
-            Protocols {
-                tls,
-                links: to_links,
-            },
+            Protocols { tls, links: to_links },
             answer,
             limit,
             responses.clone(),
@@ -190,23 +179,11 @@ impl Node {
         let (wal, mut recovered) = Wal::open_with(&world, log, config.marking).await?;
         metrics.add_log(wal.stats());
         metrics.add_connections(connections);
-        let log = recovered
-            .groups
-            .remove(&GroupId::CLUSTER)
-            .unwrap_or_default();
+        let log = recovered.groups.remove(&GroupId::CLUSTER).unwrap_or_default();
         let trust = Trust::at_start(&config, is_replica(&log));
         let stored = recovered.groups.iter().filter(|(_, log)| is_replica(log));
-        let stored: Vec<GroupId> = stored
-            .map(|(id, _)| *id)
-            .chain([GroupId::CLUSTER])
-            .collect();
-        let host = Host::start(
-            &world,
-            wal.clone(),
-            peers.clone(),
-            &stored,
-            config.snapshot_log_bytes,
-        );
+        let stored: Vec<GroupId> = stored.map(|(id, _)| *id).chain([GroupId::CLUSTER]).collect();
+        let host = Host::start(&world, wal.clone(), peers.clone(), &stored, config.snapshot_log_bytes);
         let host = host.await?;
         let (applied_events, events) = mpsc::channel(WAITING_EVENTS);
         let of_cluster = config.of_group(GroupId::CLUSTER);
@@ -255,30 +232,18 @@ impl Node {
         }
         let (folder, weak) = (config.data.clone(), Arc::downgrade(&groups));
         let replicas = move || Some(replicas_of(&*weak.upgrade()?));
-        let watching = disk_monitor.watch(
-            &world,
-            wal.clone(),
-            folder,
-            config.segment_bytes,
-            service.memory.clone(),
-            replicas,
-        );
+        let watching =
+            disk_monitor.watch(&world, wal.clone(), folder, config.segment_bytes, service.memory.clone(), replicas);
         watching.map_err(StartError::Thread)?;
         let (leave, leaving) = watch::channel(false);
         let reports = Arc::new(Reports::new(config.id, groups.clone(), leaving));
         let mut background = JoinSet::new();
         let (passed_on, forwarded) = mpsc::channel(WAITING_FORWARDED);
         let (inspect, inspections) = mpsc::channel(WAITING_INSPECTIONS);
-        background.spawn(forwarding::serve(
-            groups.clone(),
-            peers.clone(),
-            reports.clone(),
-            forwarded,
-        ));
+        background.spawn(forwarding::serve(groups.clone(), peers.clone(), reports.clone(), forwarded));
         background.spawn(exchange_reports(service.clone(), peers.clone()));
         let most = file_descriptors.peers;
-        let peer_server =
-            PeerServer::start::<AnyWorld>(peer_listener, &host, passed_on, inspect, most);
+        let peer_server = PeerServer::start::<AnyWorld>(peer_listener, &host, passed_on, inspect, most);
 
         if let Some(faults) = &config.faults {
             faults.record_to(&config.recorder);
@@ -299,14 +264,7 @@ impl Node {
         };
         background.spawn(memory_check::run(router.clone(), config.memory_budget));
         let member_list = MemberList::new(&config.members, trust, config.faults.clone());
-        let node = Arc::new(Contexts::new(
-            &world,
-            config,
-            &router,
-            &member_list,
-            &keyring,
-            metrics,
-        ));
+        let node = Arc::new(Contexts::new(&world, config, &router, &member_list, &keyring, metrics));
         let config = &node.api.config;
         background.spawn(peer_queries::serve(node.clone(), inspections));
         cluster_tasks::start(&node, settled, &mut background);
@@ -315,15 +273,7 @@ impl Node {
         group_tasks::start(&world, &router, &service, events, &mut background);
         let (ended, replica_ended) = watch::channel(None);
         let stored = recovered.groups;
-        background.spawn(
-            Replicas {
-                host,
-                stored,
-                leaders,
-                ended,
-            }
-            .run(node.placement.clone()),
-        );
+        background.spawn(Replicas { host, stored, leaders, ended }.run(node.placement.clone()));
         if let (ClientTls::Auto, Some(shown)) = (&config.tls, shown) {
             background.spawn(issue_own_certificate(node.secrets.clone(), shown));
         }
@@ -341,12 +291,7 @@ impl Node {
             background,
             peer_server,
         };
-        Ok(StartingNode {
-            node: running,
-            contexts: node,
-            startup,
-            links,
-        })
+        Ok(StartingNode { node: running, contexts: node, startup, links })
     }
 
     /// The replicas that this node has now, that of the cluster's own group first.
@@ -420,12 +365,7 @@ impl Node {
         self.announce_shutdown();
         self.leave.send_replace(true);
         self.groups.news.send_replace(());
-        join_all(
-            self.groups()
-                .iter()
-                .map(|group| group.hand_over_leadership()),
-        )
-        .await;
+        join_all(self.groups().iter().map(|group| group.hand_over_leadership())).await;
         // Sending fails only if no task listens any more.
         let _ = self.stop.send(true);
         while self.serving.join_next().await.is_some() {}

@@ -27,13 +27,7 @@ const MAX_GROUP_QUERIES: usize = 32;
 /// Serves queries until `queries` closes. Queries about groups run concurrently, and all others one after the other.
 pub(crate) async fn serve(node: Arc<Contexts>, mut queries: mpsc::Receiver<ForwardedRequest>) {
     let mut running = JoinSet::new();
-    while let Some(ForwardedRequest {
-        group,
-        request,
-        reply,
-        ..
-    }) = queries.recv().await
-    {
+    while let Some(ForwardedRequest { group, request, reply, .. }) = queries.recv().await {
         while running.try_join_next().is_some() {}
         let (node, kind) = (node.clone(), Query::of(group));
         // An unknown query gets no answer. Dropping `reply` ends the exchange, which the peer sees as an error.
@@ -68,15 +62,11 @@ async fn of_groups(node: &Contexts, request: &[u8]) -> Option<String> {
         GroupQuery::Overview => json(&overview::queues_in(&all)),
         GroupQuery::Queues(query) => json(&queue_list::part_in(inspection, all, &query).await),
         GroupQuery::QueuesNamed(name) => json(&queue_key::named_in(&all, &name)),
-        GroupQuery::Peek(queue, query) => {
-            json(&peek::peek_in(inspection, one, &queue, &query).await)
-        }
+        GroupQuery::Peek(queue, query) => json(&peek::peek_in(inspection, one, &queue, &query).await),
         GroupQuery::InChannels(queue, limit) => {
             json(&channel_messages::waiting_in(inspection, all, &queue, limit).await)
         }
-        GroupQuery::MessageKeys(queue, ids) => {
-            json(&chosen_messages::keys_in(&node.admin, one, queue, ids).await)
-        }
+        GroupQuery::MessageKeys(queue, ids) => json(&chosen_messages::keys_in(&node.admin, one, queue, ids).await),
         GroupQuery::Message(id) => json(&message_trace::message_in(inspection, all, id).await),
         GroupQuery::Body(id) => json(&message_trace::body_in(inspection, all, id).await),
         GroupQuery::Topics => json(&topics::topics_in(&all)),
@@ -88,21 +78,14 @@ async fn of_groups(node: &Contexts, request: &[u8]) -> Option<String> {
         }
         GroupQuery::Contents => json(&contents_in(&all, &inspection.config)),
         GroupQuery::Report(queue) => json(&QueueReport::detailed(inspection, &queue).await),
-        GroupQuery::PartitionReport(queue) => {
-            json(&QueueReport::detailed_in(inspection, &one, &queue).await)
-        }
+        GroupQuery::PartitionReport(queue) => json(&QueueReport::detailed_in(inspection, &one, &queue).await),
         GroupQuery::QueuesOfHomes(homes, query) => {
             json(&queue_list::part_for_homes(inspection, one, &homes, &query).await)
         }
         GroupQuery::Catalog => json(&endpoints::catalog_in(&all)),
         GroupQuery::Correlation(id) => json(&correlation::trace_in(&node.catalog, all, id).await),
-        GroupQuery::Policy(question) => json(&access_keys::explain_in(
-            &one,
-            serde_json::from_value(question).ok()?,
-        )),
-        GroupQuery::Preview(queue, query) => {
-            json(&preview::preview_in(router, one, &queue, query).await)
-        }
+        GroupQuery::Policy(question) => json(&access_keys::explain_in(&one, serde_json::from_value(question).ok()?)),
+        GroupQuery::Preview(queue, query) => json(&preview::preview_in(router, one, &queue, query).await),
         GroupQuery::Partitions => json(&readings::read_in(&all)),
         GroupQuery::SpreadQueues => json(&repair::known_in(router, one).await),
         GroupQuery::Settings(queue) => json(&one.group.read(|state| state.settings_of(&queue))),

@@ -77,10 +77,7 @@ fn read_queues(leader: &LeaderService) -> Vec<QueueReading> {
             (state.queue_time(stamp), next, state.spread_count() > 0)
         });
         let is_last = next.len() < QUEUES_PER_READ;
-        all.extend(
-            next.into_iter()
-                .map(|(key, holds)| reading(leader, key, holds, now, has_spread)),
-        );
+        all.extend(next.into_iter().map(|(key, holds)| reading(leader, key, holds, now, has_spread)));
         if is_last {
             counters.retain_queues(all.iter().map(|queue| &queue.key));
             return all;
@@ -97,9 +94,7 @@ pub(crate) async fn keep_history(leader: Arc<LeaderService>, has_led: Arc<Notify
     loop {
         let now = leader.group.time().now().0;
         // A timer may fire slightly early by the group's clock. So never record the same step twice, and round up below.
-        let due = ((now / step + 1) * step)
-            .max(at.0 + step)
-            .min(now + 2 * step);
+        let due = ((now / step + 1) * step).max(at.0 + step).min(now + 2 * step);
         let mut timer = pin!(async {
             sleep(Duration::from_millis(due - now)).await;
             let stamp = leader.group.time().now();
@@ -129,9 +124,7 @@ pub(crate) async fn keep_history(leader: Arc<LeaderService>, has_led: Arc<Notify
         leader.message_counters.events.expire(stamp);
         let exists = |topic: &_| leader.group.read(|it| it.topics().get(topic).is_some());
         leader.contracts.retain_topics(exists);
-        leader
-            .topic_counts
-            .retain(|| leader.group.read(|it| it.topics().clone()));
+        leader.topic_counts.retain(|| leader.group.read(|it| it.topics().clone()));
     }
 }
 
@@ -169,8 +162,7 @@ impl LeaderService {
     fn note_term(&self) {
         let now = *self.group.leadership().borrow();
         let leads = now.leader == Some(self.group.me());
-        self.queue_history
-            .note_term(now.term, leads, self.group.time().now());
+        self.queue_history.note_term(now.term, leads, self.group.time().now());
     }
 
     /// Whether the counts of this replica are current.
@@ -201,14 +193,7 @@ impl LeaderService {
         let queues: Vec<QueueRecord> = read_queues(self).into_iter().map(record).collect();
         let stamp = self.group.time().now();
         let queue_time = self.group.read(|state| state.queue_time(stamp));
-        self.queue_history.record(
-            Moment {
-                at,
-                queue_time,
-                standing,
-            },
-            &queues,
-        )
+        self.queue_history.record(Moment { at, queue_time, standing }, &queues)
     }
 
     /// Whether the state of this replica reflects its log. A replica that has just started applies its log only when a
@@ -226,18 +211,11 @@ impl LeaderService {
         });
         let others = groups.into_iter().flatten().map(|group| group.0);
         let known = |group| self.partition_readings.of(queue, group);
-        others
-            .filter(|group| *group != self.group.id().0)
-            .map(known)
-            .collect()
+        others.filter(|group| *group != self.group.id().0).map(known).collect()
     }
 
     /// Adds the message counts of a spread queue's other partitions to `own`, the counts in this group.
-    pub(crate) fn with_other_partitions(
-        &self,
-        queue: &QueueKey,
-        mut own: QueueStatistics,
-    ) -> QueueStatistics {
+    pub(crate) fn with_other_partitions(&self, queue: &QueueKey, mut own: QueueStatistics) -> QueueStatistics {
         for other in self.other_partitions(queue) {
             // The same message group can be noisy in several partitions, so take the maximum and not the sum.
             let noisy_groups = own.noisy_groups.max(other.reading.holds.noisy_groups);

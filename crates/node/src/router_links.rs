@@ -112,10 +112,7 @@ struct Link {
 }
 
 impl Link {
-    async fn keep_reading(
-        self: &Arc<Self>,
-        mut reader: FrameReader<ReadHalf<AnyStream>>,
-    ) -> io::Result<Infallible> {
+    async fn keep_reading(self: &Arc<Self>, mut reader: FrameReader<ReadHalf<AnyStream>>) -> io::Result<Infallible> {
         loop {
             // A router that reads no responses gets no further ones.
             self.outbox.until_less_than(FULL_BYTES).await;
@@ -134,8 +131,7 @@ impl Link {
             Kind::Cancel => drop(self.open.lock().remove(&frame.call)),
             Kind::Pull => {
                 if let Some(signal) = self.open.lock().get_mut(&frame.call) {
-                    let (window, (to, next)) =
-                        (frame::read_window(frame.content), oneshot::channel());
+                    let (window, (to, next)) = (frame::read_window(frame.content), oneshot::channel());
                     // An error means that the call has just given its body up, which it tells the router.
                     let _ = std::mem::replace(signal, to).send(Pull { window, next });
                 }
@@ -182,12 +178,7 @@ impl Link {
     }
 
     /// Sends the response of a call. Returns `None` if it is given up.
-    async fn respond(
-        &self,
-        call: u64,
-        response: ApiResponse,
-        pulled: oneshot::Receiver<Pull>,
-    ) -> Option<()> {
+    async fn respond(&self, call: u64, response: ApiResponse, pulled: oneshot::Receiver<Pull>) -> Option<()> {
         let (head, body) = response.into_parts();
         let body = match body {
             Either::Left(whole) => whole.into_inner().unwrap_or_default(),
@@ -209,12 +200,7 @@ impl Link {
     }
 
     /// Sends a large body as the router pulls it. Returns `None` if the router stalls while other requests need the memory.
-    async fn send_parts(
-        &self,
-        call: u64,
-        body: Bytes,
-        mut pulled: oneshot::Receiver<Pull>,
-    ) -> Option<()> {
+    async fn send_parts(&self, call: u64, body: Bytes, mut pulled: oneshot::Receiver<Pull>) -> Option<()> {
         let memory = &self.endpoints.node.router.responses;
         let mut rest = &body[..];
         while !rest.is_empty() {

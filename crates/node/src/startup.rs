@@ -31,14 +31,8 @@ pub(crate) struct Startup {
 impl Startup {
     pub(crate) fn begin() -> (Startup, Arc<StartupGate>) {
         let (sender, starting) = watch::channel(());
-        let gate = Arc::new(StartupGate {
-            endpoints: OnceLock::new(),
-            starting,
-        });
-        let startup = Startup {
-            gate: gate.clone(),
-            _starting: sender,
-        };
+        let gate = Arc::new(StartupGate { endpoints: OnceLock::new(), starting });
+        let startup = Startup { gate: gate.clone(), _starting: sender };
         (startup, gate)
     }
 

@@ -32,19 +32,11 @@ pub async fn join<T: Transport>(
     if let Some(wanted) = wanted {
         let Status { cluster, .. } = call(transport, &AdminRequest::status()).await?;
         if cluster != wanted {
-            return Err(JoinError::OtherCluster {
-                found: cluster,
-                wanted: wanted.to_owned(),
-            });
+            return Err(JoinError::OtherCluster { found: cluster, wanted: wanted.to_owned() });
         }
     }
     let request = AdminRequest::change_members(&MemberChange::Join(node.clone()));
     let mut joined: Joined = call(transport, &request).await?;
-    joined.members.push(PeerInfo {
-        id: joined.id,
-        zone: node.zone,
-        api: node.api,
-        peer: node.peer,
-    });
+    joined.members.push(PeerInfo { id: joined.id, zone: node.zone, api: node.api, peer: node.peer });
     Ok(joined)
 }

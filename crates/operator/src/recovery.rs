@@ -103,10 +103,7 @@ type Outcome<T, S> = Result<T, RecoveryError<<S as Transport>::Error>>;
 
 /// Plans a recovery for the destroyed nodes and the abandoned groups of `request`, and carries it out if it is accepted.
 /// It takes no step that was not shown.
-pub async fn recover<S: Session>(
-    session: &mut S,
-    request: &RecoveryRequest,
-) -> Outcome<Recovered, S> {
+pub async fn recover<S: Session>(session: &mut S, request: &RecoveryRequest) -> Outcome<Recovered, S> {
     let mut recovery = Recovery::new(session, request);
     let plan = recovery.first_plan().await?;
     let is_abandoned = |group: &&u32| {
@@ -117,11 +114,7 @@ pub async fn recover<S: Session>(
         return Err(RecoveryError::NotLost(*group));
     }
     if plan.continued.is_empty() && plan.removed.is_empty() {
-        return Ok(Recovered {
-            diagnosis: plan.diagnosis,
-            removed: BTreeSet::new(),
-            was_needless: true,
-        });
+        return Ok(Recovered { diagnosis: plan.diagnosis, removed: BTreeSet::new(), was_needless: true });
     }
     recovery.execute(&plan).await
 }
@@ -150,16 +143,8 @@ struct Recovery<'s, S> {
 
 impl<'s, S: Session> Recovery<'s, S> {
     fn new(session: &'s mut S, request: &RecoveryRequest) -> Recovery<'s, S> {
-        let request = RecoveryRequest {
-            execute: false,
-            shown: None,
-            ..request.clone()
-        };
-        Recovery {
-            session,
-            request,
-            has_begun: false,
-        }
+        let request = RecoveryRequest { execute: false, shown: None, ..request.clone() };
+        Recovery { session, request, has_begun: false }
     }
 
     fn show(&mut self, progress: Progress<'_>) -> Outcome<(), S> {
@@ -197,10 +182,8 @@ impl<'s, S: Session> Recovery<'s, S> {
     /// falls silent again.
     fn may_pass(refused: &Refused) -> bool {
         let responds = refused.code == Some(RefusalCode::NodeResponds);
-        let has_changed_nothing = matches!(
-            refused.status,
-            StatusCode::CONFLICT | StatusCode::FORBIDDEN | StatusCode::NOT_FOUND
-        );
+        let has_changed_nothing =
+            matches!(refused.status, StatusCode::CONFLICT | StatusCode::FORBIDDEN | StatusCode::NOT_FOUND);
         has_changed_nothing && !responds
     }
 
@@ -244,11 +227,7 @@ impl<'s, S: Session> Recovery<'s, S> {
                     // These are still members, and their folders may hold the last copies of a group.
                     removed.retain(|node| !plan.diagnosis.silent.contains(node));
                 }
-                return Ok(Recovered {
-                    diagnosis: plan.diagnosis,
-                    removed,
-                    was_needless: false,
-                });
+                return Ok(Recovered { diagnosis: plan.diagnosis, removed, was_needless: false });
             }
             if !plan.sources().is_subset(&shown) || !plan.removed.is_subset(&removed) {
                 self.show(Progress::PlanChanged(&plan))?;
@@ -261,10 +240,7 @@ impl<'s, S: Session> Recovery<'s, S> {
                 continue;
             }
             if self.session.now() >= until {
-                return Err(RecoveryError::TimedOut {
-                    diagnosis: Box::new(plan.diagnosis),
-                    failures,
-                });
+                return Err(RecoveryError::TimedOut { diagnosis: Box::new(plan.diagnosis), failures });
             }
             failures = self.take_step(&plan, &shown).await?;
             attempts = if failures.is_empty() { 0 } else { attempts + 1 };
@@ -276,11 +252,7 @@ impl<'s, S: Session> Recovery<'s, S> {
     }
 
     /// Lets the node take the steps that are possible now, if their sources were `shown`. Returns why some have failed.
-    async fn take_step(
-        &mut self,
-        plan: &RecoveryPlan,
-        shown: &BTreeSet<(u32, u64)>,
-    ) -> Outcome<Vec<String>, S> {
+    async fn take_step(&mut self, plan: &RecoveryPlan, shown: &BTreeSet<(u32, u64)>) -> Outcome<Vec<String>, S> {
         let step = AdminRequest::recovery(&RecoveryRequest {
             execute: true,
             shown: Some(shown.clone()),

@@ -3,9 +3,7 @@
 use http::Method;
 use serde_json::{Value, json};
 use zonemq_admin::diagnosis::RecoveryRequest;
-use zonemq_admin::requests::{
-    ClockAdvance, KeyChange, MemberChange, PolicyQuestion, RecoverFrom, ScaleRequest,
-};
+use zonemq_admin::requests::{ClockAdvance, KeyChange, MemberChange, PolicyQuestion, RecoverFrom, ScaleRequest};
 
 const MEMBERS: &str = "/admin/members";
 const KEYS: &str = "/admin/keys";
@@ -24,19 +22,11 @@ pub struct AdminRequest {
 impl AdminRequest {
     /// Reads any path of a node.
     pub fn get(path: &str) -> AdminRequest {
-        AdminRequest {
-            method: Method::GET,
-            path: path.to_owned(),
-            json: None,
-        }
+        AdminRequest { method: Method::GET, path: path.to_owned(), json: None }
     }
 
     fn post(path: &str, json: Option<Value>) -> AdminRequest {
-        AdminRequest {
-            method: Method::POST,
-            path: path.to_owned(),
-            json,
-        }
+        AdminRequest { method: Method::POST, path: path.to_owned(), json }
     }
 
     /// The body as it is sent. It may be empty.

@@ -14,8 +14,7 @@ pub trait Transport {
     type Error;
 
     /// Sends a request, and returns the [`answer`] of a node.
-    fn send(&mut self, request: &AdminRequest)
-    -> impl Future<Output = Result<Answer, Self::Error>>;
+    fn send(&mut self, request: &AdminRequest) -> impl Future<Output = Result<Answer, Self::Error>>;
 }
 
 /// The body of a successful response, or the refusal.

@@ -18,9 +18,7 @@ impl Axis {
     pub fn linear(values: impl IntoIterator<Item = f64>) -> Axis {
         const STEPS: f64 = 6.0;
         let mut has_never = false;
-        let values = values
-            .into_iter()
-            .inspect(|it| has_never |= it.is_infinite());
+        let values = values.into_iter().inspect(|it| has_never |= it.is_infinite());
         let (least, most) = range(values.chain([0.0]));
         let rough = (most - least) / STEPS;
         let power = 10_f64.powf(rough.log10().floor());
@@ -56,32 +54,18 @@ impl Axis {
     /// A linear axis from the smallest to the largest of these values, each with its label.
     pub fn labelled(ticks: Vec<(f64, String)>) -> Axis {
         let (least, most) = range(ticks.iter().map(|(value, _)| *value));
-        Axis {
-            least,
-            most,
-            is_logarithmic: false,
-            ticks,
-        }
+        Axis { least, most, is_logarithmic: false, ticks }
     }
 
     /// An axis with these names at the values 0, 1, 2 and so on, and a margin at both ends.
     pub fn categories(names: impl IntoIterator<Item = String>) -> Axis {
         let ticks: Vec<_> = (0_u32..).map(f64::from).zip(names).collect();
-        Axis {
-            least: -0.5,
-            most: ticks.last().map_or(0.0, |(last, _)| *last) + 0.5,
-            is_logarithmic: false,
-            ticks,
-        }
+        Axis { least: -0.5, most: ticks.last().map_or(0.0, |(last, _)| *last) + 0.5, is_logarithmic: false, ticks }
     }
 
     /// The position of a value, if the axis is drawn from `from` to `to`.
     pub(crate) fn coordinate(&self, value: f64, from: f64, to: f64) -> f64 {
-        let value = if self.is_logarithmic {
-            exponent(value)
-        } else {
-            value
-        };
+        let value = if self.is_logarithmic { exponent(value) } else { value };
         let part = (value - self.least) / (self.most - self.least);
         from + part.clamp(0.0, 1.0) * (to - from)
     }
@@ -93,9 +77,7 @@ fn exponent(value: f64) -> f64 {
 
 /// A range that contains all finite values, and is never empty.
 fn range(values: impl Iterator<Item = f64>) -> (f64, f64) {
-    let ranges = values
-        .filter(|value| value.is_finite())
-        .map(|value| (value, value));
+    let ranges = values.filter(|value| value.is_finite()).map(|value| (value, value));
     let range = ranges.reduce(|one, other| (one.0.min(other.0), one.1.max(other.1)));
     let (least, most) = range.unwrap_or_default();
     (least, if most > least { most } else { least + 1.0 })

@@ -123,10 +123,7 @@ impl Chart {
             ));
         }
         for (tick, label) in &self.y.ticks {
-            out.push(format!(
-                "<path class=\"grid\" d=\"M{LEFT} {:.1}H{right}\"/>",
-                y(*tick)
-            ));
+            out.push(format!("<path class=\"grid\" d=\"M{LEFT} {:.1}H{right}\"/>", y(*tick)));
             out.push(text("muted end", LEFT - 8.0, y(*tick) + 4.0, label));
         }
         // A label that would touch its neighbor moves to a lower line.
@@ -143,29 +140,16 @@ impl Chart {
             out.push(text("muted middle", x(*tick), base, label));
         }
         let middle = LEFT.midpoint(right);
-        out.push(text(
-            "muted middle",
-            middle,
-            lowest + LINE_HEIGHT,
-            &self.x_title,
-        ));
+        out.push(text("muted middle", middle, lowest + LINE_HEIGHT, &self.x_title));
         for Limit { value, name } in &self.limits {
-            out.push(format!(
-                "<path class=\"limit\" d=\"M{LEFT} {:.1}H{right}\"/>",
-                y(*value)
-            ));
+            out.push(format!("<path class=\"limit\" d=\"M{LEFT} {:.1}H{right}\"/>", y(*value)));
             out.push(text("of-limit end", right, y(*value) - 5.0, name));
         }
         for (number, curve) in self.curves.iter().enumerate() {
             out.push(styled(number, &curve.draw(x, y)));
         }
         if self.values().next().is_none() {
-            out.push(text(
-                "muted middle",
-                middle,
-                top + LINE_HEIGHT,
-                "Nothing was measured.",
-            ));
+            out.push(text("muted middle", middle, top + LINE_HEIGHT, "Nothing was measured."));
         }
         (out.join("\n"), lowest + 2.0 * LINE_HEIGHT)
     }
@@ -179,10 +163,7 @@ impl Chart {
             if x + needed > width {
                 (x, y) = (MARGIN, y + LINE_HEIGHT);
             }
-            out.push(styled(
-                number,
-                &format!("<path d=\"M{x} {}h22\"/>", y - 4.0),
-            ));
+            out.push(styled(number, &format!("<path d=\"M{x} {}h22\"/>", y - 4.0)));
             out.push(text("muted", x + 28.0, y, &curve.name));
             x += needed;
         }
@@ -201,13 +182,10 @@ impl Curve {
         let mut out = Vec::new();
         let parts = self.points.split(|(_, value)| value.is_nan());
         for part in parts.filter(|it| !it.is_empty() || self.points.is_empty()) {
-            let points: Vec<String> = (part.iter())
-                .map(|&(at, value)| format!("{:.1},{:.1}", x(at), y(value)))
-                .collect();
+            let points: Vec<String> =
+                (part.iter()).map(|&(at, value)| format!("{:.1},{:.1}", x(at), y(value))).collect();
             let (name, points) = (escaped(&self.name), points.join(" "));
-            out.push(format!(
-                "<polyline data-name=\"{name}\" points=\"{points}\"/>"
-            ));
+            out.push(format!("<polyline data-name=\"{name}\" points=\"{points}\"/>"));
             // A line through one point would be invisible.
             if let ([(at, value)], []) = (part, &self.bars[..]) {
                 let (x, y) = (x(*at), y(*value));
@@ -230,10 +208,7 @@ fn styled(curve: usize, elements: &str) -> String {
 }
 
 fn text(class: &str, x: f64, y: f64, text: &str) -> String {
-    format!(
-        "<text class=\"{class}\" x=\"{x:.1}\" y=\"{y:.1}\">{}</text>",
-        escaped(text)
-    )
+    format!("<text class=\"{class}\" x=\"{x:.1}\" y=\"{y:.1}\">{}</text>", escaped(text))
 }
 
 fn text_width(text: &str) -> f64 {

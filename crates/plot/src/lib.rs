@@ -16,11 +16,7 @@ const WIDTH: f64 = 880.0;
 const HEADER_HEIGHT: f64 = 76.0;
 
 /// An SVG file with a headline, a line of smaller text, and rows of charts.
-pub fn picture<'c>(
-    headline: &str,
-    details: &str,
-    rows: impl IntoIterator<Item = &'c [Chart]>,
-) -> String {
+pub fn picture<'c>(headline: &str, details: &str, rows: impl IntoIterator<Item = &'c [Chart]>) -> String {
     let mut groups = Vec::new();
     let mut y = HEADER_HEIGHT;
     for row in rows {
@@ -29,9 +25,7 @@ pub fn picture<'c>(
         for (chart, column) in row.iter().zip(0_u32..) {
             let x = f64::from(column) * width;
             let (elements, height) = chart.draw(width);
-            groups.push(format!(
-                "<g transform=\"translate({x} {y})\">\n{elements}\n</g>"
-            ));
+            groups.push(format!("<g transform=\"translate({x} {y})\">\n{elements}\n</g>"));
             row_height = row_height.max(height);
         }
         y += row_height;
@@ -51,11 +45,7 @@ mod tests {
     use super::*;
 
     fn chart(text: &str) -> Chart {
-        let curve = Curve {
-            name: text.to_owned(),
-            points: vec![(0.0, 1.0), (1.0, 2.0)],
-            ..Curve::default()
-        };
+        let curve = Curve { name: text.to_owned(), points: vec![(0.0, 1.0), (1.0, 2.0)], ..Curve::default() };
         Chart::new(text, text, Axis::categories([text.to_owned()]), vec![curve])
     }
 
@@ -64,9 +54,7 @@ mod tests {
         let text = "<a href=\"x\">&";
         let svg = picture(text, text, [&[chart(text)][..]]);
         let document = roxmltree::Document::parse(&svg).expect("XML");
-        let texts = document
-            .descendants()
-            .filter(|node| node.has_tag_name("text"));
+        let texts = document.descendants().filter(|node| node.has_tag_name("text"));
         // Headline, details, title, legend, name of the axis, and its label.
         assert_eq!(texts.filter(|node| node.text() == Some(text)).count(), 6);
     }
@@ -74,9 +62,7 @@ mod tests {
     #[test]
     fn a_time_without_data_is_a_gap_in_its_curve() {
         let mut chart = chart("latency");
-        chart.curves[0]
-            .points
-            .extend([(2.0, f64::NAN), (3.0, f64::NAN), (4.0, 1.5)]);
+        chart.curves[0].points.extend([(2.0, f64::NAN), (3.0, f64::NAN), (4.0, 1.5)]);
         let svg = chart.element();
         assert_eq!(svg.matches("<polyline").count(), 2);
         assert!(svg.contains("<circle") && !svg.contains("NaN"), "{svg}");
@@ -86,18 +72,11 @@ mod tests {
     fn infinite_value_is_drawn_at_never_and_a_limit_is_always_in_sight() {
         let mut curve = chart("recovery").curves.remove(0);
         curve.points.push((2.0, f64::INFINITY));
-        let limit = Limit {
-            value: 50.0,
-            name: "limit".to_owned(),
-        };
+        let limit = Limit { value: 50.0, name: "limit".to_owned() };
         let chart = Chart::new("", "", Axis::linear([2.0]), vec![curve]).with_limits(vec![limit]);
         let svg = chart.element();
         // The area is from y = 240 up to y = 60, in six steps.
-        for part in [
-            ">never</text>",
-            " 396.0,60.0\"",
-            "class=\"limit\" d=\"M56 90.0H396\"",
-        ] {
+        for part in [">never</text>", " 396.0,60.0\"", "class=\"limit\" d=\"M56 90.0H396\""] {
             assert!(svg.contains(part), "{part}: {svg}");
         }
     }

@@ -40,8 +40,7 @@ pub(crate) fn exists_in_aws(key: &str) -> bool {
     let key = key.to_ascii_lowercase();
     match key.split_once(':') {
         Some(("aws", name)) => {
-            name.starts_with("principaltag/")
-                || GLOBAL.iter().any(|known| known.eq_ignore_ascii_case(name))
+            name.starts_with("principaltag/") || GLOBAL.iter().any(|known| known.eq_ignore_ascii_case(name))
         }
         Some(("sqs" | "sns" | "", _) | (_, "")) | None => false,
         Some(_) => true,

@@ -89,23 +89,13 @@ impl Condition {
             Value::Array(values) => values.iter().map(|value| wanted(test, value)).collect(),
             value => wanted(test, value).map(|value| vec![value]),
         };
-        Ok(Condition {
-            test,
-            is_negated,
-            quantifier,
-            when_absent,
-            key: ConditionKey::named(key),
-            values: values?,
-        })
+        Ok(Condition { test, is_negated, quantifier, when_absent, key: ConditionKey::named(key), values: values? })
     }
 
     /// Whether the condition is about where, when or how a request is made, so that one caller can meet it and fail it.
     pub(crate) fn is_circumstantial(&self) -> bool {
         use ConditionKey::{CurrentTime, EpochTime, Referer, SecureTransport, SourceIp, UserAgent};
-        matches!(
-            self.key,
-            Some(SourceIp | SecureTransport | UserAgent | Referer | CurrentTime | EpochTime)
-        )
+        matches!(self.key, Some(SourceIp | SecureTransport | UserAgent | Referer | CurrentTime | EpochTime))
     }
 
     /// Whether the condition holds for a request with these condition keys.
@@ -135,18 +125,18 @@ impl Condition {
 
     fn fits(&self, value: &str, wanted: &ExpectedValue, request: Values<'_>) -> bool {
         match (self.test, wanted) {
-            (Comparison::Equal, ExpectedValue::Text(wanted)) => request
-                .filled_in(wanted)
-                .is_some_and(|wanted| wanted == value),
-            (Comparison::EqualIgnoringCase, ExpectedValue::Text(wanted)) => request
-                .filled_in(wanted)
-                .is_some_and(|wanted| wanted.to_lowercase() == value.to_lowercase()),
-            (Comparison::Like, ExpectedValue::Text(wanted)) => request
-                .pattern(wanted)
-                .is_some_and(|wanted| wanted.matches(value)),
-            (Comparison::Arn, ExpectedValue::Text(wanted)) => request
-                .pattern(wanted)
-                .is_some_and(|wanted| wanted.matches_arn(value)),
+            (Comparison::Equal, ExpectedValue::Text(wanted)) => {
+                request.filled_in(wanted).is_some_and(|wanted| wanted == value)
+            }
+            (Comparison::EqualIgnoringCase, ExpectedValue::Text(wanted)) => {
+                request.filled_in(wanted).is_some_and(|wanted| wanted.to_lowercase() == value.to_lowercase())
+            }
+            (Comparison::Like, ExpectedValue::Text(wanted)) => {
+                request.pattern(wanted).is_some_and(|wanted| wanted.matches(value))
+            }
+            (Comparison::Arn, ExpectedValue::Text(wanted)) => {
+                request.pattern(wanted).is_some_and(|wanted| wanted.matches_arn(value))
+            }
             (Comparison::Bool, ExpectedValue::Flag(wanted)) => {
                 value.eq_ignore_ascii_case(if *wanted { "true" } else { "false" })
             }

@@ -118,16 +118,13 @@ impl ConditionKey {
         use ConditionKey as Key;
         match self {
             Key::CurrentTime | Key::SecureTransport => true,
-            Key::EpochTime | Key::PrincipalType | Key::SourceIp => {
-                !matches!(caller, Caller::Service(_))
-            }
+            Key::EpochTime | Key::PrincipalType | Key::SourceIp => !matches!(caller, Caller::Service(_)),
             Key::PrincipalAccount | Key::PrincipalArn | Key::UserId | Key::UserName => {
                 matches!(caller, Caller::Root { .. } | Caller::User { .. })
             }
-            Key::PrincipalIsAwsService
-            | Key::PrincipalServiceName
-            | Key::SourceAccount
-            | Key::SourceArn => matches!(caller, Caller::Service(_)),
+            Key::PrincipalIsAwsService | Key::PrincipalServiceName | Key::SourceAccount | Key::SourceArn => {
+                matches!(caller, Caller::Service(_))
+            }
             Key::PrincipalServiceNamesList
             | Key::Referer
             | Key::RequestedRegion

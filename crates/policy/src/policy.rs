@@ -71,15 +71,9 @@ impl Policy {
     pub fn read(kind: Kind, text: &str) -> Result<Policy, PolicyError> {
         let written = statements(text)?;
         let keys: Vec<_> = written.iter().flat_map(condition_keys).collect();
-        let absent = keys
-            .iter()
-            .filter(|it| ConditionKey::named(it.key).is_none());
+        let absent = keys.iter().filter(|it| ConditionKey::named(it.key).is_none());
         let statements = (1..).zip(&written).map(|(number, statement)| {
-            Statement::parse(kind, statement).map_err(|(what, why)| PolicyError::Part {
-                statement: number,
-                what,
-                why,
-            })
+            Statement::parse(kind, statement).map_err(|(what, why)| PolicyError::Part { statement: number, what, why })
         });
         Ok(Policy {
             statements: statements.collect::<Result<_, _>>()?,
@@ -96,8 +90,7 @@ impl Policy {
         }
         let policy = Policy::read(kind, text)?;
         let allows_all_but = |statement: &Statement| {
-            statement.effect == Effect::Allow
-                && matches!(statement.principals, MatchList::AllBut(_))
+            statement.effect == Effect::Allow && matches!(statement.principals, MatchList::AllBut(_))
         };
         if let Some(index) = policy.statements.iter().position(allows_all_but) {
             return Err(PolicyError::Part {
@@ -123,20 +116,14 @@ impl Policy {
     /// [without partitions](Policy::without_partitions).
     #[must_use]
     pub fn legacy(self) -> Policy {
-        Policy {
-            age: Age::Legacy,
-            ..self
-        }
+        Policy { age: Age::Legacy, ..self }
     }
 
     /// Marks a policy that was set when the ARNs of all requests had the partition `aws`, and variables had no default
     /// values. It is still evaluated in that way.
     #[must_use]
     pub fn without_partitions(self) -> Policy {
-        Policy {
-            age: Age::WithoutPartitions,
-            ..self
-        }
+        Policy { age: Age::WithoutPartitions, ..self }
     }
 
     /// The condition keys in the policy that no request has, as they are written.
@@ -148,24 +135,15 @@ impl Policy {
     pub fn actions_besides(text: &str, known: &[String]) -> BTreeSet<String> {
         let known: Vec<String> = known.iter().map(|it| it.to_ascii_lowercase()).collect();
         let statements = statements(text).unwrap_or_default();
-        let lists = statements
-            .iter()
-            .flat_map(|it| [&it["Action"], &it["NotAction"]]);
+        let lists = statements.iter().flat_map(|it| [&it["Action"], &it["NotAction"]]);
         let actions = lists.flat_map(|it| texts(it).unwrap_or_default());
-        actions
-            .filter(|it| {
-                !known
-                    .iter()
-                    .any(|known| is_like(known, &it.to_ascii_lowercase()))
-            })
-            .collect()
+        actions.filter(|it| !known.iter().any(|known| is_like(known, &it.to_ascii_lowercase()))).collect()
     }
 
     /// The size of the policy.
     pub fn size(&self) -> Size {
         let statements = || self.statements.iter();
-        let listed =
-            |(MatchList::These(them) | MatchList::AllBut(them)): &MatchList<String>| them.len();
+        let listed = |(MatchList::These(them) | MatchList::AllBut(them)): &MatchList<String>| them.len();
         let most = |count: &dyn Fn(&Statement) -> usize| statements().map(count).max().unwrap_or(0);
         Size {
             statements: self.statements.len(),
@@ -181,16 +159,10 @@ impl Policy {
             return self.evaluate_as_given(request);
         }
         let in_aws = |key: &ConditionKey| match (request.context)(key)? {
-            ContextValue::One(arn) if key.is_arn() => {
-                Some(partition::in_aws(&arn).into_owned().into())
-            }
+            ContextValue::One(arn) if key.is_arn() => Some(partition::in_aws(&arn).into_owned().into()),
             value => Some(value),
         };
-        let request = Request {
-            resource: &partition::in_aws(request.resource),
-            context: &in_aws,
-            ..*request
-        };
+        let request = Request { resource: &partition::in_aws(request.resource), context: &in_aws, ..*request };
         let decision = self.evaluate_as_given(&request);
         if self.age == Age::WithoutPartitions {
             return decision;
@@ -199,19 +171,13 @@ impl Policy {
             let was_known = key.is_known_to_legacy_policies(request.caller);
             was_known.then(|| in_aws(key)).flatten()
         };
-        decision.or_stricter(self.evaluate_as_given(&Request {
-            context: &of_then,
-            ..request
-        }))
+        decision.or_stricter(self.evaluate_as_given(&Request { context: &of_then, ..request }))
     }
 
     /// Whether an `Allow` could apply to this request if any user of the account made it, from anywhere and at any time.
     pub fn could_allow(&self, account: &str, request: &Request<'_>) -> bool {
         let action = request.action.to_ascii_lowercase();
-        let values = Values {
-            context: request.context,
-            applies_defaults: self.age == Age::Current,
-        };
+        let values = Values { context: request.context, applies_defaults: self.age == Age::Current };
         self.statements.iter().any(|it| {
             let mut conditions = it.conditions.iter();
             it.effect == Effect::Allow
@@ -224,22 +190,13 @@ impl Policy {
     fn evaluate_as_given(&self, request: &Request<'_>) -> Decision {
         let mut decision = Decision::Nothing;
         let action = request.action.to_ascii_lowercase();
-        let exceptions = if self.age == Age::Legacy {
-            Exceptions::AccountOrUser
-        } else {
-            Exceptions::AccountAndUser
-        };
-        let values = Values {
-            context: request.context,
-            applies_defaults: self.age == Age::Current,
-        };
+        let exceptions = if self.age == Age::Legacy { Exceptions::AccountOrUser } else { Exceptions::AccountAndUser };
+        let values = Values { context: request.context, applies_defaults: self.age == Age::Current };
         let partition = partition::of(request.resource);
         let about = |statement: &&Statement| statement.is_about(&action, request.resource, values);
         for statement in self.statements.iter().filter(about) {
             let label = statement.sid.clone();
-            let named = statement
-                .principals
-                .names(request.caller, partition, exceptions);
+            let named = statement.principals.names(request.caller, partition, exceptions);
             // Earlier releases accepted `NotPrincipal` with `Allow`, which must not allow unsigned requests.
             let is_all_but = matches!(statement.principals, MatchList::AllBut(_));
             match (statement.effect, named) {
@@ -264,11 +221,7 @@ impl Decision {
             Decision::Nothing => 2,
             Decision::Deny(_) => 3,
         };
-        if strictness(&other) > strictness(&self) {
-            other
-        } else {
-            self
-        }
+        if strictness(&other) > strictness(&self) { other } else { self }
     }
 }
 
@@ -288,9 +241,7 @@ fn statements(text: &str) -> Result<Vec<Value>, PolicyError> {
     };
     let known = ["Version", "Id", "Statement"];
     if let Some(unknown) = policy.keys().find(|key| !known.contains(&key.as_str())) {
-        return Err(PolicyError::Shape(format!(
-            "the element {unknown:?} is not supported"
-        )));
+        return Err(PolicyError::Shape(format!("the element {unknown:?} is not supported")));
     }
     match policy.remove("Statement") {
         Some(Value::Array(statements)) => Ok(statements),

@@ -42,16 +42,9 @@ pub(crate) enum Exceptions {
 
 impl MatchList<Principal> {
     /// Whether and how the element refers to the caller, whose request is for a resource in this partition.
-    pub(crate) fn names(
-        &self,
-        caller: Caller<'_>,
-        partition: &str,
-        exceptions: Exceptions,
-    ) -> Option<Named> {
+    pub(crate) fn names(&self, caller: Caller<'_>, partition: &str, exceptions: Exceptions) -> Option<Named> {
         match self {
-            MatchList::These(these) if these.iter().any(|it| it.is(caller, partition)) => {
-                Some(Named::Itself)
-            }
+            MatchList::These(these) if these.iter().any(|it| it.is(caller, partition)) => Some(Named::Itself),
             MatchList::These(these) => {
                 let is_account = these.iter().any(|it| it.is_account_of(caller));
                 is_account.then_some(Named::Account)
@@ -83,12 +76,7 @@ impl MatchList<Principal> {
     }
 }
 
-fn is_excepted(
-    these: &[Principal],
-    caller: Caller<'_>,
-    partition: &str,
-    exceptions: Exceptions,
-) -> bool {
+fn is_excepted(these: &[Principal], caller: Caller<'_>, partition: &str, exceptions: Exceptions) -> bool {
     let has = |is: &dyn Fn(&Principal) -> bool| these.iter().any(is);
     let is_listed = has(&|it| it.is(caller, partition));
     let Caller::User { account, .. } = caller else {
@@ -100,8 +88,7 @@ fn is_excepted(
         _ if these.contains(&Principal::Everybody) => true,
         Exceptions::AccountAndUser => is_listed && is_account_listed,
         Exceptions::AccountOrUser => {
-            let lists_users =
-                has(&|it| matches!(it, Principal::User(arn) if arn.starts_with(&user_of_account)));
+            let lists_users = has(&|it| matches!(it, Principal::User(arn) if arn.starts_with(&user_of_account)));
             is_listed || is_account_listed && !lists_users
         }
     }
@@ -132,9 +119,7 @@ pub(crate) fn principals(value: &Value) -> Result<Vec<Principal>, String> {
     let Value::Object(kinds) = value else {
         return match value.as_str() {
             Some("*") => Ok(vec![Principal::Everybody]),
-            _ => {
-                Err("it must be \"*\" or an object such as {\"AWS\": \"111111111111\"}".to_owned())
-            }
+            _ => Err("it must be \"*\" or an object such as {\"AWS\": \"111111111111\"}".to_owned()),
         };
     };
     let mut all = Vec::new();
@@ -153,8 +138,7 @@ pub(crate) fn principals(value: &Value) -> Result<Vec<Principal>, String> {
 }
 
 fn principal(named: &str) -> Result<Principal, String> {
-    let is_account =
-        |text: &str| text.len() == 12 && text.bytes().all(|byte| byte.is_ascii_digit());
+    let is_account = |text: &str| text.len() == 12 && text.bytes().all(|byte| byte.is_ascii_digit());
     if named == "*" {
         return Ok(Principal::Everybody);
     }
@@ -162,9 +146,7 @@ fn principal(named: &str) -> Result<Principal, String> {
         return Ok(Principal::Account(named.to_owned()));
     }
     if named.contains(['*', '?']) {
-        return Err(format!(
-            "{named:?} has a wildcard. Use a Condition with StringLike and aws:PrincipalArn instead"
-        ));
+        return Err(format!("{named:?} has a wildcard. Use a Condition with StringLike and aws:PrincipalArn instead"));
     }
     // AWS replaces deleted users and roles by their unique ids.
     let is_unique_id = named.starts_with('A') && named.len() >= UNIQUE_ID_LETTERS;
@@ -174,9 +156,7 @@ fn principal(named: &str) -> Result<Principal, String> {
     let mut parts = named.splitn(6, ':');
     let parts = [0; 6].map(|_| parts.next().unwrap_or_default());
     match parts {
-        ["arn", _, "iam" | "sts", "", account, resource]
-            if is_account(account) && !resource.is_empty() =>
-        {
+        ["arn", _, "iam" | "sts", "", account, resource] if is_account(account) && !resource.is_empty() => {
             Ok(match resource {
                 "root" => Principal::Account(account.to_owned()),
                 _ => Principal::User(named.to_owned()),

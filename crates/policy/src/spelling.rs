@@ -10,21 +10,15 @@ const MIN_PART: usize = 4;
 /// The known name that differs in few letters, or of which one contains the other. Case and punctuation do not count.
 pub fn likely_meant<'k>(name: &str, known: impl IntoIterator<Item = &'k str>) -> Option<&'k str> {
     let letters = |name: &str| -> String {
-        let letters = name
-            .chars()
-            .filter(char::is_ascii_alphanumeric)
-            .take(MAX_CHARACTERS);
+        let letters = name.chars().filter(char::is_ascii_alphanumeric).take(MAX_CHARACTERS);
         letters.map(|it| it.to_ascii_lowercase()).collect()
     };
     let name = letters(name);
     let rated = known.into_iter().filter_map(|known| {
         let other = letters(known);
         let similarity = strsim::normalized_damerau_levenshtein(&name, &other);
-        let is_part = name.len().min(other.len()) >= MIN_PART
-            && (name.contains(&other) || other.contains(&name));
+        let is_part = name.len().min(other.len()) >= MIN_PART && (name.contains(&other) || other.contains(&name));
         (is_part || similarity >= MIN_SIMILARITY).then_some((similarity, known))
     });
-    rated
-        .max_by(|one, other| one.0.total_cmp(&other.0))
-        .map(|(_, known)| known)
+    rated.max_by(|one, other| one.0.total_cmp(&other.0)).map(|(_, known)| known)
 }

@@ -9,17 +9,8 @@ use crate::principal::{Principal, principals};
 use crate::variable::{Values, Variable};
 use crate::wildcard::is_like;
 
-const PARTS: [&str; 9] = [
-    "Sid",
-    "Effect",
-    "Principal",
-    "NotPrincipal",
-    "Action",
-    "NotAction",
-    "Resource",
-    "NotResource",
-    "Condition",
-];
+const PARTS: [&str; 9] =
+    ["Sid", "Effect", "Principal", "NotPrincipal", "Action", "NotAction", "Resource", "NotResource", "Condition"];
 
 /// The owner of a policy, which determines the elements of its statements.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -72,10 +63,9 @@ impl Statement {
                 // By default, the policy applies to its own resource.
                 resources.unwrap_or(MatchList::AllBut(Vec::new())),
             ),
-            (Kind::Identity, None) => (
-                MatchList::These(vec![Principal::Everybody]),
-                resources.ok_or_else(missing("Resource"))?,
-            ),
+            (Kind::Identity, None) => {
+                (MatchList::These(vec![Principal::Everybody]), resources.ok_or_else(missing("Resource"))?)
+            }
             (Kind::Identity, Some(_)) => {
                 let why = "only policies of queues and topics can have it";
                 return Err(wrong("Principal", why));

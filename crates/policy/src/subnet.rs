@@ -19,9 +19,7 @@ impl Subnet {
     /// socket accepts both versions.
     pub fn contains(&self, address: IpAddr) -> bool {
         match address.to_canonical() {
-            IpAddr::V4(it) if self.0.addr().is_ipv6() => {
-                self.0.contains(&IpAddr::from(it.to_ipv6_mapped()))
-            }
+            IpAddr::V4(it) if self.0.addr().is_ipv6() => self.0.contains(&IpAddr::from(it.to_ipv6_mapped())),
             it => self.0.contains(&it),
         }
     }
@@ -62,14 +60,7 @@ mod tests {
 
     #[test]
     fn invalid_cidr_blocks_are_rejected() {
-        for wrong in [
-            "",
-            "10.0.0/8",
-            "10.0.0.0/33",
-            "fd00::/129",
-            "10.0.0.0/",
-            "all",
-        ] {
+        for wrong in ["", "10.0.0/8", "10.0.0.0/33", "fd00::/129", "10.0.0.0/", "all"] {
             assert_eq!(wrong.parse::<Subnet>(), Err(InvalidSubnet), "{wrong}");
         }
     }

@@ -86,14 +86,8 @@ impl Values<'_> {
     }
 
     fn of_variable(self, text: &str) -> Option<String> {
-        let Variable { key, default } = if self.applies_defaults {
-            Variable::parse(text)
-        } else {
-            Variable {
-                key: text,
-                default: None,
-            }
-        };
+        let Variable { key, default } =
+            if self.applies_defaults { Variable::parse(text) } else { Variable { key: text, default: None } };
         match ConditionKey::named(key).as_ref().and_then(self.context) {
             Some(ContextValue::One(value)) => Some(value),
             Some(ContextValue::Many(_)) => None,

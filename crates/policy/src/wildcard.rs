@@ -70,10 +70,7 @@ fn matches(text: &str, pattern: &[Symbol]) -> bool {
                 star = Some((in_pattern, at));
                 in_pattern += 1;
             }
-            Some(wanted)
-                if matches!(wanted, Symbol::AnyCharacter)
-                    || *wanted == Symbol::Character(text[at]) =>
-            {
+            Some(wanted) if matches!(wanted, Symbol::AnyCharacter) || *wanted == Symbol::Character(text[at]) => {
                 at += 1;
                 in_pattern += 1;
             }
@@ -109,12 +106,7 @@ mod tests {
         ] {
             assert!(is_like(text, pattern), "{text} {pattern}");
         }
-        for (text, pattern) in [
-            ("", "?"),
-            ("orders", "order"),
-            ("orders", "o*x"),
-            ("Orders", "orders"),
-        ] {
+        for (text, pattern) in [("", "?"), ("orders", "order"), ("orders", "o*x"), ("Orders", "orders")] {
             assert!(!is_like(text, pattern), "{text} {pattern}");
         }
         let explosive = "a*".repeat(1_000) + "b";

@@ -58,24 +58,15 @@ impl Backlog {
     }
 
     fn send(&self) -> Command {
-        Command::SendMessages {
-            queue: self.queue.clone(),
-            messages: vec![self.message.clone()],
-        }
+        Command::SendMessages { queue: self.queue.clone(), messages: vec![self.message.clone()] }
     }
 
     fn receive(&self, max_messages: u64) -> Command {
-        testing::receive(
-            self.queue.clone(),
-            u8::try_from(max_messages).expect("at most ten"),
-        )
+        testing::receive(self.queue.clone(), u8::try_from(max_messages).expect("at most ten"))
     }
 
     fn delete(&self, handles: &[ReceiptHandle]) -> Command {
-        Command::DeleteMessages {
-            queue: self.queue.clone(),
-            handles: handles.to_vec(),
-        }
+        Command::DeleteMessages { queue: self.queue.clone(), handles: handles.to_vec() }
     }
 
     fn entry(&mut self, commands: Vec<Command>) -> Entry {
@@ -140,11 +131,7 @@ impl Backlog {
         let mut replies = Vec::with_capacity(entries.len());
         let begun = Instant::now();
         for entry in entries {
-            replies.extend(
-                self.state
-                    .apply(black_box(&entry.batch), &entry.logged)
-                    .replies,
-            );
+            replies.extend(self.state.apply(black_box(&entry.batch), &entry.logged).replies);
         }
         let took = begun.elapsed();
         assert!(replies.iter().all(Result::is_ok), "something was refused");
@@ -218,16 +205,9 @@ fn is_quick() -> bool {
 
 fn single_commands(criterion: &mut Criterion) {
     type Time = fn(&mut Backlog, u64) -> Duration;
-    let measures: [(&str, Time); 3] = [
-        ("send", Backlog::time_sends),
-        ("receive", Backlog::time_receives),
-        ("delete", Backlog::time_deletes),
-    ];
-    let backlogs = if is_quick() {
-        &QUICK_BACKLOGS[..]
-    } else {
-        &BACKLOGS[..]
-    };
+    let measures: [(&str, Time); 3] =
+        [("send", Backlog::time_sends), ("receive", Backlog::time_receives), ("delete", Backlog::time_deletes)];
+    let backlogs = if is_quick() { &QUICK_BACKLOGS[..] } else { &BACKLOGS[..] };
     for messages in backlogs {
         // Made when the first of its measures is asked for: a filter leaves most of them out.
         let mut backlog = None;
@@ -236,8 +216,7 @@ fn single_commands(criterion: &mut Criterion) {
             group.throughput(Throughput::Elements(1));
             group.bench_function(BenchmarkId::new(name, messages), |bencher| {
                 let backlog = backlog.get_or_insert_with(|| Backlog::of(*messages));
-                bencher
-                    .iter_custom(|iterations| in_chunks(iterations, |count| time(backlog, count)));
+                bencher.iter_custom(|iterations| in_chunks(iterations, |count| time(backlog, count)));
             });
         }
         group.finish();
@@ -245,19 +224,14 @@ fn single_commands(criterion: &mut Criterion) {
 }
 
 fn batches(criterion: &mut Criterion) {
-    let messages = if is_quick() {
-        QUICK_BACKLOGS[0]
-    } else {
-        BATCHES_BACKLOG
-    };
+    let messages = if is_quick() { QUICK_BACKLOGS[0] } else { BATCHES_BACKLOG };
     let mut backlog = None;
     let mut group = criterion.benchmark_group("apply");
     for sends in BATCHES {
         group.throughput(Throughput::Elements(sends));
         group.bench_function(BenchmarkId::new("batch of sends", sends), |bencher| {
             let backlog = backlog.get_or_insert_with(|| Backlog::of(messages));
-            bencher
-                .iter_custom(|iterations| (0..iterations).map(|_| backlog.time_batch(sends)).sum());
+            bencher.iter_custom(|iterations| (0..iterations).map(|_| backlog.time_batch(sends)).sum());
         });
     }
     group.finish();

@@ -120,10 +120,7 @@ struct Outgoing {
 
 impl Outgoing {
     fn beginning_at(next: u64) -> Outgoing {
-        Outgoing {
-            next,
-            ..Outgoing::default()
-        }
+        Outgoing { next, ..Outgoing::default() }
     }
 
     /// The number of the first item, or of the next one if there is none.
@@ -182,10 +179,7 @@ impl Channels {
         let channel = self.outgoing.entry(to).or_default();
         channel.bytes += item.size_bytes();
         channel.copy_bytes += item.content().map_or(item.size_bytes(), |_| 0);
-        debug_assert!(
-            channel.items.get(&channel.next).is_none(),
-            "the number of an item is new"
-        );
+        debug_assert!(channel.items.get(&channel.next).is_none(), "the number of an item is new");
         channel.items.insert(channel.next, item);
         channel.next += 1;
         channel.next
@@ -198,17 +192,11 @@ impl Channels {
         if number >= end && !is_injected(Bug::ChannelSkips) {
             return None;
         }
-        debug_assert!(
-            channel.items.first().is_none_or(|(it, _)| *it == number),
-            "the numbers of items have no gaps"
-        );
+        debug_assert!(channel.items.first().is_none_or(|(it, _)| *it == number), "the numbers of items have no gaps");
         let item = channel.items.remove(&number)?;
         channel.bytes -= item.size_bytes();
         channel.copy_bytes -= item.content().map_or(item.size_bytes(), |_| 0);
-        debug_assert!(
-            channel.copy_bytes <= channel.bytes,
-            "copies are a part of the items"
-        );
+        debug_assert!(channel.copy_bytes <= channel.bytes, "copies are a part of the items");
         self.count(to, &item, -1);
         self.memory.subtract(item.memory_bytes());
         Some((number, item))
@@ -235,9 +223,7 @@ impl Channels {
     /// Whether the topic or the queue that a message comes from has its home in another group.
     fn is_from_elsewhere(&self, item: &Item) -> bool {
         match &item.kind {
-            Kind::Published(published, _) => {
-                self.directory.group_of_topic(&published.topic) != self.group
-            }
+            Kind::Published(published, _) => self.directory.group_of_topic(&published.topic) != self.group,
             Kind::DeadLetter(it) | Kind::Moved(it, _) => self.other_group_of(&it.from).is_some(),
             Kind::Copy(_) => false,
         }
@@ -260,8 +246,7 @@ impl Channels {
     /// The message groups of a FIFO queue for which [`is_leaving`](Self::is_leaving) is true.
     pub(crate) fn leaving_groups(&self, queue: QueueId) -> impl Iterator<Item = &str> {
         let all = self.leaving.from(Bound::Included((queue, Arc::default())));
-        all.take_while(move |(id, _)| *id == queue)
-            .map(|(_, group)| &**group)
+        all.take_while(move |(id, _)| *id == queue).map(|(_, group)| &**group)
     }
 
     /// A hash that changes with each delivery and acknowledgement that has an effect here, but not when an item is
@@ -269,12 +254,7 @@ impl Channels {
     pub(crate) fn hash_of_exchanges(&self) -> u64 {
         let acknowledged = self.outgoing.iter().map(|(to, it)| (*to, it.first()));
         let acknowledged: Vec<_> = acknowledged.filter(|(_, count)| *count > 0).collect();
-        stable_hash(&(
-            acknowledged,
-            &self.incoming,
-            self.directory.queue_groups,
-            self.required_keys,
-        ))
+        stable_hash(&(acknowledged, &self.incoming, self.directory.queue_groups, self.required_keys))
     }
 
     /// The number of messages in all channels.
@@ -334,10 +314,7 @@ impl Channels {
 
     /// The size of the items in all channels, in bytes, including the contents of messages.
     pub(crate) fn bytes(&self) -> u64 {
-        self.outgoing
-            .values()
-            .map(|channel| channel.bytes as u64)
-            .sum()
+        self.outgoing.values().map(|channel| channel.bytes as u64).sum()
     }
 
     /// The approximate memory of the items and their indexes.

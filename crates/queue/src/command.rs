@@ -47,19 +47,13 @@ pub struct Batch {
 impl Batch {
     /// The ids and content location of each message of the batch, for logs that store no ids: they are derived from the
     /// nonce. Used by tests, and for entries of earlier releases.
-    pub fn logged_at(
-        &self,
-        locations: impl IntoIterator<Item = ContentLocation>,
-    ) -> Vec<LoggedMessage> {
+    pub fn logged_at(&self, locations: impl IntoIterator<Item = ContentLocation>) -> Vec<LoggedMessage> {
         let requests = self.requests.iter().enumerate();
         let identities = requests.flat_map(|(ordinal, request)| {
             let messages = request.command.new_messages();
             (0..messages).map(move |message| Identity::derived(self.nonce, ordinal, message))
         });
-        identities
-            .zip(locations)
-            .map(|(identity, content)| LoggedMessage { identity, content })
-            .collect()
+        identities.zip(locations).map(|(identity, content)| LoggedMessage { identity, content }).collect()
     }
 }
 
@@ -117,10 +111,7 @@ pub enum Command {
     /// Returns attributes and message counts.
     GetQueueAttributes { queue: QueueKey },
     /// Changes attributes.
-    SetQueueAttributes {
-        queue: QueueKey,
-        changes: Box<AttributeChanges>,
-    },
+    SetQueueAttributes { queue: QueueKey, changes: Box<AttributeChanges> },
     /// Deletes all messages. In FIFO queues, deduplication ids are forgotten as well.
     PurgeQueue {
         queue: QueueKey,
@@ -305,10 +296,7 @@ impl Command {
         match self {
             Command::Publish { topic, .. } => Some(topic),
             Command::Topic(command) => match &**command {
-                TopicCommand::ListSubscriptions {
-                    of: SubscriptionsOf::Topic(topic),
-                    ..
-                } => Some(topic),
+                TopicCommand::ListSubscriptions { of: SubscriptionsOf::Topic(topic), .. } => Some(topic),
                 other => other.topic(),
             },
             _ => None,
@@ -318,9 +306,7 @@ impl Command {
     /// The Raft group that must execute the command. `None` if the command's queue or topic does not decide that.
     pub fn group(&self, directory: &Directory) -> Option<GroupId> {
         match self {
-            Command::Publish { .. } | Command::Topic(_) => {
-                Some(directory.group_of_topic(self.topic()?))
-            }
+            Command::Publish { .. } | Command::Topic(_) => Some(directory.group_of_topic(self.topic()?)),
             Command::Deliver(delivery) => Some(delivery.to),
             Command::ListDeadLetterSourceQueues { .. } => None,
             // Messages for an HTTP endpoint wait in the group of their topic.

@@ -34,10 +34,7 @@ impl Directory {
     /// The directory of a cluster that had no queues or topics before.
     pub fn new(queue_groups: u32) -> Directory {
         let pinned_names = Arc::default();
-        Directory {
-            queue_groups,
-            pinned_names,
-        }
+        Directory { queue_groups, pinned_names }
     }
 
     /// The directory of a cluster whose own group keeps these queues and topics.
@@ -48,10 +45,7 @@ impl Directory {
     ) -> Directory {
         let queues = queues.map(|it| hash(&it.account, &it.region, &it.name));
         let topics = topics.map(|it| hash(&it.account, &it.region, &it.name));
-        Directory {
-            queue_groups,
-            pinned_names: Arc::new(queues.chain(topics).collect()),
-        }
+        Directory { queue_groups, pinned_names: Arc::new(queues.chain(topics).collect()) }
     }
 
     /// Whether there are queue groups.

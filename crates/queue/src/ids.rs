@@ -21,9 +21,7 @@ pub fn partition_of(region: &str) -> &'static str {
         ("us-isob-", "aws-iso-b"),
         ("us-isof-", "aws-iso-f"),
     ];
-    let found = partitions
-        .iter()
-        .find(|(prefix, _)| region.starts_with(prefix));
+    let found = partitions.iter().find(|(prefix, _)| region.starts_with(prefix));
     found.map_or(AWS_PARTITION, |(_, partition)| partition)
 }
 
@@ -46,10 +44,7 @@ impl QueueKey {
 
     /// The Amazon Resource Name of the queue in the given AWS partition.
     pub fn arn_in(&self, partition: &str) -> String {
-        format!(
-            "arn:{partition}:sqs:{}:{}:{}",
-            self.region, self.account, self.name
-        )
+        format!("arn:{partition}:sqs:{}:{}:{}", self.region, self.account, self.name)
     }
 
     /// Parses an Amazon Resource Name of any partition. The queue need not exist.
@@ -57,11 +52,7 @@ impl QueueKey {
         let (_partition, rest) = arn.strip_prefix("arn:")?.split_once(':')?;
         let mut parts = rest.strip_prefix("sqs:")?.split(':');
         let mut part = || parts.next().filter(|part| !part.is_empty());
-        let key = QueueKey {
-            region: part()?.to_owned(),
-            account: part()?.to_owned(),
-            name: part()?.to_owned(),
-        };
+        let key = QueueKey { region: part()?.to_owned(), account: part()?.to_owned(), name: part()?.to_owned() };
         parts.next().is_none().then_some(key)
     }
 
@@ -113,10 +104,7 @@ impl TopicKey {
 
     /// The Amazon Resource Name of the topic in the given AWS partition.
     pub fn arn_in(&self, partition: &str) -> String {
-        format!(
-            "arn:{partition}:sns:{}:{}:{}",
-            self.region, self.account, self.name
-        )
+        format!("arn:{partition}:sns:{}:{}:{}", self.region, self.account, self.name)
     }
 
     /// Whether this is a FIFO topic, which only depends on its name.
@@ -147,9 +135,7 @@ impl fmt::Debug for SubscriptionId {
 pub struct QueueId(pub u64);
 
 /// A Raft group, which has a [state](crate::state::State) of its own.
-#[derive(
-    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
-)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct GroupId(pub u32);
 
 impl GroupId {
@@ -205,10 +191,7 @@ impl RequestId {
     /// The first id of a *resumable* receive: a long poll that the regional router can move to another node.
     #[must_use]
     pub fn to_resumable(self) -> RequestId {
-        RequestId {
-            sequence: RequestId::RESUMABLE | (self.sequence * RequestId::PER_RESUMABLE),
-            ..self
-        }
+        RequestId { sequence: RequestId::RESUMABLE | (self.sequence * RequestId::PER_RESUMABLE), ..self }
     }
 
     /// Whether this id belongs to a [resumable](Self::to_resumable) receive.

@@ -65,11 +65,10 @@ impl Content {
     /// The deduplication id for content-based deduplication: the SHA-256 of the plaintext body in hexadecimal.
     /// Encrypted bodies from before rules 8 use a fingerprint instead.
     pub(crate) fn body_hash(&self) -> String {
-        let stored_digest =
-            EncryptedBody::read(&self.body).and_then(|body| match body.header.digests {
-                BodyDigests::V1 { fingerprint } => fingerprint,
-                BodyDigests::V2 { sha256, .. } => sha256,
-            });
+        let stored_digest = EncryptedBody::read(&self.body).and_then(|body| match body.header.digests {
+            BodyDigests::V1 { fingerprint } => fingerprint,
+            BodyDigests::V2 { sha256, .. } => sha256,
+        });
         to_hex(&stored_digest.unwrap_or_else(|| sha256(&self.body)))
     }
 
@@ -88,9 +87,7 @@ impl Content {
         let attributes: usize = self
             .attributes
             .iter()
-            .map(|(name, attribute)| {
-                name.len() + attribute.data_type.len() + attribute.value.size_bytes()
-            })
+            .map(|(name, attribute)| name.len() + attribute.data_type.len() + attribute.value.size_bytes())
             .sum();
         self.text_bytes() + attributes
     }

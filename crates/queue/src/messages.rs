@@ -105,10 +105,7 @@ pub(crate) struct Messages {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 enum Order {
     Standard(FairOrder),
-    Fifo {
-        order: FifoOrder,
-        attempts: ReceiveAttempts,
-    },
+    Fifo { order: FifoOrder, attempts: ReceiveAttempts },
 }
 
 /// The number of messages in each state.
@@ -129,10 +126,7 @@ impl Messages {
             delayed_by_queue: KeySet::default(),
             in_flight: PagedSet::default(),
             order: if queue.is_fifo() {
-                Order::Fifo {
-                    order: FifoOrder::default(),
-                    attempts: ReceiveAttempts::default(),
-                }
+                Order::Fifo { order: FifoOrder::default(), attempts: ReceiveAttempts::default() }
             } else {
                 Order::Standard(FairOrder::default())
             },
@@ -176,11 +170,7 @@ impl Messages {
             self.visible() + self.delayed() + self.in_flight.len() as u64,
             "a message is in exactly one place"
         );
-        assert_eq!(
-            self.by_key.len(),
-            self.by_arrival.len() + self.dead_letters_by_age.len(),
-            "every message ages"
-        );
+        assert_eq!(self.by_key.len(), self.by_arrival.len() + self.dead_letters_by_age.len(), "every message ages");
         holds_expired
     }
 
@@ -208,11 +198,7 @@ impl Messages {
     }
 
     pub(crate) fn counts(&self) -> Counts {
-        Counts {
-            visible: self.visible(),
-            in_flight: self.in_flight.len() as u64,
-            delayed: self.delayed(),
-        }
+        Counts { visible: self.visible(), in_flight: self.in_flight.len() as u64, delayed: self.delayed() }
     }
 
     /// The number of noisy message groups. Zero in a FIFO queue.
@@ -255,17 +241,11 @@ impl Messages {
         is_due(self.next_delay_ends_at(attributes.delay))
             || is_due(self.in_flight.first().map(|(until, _)| *until))
             || self.has_old_delays(rules)
-            || self
-                .expired(now, attributes.message_retention_period, skipped)
-                .is_some()
+            || self.expired(now, attributes.message_retention_period, skipped).is_some()
     }
 
     /// The next time at which a hidden message becomes visible, or a blocked FIFO group can become available.
-    pub(crate) fn next_change_at(
-        &self,
-        attributes: &QueueAttributes,
-        skipped: &SkippedTime,
-    ) -> Option<Millis> {
+    pub(crate) fn next_change_at(&self, attributes: &QueueAttributes, skipped: &SkippedTime) -> Option<Millis> {
         let delayed = self.next_delay_ends_at(attributes.delay);
         let in_flight = self.in_flight.first().map(|(until, _)| *until);
         let expiry = match &self.order {
@@ -322,13 +302,7 @@ impl Messages {
     }
 
     /// Stores a message under the given key, and adds it to the indexes.
-    fn insert_as(
-        &mut self,
-        key: MessageKey,
-        now: Millis,
-        delay: Delay,
-        mut message: StoredMessage,
-    ) {
+    fn insert_as(&mut self, key: MessageKey, now: Millis, delay: Delay, mut message: StoredMessage) {
         // A message without a delay starts as delayed until now, because `show` expects a hidden message.
         message.set_visibility(match delay {
             Delay::None => Visibility::Delayed { until: now },
@@ -372,10 +346,7 @@ impl Messages {
                 false
             }
             Visibility::InFlight { until } => {
-                debug_assert!(
-                    self.in_flight.contains(&(until, key)),
-                    "the timeout is indexed"
-                );
+                debug_assert!(self.in_flight.contains(&(until, key)), "the timeout is indexed");
                 self.in_flight.remove(&(until, key))
             }
         };
@@ -448,11 +419,7 @@ impl Messages {
     /// The message with this key, if it is visible.
     pub(crate) fn visible_message(&self, key: MessageKey) -> Option<Cow<'_, StoredMessage>> {
         let message = self.by_key.get(key)?;
-        matches!(
-            message.visibility(),
-            Visibility::Visible | Visibility::VisibleAtTheBack(_)
-        )
-        .then_some(message)
+        matches!(message.visibility(), Visibility::Visible | Visibility::VisibleAtTheBack(_)).then_some(message)
     }
 
     /// The message that would be received next, with its key.
@@ -469,10 +436,7 @@ impl Messages {
             }
             return Messages::new(queue);
         }
-        let empty = Messages {
-            next: self.next,
-            ..Messages::new(queue)
-        };
+        let empty = Messages { next: self.next, ..Messages::new(queue) };
         std::mem::replace(self, empty)
     }
 }

@@ -28,9 +28,7 @@ use crate::cluster::legacy_policies::{LegacyPolicies, PolicyOf};
 use crate::cluster::members::Members;
 use crate::cluster::rules::{Cluster, RulesVersion};
 use crate::collections::paged_map::PagedMap;
-use crate::command::{
-    Applied, Batch, Command, CommandError, Decisions, Event, Outcome, Reply, Sending,
-};
+use crate::command::{Applied, Batch, Command, CommandError, Decisions, Event, Outcome, Reply, Sending};
 use crate::ids::{MessageId, QueueKey, RequestId};
 use crate::message::{ContentLocation, LoggedMessage};
 use crate::messages::partition::Partitions;
@@ -100,29 +98,17 @@ impl Context<'_> {
     }
 
     /// Like `report_visible`. `shared` returns the key for the event, and is called only if a new event is needed.
-    fn report_visible_in(
-        &mut self,
-        queue: &QueueKey,
-        count: u64,
-        shared: impl FnOnce() -> Arc<QueueKey>,
-    ) {
+    fn report_visible_in(&mut self, queue: &QueueKey, count: u64, shared: impl FnOnce() -> Arc<QueueKey>) {
         if count == 0 {
             return;
         }
         // Many requests of a batch are about the same queue, so the count is added to the previous event if possible.
         // Events that do not concern long polls are skipped in that search.
         let mut before = self.events.iter_mut().rev();
-        let concerns_long_polls = |event: &&mut Event| {
-            !matches!(
-                event,
-                Event::Published { .. } | Event::Moved(_) | Event::FannedOut(_)
-            )
-        };
+        let concerns_long_polls =
+            |event: &&mut Event| !matches!(event, Event::Published { .. } | Event::Moved(_) | Event::FannedOut(_));
         let last = before.find(concerns_long_polls);
-        if let Some(Event::Visible {
-            queue: last,
-            count: before,
-        }) = last
+        if let Some(Event::Visible { queue: last, count: before }) = last
             && **last == *queue
         {
             *before += count;
@@ -134,13 +120,7 @@ impl Context<'_> {
 
     /// Reports that a topic has delivered a message to the queue, and that `visible` messages became receivable. The key
     /// is shared and not copied, because one publish can reach thousands of queues.
-    pub(crate) fn report_published(
-        &mut self,
-        to: &Recipient,
-        message: MessageId,
-        original: MessageId,
-        visible: u64,
-    ) {
+    pub(crate) fn report_published(&mut self, to: &Recipient, message: MessageId, original: MessageId, visible: u64) {
         let queue = &to.queue;
         self.events.push(Event::Published {
             queue: Arc::clone(queue),
@@ -154,18 +134,12 @@ impl Context<'_> {
     /// Reports that a message of a queue will become visible when the leader's clock reaches `stamp`.
     pub(crate) fn report_visible_at(&mut self, queue: &QueueKey, stamp: Millis) {
         // All receives of a batch have the same time, and most have the same timeout, so repetitions are left out.
-        if let Some(Event::VisibleAt {
-            queue: last,
-            stamp: at,
-        }) = self.events.last()
+        if let Some(Event::VisibleAt { queue: last, stamp: at }) = self.events.last()
             && (*at, last) == (stamp, queue)
         {
             return;
         }
-        self.events.push(Event::VisibleAt {
-            queue: queue.clone(),
-            stamp,
-        });
+        self.events.push(Event::VisibleAt { queue: queue.clone(), stamp });
     }
 }
 
@@ -195,10 +169,7 @@ impl State {
         let replies = replies
             .map(|(ordinal, request)| {
                 let logged = take_logged(&mut logged, &request.command);
-                if let Some(reply) = self
-                    .sessions
-                    .reply_without_executing(self.clock.wall(), request)
-                {
+                if let Some(reply) = self.sessions.reply_without_executing(self.clock.wall(), request) {
                     return reply;
                 }
                 let earlier_events = events.len();
@@ -230,11 +201,7 @@ impl State {
             })
             .collect();
         assert!(logged.is_empty(), "each is a message of the batch");
-        Applied {
-            replies,
-            events,
-            garbage,
-        }
+        Applied { replies, events, garbage }
     }
 
     fn apply_to_access_keys(&mut self, command: &AccessKeyCommand) -> Reply<ContentLocation> {
@@ -253,45 +220,23 @@ impl State {
             | Command::ListQueues { .. }
             | Command::ListQueueTags { .. }
             | Command::ListDeadLetterSourceQueues { .. }
-            | Command::ListMessageMoveTasks { .. } => {
-                self.query(command).expect("`query` has each of these")
+            | Command::ListMessageMoveTasks { .. } => self.query(command).expect("`query` has each of these"),
+            Command::CreateQueue { queue, attributes, tags, cooldown } => {
+                self.create_queue(queue, attributes, tags, *cooldown)
             }
-            Command::CreateQueue {
-                queue,
-                attributes,
-                tags,
-                cooldown,
-            } => self.create_queue(queue, attributes, tags, *cooldown),
             Command::DeleteQueue { queue } => self.delete_queue(queue, context),
             Command::GetQueueAttributes { queue } => {
                 self.maintained_partition(queue, context)?;
                 self.describe_queue(queue)
             }
-            Command::SetQueueAttributes { queue, changes } => {
-                self.set_attributes(queue, changes, context)
-            }
+            Command::SetQueueAttributes { queue, changes } => self.set_attributes(queue, changes, context),
             Command::PurgeQueue { queue, cooldown } => self.purge_queue(queue, *cooldown, context),
             Command::SendMessages { queue, messages } => self.send(queue, messages, context),
-            Command::ReceiveMessages {
-                queue,
-                max_messages,
-                visibility_timeout,
-                wait_time,
-                attempt_id,
-            } => self.receive(
-                queue,
-                *max_messages,
-                *visibility_timeout,
-                *wait_time,
-                attempt_id.as_deref(),
-                context,
-            ),
-            Command::DeleteMessages { queue, handles } => {
-                self.delete_messages(queue, handles, context)
+            Command::ReceiveMessages { queue, max_messages, visibility_timeout, wait_time, attempt_id } => {
+                self.receive(queue, *max_messages, *visibility_timeout, *wait_time, attempt_id.as_deref(), context)
             }
-            Command::ChangeMessageVisibilities { queue, changes } => {
-                self.change_visibilities(queue, changes, context)
-            }
+            Command::DeleteMessages { queue, handles } => self.delete_messages(queue, handles, context),
+            Command::ChangeMessageVisibilities { queue, changes } => self.change_visibilities(queue, changes, context),
             Command::AdvanceClock { millis } => Ok(self.advance_clock(*millis, context)),
             Command::SkipTime { millis } => Ok(self.skip_time(*millis)),
             Command::TagQueue { queue, tags } => self.catalog.find_mut(queue)?.tag(tags),
@@ -299,23 +244,18 @@ impl State {
                 self.catalog.find_mut(queue)?.untag(keys);
                 Ok(Outcome::Done)
             }
-            Command::AddPermission {
-                queue,
-                label,
-                accounts,
-                actions,
-            } => self.add_permission(queue, label, accounts, actions),
+            Command::AddPermission { queue, label, accounts, actions } => {
+                self.add_permission(queue, label, accounts, actions)
+            }
             Command::RemovePermission { queue, label } => {
                 let entry = self.catalog.find_mut(queue)?;
                 entry.remove_permission(now, label)?;
                 self.note_policy_change(queue);
                 self.update_partition_attributes(queue)
             }
-            Command::StartMessageMoveTask {
-                source,
-                destination,
-                max_per_second,
-            } => self.start_move_task(source, destination.as_deref(), *max_per_second, context),
+            Command::StartMessageMoveTask { source, destination, max_per_second } => {
+                self.start_move_task(source, destination.as_deref(), *max_per_second, context)
+            }
             Command::CancelMessageMoveTask { source, task } => self.cancel_move_task(source, *task),
             Command::MoveMessages { source, task } => self.move_messages(source, *task, context),
             Command::RegisterNode { node, build } => {
@@ -327,12 +267,8 @@ impl State {
             Command::Publish { topic, messages } => self.publish(topic, messages, context),
             Command::AccessKey(command) => self.apply_to_access_keys(command),
             Command::Member(command) => Ok(self.members.apply(command)?),
-            Command::ReturnDeadLetters { queue, messages } => {
-                self.return_dead_letters(queue, messages, context)
-            }
-            Command::DeleteMessagesById { queue, messages } => {
-                self.delete_by_id(queue, messages, context)
-            }
+            Command::ReturnDeadLetters { queue, messages } => self.return_dead_letters(queue, messages, context),
+            Command::DeleteMessagesById { queue, messages } => self.delete_by_id(queue, messages, context),
             Command::Group(command) => self.apply_to_group(command, context),
             Command::Deliver(delivery) => Ok(self.take_delivery(delivery, context)),
         }
@@ -346,23 +282,14 @@ impl State {
         actions: &[String],
     ) -> Reply<ContentLocation> {
         let partition = self.partition_in_policy(PolicyOf::Queue(queue), &queue.region);
-        let permission = Permission {
-            label,
-            accounts,
-            actions,
-            partition,
-        };
+        let permission = Permission { label, accounts, actions, partition };
         let entry = self.catalog.find_mut(queue)?;
         entry.add_permission(self.clock.now(), queue, permission)?;
         self.note_policy_change(queue);
         self.update_partition_attributes(queue)
     }
 
-    fn advance_clock(
-        &mut self,
-        millis: u64,
-        context: &mut Context<'_>,
-    ) -> Outcome<ContentLocation> {
+    fn advance_clock(&mut self, millis: u64, context: &mut Context<'_>) -> Outcome<ContentLocation> {
         self.clock.advance(millis);
         context.events.push(Event::ClockAdvanced);
         Outcome::ClockAdvanced(self.clock.now())
@@ -378,8 +305,7 @@ impl State {
     pub(crate) fn raise_rules(&mut self, to: RulesVersion) -> Outcome<ContentLocation> {
         let before = self.cluster.rules;
         self.cluster.raise(to);
-        let is_new_feature =
-            |supports: fn(RulesVersion) -> bool| !supports(before) && supports(self.cluster.rules);
+        let is_new_feature = |supports: fn(RulesVersion) -> bool| !supports(before) && supports(self.cluster.rules);
         let existing = || LegacyPolicies::of(&self.catalog, &self.topics, &self.access_keys);
         if is_new_feature(RulesVersion::supports_all_condition_keys) {
             self.legacy_policies = existing();
@@ -421,9 +347,8 @@ impl State {
 
 /// Takes the elements for the messages that this command sends from the front of `logged`.
 fn take_logged<'l>(logged: &mut &'l [LoggedMessage], command: &Command) -> &'l [LoggedMessage] {
-    let (taken, rest) = logged
-        .split_at_checked(command.new_messages())
-        .unwrap_or_else(|| panic!("the log tells of each message"));
+    let (taken, rest) =
+        logged.split_at_checked(command.new_messages()).unwrap_or_else(|| panic!("the log tells of each message"));
     *logged = rest;
     taken
 }

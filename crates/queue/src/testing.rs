@@ -18,20 +18,12 @@ const REGION: &str = "us-east-1";
 
 /// A queue in the default account and region.
 pub fn queue_key(name: &str) -> QueueKey {
-    QueueKey {
-        account: ACCOUNT.to_owned(),
-        region: REGION.to_owned(),
-        name: name.to_owned(),
-    }
+    QueueKey { account: ACCOUNT.to_owned(), region: REGION.to_owned(), name: name.to_owned() }
 }
 
 /// A topic in the default account and region.
 pub fn topic_key(name: &str) -> TopicKey {
-    TopicKey {
-        account: ACCOUNT.to_owned(),
-        region: REGION.to_owned(),
-        name: name.to_owned(),
-    }
+    TopicKey { account: ACCOUNT.to_owned(), region: REGION.to_owned(), name: name.to_owned() }
 }
 
 /// A body without attributes.
@@ -47,11 +39,7 @@ pub fn content(body: impl Into<Bytes>) -> Content {
 
 /// A message without attributes, delay or group.
 pub fn message(body: impl Into<Bytes>) -> NewMessage {
-    NewMessage {
-        content: content(body),
-        delay: None,
-        message_group: None,
-    }
+    NewMessage { content: content(body), delay: None, message_group: None }
 }
 
 /// CreateQueue with default attributes.
@@ -61,23 +49,12 @@ pub fn create_queue(queue: QueueKey) -> Command {
 
 /// CreateQueue without tags or a cooldown.
 pub fn create_queue_with(queue: QueueKey, attributes: AttributeChanges) -> Command {
-    Command::CreateQueue {
-        queue,
-        attributes: Box::new(attributes),
-        tags: Tags::new(),
-        cooldown: Cooldown::Off,
-    }
+    Command::CreateQueue { queue, attributes: Box::new(attributes), tags: Tags::new(), cooldown: Cooldown::Off }
 }
 
 /// ReceiveMessage with the timeouts of the queue.
 pub fn receive(queue: QueueKey, max_messages: u8) -> Command {
-    Command::ReceiveMessages {
-        queue,
-        max_messages,
-        visibility_timeout: None,
-        wait_time: None,
-        attempt_id: None,
-    }
+    Command::ReceiveMessages { queue, max_messages, visibility_timeout: None, wait_time: None, attempt_id: None }
 }
 
 /// A request that does not name its caller.
@@ -95,11 +72,7 @@ pub fn request(session: u64, sequence: u64, finished_below: u64, command: Comman
 
 /// A batch with one request, whose predecessors have all finished.
 pub fn batch(stamp: Millis, sequence: u64, command: Command) -> Batch {
-    Batch {
-        stamp,
-        nonce: sequence.into(),
-        requests: vec![request(1, sequence, sequence, command)],
-    }
+    Batch { stamp, nonce: sequence.into(), requests: vec![request(1, sequence, sequence, command)] }
 }
 
 /// A state with a log that holds the contents of its messages, as on a node. The log is a list in memory.
@@ -115,12 +88,7 @@ pub struct LoggedState {
 impl LoggedState {
     /// A new cluster with this rules version.
     pub fn new(rules: RulesVersion) -> LoggedState {
-        let mut logged = LoggedState {
-            state: State::default(),
-            now: Millis(0),
-            sequence: 0,
-            entries: Vec::new(),
-        };
+        let mut logged = LoggedState { state: State::default(), now: Millis(0), sequence: 0, entries: Vec::new() };
         for to in (2..=rules.0).map(RulesVersion) {
             let sequence = to.0.into();
             let mut batch = batch(Millis(0), sequence, Command::RaiseRules { to });
@@ -159,9 +127,7 @@ impl LoggedState {
         let contents = contents_of(batch);
         let logged = batch.logged_at(locations_in(self.entries.len() as u64, &contents));
         self.entries.push(contents);
-        let Applied {
-            replies, events, ..
-        } = self.state.apply(batch, &logged);
+        let Applied { replies, events, .. } = self.state.apply(batch, &logged);
         // Few tests have enough messages for a queue to pack any by itself.
         if !self.entries.len().is_multiple_of(4) {
             let partitions = &mut self.state.partitions;
@@ -200,14 +166,8 @@ impl LoggedState {
 fn contents_of(batch: &Batch) -> Vec<Content> {
     let commands = batch.requests.iter().map(|request| &request.command);
     let contents = commands.flat_map(|command| match command {
-        Command::SendMessages { messages, .. } => messages
-            .iter()
-            .map(|message| message.content.clone())
-            .collect(),
-        Command::Publish { messages, .. } => messages
-            .iter()
-            .map(|it| it.message.content.clone())
-            .collect(),
+        Command::SendMessages { messages, .. } => messages.iter().map(|message| message.content.clone()).collect(),
+        Command::Publish { messages, .. } => messages.iter().map(|it| it.message.content.clone()).collect(),
         Command::Deliver(delivery) => delivery.contents().cloned().collect(),
         _ => Vec::new(),
     });
@@ -217,11 +177,9 @@ fn contents_of(batch: &Batch) -> Vec<Content> {
 /// The locations of the contents of the entry `index`. In this log, an offset is the position of a content in the entry's
 /// list.
 fn locations_in(index: u64, contents: &[Content]) -> impl Iterator<Item = ContentLocation> {
-    (0..)
-        .zip(contents)
-        .map(move |(offset, content)| ContentLocation {
-            index,
-            offset,
-            length: u32::try_from(content.size_bytes()).expect("a message"),
-        })
+    (0..).zip(contents).map(move |(offset, content)| ContentLocation {
+        index,
+        offset,
+        length: u32::try_from(content.size_bytes()).expect("a message"),
+    })
 }

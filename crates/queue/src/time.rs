@@ -5,9 +5,7 @@ use std::ops::Add;
 use serde::{Deserialize, Serialize};
 
 /// A point in time: milliseconds since the Unix epoch, on the clock of the replicated state.
-#[derive(
-    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
-)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Millis(pub u64);
 
 impl Millis {
@@ -31,9 +29,7 @@ impl Add<Seconds> for Millis {
 }
 
 /// A duration in whole seconds, as used by SQS for delays, timeouts and retention periods.
-#[derive(
-    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
-)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Seconds(pub u32);
 
 impl Seconds {

@@ -118,10 +118,7 @@ impl TopicsPart {
                 512 + texts.sum::<usize>()
             }
             TopicsPart::Subscription(_, _, subscription) => {
-                let filter = subscription
-                    .filter
-                    .as_ref()
-                    .map_or(0, |filter| filter.text().len());
+                let filter = subscription.filter.as_ref().map_or(0, |filter| filter.text().len());
                 1024 + filter
             }
             TopicsPart::HttpEndpoint(_, _, endpoint) => {
@@ -132,15 +129,9 @@ impl TopicsPart {
             TopicsPart::CalledAt(_, _, endpoint) => 768 + endpoint.len(),
             TopicsPart::Accepted(_, accepted) => 512 + accepted.size_bytes(),
             TopicsPart::Ended(ended) => {
-                let Subscriber {
-                    subscription,
-                    http_endpoint,
-                    ..
-                } = &ended.subscriber;
+                let Subscriber { subscription, http_endpoint, .. } = &ended.subscriber;
                 let filter = subscription.filter.as_ref().map_or(0, |it| it.text().len());
-                let policy = http_endpoint
-                    .as_ref()
-                    .and_then(|it| it.delivery_policy.as_ref());
+                let policy = http_endpoint.as_ref().and_then(|it| it.delivery_policy.as_ref());
                 let url = http_endpoint.as_ref().map_or(0, |it| it.url.len());
                 2_048 + filter + url + policy.map_or(0, String::len)
             }
@@ -237,12 +228,7 @@ impl Topics {
         Arc::make_mut(self.orders.get_or_default(key))
     }
 
-    fn create(
-        &mut self,
-        key: &TopicKey,
-        attributes: &TopicAttributes,
-        tags: &Tags,
-    ) -> Result<(), TopicError> {
+    fn create(&mut self, key: &TopicKey, attributes: &TopicAttributes, tags: &Tags) -> Result<(), TopicError> {
         if let Some(topic) = self.by_key.get(key) {
             let has = |name: &String, value| {
                 let has = topic.attributes.get(name).map(String::as_str);
@@ -264,19 +250,14 @@ impl Topics {
         if tags.len() > TAG_LIMIT {
             return Err(TopicError::TooManyTags);
         }
-        let topic = Topic {
-            attributes: attributes.clone(),
-            tags: tags.clone(),
-            ..Topic::default()
-        };
+        let topic = Topic { attributes: attributes.clone(), tags: tags.clone(), ..Topic::default() };
         self.by_key.insert(key.clone(), Arc::new(topic));
         Ok(())
     }
 
     /// Deletes a topic and its subscriptions. Returns the internal queues of its HTTP subscriptions.
     fn delete(&mut self, key: &TopicKey, garbage: &mut Garbage) -> Vec<QueueKey> {
-        let subscriptions: Vec<SubscriptionId> =
-            self.subscriptions_to(key).map(|(id, _)| id).collect();
+        let subscriptions: Vec<SubscriptionId> = self.subscriptions_to(key).map(|(id, _)| id).collect();
         let gone = subscriptions.into_iter();
         let gone = gone.filter_map(|id| self.forget_subscription(key, id));
         let outboxes = gone.collect();
@@ -306,8 +287,7 @@ impl Topics {
     fn describe(&self, key: &TopicKey) -> Result<TopicOutcome, TopicError> {
         let topic = self.find(key)?;
         let subscriptions = self.subscriptions_to(key);
-        let pending =
-            subscriptions.filter(|(id, it)| it.queue.is_outbox() && self.is_pending(key, *id));
+        let pending = subscriptions.filter(|(id, it)| it.queue.is_outbox() && self.is_pending(key, *id));
         Ok(TopicOutcome::Described {
             attributes: topic.attributes.clone(),
             subscriptions: topic.subscriptions,
@@ -317,11 +297,8 @@ impl Topics {
     }
 
     fn list(&self, account: &str, region: &str, after: Option<&str>, limit: u16) -> TopicOutcome {
-        let key = |name: &str| TopicKey {
-            account: account.to_owned(),
-            region: region.to_owned(),
-            name: name.to_owned(),
-        };
+        let key =
+            |name: &str| TopicKey { account: account.to_owned(), region: region.to_owned(), name: name.to_owned() };
         let from = match after {
             Some(after) => Bound::Excluded(key(after)),
             None => Bound::Included(key("")),
@@ -329,18 +306,10 @@ impl Topics {
         let keys = self.by_key.range_from(from).map(|(key, _)| key);
         let mut keys = keys.take_while(|key| key.account == account && key.region == region);
         let names = keys.by_ref().take(limit.into());
-        TopicOutcome::Topics {
-            names: names.map(|key| key.name.clone()).collect(),
-            more: keys.next().is_some(),
-        }
+        TopicOutcome::Topics { names: names.map(|key| key.name.clone()).collect(), more: keys.next().is_some() }
     }
 
-    fn set_attribute(
-        &mut self,
-        key: &TopicKey,
-        name: &str,
-        value: Option<&String>,
-    ) -> Result<(), TopicError> {
+    fn set_attribute(&mut self, key: &TopicKey, name: &str, value: Option<&String>) -> Result<(), TopicError> {
         let attributes = &mut self.find_mut(key)?.attributes;
         match value {
             Some(value) => attributes.insert(name.to_owned(), value.clone()),
@@ -366,12 +335,7 @@ impl Topics {
         Ok(())
     }
 
-    fn set_contract(
-        &mut self,
-        key: &TopicKey,
-        contract: Option<&str>,
-        rules: RulesVersion,
-    ) -> Result<(), TopicError> {
+    fn set_contract(&mut self, key: &TopicKey, contract: Option<&str>, rules: RulesVersion) -> Result<(), TopicError> {
         let before = self.find(key)?.contract().and_then(Contract::parse);
         let contract = contract.map(|text| {
             let contract = Contract::parse(text).ok_or_else(|| "it is none".to_owned());
@@ -434,9 +398,7 @@ impl Topic {
 
     /// The attribute KmsMasterKeyId, or an empty string for the default key.
     pub(crate) fn master_key(&self) -> &str {
-        self.attributes
-            .get("KmsMasterKeyId")
-            .map_or("", String::as_str)
+        self.attributes.get("KmsMasterKeyId").map_or("", String::as_str)
     }
 
     /// The attribute SignatureVersion.

@@ -71,21 +71,13 @@ impl ClockSync {
         let mut followed = None;
         loop {
             let now = *self.leadership.borrow_and_update();
-            if let Some(leader) = now
-                .leader
-                .filter(|it| *it != self.membership.me && followed != Some(now))
-            {
+            if let Some(leader) = now.leader.filter(|it| *it != self.membership.me && followed != Some(now)) {
                 followed = self.follow(leader).await.then_some(now);
             }
             self.time.note_lag(&self.lag_notes, self.group);
-            let is_due = |leader| {
-                leader != self.membership.me && followed != Some(now) && !self.peers.is_lost(leader)
-            };
-            let pause = if now.leader.is_some_and(is_due) {
-                sleep(FOLLOW_PAUSE)
-            } else {
-                self.peers.ticks().sleep(NOTE_PAUSE)
-            };
+            let is_due = |leader| leader != self.membership.me && followed != Some(now) && !self.peers.is_lost(leader);
+            let pause =
+                if now.leader.is_some_and(is_due) { sleep(FOLLOW_PAUSE) } else { self.peers.ticks().sleep(NOTE_PAUSE) };
             tokio::select! {
                 changed = self.leadership.changed() => if changed.is_err() { return },
                 () = pause => {}
@@ -100,15 +92,7 @@ impl ClockSync {
         }
         let asked = self.ask_one(leader, last_term(&self.raft));
         match timeout(QUORUM_LEASE.get(), asked).await.ok().flatten() {
-            Some((
-                TimeReply {
-                    queues: Some(time), ..
-                },
-                TimeDetails {
-                    leads_in: Some(term),
-                    ..
-                },
-            )) => {
+            Some((TimeReply { queues: Some(time), .. }, TimeDetails { leads_in: Some(term), .. })) => {
                 self.time.follow(term, time);
                 true
             }
@@ -139,10 +123,7 @@ impl ClockSync {
                 && is_enough()
                 && let Some(time) = self.time_after_restart(&samples).await
             {
-                tracing::info!(
-                    ?samples,
-                    "no node knows the queue time: it is set from the wall clocks"
-                );
+                tracing::info!(?samples, "no node knows the queue time: it is set from the wall clocks");
                 return self.time.settle(term, time);
             }
             let pause = if leads { LEADER_PAUSE } else { FOLLOWER_PAUSE };
@@ -189,9 +170,7 @@ impl ClockSync {
         let others = self.membership.others();
         let asked = others.iter().map(|node| async move {
             let asked_at = Instant::now();
-            let (reply, details) = timeout(REPLY_TIMEOUT, self.ask_one(*node, term))
-                .await
-                .ok()??;
+            let (reply, details) = timeout(REPLY_TIMEOUT, self.ask_one(*node, term)).await.ok()??;
             Some((reply, details.noted_lag, asked_at.elapsed(), Instant::now()))
         });
         let samples = join_all(asked).await.into_iter().flatten();
@@ -236,21 +215,14 @@ impl ClockSync {
 pub(crate) fn correction(stamp: Millis, millis: u64) -> Batch {
     let request = Request {
         // No two corrections have the same stamp.
-        id: RequestId {
-            session: SessionId(stamp.0),
-            sequence: 0,
-        },
+        id: RequestId { session: SessionId(stamp.0), sequence: 0 },
         finished_below: 0,
         requester: None,
         max_bytes: None,
         decisions: None,
         command: Command::SkipTime { millis },
     };
-    Batch {
-        stamp,
-        nonce: 0,
-        requests: vec![request],
-    }
+    Batch { stamp, nonce: 0, requests: vec![request] }
 }
 
 /// Asks for the queue time.
@@ -276,27 +248,15 @@ pub(crate) fn answer(time: &QueueTime, raft: &Raft, request: &[u8]) -> Vec<u8> {
     let leads_in = {
         let metrics = raft.metrics();
         let now = metrics.borrow_watched();
-        let has_applied = now
-            .last_applied
-            .is_some_and(|last| last.leader_id.term == now.current_term);
+        let has_applied = now.last_applied.is_some_and(|last| last.leader_id.term == now.current_term);
         (now.state == ServerState::Leader && has_applied).then_some(now.current_term)
     };
     let asked_term = codec::decode_start(request).map_or(0, |asked: TimeRequest| asked.term);
     let own = time.reply_to_peer();
     let has_heard = leads_in >= Some(asked_term) || heard_term(time, raft) >= asked_term;
-    let reply = if has_heard {
-        own
-    } else {
-        own.of_an_earlier_leader()
-    };
+    let reply = if has_heard { own } else { own.of_an_earlier_leader() };
     let noted_lag = time.noted_lag();
-    codec::encode(&(
-        reply,
-        TimeDetails {
-            leads_in,
-            noted_lag,
-        },
-    ))
+    codec::encode(&(reply, TimeDetails { leads_in, noted_lag }))
 }
 
 /// The latest term whose stamps this node has applied, if there are any.
@@ -306,11 +266,7 @@ fn heard_term(time: &QueueTime, raft: &Raft) -> u64 {
     // The first entry of a term has no stamp. While further entries wait to be applied, the time may still go back
     // with them.
     let is_waiting = raft.data_metrics().borrow_watched().last_log > applied;
-    if is_waiting {
-        heard.min(time.term())
-    } else {
-        heard
-    }
+    if is_waiting { heard.min(time.term()) } else { heard }
 }
 
 /// The term of the last entry in this node's log, applied or not.
@@ -338,20 +294,14 @@ fn earliest_queue_time(samples: &[ClockSample]) -> Option<Millis> {
 /// node's own clock (the last sample) is used.
 fn median_wall_clock(samples: &[ClockSample]) -> Millis {
     let earliest = median(samples.iter().map(|heard| heard.reply.wall));
-    let latest = median(
-        samples
-            .iter()
-            .map(|heard| heard.reply.after(heard.round_trip).wall),
-    );
+    let latest = median(samples.iter().map(|heard| heard.reply.after(heard.round_trip).wall));
     let own = samples.last().map_or(earliest, |heard| heard.reply.wall);
     own.clamp(earliest, latest)
 }
 
 /// The queue time according to the nodes that have noted their lag in the latest term.
 fn with_noted_lag(samples: &[ClockSample]) -> Option<Millis> {
-    let noted = samples
-        .iter()
-        .filter_map(|it| Some((it.reply.wall, it.noted_lag?)));
+    let noted = samples.iter().filter_map(|it| Some((it.reply.wall, it.noted_lag?)));
     let latest = noted.clone().map(|(_, lag)| lag.term).max()?;
     let times = noted
         .filter(|(_, lag)| lag.term == latest)
@@ -367,10 +317,7 @@ fn with_noted_lag(samples: &[ClockSample]) -> Option<Millis> {
 fn median(walls: impl Iterator<Item = Millis>) -> Millis {
     let mut walls: Vec<Millis> = walls.collect();
     walls.sort_unstable();
-    debug_assert!(
-        !walls.is_empty(),
-        "there is at least the sample of this node"
-    );
+    debug_assert!(!walls.is_empty(), "there is at least the sample of this node");
     let middle = walls.len().saturating_sub(1) / 2;
     walls.get(middle).copied().unwrap_or_default()
 }
@@ -382,10 +329,7 @@ mod tests {
     /// Wall clocks in milliseconds. All answers took 10 ms but the last, which is this node's own.
     fn walls(walls: &[u64]) -> Vec<ClockSample> {
         let samples = walls.iter().enumerate().map(|(index, wall)| ClockSample {
-            reply: TimeReply {
-                queues: None,
-                wall: Millis(*wall),
-            },
+            reply: TimeReply { queues: None, wall: Millis(*wall) },
             noted_lag: None,
             round_trip: Duration::from_millis(if index + 1 < walls.len() { 10 } else { 0 }),
         });
@@ -403,11 +347,7 @@ mod tests {
             (&[100], 100),
             (&[500, 100, 101, 102], 102),
         ] {
-            assert_eq!(
-                median_wall_clock(&walls(samples)),
-                Millis(time),
-                "{samples:?}"
-            );
+            assert_eq!(median_wall_clock(&walls(samples)), Millis(time), "{samples:?}");
         }
     }
 
@@ -420,10 +360,7 @@ mod tests {
             }
             with_noted_lag(&samples).map(|time| time.0)
         };
-        assert_eq!(
-            time([Some((2, 9_000)), Some((2, 20_000)), Some((2, 21_000))]),
-            Some(80_000)
-        );
+        assert_eq!(time([Some((2, 9_000)), Some((2, 20_000)), Some((2, 21_000))]), Some(80_000));
         assert_eq!(time([Some((1, 0)), Some((2, 20_000)), None]), Some(80_000));
         assert_eq!(time([Some((1, 0)), Some((2, 61_000)), None]), Some(39_000));
         assert_eq!(time([0, 0, 61_000].map(|it| Some((2, it)))), Some(39_000));

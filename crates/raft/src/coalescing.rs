@@ -81,11 +81,7 @@ mod tests {
                 now += 1;
             }
             arrived.push(now);
-            if now == 0 {
-                Added::Nothing
-            } else {
-                Added::Some
-            }
+            if now == 0 { Added::Nothing } else { Added::Some }
         })
         .await;
         assert_eq!(arrived, [8, 0, 0, 0, 0]);

@@ -42,10 +42,7 @@ struct ReportedTime {
 
 impl ReportedTime {
     fn at(time: DiskTime) -> ReportedTime {
-        ReportedTime {
-            confirmed: time,
-            latest: time,
-        }
+        ReportedTime { confirmed: time, latest: time }
     }
 
     /// Whether this node remembers reporting this time.
@@ -131,22 +128,14 @@ struct Shared {
 impl DiskTimes {
     /// Loads the notes from the log, and registers `groups`. If the log has lost unknown writes, all groups count as
     /// rolled back.
-    pub(crate) async fn load<W: World>(
-        &self,
-        world: &W,
-        wal: &Wal,
-        groups: &[GroupId],
-    ) -> Result<(), DecodeError> {
+    pub(crate) async fn load<W: World>(&self, world: &W, wal: &Wal, groups: &[GroupId]) -> Result<(), DecodeError> {
         let is_lost = wal.had_unknown_loss();
         *self.0.affected.lock() = groups.iter().map(|group| (*group, is_lost)).collect();
         // No peer has named a forgotten disk time, so use 1, the earliest that marks a rollback.
         self.0.forgotten.fetch_max(is_lost.into(), Ordering::SeqCst);
         *self.notes() = NodeNote::DiskTimes.load(wal)?;
         let clock = world.clock().clone();
-        *self.0.store.lock().await = Some(Store {
-            wal: wal.clone(),
-            now: Arc::new(move || clock.now_millis()),
-        });
+        *self.0.store.lock().await = Some(Store { wal: wal.clone(), now: Arc::new(move || clock.now_millis()) });
         Ok(())
     }
 
@@ -181,9 +170,7 @@ impl DiskTimes {
         if let Some(forgotten) = forgotten.filter(|_| !is_injected(Bug::OlderDiskUnnoticed)) {
             let mut affected = self.0.affected.lock();
             if self.0.forgotten.fetch_max(forgotten, Ordering::SeqCst) < forgotten {
-                affected
-                    .values_mut()
-                    .for_each(|is_affected| *is_affected = true);
+                affected.values_mut().for_each(|is_affected| *is_affected = true);
             }
             drop(affected);
             self.0.news.send_replace(());
@@ -245,11 +232,7 @@ impl DiskTimes {
     /// Ends the rollback of a group: `records` say which entries it has lost. With the last group, earlier reports no
     /// longer count. Until then, the rollback is detected again after a restart. Everything is written durably at once,
     /// or nothing. This is also called without a rollback, when an empty replica is filled or a replica is removed.
-    pub(crate) async fn recover(
-        &self,
-        group: GroupId,
-        records: Vec<Record>,
-    ) -> Result<(), WalFailed> {
+    pub(crate) async fn recover(&self, group: GroupId, records: Vec<Record>) -> Result<(), WalFailed> {
         let forgotten = self.0.forgotten.load(Ordering::SeqCst);
         // A later report may arrive in the meantime, which affects all groups again.
         let is_latest = || self.0.forgotten.load(Ordering::SeqCst) == forgotten;
@@ -349,9 +332,7 @@ impl DiskTimes {
     pub(crate) async fn until_reported(&self, peer: NodeId) {
         let mut informed = self.0.informed.subscribe();
         // The sender lives as long as `self`.
-        let _ = informed
-            .wait_for(|informed| informed.contains_key(&peer))
-            .await;
+        let _ = informed.wait_for(|informed| informed.contains_key(&peer)).await;
     }
 
     /// The disk times that were reported so far.
@@ -378,10 +359,7 @@ impl DiskTimes {
 /// Fresh notes for a node that an operator starts on the data of another one. Peers know disk times of both nodes, and
 /// none of those may count as a rollback.
 pub(crate) fn begin_anew<W: World>(world: &W) -> Record {
-    let notes = Notes {
-        recovered_at: world.clock().now_millis(),
-        ..Notes::default()
-    };
+    let notes = Notes { recovered_at: world.clock().now_millis(), ..Notes::default() };
     NodeNote::DiskTimes.record(&notes)
 }
 

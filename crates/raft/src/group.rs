@@ -73,9 +73,7 @@ pub enum GroupError {
 impl From<StoreError> for GroupError {
     fn from(error: StoreError) -> GroupError {
         match error {
-            StoreError::Snapshot(SnapshotError::UnsupportedRules(newer)) => {
-                GroupError::UnsupportedRules(newer)
-            }
+            StoreError::Snapshot(SnapshotError::UnsupportedRules(newer)) => GroupError::UnsupportedRules(newer),
             StoreError::Snapshot(SnapshotError::Disk(_))
             | StoreError::Repair(_)
             | StoreError::VoteGuard(VoteGuardError::Log(_)) => GroupError::Disk(Box::new(error)),
@@ -155,12 +153,7 @@ impl Group {
         let mut tasks = JoinSet::new();
         let (leadership_sender, leadership) = watch::channel(Leadership::default());
         let recorder = peers.me.recorder_of(config.group);
-        tasks.spawn(publish_leadership(
-            raft.clone(),
-            config.group,
-            leadership_sender,
-            recorder,
-        ));
+        tasks.spawn(publish_leadership(raft.clone(), config.group, leadership_sender, recorder));
         tasks.spawn(tracking::follow(raft.clone(), members_sender));
         let clock_sync = ClockSync {
             applied: store.applied.clone(),
@@ -192,12 +185,7 @@ impl Group {
         tasks.spawn(leader.send_heartbeats(leadership.clone(), of_node));
         tasks.spawn(follower.campaign(leadership.clone(), world.random().clone()));
         let read_rounds = ReadRounds::default();
-        let read_index = ReadIndex::new(
-            raft.clone(),
-            peers.clone(),
-            config.group,
-            membership.clone(),
-        );
+        let read_index = ReadIndex::new(raft.clone(), peers.clone(), config.group, membership.clone());
         tasks.spawn(read_rounds.clone().run(read_index));
         tasks.spawn(Discovery::new(world, &config, peers, &elections).run());
         let scrub = Scrub {
@@ -225,12 +213,8 @@ impl Group {
             store.applied_bytes,
             store.compactor,
         ));
-        let stamper = Stamper {
-            time: store.time.clone(),
-            raft: raft.clone(),
-            me: config.me,
-            leadership: leadership.clone(),
-        };
+        let stamper =
+            Stamper { time: store.time.clone(), raft: raft.clone(), me: config.me, leadership: leadership.clone() };
         let distance = Distance::new(peers.clone(), membership.clone());
         let group = Group {
             proposer: Proposer::start(world, &config, stamper, distance, applied.clone()),
@@ -330,28 +314,17 @@ impl Group {
     }
 
     /// Executes a request if this node leads. Resolves when the request is durable on a majority and applied here.
-    pub fn propose(
-        &self,
-        request: Box<Request>,
-    ) -> impl Future<Output = Result<Reply, ProposeError>> {
+    pub fn propose(&self, request: Box<Request>) -> impl Future<Output = Result<Reply, ProposeError>> {
         self.propose_with(request, Vec::new())
     }
 
     /// Like [`propose`](Self::propose), with further requests that are executed at the end of the same log entry.
-    pub async fn propose_with(
-        &self,
-        request: Box<Request>,
-        attached: Vec<Attached>,
-    ) -> Result<Reply, ProposeError> {
-        self.read_bodies(self.proposer.propose(request, attached).await?)
-            .await
+    pub async fn propose_with(&self, request: Box<Request>, attached: Vec<Attached>) -> Result<Reply, ProposeError> {
+        self.read_bodies(self.proposer.propose(request, attached).await?).await
     }
 
     /// Executes a request, and leaves it to the caller to [read the bodies](Self::read_bodies) of its reply.
-    pub async fn propose_unread(
-        &self,
-        request: Box<Request>,
-    ) -> Result<Reply<ContentLocation>, ProposeError> {
+    pub async fn propose_unread(&self, request: Box<Request>) -> Result<Reply<ContentLocation>, ProposeError> {
         self.proposer.propose(request, Vec::new()).await
     }
 
@@ -419,9 +392,7 @@ impl Group {
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();
         let nodes = metrics.replication.iter().flatten();
-        nodes
-            .map(|(node, matching)| (*node, matching.map_or(0, |id| id.index)))
-            .collect()
+        nodes.map(|(node, matching)| (*node, matching.map_or(0, |id| id.index))).collect()
     }
 
     /// Starts a snapshot unless one is being written, and does not wait for it. The space of deleted messages is freed

@@ -92,18 +92,13 @@ impl GroupStore {
             latest: Mutex::default(),
             begun: watch::Sender::new(0),
         });
-        let loaded = usable(
-            snapshot_store.load(config.progress.clone()).await,
-            &log,
-            knows,
-        );
+        let loaded = usable(snapshot_store.load(config.progress.clone()).await, &log, knows);
         if group == GroupId::CLUSTER {
             // The cluster id is in the snapshot, which may have to be fetched first. Until then, the node greets as an
             // empty one.
             peers.me.cluster_id.set_empty();
         }
-        let (latest, applied) =
-            loaded_or_fetched(loaded, &recovered, &log, peers, &others, &snapshot_receiver).await?;
+        let (latest, applied) = loaded_or_fetched(loaded, &recovered, &log, peers, &others, &snapshot_receiver).await?;
         if group == GroupId::CLUSTER {
             announce_cluster_id(peers, &applied.state, &log, &guard).await;
         }
@@ -135,11 +130,7 @@ impl GroupStore {
         let applied_bytes = AppliedBytes::default();
         let stopped_by = Arc::new(OnceLock::new());
         let machine = StateMachine::new(
-            Replica {
-                node: membership.me,
-                knows,
-                stopped_by: stopped_by.clone(),
-            },
+            Replica { node: membership.me, knows, stopped_by: stopped_by.clone() },
             applied.clone(),
             latest,
             snapshot_store,
@@ -156,10 +147,7 @@ impl GroupStore {
         );
         Ok(GroupStore {
             damaged_log: DamagedLog::of(&repair, &recovered, snapshots, &host.kept_files),
-            contents: MessageBodies {
-                log: log.clone(),
-                repair,
-            },
+            contents: MessageBodies { log: log.clone(), repair },
             snapshot_receiver,
             log,
             applied,
@@ -184,12 +172,7 @@ async fn repair_entries<W: World>(
     folder: &Path,
 ) -> Result<LogStore, StoreError> {
     let (wal, peers) = (&host.wal, &host.peers);
-    let mut repair = EntryRepair {
-        group,
-        wal,
-        peers,
-        log,
-    };
+    let mut repair = EntryRepair { group, wal, peers, log };
     if let Some(last) = snapshot.last_applied {
         repair.skip_to(last).await?;
     }
@@ -198,13 +181,7 @@ async fn repair_entries<W: World>(
         let free_bytes = world.disk().free_bytes(folder).await;
         repair.fetch(free_bytes.unwrap_or(0)).await?;
     }
-    Ok(LogStore::new(
-        peers.me.node,
-        group,
-        wal.clone(),
-        log,
-        peers.me.recorder_of(group),
-    )?)
+    Ok(LogStore::new(peers.me.node, group, wal.clone(), log, peers.me.recorder_of(group))?)
 }
 
 /// The snapshot with which the group starts, if any, and its state.
@@ -218,9 +195,7 @@ async fn loaded_or_fetched(
 ) -> Result<(Option<SnapshotFile>, AppliedState), SnapshotError> {
     let (at_least, contents_through) = match loaded {
         // Whatever is left of a replica that was given up lacks its message bodies.
-        _ if Note::ReplicaRemoved.is_in(recovered) => {
-            (log.purged_index().map(|purged| purged + 1), None)
-        }
+        _ if Note::ReplicaRemoved.is_in(recovered) => (log.purged_index().map(|purged| purged + 1), None),
         Ok(None) => return Ok(Default::default()),
         Ok(Some(loaded)) => return Ok((Some(loaded.snapshot_file), loaded.applied)),
         Err(error @ (SnapshotError::Disk(_) | SnapshotError::UnsupportedRules(_))) => {
@@ -255,9 +230,7 @@ fn usable(
     if let Some(loaded) = &loaded {
         UnsupportedRules::check(loaded.applied.state.cluster().rules, knows)?;
     }
-    let last_applied = loaded
-        .as_ref()
-        .and_then(|loaded| loaded.applied.last_applied);
+    let last_applied = loaded.as_ref().and_then(|loaded| loaded.applied.last_applied);
     if last_applied.map(|last| last.index) < log.purged_index() {
         let what = if loaded.is_some() {
             "it is too old: the log starts after a later entry"

@@ -65,13 +65,7 @@ impl Host {
         let (scheduled, new) = mpsc::unbounded_channel();
         let mut tasks = JoinSet::new();
         let lacks_space = Arc::<AtomicBool>::default();
-        tasks.spawn(snapshot_schedule::run(
-            peers.ticks(),
-            wal.clone(),
-            snapshot_log_bytes,
-            lacks_space.clone(),
-            new,
-        ));
+        tasks.spawn(snapshot_schedule::run(peers.ticks(), wal.clone(), snapshot_log_bytes, lacks_space.clone(), new));
         tasks.spawn(disk_time_reports::run(peers.clone(), wal.clone()));
         let heartbeats = NodeHeartbeats::new();
         tasks.spawn(heartbeats.clone().run(peers.clone()));

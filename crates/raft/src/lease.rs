@@ -35,20 +35,14 @@ pub struct Grant {
 impl Grant {
     /// The grant of a caller in this process, which waits at this time.
     pub fn new(at: Duration) -> Grant {
-        Grant {
-            at,
-            valid_for: Lease::SHORTEST,
-        }
+        Grant { at, valid_for: Lease::SHORTEST }
     }
 
     /// This grant as it counts on the other side of a link: valid for two more round trips, one for its own way and one
     /// for that of the next grant.
     #[must_use]
     pub fn across(self, round_trip: Duration) -> Grant {
-        Grant {
-            valid_for: (self.valid_for + 2 * round_trip).min(Lease::LIMIT),
-            ..self
-        }
+        Grant { valid_for: (self.valid_for + 2 * round_trip).min(Lease::LIMIT), ..self }
     }
 }
 
@@ -77,11 +71,7 @@ impl Lease {
 
     /// A lease whose grants are dated on this clock.
     pub fn new(clock: AnyClock) -> Lease {
-        Lease(Arc::new(Shared {
-            clock,
-            grant: Mutex::default(),
-            renewed: Notify::new(),
-        }))
+        Lease(Arc::new(Shared { clock, grant: Mutex::default(), renewed: Notify::new() }))
     }
 
     /// Runs a request under its lease. Tasks that it spawns have none.
@@ -105,8 +95,7 @@ impl Lease {
 
     /// Waits until the caller is known to have still waited at this time, for [`LIMIT`](Self::LIMIT) at most.
     pub async fn until_granted_at(&self, time: Duration) -> Result<(), Expired> {
-        self.until(|lease| lease.grant().is_some_and(|it| it.at >= time))
-            .await
+        self.until(|lease| lease.grant().is_some_and(|it| it.at >= time)).await
     }
 
     async fn until(&self, is_met: impl Fn(&Lease) -> bool) -> Result<(), Expired> {
@@ -149,8 +138,7 @@ impl Lease {
 
     /// Whether a request may take its next step without a renewal.
     pub fn is_valid(&self) -> bool {
-        self.age_and_validity()
-            .is_some_and(|(age, valid_for)| age < valid_for.min(Lease::LIMIT))
+        self.age_and_validity().is_some_and(|(age, valid_for)| age < valid_for.min(Lease::LIMIT))
     }
 
     /// Whether the last grant is [`LIMIT`](Self::LIMIT) old, so that even a request that already waits for its entry
@@ -181,10 +169,7 @@ pub struct RemoteClock {
 impl RemoteClock {
     /// Starts from a reading, in milliseconds, that has just arrived.
     pub fn new(millis: u64) -> RemoteClock {
-        RemoteClock {
-            millis,
-            read_at: Instant::now(),
-        }
+        RemoteClock { millis, read_at: Instant::now() }
     }
 
     /// Whether a new reading is needed, because the bound has fallen behind by a noticeable part of a lease.

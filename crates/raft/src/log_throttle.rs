@@ -37,8 +37,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn repeated_log_messages_are_throttled_to_one_in_ten_minutes() {
         let throttle = LogThrottle::default();
-        let logged =
-            |throttle: &LogThrottle| ["a", "b", "a"].map(|sentence| throttle.admits(sentence));
+        let logged = |throttle: &LogThrottle| ["a", "b", "a"].map(|sentence| throttle.admits(sentence));
         assert_eq!(logged(&throttle), [true, true, false]);
         advance(REPEAT_AFTER / 2).await;
         assert_eq!(logged(&throttle), [false; 3]);

@@ -11,22 +11,14 @@ use crate::types::{NodeId, StoredMembership};
 
 pub(crate) fn members_in(stored: &StoredMembership) -> GroupMembers {
     let membership = stored.membership();
-    GroupMembers {
-        voters: membership.get_joint_config().clone(),
-        learners: membership.non_write_voter_ids().collect(),
-    }
+    GroupMembers { voters: membership.get_joint_config().clone(), learners: membership.non_write_voter_ids().collect() }
 }
 
 /// The time after which a majority has responded, given the response time of each voter. `None` stands for never.
-pub fn time_to_majority(
-    members: &GroupMembers,
-    time_of: impl Fn(NodeId) -> Option<Duration>,
-) -> Option<Duration> {
+pub fn time_to_majority(members: &GroupMembers, time_of: impl Fn(NodeId) -> Option<Duration>) -> Option<Duration> {
     let voters = members.all_voters().into_iter();
     let times: BTreeMap<_, _> = voters.filter_map(|it| Some((it, time_of(it)?))).collect();
-    let suffices = |limit: &Duration| {
-        members.is_majority(|node| times.get(&node).is_some_and(|time| time <= limit))
-    };
+    let suffices = |limit: &Duration| members.is_majority(|node| times.get(&node).is_some_and(|time| time <= limit));
     times.values().copied().filter(suffices).min()
 }
 
@@ -40,10 +32,7 @@ pub(crate) struct Membership {
 impl Membership {
     /// Starts with these voters until Raft reports the membership. The sender is for
     /// [`follow`](crate::raft::tracking::follow).
-    pub(crate) fn begin(
-        me: NodeId,
-        voters: BTreeSet<NodeId>,
-    ) -> (watch::Sender<Arc<GroupMembers>>, Membership) {
+    pub(crate) fn begin(me: NodeId, voters: BTreeSet<NodeId>) -> (watch::Sender<Arc<GroupMembers>>, Membership) {
         let (sender, members) = watch::channel(Arc::new(GroupMembers::of_voters(voters)));
         (sender, Membership { me, members })
     }

@@ -29,10 +29,7 @@ impl NodeNote {
     }
 
     pub(crate) fn record(self, content: &impl Serialize) -> Record {
-        Record::Note {
-            group: GroupId(self as u32),
-            payload: codec::encode(content).into(),
-        }
+        Record::Note { group: GroupId(self as u32), payload: codec::encode(content).into() }
     }
 }
 
@@ -57,16 +54,11 @@ pub(crate) enum Note {
 impl Note {
     /// Whether this is the latest note in the recovered log of a group.
     pub(crate) fn is_in(self, log: &RecoveredGroup) -> bool {
-        log.note
-            .as_ref()
-            .is_some_and(|note| codec::decode(note).ok() == Some(self))
+        log.note.as_ref().is_some_and(|note| codec::decode(note).ok() == Some(self))
     }
 
     pub(crate) fn record(self, group: GroupId) -> Record {
-        Record::Note {
-            group,
-            payload: codec::encode(&self).into(),
-        }
+        Record::Note { group, payload: codec::encode(&self).into() }
     }
 }
 
@@ -86,10 +78,7 @@ mod tests {
             assert_eq!(codec::encode(&note), bytes);
             assert_eq!(codec::decode::<Note>(bytes).unwrap(), note);
         }
-        for (missing_until, note) in [
-            (None, Note::Complete),
-            (Some(entry), Note::MissingUntil(entry)),
-        ] {
+        for (missing_until, note) in [(None, Note::Complete), (Some(entry), Note::MissingUntil(entry))] {
             assert_eq!(codec::encode(&missing_until), codec::encode(&note));
         }
     }

@@ -64,11 +64,7 @@ impl PeerServer {
         let server = Arc::new(ServerContext {
             peers: host.peers.clone(),
             clock: host.clock.clone(),
-            services: Arc::new(Services {
-                groups: host.served.clone(),
-                forwarded,
-                inspections,
-            }),
+            services: Arc::new(Services { groups: host.served.clone(), forwarded, inspections }),
             refusals: LogThrottle::default(),
             connections: AtomicU64::default(),
         });
@@ -113,11 +109,7 @@ where
     }
 }
 
-async fn serve_connection<S>(
-    stream: S,
-    server: &ServerContext,
-    greeted: &OnceLock<NodeId>,
-) -> io::Result<()>
+async fn serve_connection<S>(stream: S, server: &ServerContext, greeted: &OnceLock<NodeId>) -> io::Result<()>
 where
     S: AsyncRead + AsyncWrite + Send + Unpin + 'static,
 {
@@ -140,19 +132,12 @@ where
     let number = server.connections.fetch_add(1, Ordering::Relaxed);
     answer.connection = Some(number);
     let leases = Arc::new(Leases::new(number, server.clock.clone()));
-    let answer = Frame {
-        rpc_id: 0,
-        content: FrameContent::Greeting(answer.encode()),
-    };
+    let answer = Frame { rpc_id: 0, content: FrameContent::Greeting(answer.encode()) };
     let is_queued = frames.try_send(answer).is_ok();
     debug_assert!(is_queued, "the queue of a new connection is empty");
     let from = greeting.from;
     let peers = &server.peers;
-    let renew = |request| async move {
-        peers
-            .ask(from, Service::Renewal, GroupId::CLUSTER, &request)
-            .await
-    };
+    let renew = |request| async move { peers.ask(from, Service::Renewal, GroupId::CLUSTER, &request).await };
     let traffic = async {
         tokio::select! {
             result = read(reader, from, frames, server, &leases) => result,
@@ -187,17 +172,11 @@ async fn read(
         let show_life = || {
             if since.get_or_insert_with(Instant::now).elapsed() >= PING_INTERVAL {
                 since = Some(Instant::now());
-                let _ = frames.try_send(Frame {
-                    rpc_id: 0,
-                    content: FrameContent::Pong,
-                });
+                let _ = frames.try_send(Frame { rpc_id: 0, content: FrameContent::Pong });
             }
         };
-        let Frame { rpc_id, content } = timeout(
-            SILENCE_LIMIT,
-            Frame::read_with_progress(&mut reader, show_life),
-        )
-        .await??;
+        let Frame { rpc_id, content } =
+            timeout(SILENCE_LIMIT, Frame::read_with_progress(&mut reader, show_life)).await??;
         if server.peers.me.security.was_removed(peer) {
             // The peer learns the reason when it connects again.
             return Err(io::Error::other(GreetingError::Removed { from: peer }));
@@ -234,10 +213,7 @@ async fn read(
     }
 }
 
-async fn write(
-    mut writer: impl AsyncWrite + Unpin,
-    mut waiting: mpsc::Receiver<Frame>,
-) -> io::Result<()> {
+async fn write(mut writer: impl AsyncWrite + Unpin, mut waiting: mpsc::Receiver<Frame>) -> io::Result<()> {
     let mut outgoing = WriteBuffer::default();
     while let Some(frame) = waiting.recv().await {
         frame.write_to(&mut outgoing);

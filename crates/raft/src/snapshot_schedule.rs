@@ -79,10 +79,7 @@ pub(crate) async fn run(
                 group.release_log().await;
             }
         }
-        let mut since_last = SinceLast {
-            time: last.elapsed(),
-            ..SinceLast::default()
-        };
+        let mut since_last = SinceLast { time: last.elapsed(), ..SinceLast::default() };
         let (mut lacks_members, mut content_bytes) = (false, 0);
         for group in &mut groups {
             since_last.applied_bytes += group.applied_bytes.now() - group.bytes_at_last;
@@ -137,8 +134,7 @@ impl Scheduled {
     fn lacks_members(&mut self) -> bool {
         let (snapshot, applied) = (self.snapshot_index(), &self.applied);
         let revision = applied::read(applied, revision);
-        self.members
-            .update(revision, || applied::applied_index(applied));
+        self.members.update(revision, || applied::applied_index(applied));
         self.members.are_missing_in(snapshot)
     }
 
@@ -185,12 +181,7 @@ impl Scheduled {
 fn revision(state: &State) -> u64 {
     let for_queue_groups = state.access_keys().revision() + u64::from(state.cluster().rules.0);
     let has_queue_groups = !state.members().placement().is_empty();
-    state.members().revision()
-        + if has_queue_groups {
-            for_queue_groups
-        } else {
-            0
-        }
+    state.members().revision() + if has_queue_groups { for_queue_groups } else { 0 }
 }
 
 /// Tracks whether the latest members are in a snapshot. After a restart, entries after the snapshot count again only
@@ -209,10 +200,7 @@ const INITIAL_REVISION: u64 = 1;
 
 impl MembersSeen {
     fn begin(revision: u64) -> MembersSeen {
-        MembersSeen {
-            revision: revision.max(INITIAL_REVISION),
-            at: None,
-        }
+        MembersSeen { revision: revision.max(INITIAL_REVISION), at: None }
     }
 
     fn update(&mut self, revision: u64, applied_index: impl FnOnce() -> Option<u64>) {
@@ -253,17 +241,8 @@ struct SinceLast {
 /// the snapshot's size at most. A snapshot is also due if most messages of the last one are deleted, because their
 /// bodies take space until then.
 fn is_due(since_last: SinceLast, log_bytes: u64) -> bool {
-    let SinceLast {
-        applied_bytes,
-        messages_before,
-        messages_now,
-        time,
-    } = since_last;
-    let enough = if time >= ROUND_INTERVAL {
-        log_bytes
-    } else {
-        EARLY_ROUND_FACTOR * log_bytes
-    };
+    let SinceLast { applied_bytes, messages_before, messages_now, time } = since_last;
+    let enough = if time >= ROUND_INTERVAL { log_bytes } else { EARLY_ROUND_FACTOR * log_bytes };
     let has_grown = applied_bytes >= enough.max(2 * messages_now * SNAPSHOT_MESSAGE_BYTES);
     let has_drained = messages_before >= MANY_MESSAGES && messages_now < messages_before / 2;
     has_grown || has_drained
@@ -288,14 +267,12 @@ impl DeletedBodies {
     /// must be worth the snapshots, as in [`is_due`].
     fn is_round_due(&mut self, since_last: SinceLast, content_bytes: u64, log_bytes: u64) -> bool {
         self.peak_bytes = self.peak_bytes.max(content_bytes);
-        let snapshots =
-            u64::from(ROUNDS_TO_FREE_SPACE) * since_last.messages_now * SNAPSHOT_MESSAGE_BYTES;
+        let snapshots = u64::from(ROUNDS_TO_FREE_SPACE) * since_last.messages_now * SNAPSHOT_MESSAGE_BYTES;
         if self.peak_bytes - content_bytes >= log_bytes.max(2 * snapshots) {
             self.rounds_owed = ROUNDS_TO_FREE_SPACE;
         }
         let before = std::mem::replace(&mut self.applied_bytes, since_last.applied_bytes);
-        let is_calm =
-            since_last.applied_bytes.saturating_sub(before) <= log_bytes / SLOW_GROWTH_DIVISOR;
+        let is_calm = since_last.applied_bytes.saturating_sub(before) <= log_bytes / SLOW_GROWTH_DIVISOR;
         let is_due = self.rounds_owed > 0 && is_calm && since_last.time >= ROUND_INTERVAL;
         self.rounds_owed -= u8::from(is_due);
         is_due
@@ -314,12 +291,7 @@ mod tests {
     const LOG: u64 = 64 << 20;
 
     fn after(time: Duration, applied_bytes: u64, messages_before: u64, messages_now: u64) -> bool {
-        let since_last = SinceLast {
-            applied_bytes,
-            messages_before,
-            messages_now,
-            time,
-        };
+        let since_last = SinceLast { applied_bytes, messages_before, messages_now, time };
         is_due(since_last, LOG)
     }
 
@@ -337,11 +309,7 @@ mod tests {
     fn rounds_after(peak: u64, (messages_now, bytes): (u64, u64), growth: u64) -> usize {
         let mut deleted = DeletedBodies::default();
         deleted.begin_round(peak);
-        let mut since_last = SinceLast {
-            messages_now,
-            time: ROUND_INTERVAL,
-            ..SinceLast::default()
-        };
+        let mut since_last = SinceLast { messages_now, time: ROUND_INTERVAL, ..SinceLast::default() };
         let is_due = |_: &u32| {
             since_last.applied_bytes += growth;
             let is_due = deleted.is_round_due(since_last, bytes, LOG);

@@ -121,10 +121,7 @@ impl StateMachine {
         let mut next = applied_index(&self.applied).map_or(0, |last| last + 1);
         while next <= through {
             for entry in self.log.step(next..through + 1).await? {
-                debug_assert_eq!(
-                    entry.log_id.index, next,
-                    "entries are read from the log without gaps"
-                );
+                debug_assert_eq!(entry.log_id.index, next, "entries are read from the log without gaps");
                 self.apply_and_notify(entry, None).await?;
                 next += 1;
             }
@@ -149,10 +146,7 @@ impl StateMachine {
             self.background_drop.free(done.garbage);
         }
         if !done.events.is_empty() {
-            let events = EntryEvents {
-                events: done.events,
-                is_proposed_here,
-            };
+            let events = EntryEvents { events: done.events, is_proposed_here };
             // The receiver is closed only when the node stops.
             let _ = self.watchers.events.send(events).await;
         }
@@ -195,11 +189,7 @@ impl StateMachine {
         applied.last_applied = Some(entry.log_id);
         let consistency_check = &self.watchers.consistency_check;
         consistency_check.applied(entry.log_id.index, &applied.state);
-        Ok(done.unwrap_or(command::Applied {
-            replies: Vec::new(),
-            events: Vec::new(),
-            garbage: Garbage::default(),
-        }))
+        Ok(done.unwrap_or(command::Applied { replies: Vec::new(), events: Vec::new(), garbage: Garbage::default() }))
     }
 }
 
@@ -242,11 +232,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         }
     }
 
-    async fn install_snapshot(
-        &mut self,
-        meta: &SnapshotMeta,
-        snapshot: SnapshotFile,
-    ) -> Result<(), io::Error> {
+    async fn install_snapshot(&mut self, meta: &SnapshotMeta, snapshot: SnapshotFile) -> Result<(), io::Error> {
         let installed = self.snapshot_store.install(&snapshot).await;
         let installed = installed.map_err(|error| match error {
             SnapshotError::UnsupportedRules(newer) => self.replica.stop(newer),
@@ -257,9 +243,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         // Learn the time from the snapshot: it may be all that the node ever gets from a leader whose time is behind
         // its own.
         let term = meta.last_log_id.map_or(0, |last| last.leader_id.term);
-        self.watchers
-            .time
-            .applied(term, installed.state.latest_stamp());
+        self.watchers.time.applied(term, installed.state.latest_stamp());
         let kept = installed.state.clone();
         let mut applied = self.applied.write();
         let replaced = std::mem::replace(&mut *applied, installed);
@@ -273,10 +257,9 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
 
     async fn get_current_snapshot(&mut self) -> Result<Option<Snapshot>, io::Error> {
         let latest = self.latest.lock();
-        Ok(latest.clone().map(|snapshot_file| Snapshot {
-            meta: snapshot_file.info.meta.clone(),
-            snapshot: snapshot_file,
-        }))
+        Ok(latest
+            .clone()
+            .map(|snapshot_file| Snapshot { meta: snapshot_file.info.meta.clone(), snapshot: snapshot_file }))
     }
 }
 
@@ -285,21 +268,14 @@ fn go_by_own_rules(state: &mut State, knows: RulesVersion, stamp: Millis) {
     let to = state.cluster().rules.next();
     if to <= knows {
         let request = Request {
-            id: RequestId {
-                session: SessionId(0),
-                sequence: to.0.into(),
-            },
+            id: RequestId { session: SessionId(0), sequence: to.0.into() },
             finished_below: 0,
             requester: None,
             max_bytes: None,
             decisions: None,
             command: Command::RaiseRules { to },
         };
-        let batch = Batch {
-            stamp,
-            nonce: 0,
-            requests: vec![request],
-        };
+        let batch = Batch { stamp, nonce: 0, requests: vec![request] };
         state.apply(&batch, &[]);
     }
 }
@@ -328,9 +304,6 @@ impl RaftSnapshotBuilder<TypeConfig> for SnapshotBuilder {
         let snapshot_file = self.snapshot_store.save(applied).await?;
         set_latest(&self.latest, snapshot_file.clone());
         self.compactor.snapshot_taken(state, through);
-        Ok(Snapshot {
-            meta,
-            snapshot: snapshot_file,
-        })
+        Ok(Snapshot { meta, snapshot: snapshot_file })
     }
 }

@@ -55,14 +55,7 @@ impl TestNode {
         };
         let members = Membership::begin(1, config.voters.clone()).1;
         let (world, log) = (RealWorld::new(), RecoveredGroup::default());
-        let store = GroupStore::open(
-            &world,
-            &self.host,
-            &config,
-            &members,
-            log,
-            mpsc::channel(1).0,
-        );
+        let store = GroupStore::open(&world, &self.host, &config, &members, log, mpsc::channel(1).0);
         store.await.unwrap()
     }
 }

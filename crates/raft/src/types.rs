@@ -71,11 +71,7 @@ pub(crate) struct VoteRequest {
 
 impl VoteRequest {
     pub(crate) fn new(vote: Vote, last_log_id: Option<LogId>) -> VoteRequest {
-        VoteRequest {
-            vote,
-            last_log_id,
-            leadership_transfer: false,
-        }
+        VoteRequest { vote, last_log_id, leadership_transfer: false }
     }
 }
 

@@ -146,27 +146,15 @@ impl Buffer {
 impl Recorder {
     /// Creates an empty buffer. `clock` is the monotonic clock of the node.
     pub fn new(clock: impl Fn() -> Duration + Send + Sync + 'static) -> Recorder {
-        let buffer = Buffer {
-            complete_from: micros(clock()),
-            ..Buffer::default()
-        };
-        let shared = Shared {
-            clock: Box::new(clock),
-            buffer: Mutex::new(buffer),
-        };
-        Recorder {
-            shared: Some(Arc::new(shared)),
-            group: 0,
-        }
+        let buffer = Buffer { complete_from: micros(clock()), ..Buffer::default() };
+        let shared = Shared { clock: Box::new(clock), buffer: Mutex::new(buffer) };
+        Recorder { shared: Some(Arc::new(shared)), group: 0 }
     }
 
     /// The recorder for a Raft group. A new recorder is that of group 0.
     #[must_use]
     pub fn of_group(&self, group: u32) -> Recorder {
-        Recorder {
-            shared: self.shared.clone(),
-            group,
-        }
+        Recorder { shared: self.shared.clone(), group }
     }
 
     /// Records an event that happens now.
@@ -185,17 +173,10 @@ impl Recorder {
         let now = micros((shared.clock)());
         let buffer = shared.buffer.lock();
         let from = now.saturating_sub(micros(time));
-        let is_mine =
-            |(group, event): &&(u32, Event)| *group == self.group || event.1.is_of_whole_node();
-        let mine: Vec<&Event> = buffer
-            .events
-            .iter()
-            .filter(is_mine)
-            .map(|(_, event)| event)
-            .collect();
+        let is_mine = |(group, event): &&(u32, Event)| *group == self.group || event.1.is_of_whole_node();
+        let mine: Vec<&Event> = buffer.events.iter().filter(is_mine).map(|(_, event)| event).collect();
         let first = mine.partition_point(|event| event.0 < from);
-        let (omitted, events) =
-            mine.split_at(first.max(mine.len().saturating_sub(MAX_RETURNED_EVENTS)));
+        let (omitted, events) = mine.split_at(first.max(mine.len().saturating_sub(MAX_RETURNED_EVENTS)));
         let mut before = buffer.before.get(&self.group).copied().unwrap_or_default();
         let mut faults = buffer.faults_before.clone();
         for event in omitted {
@@ -206,10 +187,7 @@ impl Recorder {
         let (elections, events) = events.partition(|it| matches!(it.1, EventKind::Election(..)));
         Recorded {
             now,
-            complete_from: buffer
-                .complete_from
-                .max(from)
-                .max(omitted.last().map_or(0, |last| last.0 + 1)),
+            complete_from: buffer.complete_from.max(from).max(omitted.last().map_or(0, |last| last.0 + 1)),
             before,
             faults_before: faults.0.into_values().collect(),
             events,
@@ -259,11 +237,7 @@ mod tests {
     #[test]
     fn recording_has_the_faults_that_began_before_it_and_have_not_ended() {
         let (recorder, clock) = recorder();
-        let began = |number| EventKind::FaultBegan {
-            number,
-            words: "isolate n1".into(),
-            cut: vec![(1, 2)],
-        };
+        let began = |number| EventKind::FaultBegan { number, words: "isolate n1".into(), cut: vec![(1, 2)] };
         for event in [began(1), began(2), EventKind::FaultEnded(1)] {
             recorder.record(event);
         }
@@ -271,13 +245,7 @@ mod tests {
         for now in [5_000_000, 90_000_000] {
             clock.store(now, Ordering::Relaxed);
             recorder.record(EventKind::Applied(1));
-            assert_eq!(
-                recorder
-                    .of_group(3)
-                    .last(Duration::from_secs(1))
-                    .faults_before,
-                [began(2)]
-            );
+            assert_eq!(recorder.of_group(3).last(Duration::from_secs(1)).faults_before, [began(2)]);
         }
     }
 
@@ -285,9 +253,7 @@ mod tests {
     fn each_group_has_a_recording_of_its_own() {
         let (recorder, clock) = recorder();
         recorder.record(EventKind::Role(Role::Leader, 7));
-        recorder
-            .of_group(2)
-            .record(EventKind::Role(Role::Candidate, 3));
+        recorder.of_group(2).record(EventKind::Role(Role::Candidate, 3));
         clock.store(90_000_000, Ordering::Relaxed);
         recorder.of_group(2).record(EventKind::Durable(5));
         let (own, second) = (recorder.last(KEPT), recorder.of_group(2).last(KEPT));
@@ -301,11 +267,7 @@ mod tests {
         let words: Box<str> = "w".repeat(1 << 20).into();
         for at in 1..=20 {
             clock.store(at, Ordering::Relaxed);
-            recorder.record(EventKind::FaultBegan {
-                number: at,
-                words: words.clone(),
-                cut: Vec::new(),
-            });
+            recorder.record(EventKind::FaultBegan { number: at, words: words.clone(), cut: Vec::new() });
         }
         let all = recorder.last(KEPT);
         assert_eq!(all.events.len(), 7);

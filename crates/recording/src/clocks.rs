@@ -17,10 +17,7 @@ impl ClockOffset {
             return ClockOffset::default();
         }
         let round_trip = answered.saturating_sub(asked);
-        ClockOffset {
-            ahead: theirs.wrapping_sub(asked + round_trip / 2).cast_signed(),
-            error: round_trip.div_ceil(2),
-        }
+        ClockOffset { ahead: theirs.wrapping_sub(asked + round_trip / 2).cast_signed(), error: round_trip.div_ceil(2) }
     }
 
     /// The most by which a converted time may be wrong.

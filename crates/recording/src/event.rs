@@ -104,20 +104,16 @@ pub enum ElectionStep {
 impl EventKind {
     /// Whether it concerns the node, and not one of its Raft groups.
     pub(crate) fn is_of_whole_node(&self) -> bool {
-        matches!(
-            self,
-            EventKind::Call { .. } | EventKind::FaultBegan { .. } | EventKind::FaultEnded(_)
-        )
+        matches!(self, EventKind::Call { .. } | EventKind::FaultBegan { .. } | EventKind::FaultEnded(_))
     }
 
     /// The memory that the event takes besides its own size.
     pub(crate) fn heap_bytes(&self) -> usize {
         match self {
             EventKind::FaultBegan { words, cut, .. } => words.len() + size_of_val(cut.as_slice()),
-            EventKind::Removed(entries) => entries
-                .iter()
-                .map(|entry| size_of::<EntryCommand>() + entry.command.len())
-                .sum(),
+            EventKind::Removed(entries) => {
+                entries.iter().map(|entry| size_of::<EntryCommand>() + entry.command.len()).sum()
+            }
             EventKind::HandsOver(words) => words.len(),
             EventKind::Call { queue, .. } => queue.as_ref().map_or(0, |queue| queue.len()),
             _ => 0,
@@ -187,24 +183,12 @@ pub enum Objection {
 impl fmt::Display for RpcSummary {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match *self {
-            RpcSummary::Entries {
-                term,
-                count: 0,
-                committed,
-                ..
-            } => write!(f, "term {term}: nothing new, committed {committed}"),
-            RpcSummary::Entries {
-                term,
-                from,
-                count,
-                committed,
-                ..
-            } => {
+            RpcSummary::Entries { term, count: 0, committed, .. } => {
+                write!(f, "term {term}: nothing new, committed {committed}")
+            }
+            RpcSummary::Entries { term, from, count, committed, .. } => {
                 let to = from + count - 1;
-                write!(
-                    f,
-                    "term {term}: entries {from} to {to}, committed {committed}"
-                )
+                write!(f, "term {term}: entries {from} to {to}, committed {committed}")
             }
             RpcSummary::Candidate { term, last, .. } => {
                 write!(f, "for term {term}, with a log that ends at {last}")

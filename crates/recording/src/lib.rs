@@ -13,11 +13,7 @@ mod recording;
 
 pub use buffer::{KEPT, KEPT_MILLIS, Recorded, Recorder, micros};
 pub use clocks::ClockOffset;
-pub use event::{
-    ElectionStep, EntryCommand, Event, EventKind, MessageStep, Objection, Role, RpcSummary,
-};
+pub use event::{ElectionStep, EntryCommand, Event, EventKind, MessageStep, Objection, Role, RpcSummary};
 pub use merge::{NodeBuffer, merge};
 pub use messages::{Messages, Transfer};
-pub use recording::{
-    ClientCall, Entry, Fault, FaultEffect, Node, Progress, Recording, RoleChange, Rpc,
-};
+pub use recording::{ClientCall, Entry, Fault, FaultEffect, Node, Progress, Recording, RoleChange, Rpc};

@@ -7,8 +7,7 @@ use crate::clocks::ClockOffset;
 use crate::event::{ElectionStep, EntryCommand, Event, EventKind};
 use crate::messages::{Messages, Transfer};
 use crate::recording::{
-    ClientCall, Election, Entry, Fault, FaultEffect, HandOver, Node, Progress, Recording,
-    RoleChange, Rpc,
+    ClientCall, Election, Entry, Fault, FaultEffect, HandOver, Node, Progress, Recording, RoleChange, Rpc,
 };
 
 /// The buffer of a node, or none if it did not answer.
@@ -51,23 +50,14 @@ impl Track<'_> {
 pub fn merge(buffers: &[NodeBuffer], start: u64, end: u64) -> Recording {
     let tracks = buffers.iter().enumerate().filter_map(|(index, buffer)| {
         let recorded = buffer.recorded.as_ref()?;
-        Some(Track {
-            index,
-            buffer,
-            recorded,
-            start,
-        })
+        Some(Track { index, buffer, recorded, start })
     });
     let tracks: Vec<Track<'_>> = tracks.collect();
     let mut complete_from = vec![None; buffers.len()];
     let mut recording = Recording {
         nodes: buffers.iter().map(|buffer| buffer.node.clone()).collect(),
         end: end.saturating_sub(start),
-        clock_error: tracks
-            .iter()
-            .map(|track| track.buffer.offset.error())
-            .max()
-            .unwrap_or(0),
+        clock_error: tracks.iter().map(|track| track.buffer.offset.error()).max().unwrap_or(0),
         faults: faults(&tracks),
         ..Recording::default()
     };
@@ -109,12 +99,7 @@ fn commands(tracks: &[Track<'_>]) -> BTreeMap<(u64, u64), String> {
 fn add_log(track: &Track<'_>, commands: &BTreeMap<(u64, u64), String>, recording: &mut Recording) {
     let node = track.index;
     let mut now = track.recorded.before;
-    let role = |at, now: NodeState| RoleChange {
-        at,
-        node,
-        role: now.role,
-        term: now.term,
-    };
+    let role = |at, now: NodeState| RoleChange { at, node, role: now.role, term: now.term };
     let progress = |at, now: NodeState| Progress {
         at,
         node,
@@ -201,12 +186,7 @@ fn index_of(tracks: &[Track<'_>], id: u64) -> Option<usize> {
 
 fn calls(track: &Track<'_>) -> impl Iterator<Item = ClientCall> {
     track.events().filter_map(|(at, what)| match what {
-        EventKind::Call {
-            operation,
-            queue,
-            began,
-            outcome,
-        } => Some(ClientCall {
+        EventKind::Call { operation, queue, began, outcome } => Some(ClientCall {
             node: track.index,
             operation: operation.to_string(),
             queue: queue.as_ref().map(ToString::to_string),
@@ -219,35 +199,24 @@ fn calls(track: &Track<'_>) -> impl Iterator<Item = ClientCall> {
 }
 
 fn elections(track: &Track<'_>) -> impl Iterator<Item = Election> {
-    let Recorded {
-        before,
-        elections,
-        complete_from,
-        ..
-    } = track.recorded;
-    let earlier = before
-        .vote
-        .map(|(term, candidate)| (*complete_from, term, ElectionStep::Votes { candidate }));
+    let Recorded { before, elections, complete_from, .. } = track.recorded;
+    let earlier = before.vote.map(|(term, candidate)| (*complete_from, term, ElectionStep::Votes { candidate }));
     let steps = elections.iter().filter_map(|Event(at, what)| match what {
         EventKind::Election(term, step) => Some((*at, *term, *step)),
         _ => None,
     });
-    earlier
-        .into_iter()
-        .chain(steps)
-        .map(|(at, term, step)| Election {
-            at: track.time(at),
-            node: track.index,
-            term,
-            step,
-        })
+    earlier.into_iter().chain(steps).map(|(at, term, step)| Election {
+        at: track.time(at),
+        node: track.index,
+        term,
+        step,
+    })
 }
 
 fn messages(tracks: &[Track<'_>], clock_error: u64) -> Vec<Rpc> {
     let events = tracks.iter().flat_map(|track| {
-        let of_messages = track.events().filter(|(_, what)| {
-            matches!(what, EventKind::Content { .. } | EventKind::Message { .. })
-        });
+        let of_messages =
+            track.events().filter(|(_, what)| matches!(what, EventKind::Content { .. } | EventKind::Message { .. }));
         of_messages.map(move |(at, what)| (at, track.index, what))
     });
     let mut events: Vec<(u64, usize, &EventKind)> = events.collect();
@@ -259,37 +228,14 @@ fn messages(tracks: &[Track<'_>], clock_error: u64) -> Vec<Rpc> {
     let mut messages = Messages::default();
     for (at, node, what) in events {
         match what {
-            EventKind::Content {
-                peer,
-                service,
-                is_reply,
-                says,
-            } => {
+            EventKind::Content { peer, service, is_reply, says } => {
                 if let Some(peer) = index_of(tracks, *peer) {
-                    messages.describe(
-                        (node, peer),
-                        service,
-                        *is_reply,
-                        (says.to_string(), Some(*says)),
-                    );
+                    messages.describe((node, peer), service, *is_reply, (says.to_string(), Some(*says)));
                 }
             }
-            EventKind::Message {
-                step,
-                peer,
-                service,
-                exchange,
-                part,
-            } => {
+            EventKind::Message { step, peer, service, exchange, part } => {
                 if let Some(peer) = index_of(tracks, *peer) {
-                    let transfer = Transfer {
-                        node,
-                        peer,
-                        step: *step,
-                        service,
-                        exchange: *exchange,
-                        part: *part,
-                    };
+                    let transfer = Transfer { node, peer, step: *step, service, exchange: *exchange, part: *part };
                     messages.add(at, transfer, clock_error);
                 }
             }
@@ -301,13 +247,8 @@ fn messages(tracks: &[Track<'_>], clock_error: u64) -> Vec<Rpc> {
 
 /// Every node is notified of a fault. It begins and ends at slightly different times on them.
 fn faults(tracks: &[Track<'_>]) -> Vec<Fault> {
-    let earlier = tracks
-        .iter()
-        .flat_map(|track| &track.recorded.faults_before)
-        .map(|began| (0, began));
-    let mut events: Vec<(u64, &EventKind)> = earlier
-        .chain(tracks.iter().flat_map(Track::events))
-        .collect();
+    let earlier = tracks.iter().flat_map(|track| &track.recorded.faults_before).map(|began| (0, began));
+    let mut events: Vec<(u64, &EventKind)> = earlier.chain(tracks.iter().flat_map(Track::events)).collect();
     events.sort_by_key(|(at, _)| *at);
     let mut faults: Vec<Fault> = Vec::new();
     let mut active: BTreeMap<u64, usize> = BTreeMap::new();
@@ -319,16 +260,9 @@ fn faults(tracks: &[Track<'_>]) -> Vec<Fault> {
                 if is_new {
                     active.insert(*number, faults.len());
                     let effect = effect_of(cut, tracks);
-                    let cut = cut.iter().filter_map(|(from, to)| {
-                        Some((index_of(tracks, *from)?, index_of(tracks, *to)?))
-                    });
-                    faults.push(Fault {
-                        words: words.to_string(),
-                        cut: cut.collect(),
-                        effect,
-                        from: at,
-                        to: None,
-                    });
+                    let cut =
+                        cut.iter().filter_map(|(from, to)| Some((index_of(tracks, *from)?, index_of(tracks, *to)?)));
+                    faults.push(Fault { words: words.to_string(), cut: cut.collect(), effect, from: at, to: None });
                 }
             }
             EventKind::FaultEnded(number) => {
@@ -349,13 +283,8 @@ fn effect_of(cut: &[(u64, u64)], tracks: &[Track<'_>]) -> Option<FaultEffect> {
         others.all(|other| cut.contains(&(id, other)) && cut.contains(&(other, id)))
             && cut.iter().all(|(from, to)| *from == id || *to == id)
     };
-    let isolated = tracks
-        .iter()
-        .find(|it| tracks.len() > 2 && is_cut_off(it.buffer.id))?;
-    Some(FaultEffect::Isolate {
-        node: isolated.buffer.node.name.clone(),
-        holds: false,
-    })
+    let isolated = tracks.iter().find(|it| tracks.len() > 2 && is_cut_off(it.buffer.id))?;
+    Some(FaultEffect::Isolate { node: isolated.buffer.node.name.clone(), holds: false })
 }
 
 #[cfg(test)]

@@ -48,11 +48,7 @@ pub struct Messages {
 
 fn kind(service: &str, is_reply: bool) -> String {
     let service = service.to_lowercase();
-    if is_reply {
-        format!("{service} answer")
-    } else {
-        service
-    }
+    if is_reply { format!("{service} answer") } else { service }
 }
 
 impl Messages {
@@ -74,16 +70,13 @@ impl Messages {
         is_reply: bool,
         description: (String, Option<RpcSummary>),
     ) {
-        self.next
-            .insert((from, to, kind(service, is_reply)), description);
+        self.next.insert((from, to, kind(service, is_reply)), description);
     }
 
     /// Adds one end of a message. `at` is its time in microseconds. An arrival must follow its sending, although its
     /// time may be up to `clock_error` earlier.
     pub fn add(&mut self, at: u64, transfer: Transfer<'_>, clock_error: u64) {
-        let Transfer {
-            node, peer, step, ..
-        } = transfer;
+        let Transfer { node, peer, step, .. } = transfer;
         let is_sent = step.is_sent();
         let (from, to) = if is_sent { (node, peer) } else { (peer, node) };
         let id_of = |from, to, is_reply| MessageId {
@@ -96,25 +89,13 @@ impl Messages {
         let id = id_of(from, to, step.is_reply());
         if is_sent {
             let kind = id.kind.clone();
-            let (words, says) = self
-                .next
-                .remove(&(from, to, kind.clone()))
-                .unwrap_or_default();
+            let (words, says) = self.next.remove(&(from, to, kind.clone())).unwrap_or_default();
             if let Some(says) = says.filter(|_| !step.is_reply()) {
                 self.unanswered.insert(id_of(to, from, true), says);
             }
             let answers = self.unanswered.remove(&id);
             self.in_transit.insert(id, self.rpcs.len());
-            self.rpcs.push(Rpc {
-                from,
-                to,
-                kind,
-                words,
-                says,
-                answers,
-                sent: at,
-                received: None,
-            });
+            self.rpcs.push(Rpc { from, to, kind, words, says, answers, sent: at, received: None });
         } else if let Some(&index) = self.in_transit.get(&id)
             // A node that was restarted begins with the same numbers.
             && self.rpcs[index].sent <= at + clock_error

@@ -16,14 +16,10 @@ impl Comparison {
     /// The runs in the files with these names. A run of a sweep is named by its values and its seed, unless another run has
     /// the same ones.
     pub fn of_files(files: Vec<(String, Timeline)>) -> Comparison {
-        let swept =
-            |run: &Timeline| Some(format!("{}, seed {}", run.settings.as_ref()?, run.seed?));
+        let swept = |run: &Timeline| Some(format!("{}, seed {}", run.settings.as_ref()?, run.seed?));
         let names: Vec<_> = files.iter().map(|(_, run)| swept(run)).collect();
-        let is_unique =
-            |name: &String| names.iter().flatten().filter(|it| *it == name).count() == 1;
-        let runs = files
-            .into_iter()
-            .map(|(file, run)| (swept(&run).filter(is_unique).unwrap_or(file), run));
+        let is_unique = |name: &String| names.iter().flatten().filter(|it| *it == name).count() == 1;
+        let runs = files.into_iter().map(|(file, run)| (swept(&run).filter(is_unique).unwrap_or(file), run));
         Comparison(runs.collect())
     }
 
@@ -41,9 +37,7 @@ impl Comparison {
         let runs = self.0.iter().map(|(_, run)| &run.measurements);
         let figures = shown(&runs);
         for figure in &figures {
-            rows.push(row(figure.title, &|run| {
-                rounded(figure.of(&run.measurements))
-            }));
+            rows.push(row(figure.title, &|run| rounded(figure.of(&run.measurements))));
         }
         for figure in of_zones(&figures) {
             for zone in zones(runs.clone()) {
@@ -54,17 +48,11 @@ impl Comparison {
         for part in parts(&runs) {
             for figure in figures.iter().filter(|it| it.is_of_queue()) {
                 let value = |run: &Timeline| rounded(figure.of_part(&run.measurements, Some(part)));
-                rows.push(row(
-                    &format!("{} {}: {}", part.0.title(), part.1, figure.title),
-                    &value,
-                ));
+                rows.push(row(&format!("{} {}: {}", part.0.title(), part.1, figure.title), &value));
             }
         }
         let names = self.0.iter().map(|(name, _)| name.clone());
-        Table {
-            header: ["Figure".to_owned()].into_iter().chain(names).collect(),
-            rows,
-        }
+        Table { header: ["Figure".to_owned()].into_iter().chain(names).collect(), rows }
     }
 
     /// A self-contained page with the table, and the charts and faults of each run.
@@ -72,34 +60,18 @@ impl Comparison {
         let all: Vec<&Timeline> = self.0.iter().map(|(_, run)| run).collect();
         let columns = self.0.iter().map(|(name, run)| {
             let faults = run.faults.iter();
-            let faults = faults.map(|fault| {
-                format!(
-                    "<li>{:.1} s: {}</li>",
-                    seconds(fault.from),
-                    escaped(&fault.words)
-                )
-            });
+            let faults =
+                faults.map(|fault| format!("<li>{:.1} s: {}</li>", seconds(fault.from), escaped(&fault.words)));
             format!(
                 "<div><h2>{}</h2>\n{}<p>{}</p>\n<ul>{}</ul></div>",
                 escaped(name),
-                of_queues(run, &all)
-                    .iter()
-                    .chain(&of_sends(run, &all))
-                    .map(Chart::element)
-                    .collect::<String>(),
+                of_queues(run, &all).iter().chain(&of_sends(run, &all)).map(Chart::element).collect::<String>(),
                 escaped(&run.title()),
                 faults.collect::<Vec<_>>().join("\n")
             )
         });
         let columns = columns.collect::<Vec<_>>().join("\n");
-        let main = format!(
-            "{}<div class=\"plots\">{columns}</div>",
-            self.table().html("Figures", &[])
-        );
-        html::page(
-            "Runs side by side",
-            "All runs are drawn to the same scale. Faults are shaded.",
-            &main,
-        )
+        let main = format!("{}<div class=\"plots\">{columns}</div>", self.table().html("Figures", &[]));
+        html::page("Runs side by side", "All runs are drawn to the same scale. Faults are shaded.", &main)
     }
 }

@@ -39,13 +39,8 @@ impl DueMeasurements {
             (&sender.zone, own)
         });
         let zones: BTreeMap<_, _> = zones.collect();
-        let zones = zones
-            .into_iter()
-            .map(|(zone, own)| (zone.clone(), Timeliness::of(own, deadline)));
-        DueMeasurements {
-            total: Timeliness::of(senders.iter(), deadline),
-            zones: zones.collect(),
-        }
+        let zones = zones.into_iter().map(|(zone, own)| (zone.clone(), Timeliness::of(own, deadline)));
+        DueMeasurements { total: Timeliness::of(senders.iter(), deadline), zones: zones.collect() }
     }
 }
 

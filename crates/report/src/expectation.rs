@@ -39,11 +39,7 @@ impl Expectation {
             && let Some(at) = first_exceeded(queue, key, max)
         {
             result.first_exceeded_millis = Some(at.round());
-            result.words = format!(
-                "{}; it first exceeded {max} at {:.1} s",
-                result.words,
-                at / 1e3
-            );
+            result.words = format!("{}; it first exceeded {max} at {:.1} s", result.words, at / 1e3);
         }
         result
     }
@@ -54,8 +50,7 @@ impl Expectation {
     }
 
     fn of(figure: &str, min: Option<f64>, max: Option<f64>, value: Option<f64>) -> Self {
-        let is_within =
-            |value| min.is_none_or(|it| value >= it) && max.is_none_or(|it| value <= it);
+        let is_within = |value| min.is_none_or(|it| value >= it) && max.is_none_or(|it| value <= it);
         let limits = [("at least", min), ("at most", max)].into_iter();
         let limits = limits.filter_map(|(words, limit)| Some(format!("{words} {}", limit?)));
         let limits = limits.collect::<Vec<_>>().join(" and ");
@@ -93,8 +88,7 @@ pub(crate) fn limits<'e>(
     for expectation in expectations {
         let (part, own_key) = Part::split(&expectation.figure);
         // With a single queue, its figures are those of the whole.
-        let is_drawn =
-            own_key == key && (part.is_none() || parts.contains(&part) || parts == [None]);
+        let is_drawn = own_key == key && (part.is_none() || parts.contains(&part) || parts == [None]);
         let subject = part.map_or(String::new(), |it| format!("{}: ", it.1));
         for (words, value) in [("at least", expectation.min), ("at most", expectation.max)] {
             let Some(value) = value.filter(|_| is_drawn).map(|it| it / divisor) else {

@@ -90,15 +90,8 @@ pub(crate) fn all() -> impl Iterator<Item = Figure> {
 
 /// The figures that are worth showing for these runs.
 pub(crate) fn shown<'m>(runs: &(impl Iterator<Item = &'m Measurements> + Clone)) -> Vec<Figure> {
-    let values = |figure: &Figure| {
-        runs.clone()
-            .filter_map(|run| figure.of(run))
-            .collect::<Vec<_>>()
-    };
-    let due = DUE
-        .into_iter()
-        .chain(QUEUE)
-        .filter(|it| !values(it).is_empty());
+    let values = |figure: &Figure| runs.clone().filter_map(|run| figure.of(run)).collect::<Vec<_>>();
+    let due = DUE.into_iter().chain(QUEUE).filter(|it| !values(it).is_empty());
     let rare = RARE.into_iter();
     let rare = rare.filter(|it| values(it).iter().any(|value| *value > 0.0));
     COMMON.into_iter().chain(due).chain(rare).collect()
@@ -122,29 +115,14 @@ pub(crate) const LONGEST_GAP: Figure = Figure {
     source: Source::Run(|run| run.gaps.values().map(Gap::millis).reduce(f64::max)),
 };
 
-pub(crate) const ELECTIONS: Figure = Figure {
-    key: "elections",
-    title: "Elections",
-    source: Source::Run(|run| Some(float(run.elections))),
-};
+pub(crate) const ELECTIONS: Figure =
+    Figure { key: "elections", title: "Elections", source: Source::Run(|run| Some(float(run.elections))) };
 
 /// Shown for every run.
 pub(crate) const COMMON: [Figure; 6] = [
-    Figure {
-        key: "sends_per_second",
-        title: "Sends per second",
-        source: Source::Run(|run| run.total.rate()),
-    },
-    Figure {
-        key: "p50_millis",
-        title: "Median latency, ms",
-        source: Source::Run(|run| run.total.p50.map(millis)),
-    },
-    Figure {
-        key: "p99_millis",
-        title: "p99 latency, ms",
-        source: Source::Run(|run| run.total.p99.map(millis)),
-    },
+    Figure { key: "sends_per_second", title: "Sends per second", source: Source::Run(|run| run.total.rate()) },
+    Figure { key: "p50_millis", title: "Median latency, ms", source: Source::Run(|run| run.total.p50.map(millis)) },
+    Figure { key: "p99_millis", title: "p99 latency, ms", source: Source::Run(|run| run.total.p99.map(millis)) },
     LONGEST_GAP,
     Figure {
         key: "unacknowledged_sends",
@@ -156,16 +134,8 @@ pub(crate) const COMMON: [Figure; 6] = [
 
 /// Shown only if something has happened.
 pub(crate) const RARE: [Figure; 2] = [
-    Figure {
-        key: "failover_millis",
-        title: "Failover, ms",
-        source: Source::Run(|run| run.failover.map(millis)),
-    },
-    Figure {
-        key: "lost_messages",
-        title: "Lost messages",
-        source: Source::Run(|run| run.lost.map(float)),
-    },
+    Figure { key: "failover_millis", title: "Failover, ms", source: Source::Run(|run| run.failover.map(millis)) },
+    Figure { key: "lost_messages", title: "Lost messages", source: Source::Run(|run| run.lost.map(float)) },
 ];
 
 pub(crate) const AVAILABILITY: Figure = Figure {
@@ -190,22 +160,10 @@ pub(crate) const DUE: [Figure; 3] = [
 ];
 
 const BY_ZONE: [ZoneFigure; 4] = [
-    ZoneFigure {
-        overall: LONGEST_GAP,
-        value: |run, zone| run.gaps.get(zone).map(Gap::millis),
-    },
-    ZoneFigure {
-        overall: DUE[0],
-        value: |run, zone| run.due_in(zone)?.availability(),
-    },
-    ZoneFigure {
-        overall: DUE[1],
-        value: |run, zone| run.due_in(zone)?.p50.map(millis),
-    },
-    ZoneFigure {
-        overall: DUE[2],
-        value: |run, zone| run.due_in(zone)?.p99.map(millis),
-    },
+    ZoneFigure { overall: LONGEST_GAP, value: |run, zone| run.gaps.get(zone).map(Gap::millis) },
+    ZoneFigure { overall: DUE[0], value: |run, zone| run.due_in(zone)?.availability() },
+    ZoneFigure { overall: DUE[1], value: |run, zone| run.due_in(zone)?.p50.map(millis) },
+    ZoneFigure { overall: DUE[2], value: |run, zone| run.due_in(zone)?.p99.map(millis) },
 ];
 
 impl ZoneFigure {
@@ -225,9 +183,7 @@ impl Measurements {
     pub fn figures(&self) -> Value {
         let due = DUE.into_iter().filter(|_| self.due.is_some());
         let all: Vec<Figure> = COMMON.into_iter().chain(RARE).chain(due).collect();
-        let figures = all
-            .iter()
-            .map(|figure| (figure.key.to_owned(), json!(figure.of(self))));
+        let figures = all.iter().map(|figure| (figure.key.to_owned(), json!(figure.of(self))));
         let mut figures: Map<String, Value> = figures.collect();
         let zones = self.gaps.keys().map(|zone| {
             let mut own = json!({ "zone": zone });
@@ -238,10 +194,7 @@ impl Measurements {
         });
         figures.insert("zones".to_owned(), zones.collect());
         // Typed languages read counts into integers, which cannot be written as `1.0`.
-        figures.insert(
-            "unacknowledged_sends".to_owned(),
-            self.unacknowledged.into(),
-        );
+        figures.insert("unacknowledged_sends".to_owned(), self.unacknowledged.into());
         figures.insert("elections".to_owned(), self.elections.into());
         figures.insert("lost_messages".to_owned(), self.lost.into());
         if let Some(queue) = &self.queue {
@@ -261,9 +214,7 @@ impl Measurements {
     /// The main figures in one line.
     pub fn summary(&self) -> String {
         let [rate, p50, p99, gap, _, elections] = COMMON.map(|it| rounded(it.of(self)));
-        format!(
-            "{rate} sends/s, p50 {p50} ms, p99 {p99} ms, longest gap {gap} ms, elections: {elections}"
-        )
+        format!("{rate} sends/s, p50 {p50} ms, p99 {p99} ms, longest gap {gap} ms, elections: {elections}")
     }
 
     /// The summary, and a table with the figures of each zone: what both engines print.
@@ -271,12 +222,7 @@ impl Measurements {
         let line = |name: &str, [gap, availability, p50, p99]: [String; 4]| {
             format!("{name:<4} {availability:>15} {p50:>17} {p99:>17} {gap:>16}")
         };
-        let titles = [
-            "longest gap, ms",
-            "availability, %",
-            "p50 from due, ms",
-            "p99 from due, ms",
-        ];
+        let titles = ["longest gap, ms", "availability, %", "p50 from due, ms", "p99 from due, ms"];
         let overall = BY_ZONE.map(|it| rounded(it.overall.of(self)));
         let zones = self.gaps.keys();
         let zones = zones.map(|zone| line(zone, BY_ZONE.map(|it| rounded((it.value)(self, zone)))));
@@ -292,17 +238,10 @@ impl Measurements {
     fn lines_of_queue(&self) -> Vec<String> {
         let parts = parts(&[self].into_iter());
         let line = |key: &str, cell: &dyn Fn(Option<Part<'_>>) -> String| {
-            let cells = parts
-                .iter()
-                .map(|it| format!("  {:>1$}", cell(Some(*it)), it.1.len().max(8)));
-            format!(
-                "{key:<20} {:>8}{}",
-                cell(None),
-                cells.collect::<Vec<_>>().concat()
-            )
+            let cells = parts.iter().map(|it| format!("  {:>1$}", cell(Some(*it)), it.1.len().max(8)));
+            format!("{key:<20} {:>8}{}", cell(None), cells.collect::<Vec<_>>().concat())
         };
-        let names =
-            (!parts.is_empty()).then(|| line("", &|part| part.map_or("all", |it| it.1).to_owned()));
+        let names = (!parts.is_empty()).then(|| line("", &|part| part.map_or("all", |it| it.1).to_owned()));
         let figures = QUEUE.iter().filter(|_| self.queue.is_some());
         let figures = figures.map(|it| line(it.key, &|part| rounded(it.of_part(self, part))));
         names.into_iter().chain(figures).collect()
@@ -353,10 +292,7 @@ impl Gap {
     }
 }
 
-#[expect(
-    clippy::cast_precision_loss,
-    reason = "counts and times are far below 2^52"
-)]
+#[expect(clippy::cast_precision_loss, reason = "counts and times are far below 2^52")]
 pub(crate) fn float(number: u64) -> f64 {
     number as f64
 }
@@ -386,9 +322,5 @@ pub(crate) fn rounded(value: Option<f64>) -> String {
 
 /// Milliseconds for people, in seconds if they are that long.
 pub(crate) fn duration(millis: f64) -> String {
-    if millis < 999.5 {
-        format!("{} ms", rounded(Some(millis)))
-    } else {
-        format!("{} s", rounded(Some(millis / 1e3)))
-    }
+    if millis < 999.5 { format!("{} ms", rounded(Some(millis))) } else { format!("{} s", rounded(Some(millis / 1e3))) }
 }

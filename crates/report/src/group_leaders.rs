@@ -28,8 +28,7 @@ impl GroupLeaders {
         for group in led.keys() {
             self.claims.entry(*group).or_default();
         }
-        let latest =
-            |claims: &BTreeMap<usize, u64>| claims.iter().map(|(node, term)| (*term, *node)).max();
+        let latest = |claims: &BTreeMap<usize, u64>| claims.iter().map(|(node, term)| (*term, *node)).max();
         for (&group, claims) in &mut self.claims {
             let before = latest(claims);
             match led.get(&group) {
@@ -56,20 +55,10 @@ mod tests {
     #[test]
     fn group_is_led_by_the_node_with_the_latest_term_or_by_none() {
         let mut leaders = GroupLeaders::default();
-        for (at, node, led) in [
-            (1, 0, &[(7, 1)][..]),
-            (2, 0, &[(7, 1)]),
-            (3, 1, &[(7, 2)]),
-            (4, 0, &[]),
-            (5, 1, &[]),
-        ] {
+        for (at, node, led) in [(1, 0, &[(7, 1)][..]), (2, 0, &[(7, 1)]), (3, 1, &[(7, 2)]), (4, 0, &[]), (5, 1, &[])] {
             leaders.note(at, node, &led.iter().copied().collect());
         }
-        let changes: Vec<_> = leaders
-            .into_changes()
-            .iter()
-            .map(|it| (it.at, it.leader))
-            .collect();
+        let changes: Vec<_> = leaders.into_changes().iter().map(|it| (it.at, it.leader)).collect();
         assert_eq!(changes, [(1, Some((1, 0))), (3, Some((2, 1))), (5, None)]);
     }
 }

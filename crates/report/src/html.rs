@@ -26,11 +26,7 @@ pub struct Table {
 impl Table {
     /// The table as CSV. A spreadsheet takes no text in it for a formula.
     pub fn csv(&self) -> String {
-        [&self.header]
-            .into_iter()
-            .chain(&self.rows)
-            .map(|cells| csv_line(cells))
-            .collect()
+        [&self.header].into_iter().chain(&self.rows).map(|cells| csv_line(cells)).collect()
     }
 
     /// The table as HTML. The first cell of each row that has a link refers to it.
@@ -40,15 +36,10 @@ impl Table {
             if let (Some(first), Some(link)) = (cells.first_mut(), link) {
                 *first = format!("<a href=\"{}\">{first}</a>", escaped(link));
             }
-            format!(
-                "<tr><{tag}>{}</{tag}></tr>\n",
-                cells.join(&format!("</{tag}><{tag}>"))
-            )
+            format!("<tr><{tag}>{}</{tag}></tr>\n", cells.join(&format!("</{tag}><{tag}>")))
         };
         let rows = self.rows.iter().enumerate();
-        let rows: String = rows
-            .map(|(number, cells)| row("td", cells, links.get(number)))
-            .collect();
+        let rows: String = rows.map(|(number, cells)| row("td", cells, links.get(number))).collect();
         format!(
             "<div class=\"scroll\" role=\"region\" aria-label=\"{name}\" tabindex=\"0\"><table class=\"results\">\n\
              <thead>{}</thead>\n<tbody>{rows}</tbody></table></div>\n",
@@ -60,18 +51,9 @@ impl Table {
 fn csv_line(cells: &[String]) -> String {
     let cells = cells.iter().map(|cell| {
         // A spreadsheet would evaluate such text as a formula.
-        let is_formula =
-            cell.starts_with(['=', '+', '-', '@', '\t', '\r']) && cell.parse::<f64>().is_err();
-        let cell = if is_formula {
-            format!("'{cell}")
-        } else {
-            cell.clone()
-        };
-        if cell.contains([',', '"', '\n', '\r']) {
-            format!("\"{}\"", cell.replace('"', "\"\""))
-        } else {
-            cell
-        }
+        let is_formula = cell.starts_with(['=', '+', '-', '@', '\t', '\r']) && cell.parse::<f64>().is_err();
+        let cell = if is_formula { format!("'{cell}") } else { cell.clone() };
+        if cell.contains([',', '"', '\n', '\r']) { format!("\"{}\"", cell.replace('"', "\"\"")) } else { cell }
     });
     cells.collect::<Vec<_>>().join(",") + "\n"
 }

@@ -28,10 +28,7 @@ impl Timeline {
             // A node that is asked late may still call itself the leader of an earlier term.
             let is_deposed = |it: &LedTerm| it.term > change.term && it.to > change.at;
             let is_new = change.role == Role::Leader && !terms.last().is_some_and(is_deposed);
-            if let Some(last) = terms
-                .last_mut()
-                .filter(|it| is_new || it.node == change.node)
-            {
+            if let Some(last) = terms.last_mut().filter(|it| is_new || it.node == change.node) {
                 last.to = last.to.min(change.at);
             }
             terms.extend(is_new.then_some(LedTerm {
@@ -49,14 +46,9 @@ impl Timeline {
         let terms = self.leaders();
         let named = terms.iter().take(MAX_NAMED).filter_map(|it| {
             let name = &self.nodes.get(it.node)?.name;
-            Some(format!(
-                "{name} in term {} from {:.1} s",
-                it.term,
-                seconds(it.from)
-            ))
+            Some(format!("{name} in term {} from {:.1} s", it.term, seconds(it.from)))
         });
-        let more =
-            (terms.len() > MAX_NAMED).then(|| format!("and {} more", terms.len() - MAX_NAMED));
+        let more = (terms.len() > MAX_NAMED).then(|| format!("and {} more", terms.len() - MAX_NAMED));
         let all: Vec<String> = named.chain(more).collect();
         (!all.is_empty()).then(|| format!("leaders: {}", all.join(", ")))
     }
@@ -78,24 +70,9 @@ mod tests {
             (9, 0, Role::Down, 3),
             (10, 1, Role::Leader, 5),
         ];
-        let roles = roles.map(|(at, node, role, term)| RoleChange {
-            at,
-            node,
-            role,
-            term,
-        });
-        let run = Timeline {
-            roles: roles.to_vec(),
-            end: 20,
-            ..Timeline::default()
-        };
-        let led = run
-            .leaders()
-            .into_iter()
-            .map(|it| (it.term, it.node, it.from, it.to));
-        assert_eq!(
-            Vec::from_iter(led),
-            [(2, 1, 0, 3), (3, 0, 3, 9), (5, 1, 10, 20)]
-        );
+        let roles = roles.map(|(at, node, role, term)| RoleChange { at, node, role, term });
+        let run = Timeline { roles: roles.to_vec(), end: 20, ..Timeline::default() };
+        let led = run.leaders().into_iter().map(|it| (it.term, it.node, it.from, it.to));
+        assert_eq!(Vec::from_iter(led), [(2, 1, 0, 3), (3, 0, 3, 9), (5, 1, 10, 20)]);
     }
 }

@@ -71,20 +71,12 @@ pub(crate) struct Gap {
 impl Measurements {
     /// Measures a run by the requests of its clients, the roles of its nodes, and its faults.
     pub fn of(calls: &[Call], roles: &[RoleChange], faults: &[Fault]) -> Measurements {
-        let is_send = |call: &&Call| {
-            ["SendMessage", "Publish"]
-                .iter()
-                .any(|it| call.operation.starts_with(it))
-        };
+        let is_send = |call: &&Call| ["SendMessage", "Publish"].iter().any(|it| call.operation.starts_with(it));
         let sends: Vec<&Call> = calls.iter().filter(is_send).collect();
         let all = Sends::new(&sends);
         let zones: BTreeSet<&String> = sends.iter().map(|send| &send.zone).collect();
         let gaps = zones.into_iter().map(|zone| {
-            let own: Vec<&Call> = sends
-                .iter()
-                .copied()
-                .filter(|send| send.zone == *zone)
-                .collect();
+            let own: Vec<&Call> = sends.iter().copied().filter(|send| send.zone == *zone).collect();
             (zone.clone(), Sends::new(&own).longest_gap())
         });
         let leaders = roles.iter().filter(|change| change.role == Role::Leader);
@@ -96,10 +88,7 @@ impl Measurements {
             gaps: gaps.collect(),
             elections: terms.len().saturating_sub(1) as u64,
             fault_delay: 0,
-            failover: faults
-                .iter()
-                .filter_map(|fault| all.failover(fault, roles))
-                .max(),
+            failover: faults.iter().filter_map(|fault| all.failover(fault, roles)).max(),
             lost: Some(0),
             due: None,
             disturbances: faults.iter().map(|it| (it.from, it.to)).collect(),
@@ -121,21 +110,13 @@ impl Measurements {
 
     /// Adds the figures of these queues until `end`: of all together, of each by its name, and of each tenant.
     pub fn add_queues(&mut self, logs: &BTreeMap<String, MessageLog>, end: u64) {
-        let measure = |logs: &[&MessageLog], tenant| {
-            QueueMeasurements::of(logs, tenant, end, &self.disturbances)
-        };
+        let measure = |logs: &[&MessageLog], tenant| QueueMeasurements::of(logs, tenant, end, &self.disturbances);
         let all: Vec<&MessageLog> = logs.values().collect();
         let messages = all.iter().flat_map(|log| log.messages.values());
         let tenants: BTreeSet<&str> = messages.filter_map(|it| it.tenant.as_deref()).collect();
         self.queue = Some(measure(&all, None));
-        self.queues = logs
-            .iter()
-            .map(|(name, log)| (name.clone(), measure(&[log], None)))
-            .collect();
-        self.tenants = tenants
-            .into_iter()
-            .map(|name| (name.to_owned(), measure(&all, Some(name))))
-            .collect();
+        self.queues = logs.iter().map(|(name, log)| (name.clone(), measure(&[log], None))).collect();
+        self.tenants = tenants.into_iter().map(|name| (name.to_owned(), measure(&all, Some(name)))).collect();
     }
 }
 
@@ -149,18 +130,11 @@ struct Sends {
 impl Sends {
     fn new(sends: &[&Call]) -> Sends {
         let succeeded = sends.iter().filter(|send| send.end == CallEnd::Ok);
-        let mut acknowledged: Vec<(u64, u64)> = succeeded
-            .filter_map(|send| send.to.map(|to| (to, to.saturating_sub(send.from))))
-            .collect();
+        let mut acknowledged: Vec<(u64, u64)> =
+            succeeded.filter_map(|send| send.to.map(|to| (to, to.saturating_sub(send.from)))).collect();
         acknowledged.sort_unstable();
-        let times = sends
-            .iter()
-            .flat_map(|send| send.to.into_iter().chain([send.from]));
-        Sends {
-            from: times.clone().min().unwrap_or_default(),
-            to: times.max().unwrap_or_default(),
-            acknowledged,
-        }
+        let times = sends.iter().flat_map(|send| send.to.into_iter().chain([send.from]));
+        Sends { from: times.clone().min().unwrap_or_default(), to: times.max().unwrap_or_default(), acknowledged }
     }
 
     /// The sends that were acknowledged after `from`, up to and including `to`.
@@ -182,27 +156,18 @@ impl Sends {
         let duration = self.to - self.from;
         let length = duration.div_ceil(MAX_INTERVALS).max(MIN_INTERVAL);
         let starts = (0..duration / length).map(|number| self.from + number * length);
-        starts
-            .map(|from| self.period(from, from + length))
-            .collect()
+        starts.map(|from| self.period(from, from + length)).collect()
     }
 
     /// `None` if the fault did not hit the leader, or if the leader outlasted it. If no send is acknowledged
     /// afterwards, the failover counts until the sends and the fault have ended.
     fn failover(&self, fault: &Fault, roles: &[RoleChange]) -> Option<u64> {
         let elected = roles.iter().filter(|change| change.role == Role::Leader);
-        let old = elected
-            .clone()
-            .filter(|change| change.at <= fault.from)
-            .max_by_key(|change| change.term)?;
-        let new = elected
-            .clone()
-            .find(|change| change.at > fault.from && change.term > old.term)?;
+        let old = elected.clone().filter(|change| change.at <= fault.from).max_by_key(|change| change.term)?;
+        let new = elected.clone().find(|change| change.at > fault.from && change.term > old.term)?;
         // A leader that is killed and restarted at once is replaced after the end of its fault.
         let was_down = roles.iter().any(|it| {
-            it.node == old.node
-                && it.role == Role::Down
-                && (fault.from..=fault.to + MIN_INTERVAL).contains(&it.at)
+            it.node == old.node && it.role == Role::Down && (fault.from..=fault.to + MIN_INTERVAL).contains(&it.at)
         });
         if !fault.nodes.contains(&old.node) || (new.at > fault.to && !was_down) {
             return None;
@@ -214,9 +179,7 @@ impl Sends {
     fn longest_gap(&self) -> Gap {
         let times = self.acknowledged.iter().map(|(at, _)| *at);
         let starts = [self.from].into_iter().chain(times.clone());
-        let gaps = starts
-            .zip(times.chain([self.to]))
-            .map(|(from, to)| Gap { from, to });
+        let gaps = starts.zip(times.chain([self.to])).map(|(from, to)| Gap { from, to });
         gaps.max_by_key(|gap| gap.to - gap.from).unwrap_or_default()
     }
 }

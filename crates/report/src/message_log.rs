@@ -146,10 +146,7 @@ impl MessageLog {
     /// A move task has returned a dead letter as a new message, which continues its job. Returns `false` if the `original`
     /// cannot be that dead letter, because it was deleted.
     pub fn redriven(&mut self, message: impl Hash, original: impl Hash, at: u64) -> bool {
-        let Message {
-            sent, done: None, ..
-        } = *self.message(&original)
-        else {
+        let Message { sent, done: None, .. } = *self.message(&original) else {
             return false;
         };
         self.found_dead(original, at);
@@ -169,9 +166,7 @@ impl MessageLog {
 
     /// Whether the send of a message is known.
     pub fn knows(&self, message: impl Hash) -> bool {
-        self.messages
-            .get(&key(message))
-            .is_some_and(|it| it.sent.is_some())
+        self.messages.get(&key(message)).is_some_and(|it| it.sent.is_some())
     }
 
     /// The number of messages that are still in the queue.

@@ -15,22 +15,14 @@ const MAX_KINDS: usize = 4;
 impl Timeline {
     /// The sentences with which a report opens.
     pub fn opening(&self) -> [String; 3] {
-        [
-            self.cause() + &self.surprises(),
-            effect(&self.measurements),
-            self.outcome(),
-        ]
+        [self.cause() + &self.surprises(), effect(&self.measurements), self.outcome()]
     }
 
     fn cause(&self) -> String {
         let times = self.measurements.disturbances.iter();
         let from = times.clone().map(|(from, _)| *from).min();
         let Some((from, to)) = from.zip(times.clone().map(|(_, to)| *to).max()) else {
-            let verb = if self.faults.is_empty() {
-                "injected"
-            } else {
-                "planned"
-            };
+            let verb = if self.faults.is_empty() { "injected" } else { "planned" };
             return format!("No fault was {verb}.");
         };
         let planned: Vec<&Fault> = self.planned_faults().collect();
@@ -42,20 +34,13 @@ impl Timeline {
         };
         let bursts = (bursts > 0).then(|| count(bursts, "burst") + " of jobs");
         let all: Vec<String> = faults.into_iter().chain(bursts).collect();
-        format!(
-            "From {} to {}, the run had {}.",
-            time(from),
-            time(to),
-            all.join(" and ")
-        )
+        format!("From {} to {}, the run had {}.", time(from), time(to), all.join(" and "))
     }
 
     /// A further sentence, if the run had faults outside of its plan.
     fn surprises(&self) -> String {
         let all = self.faults.iter().filter(|it| it.number.is_none());
-        let all: Vec<String> = all
-            .map(|it| format!("{} at {}", self.describe(it), time(it.from)))
-            .collect();
+        let all: Vec<String> = all.map(|it| format!("{} at {}", self.describe(it), time(it.from))).collect();
         if all.is_empty() {
             return String::new();
         }
@@ -73,14 +58,12 @@ impl Timeline {
 
     fn outcome(&self) -> String {
         let run = &self.measurements;
-        let Some((queue, backlog)) = run.queue.as_ref().and_then(|it| Some((it, it.backlog?)))
-        else {
+        let Some((queue, backlog)) = run.queue.as_ref().and_then(|it| Some((it, it.backlog?))) else {
             let elections = count(run.elections, "election");
             return match run.failover {
-                Some(took) => format!(
-                    "The cluster held {elections}, and served again within {}.",
-                    duration(millis(took))
-                ),
+                Some(took) => {
+                    format!("The cluster held {elections}, and served again within {}.", duration(millis(took)))
+                }
                 None => format!("The cluster held {elections}."),
             };
         };
@@ -94,10 +77,7 @@ impl Timeline {
         };
         match backlog.recovery {
             Recovery::After(0) => "The backlog was normal when that was over.".to_owned(),
-            Recovery::After(took) => format!(
-                "The backlog was normal again {} after that was over.",
-                time(took)
-            ),
+            Recovery::After(took) => format!("The backlog was normal again {} after that was over.", time(took)),
             Recovery::Never => format!("The backlog did not return to normal: {left}."),
             Recovery::Unknown => {
                 format!("With {}, {left}.", count(queue.total.dead, "dead letter"))
@@ -115,11 +95,7 @@ fn effect(run: &Measurements) -> String {
         }
         (Some(share), Some(gap)) => {
             // While all are in time, a gap is only the pause between two sends.
-            let gaps = if share < 100.0 {
-                format!(", with gaps of up to {gap}")
-            } else {
-                String::new()
-            };
+            let gaps = if share < 100.0 { format!(", with gaps of up to {gap}") } else { String::new() };
             let share = AVAILABILITY.with_unit(Some(share));
             format!("{share} of the sends were acknowledged in time{gaps}")
         }
@@ -129,46 +105,26 @@ fn effect(run: &Measurements) -> String {
         .as_ref()
         .and_then(|it| it.backlog)
         .filter(|it| it.peak > 0)
-        .map(|it| {
-            format!(
-                "; the backlog reached {} after {}",
-                count(it.peak, "message"),
-                time(it.peak_at)
-            )
-        });
+        .map(|it| format!("; the backlog reached {} after {}", count(it.peak, "message"), time(it.peak_at)));
     let repeated = REPEATED.of(run).filter(|share| *share > 0.0);
-    let repeated =
-        repeated.map(|it| format!("; {}% of the deliveries repeated a job", rounded(Some(it))));
+    let repeated = repeated.map(|it| format!("; {}% of the deliveries repeated a job", rounded(Some(it))));
     let dead = DEAD_SHARE.of(run).filter(|share| *share > 0.0);
-    let dead = dead.map(|it| {
-        format!(
-            "; {}% of the messages became dead letters",
-            rounded(Some(it))
-        )
-    });
+    let dead = dead.map(|it| format!("; {}% of the messages became dead letters", rounded(Some(it))));
     let waits = divisions(&[run].into_iter());
-    let waits = waits
-        .iter()
-        .filter_map(|(_, parts)| longest_wait(run, parts));
+    let waits = waits.iter().filter_map(|(_, parts)| longest_wait(run, parts));
     let parts = [Some(sends), backlog, repeated, dead].into_iter().flatten();
     parts.chain([".".to_owned()]).chain(waits).collect()
 }
 
 /// A sentence about the queue or tenant that has waited longest, and about the others.
 fn longest_wait(run: &Measurements, parts: &[Part<'_>]) -> Option<String> {
-    let waits = parts
-        .iter()
-        .filter_map(|it| Some((run.messages_of(Some(*it))?.wait_mean?, *it)));
+    let waits = parts.iter().filter_map(|it| Some((run.messages_of(Some(*it))?.wait_mean?, *it)));
     let mut waits: Vec<_> = waits.collect();
     waits.sort_unstable();
     let [.., (next, other), (longest, Part(kind, name))] = waits[..] else {
         return None;
     };
-    let others = if waits.len() == 2 {
-        format!("of {}", other.1)
-    } else {
-        "of each other one at most".to_owned()
-    };
+    let others = if waits.len() == 2 { format!("of {}", other.1) } else { "of each other one at most".to_owned() };
     Some(format!(
         " The messages of the {} {name} waited {} on average, and those {others} {}.",
         kind.name(),

@@ -117,25 +117,11 @@ impl<'t> Packed<'t> {
                 rpc_kinds.push(&rpc.kind);
                 rpc_kinds.len() - 1
             });
-            (
-                rpc.from,
-                rpc.to,
-                kind,
-                rpc.sent,
-                rpc.received,
-                rpc.words.as_str(),
-            )
+            (rpc.from, rpc.to, kind, rpc.sent, rpc.received, rpc.words.as_str())
         });
         let rpc_rows = rpc_rows.collect();
         let progress_rows = timeline.progress.iter().map(|progress| {
-            let Progress {
-                at,
-                node,
-                last,
-                committed,
-                applied,
-                durable: _,
-            } = *progress;
+            let Progress { at, node, last, committed, applied, durable: _ } = *progress;
             // A follower that lags may know the leader's commit index, but commits only what it has.
             [at, node as u64, last, committed.min(last), applied]
         });
@@ -145,11 +131,7 @@ impl<'t> Packed<'t> {
             rpc_kinds,
             rpc_rows,
             progress_rows: progress_rows.collect(),
-            rest: Timeline {
-                rpcs: Vec::new(),
-                progress: Vec::new(),
-                ..timeline.clone()
-            },
+            rest: Timeline { rpcs: Vec::new(), progress: Vec::new(), ..timeline.clone() },
         }
     }
 }

@@ -40,10 +40,7 @@ impl<'n> Part<'n> {
     /// Splits a path such as `queues.billing.backlog_peak` into its part, if it has one, and the key of its figure.
     pub fn split(path: &'n str) -> (Option<Part<'n>>, &'n str) {
         let with_part = PartKind::ALL.into_iter().find_map(|kind| {
-            let (name, key) = path
-                .strip_prefix(kind.name())?
-                .strip_prefix("s.")?
-                .rsplit_once('.')?;
+            let (name, key) = path.strip_prefix(kind.name())?.strip_prefix("s.")?.rsplit_once('.')?;
             Some((Some(Part(kind, name)), key))
         });
         with_part.unwrap_or((None, path))
@@ -73,28 +70,15 @@ impl Measurements {
 }
 
 /// The parts of these runs, for each kind that has several. A single one has the figures of the whole.
-pub(crate) fn divisions<'m>(
-    runs: &(impl Iterator<Item = &'m Measurements> + Clone),
-) -> Vec<(PartKind, Vec<Part<'m>>)> {
+pub(crate) fn divisions<'m>(runs: &(impl Iterator<Item = &'m Measurements> + Clone)) -> Vec<(PartKind, Vec<Part<'m>>)> {
     let division = |kind| {
-        let names: BTreeSet<&String> = runs
-            .clone()
-            .flat_map(|run| run.parts_of(kind).keys())
-            .collect();
-        (names.len() > 1).then(|| {
-            (
-                kind,
-                names.into_iter().map(|name| Part(kind, name)).collect(),
-            )
-        })
+        let names: BTreeSet<&String> = runs.clone().flat_map(|run| run.parts_of(kind).keys()).collect();
+        (names.len() > 1).then(|| (kind, names.into_iter().map(|name| Part(kind, name)).collect()))
     };
     PartKind::ALL.into_iter().filter_map(division).collect()
 }
 
 /// The same parts in one list.
 pub(crate) fn parts<'m>(runs: &(impl Iterator<Item = &'m Measurements> + Clone)) -> Vec<Part<'m>> {
-    divisions(runs)
-        .into_iter()
-        .flat_map(|(_, parts)| parts)
-        .collect()
+    divisions(runs).into_iter().flat_map(|(_, parts)| parts).collect()
 }

@@ -99,12 +99,7 @@ struct Job {
 
 impl QueueMeasurements {
     /// Measures the messages of these queues until `end`: all of them, or those of a tenant.
-    pub(crate) fn of(
-        logs: &[&MessageLog],
-        tenant: Option<&str>,
-        end: u64,
-        disturbances: &[(u64, u64)],
-    ) -> Self {
+    pub(crate) fn of(logs: &[&MessageLog], tenant: Option<&str>, end: u64, disturbances: &[(u64, u64)]) -> Self {
         let is_in_time = |it: &Message| it.stored.is_some_and(|at| at <= end);
         // A job is not done either if none of its sends was stored.
         let is_sent = |it: &Message| it.sent.is_some_and(|(_, at)| at <= end);
@@ -113,11 +108,7 @@ impl QueueMeasurements {
         };
         let of_queues = logs.iter().map(|log| log.messages.iter().filter(is_wanted));
         let jobs: Vec<Job> = of_queues.clone().flat_map(jobs).collect();
-        let messages: Vec<&Message> = of_queues
-            .flatten()
-            .map(|(_, it)| it)
-            .filter(|it| is_in_time(it))
-            .collect();
+        let messages: Vec<&Message> = of_queues.flatten().map(|(_, it)| it).filter(|it| is_in_time(it)).collect();
         let sizes = sizes(&messages, end);
         let interval = |from, to| Interval::of(&messages, &jobs, &sizes, (from, to));
         let length = end.div_ceil(MAX_INTERVALS).max(MIN_INTERVAL);
@@ -125,37 +116,27 @@ impl QueueMeasurements {
         // A message that still waits counts with its age, or the figures would hide the worst ones.
         let until_end = |at: Option<u64>| at.map_or(end, |at| at.min(end));
         let knows_times = total.deliveries > 0 && jobs.iter().all(|job| job.sent.is_some());
-        let waits = messages.iter().filter(|_| knows_times).filter_map(|it| {
-            Some(until_end(it.deliveries.first().copied()).saturating_sub(it.stored?))
-        });
-        let wanted = jobs
+        let waits = messages
             .iter()
-            .filter(|job| knows_times && (job.done.is_some() || !job.is_dead));
+            .filter(|_| knows_times)
+            .filter_map(|it| Some(until_end(it.deliveries.first().copied()).saturating_sub(it.stored?)));
+        let wanted = jobs.iter().filter(|job| knows_times && (job.done.is_some() || !job.is_dead));
         let times = wanted.filter_map(|job| Some(until_end(job.done).saturating_sub(job.sent?)));
         let mut times: Vec<u64> = times.collect();
         times.sort_unstable();
-        let sees_all =
-            logs.iter().all(|it| !it.is_incomplete) && messages.iter().all(|it| it.sent.is_some());
+        let sees_all = logs.iter().all(|it| !it.is_incomplete) && messages.iter().all(|it| it.sent.is_some());
         QueueMeasurements {
             total,
-            intervals: (0..end / length)
-                .map(|number| interval(number * length, (number + 1) * length))
-                .collect(),
+            intervals: (0..end / length).map(|number| interval(number * length, (number + 1) * length)).collect(),
             backlog: sees_all.then(|| Backlog::of(&messages, &sizes, end, disturbances)),
-            growth: sees_all
-                .then(|| Growth::of(&sizes, messages.iter().filter_map(|it| stay(it)), end)),
+            growth: sees_all.then(|| Growth::of(&sizes, messages.iter().filter_map(|it| stay(it)), end)),
             wait_mean: waits.clone().sum::<u64>().checked_div(waits.count() as u64),
             done_p50: percentile(&times, 50),
             done_p99: percentile(&times, 99),
             done_mean: times.iter().sum::<u64>().checked_div(times.len() as u64),
-            workers: logs
-                .iter()
-                .filter_map(|it| it.workers)
-                .filter(|_| tenant.is_none())
-                .reduce(|one, other| WorkerTime {
-                    busy: one.busy + other.busy,
-                    available: one.available + other.available,
-                }),
+            workers: logs.iter().filter_map(|it| it.workers).filter(|_| tenant.is_none()).reduce(|one, other| {
+                WorkerTime { busy: one.busy + other.busy, available: one.available + other.available }
+            }),
         }
     }
 }
@@ -164,9 +145,7 @@ fn jobs<'m>(messages: impl Iterator<Item = (&'m u64, &'m Message)>) -> Vec<Job> 
     let earlier = |one: Option<u64>, other| one.into_iter().chain(other).min();
     let mut jobs: BTreeMap<u64, Job> = BTreeMap::new();
     for (key, message) in messages {
-        let job = jobs
-            .entry(message.sent.map_or(*key, |(job, _)| job))
-            .or_default();
+        let job = jobs.entry(message.sent.map_or(*key, |(job, _)| job)).or_default();
         job.sent = earlier(job.sent, message.sent.map(|(_, at)| at));
         job.done = earlier(job.done, message.done);
         job.is_dead |= message.is_dead;
@@ -178,43 +157,28 @@ fn jobs<'m>(messages: impl Iterator<Item = (&'m u64, &'m Message)>) -> Vec<Job> 
 
 impl Interval {
     /// The time after `from`, up to and including `to`.
-    fn of(
-        messages: &[&Message],
-        jobs: &[Job],
-        sizes: &[(u64, u64)],
-        (from, to): (u64, u64),
-    ) -> Interval {
+    fn of(messages: &[&Message], jobs: &[Job], sizes: &[(u64, u64)], (from, to): (u64, u64)) -> Interval {
         let is_within = |at: &u64| (from == 0 || *at > from) && *at <= to;
         let has_left = |it: &Message| it.left.is_some_and(|at| at <= to);
         let queued = messages.iter().filter(|it| !has_left(it));
         let ages = queued.filter_map(|it| to.checked_sub(it.stored?));
-        let done = jobs
-            .iter()
-            .filter(|job| job.done.is_some_and(|at| is_within(&at)));
-        let times = done
-            .clone()
-            .filter_map(|job| job.done?.checked_sub(job.sent?));
+        let done = jobs.iter().filter(|job| job.done.is_some_and(|at| is_within(&at)));
+        let times = done.clone().filter_map(|job| job.done?.checked_sub(job.sent?));
         let mut times: Vec<u64> = times.collect();
         times.sort_unstable();
         let deliveries = |skipped| {
-            let all = jobs
-                .iter()
-                .flat_map(|job| job.deliveries.iter().skip(skipped));
+            let all = jobs.iter().flat_map(|job| job.deliveries.iter().skip(skipped));
             all.filter(|at| is_within(at)).count() as u64
         };
         let stays = messages.iter().filter_map(|it| stay(it));
-        let highest_ages = stays
-            .filter(|(_, left)| *left >= from)
-            .map(|(stored, left)| left.min(to).saturating_sub(stored));
+        let highest_ages =
+            stays.filter(|(_, left)| *left >= from).map(|(stored, left)| left.min(to).saturating_sub(stored));
         Interval {
             from,
             to,
             backlog: ages.clone().count() as u64,
             oldest: ages.max().unwrap_or(0),
-            dead: messages
-                .iter()
-                .filter(|it| it.is_dead && has_left(it))
-                .count() as u64,
+            dead: messages.iter().filter(|it| it.is_dead && has_left(it)).count() as u64,
             backlog_peak: highest(&sizes[current(sizes, from)..=current(sizes, to)]).1,
             oldest_peak: highest_ages.max().unwrap_or(0),
             done: done.count() as u64,
@@ -227,21 +191,10 @@ impl Interval {
 }
 
 impl Backlog {
-    fn of(
-        messages: &[&Message],
-        sizes: &[(u64, u64)],
-        end: u64,
-        disturbances: &[(u64, u64)],
-    ) -> Backlog {
-        let ages = messages
-            .iter()
-            .filter_map(|it| stay(it))
-            .map(|(from, to)| to.min(end) - from);
+    fn of(messages: &[&Message], sizes: &[(u64, u64)], end: u64, disturbances: &[(u64, u64)]) -> Backlog {
+        let ages = messages.iter().filter_map(|it| stay(it)).map(|(from, to)| to.min(end) - from);
         let (peak_at, peak) = highest(sizes);
-        let queued = messages
-            .iter()
-            .filter_map(|it| stay(it))
-            .filter(|(_, left)| *left > end);
+        let queued = messages.iter().filter_map(|it| stay(it)).filter(|(_, left)| *left > end);
         let oldest_queued = queued.map(|(stored, _)| stored).min().unwrap_or(u64::MAX);
         let settled = messages.iter().filter(|it| it.stored < Some(oldest_queued));
         Backlog {
@@ -250,10 +203,7 @@ impl Backlog {
             oldest: ages.clone().max().unwrap_or(0),
             recovery: recovery(sizes, end, disturbances).unwrap_or_default(),
             queued_for: Some(ages.sum()),
-            settled: (
-                settled.clone().count() as u64,
-                settled.filter(|it| it.is_dead).count() as u64,
-            ),
+            settled: (settled.clone().count() as u64, settled.filter(|it| it.is_dead).count() as u64),
         }
     }
 }
@@ -301,9 +251,7 @@ fn recovery(sizes: &[(u64, u64)], end: u64, disturbances: &[(u64, u64)]) -> Opti
         (at, peak) if peak > 2 * normal => at.max(ended),
         _ => ended,
     };
-    let calm = sizes[current(from)..]
-        .iter()
-        .find(|(_, size)| *size <= normal);
+    let calm = sizes[current(from)..].iter().find(|(_, size)| *size <= normal);
     match calm {
         // A fault that lasts to the end can keep the backlog small as well.
         Some((at, _)) => (ended < end).then(|| Recovery::After(at.saturating_sub(ended))),

@@ -25,15 +25,9 @@ pub(crate) const QUEUE: [Figure; 14] = [
 
 /// The same figures as a report groups them.
 pub(crate) const GROUPS: [(&str, &[Figure]); 3] = [
-    (
-        "Backlog",
-        &[BACKLOG_PEAK, BACKLOG_MEAN, BACKLOG_END, OLDEST, RECOVERY],
-    ),
+    ("Backlog", &[BACKLOG_PEAK, BACKLOG_MEAN, BACKLOG_END, OLDEST, RECOVERY]),
     ("Time of a job", &[WAIT, DONE_MEAN, DONE_P50, DONE_P99]),
-    (
-        "Work",
-        &[DONE_RATE, UTILISATION, REPEATED, DEAD_LETTERS, DEAD_SHARE],
-    ),
+    ("Work", &[DONE_RATE, UTILISATION, REPEATED, DEAD_LETTERS, DEAD_SHARE]),
 ];
 
 /// Those that tell queues or tenants apart at a glance.
@@ -118,11 +112,7 @@ const DONE_MEAN: Figure = Figure {
 pub(crate) const DEAD_SHARE: Figure = Figure {
     key: "dead_letters_percent",
     title: "Share of dead letters, %",
-    source: Source::Queue(|queue| {
-        queue
-            .backlog
-            .and_then(|it| percent(it.settled.1, it.settled.0))
-    }),
+    source: Source::Queue(|queue| queue.backlog.and_then(|it| percent(it.settled.1, it.settled.0))),
 };
 
 const UTILISATION: Figure = Figure {
@@ -149,21 +139,12 @@ pub(crate) fn json(queue: &QueueMeasurements) -> Map<String, Value> {
         Source::Queue(value) => value(queue),
         Source::Run(_) => None,
     };
-    let mut all: Map<_, _> = QUEUE
-        .iter()
-        .map(|it| (it.key.to_owned(), json!(value(it))))
-        .collect();
-    all.insert(
-        "recovered".to_owned(),
-        json!(value(&RECOVERY).map(f64::is_finite)),
-    );
+    let mut all: Map<_, _> = QUEUE.iter().map(|it| (it.key.to_owned(), json!(value(it)))).collect();
+    all.insert("recovered".to_owned(), json!(value(&RECOVERY).map(f64::is_finite)));
     // Typed languages read counts into integers, which cannot be written as `1.0`.
     if let Some(backlog) = queue.backlog {
-        let counts = [
-            (BACKLOG_PEAK, backlog.peak),
-            (BACKLOG_END, queue.total.backlog),
-            (DEAD_LETTERS, queue.total.dead),
-        ];
+        let counts =
+            [(BACKLOG_PEAK, backlog.peak), (BACKLOG_END, queue.total.backlog), (DEAD_LETTERS, queue.total.dead)];
         all.extend(counts.map(|(it, count)| (it.key.to_owned(), count.into())));
     }
     all

@@ -19,16 +19,11 @@ const MAX_OPENING_ROWS: usize = 6;
 pub(crate) fn opening(run: &Timeline) -> String {
     let measurements = &run.measurements;
     // That in which a part has waited longest: a slow queue hides the differences between tenants, and the reverse.
-    let longest_wait = |parts: &[Part<'_>]| {
-        parts
-            .iter()
-            .filter_map(|it| measurements.messages_of(Some(*it))?.wait_mean)
-            .max()
-    };
+    let longest_wait =
+        |parts: &[Part<'_>]| parts.iter().filter_map(|it| measurements.messages_of(Some(*it))?.wait_mean).max();
     let divisions = divisions(&[measurements].into_iter()).into_iter();
-    let division = divisions
-        .filter(|(_, parts)| parts.len() <= MAX_OPENING_ROWS)
-        .max_by_key(|(_, parts)| longest_wait(parts));
+    let division =
+        divisions.filter(|(_, parts)| parts.len() <= MAX_OPENING_ROWS).max_by_key(|(_, parts)| longest_wait(parts));
     let (series, parts) = match &division {
         // The backlog of a quiet tenant is small however long it waits.
         Some((PartKind::Tenant, parts)) => (AGE, parts.iter().copied().map(Some).collect()),
@@ -36,8 +31,7 @@ pub(crate) fn opening(run: &Timeline) -> String {
         None if BACKLOG.points(measurements, None).is_empty() => (SENDS, vec![None]),
         None => (BACKLOG, vec![None]),
     };
-    let table =
-        division.map(|(kind, parts)| by_part(measurements, kind, &parts, &MAIN, "Main figures"));
+    let table = division.map(|(kind, parts)| by_part(measurements, kind, &parts, &MAIN, "Main figures"));
     format!(
         "<div><p class=\"lead\">{}</p>\n{}</div>{}",
         escaped(&run.opening().join(" ")),
@@ -54,14 +48,8 @@ pub(crate) fn queues(run: &Timeline) -> String {
     }
     let divisions = divisions(&[measurements].into_iter());
     let groups = GROUPS.map(|(title, figures)| {
-        let tables = divisions
-            .iter()
-            .map(|(kind, parts)| by_part(measurements, *kind, parts, figures, title));
-        format!(
-            "<h3>{title}</h3>\n{}{}",
-            facts(measurements, figures),
-            tables.collect::<String>()
-        )
+        let tables = divisions.iter().map(|(kind, parts)| by_part(measurements, *kind, parts, figures, title));
+        format!("<h3>{title}</h3>\n{}{}", facts(measurements, figures), tables.collect::<String>())
     });
     groups.concat() + &plots(&of_queues(run, &[run]))
 }
@@ -72,18 +60,11 @@ pub(crate) fn clients(run: &Timeline) -> String {
     figures.retain(|it| !it.is_of_queue() && !is_of_cluster(it));
     let by_zone = of_zones(&figures);
     let rows = measurements.gaps.keys().map(|zone| {
-        let cells = by_zone
-            .iter()
-            .map(|it| it.overall.with_unit((it.value)(measurements, zone)));
+        let cells = by_zone.iter().map(|it| it.overall.with_unit((it.value)(measurements, zone)));
         [zone.clone()].into_iter().chain(cells).collect()
     });
-    let table = Table {
-        header: header("Zone", by_zone.iter().map(|it| &it.overall)),
-        rows: rows.collect(),
-    };
-    facts(measurements, &figures)
-        + &table.html("Figures by zone", &[])
-        + &plots(&of_sends(run, &[run]))
+    let table = Table { header: header("Zone", by_zone.iter().map(|it| &it.overall)), rows: rows.collect() };
+    facts(measurements, &figures) + &table.html("Figures by zone", &[]) + &plots(&of_sends(run, &[run]))
 }
 
 pub(crate) fn cluster(run: &Timeline) -> String {
@@ -93,60 +74,33 @@ pub(crate) fn cluster(run: &Timeline) -> String {
 }
 
 fn is_of_cluster(figure: &Figure) -> bool {
-    RARE.iter()
-        .chain([&ELECTIONS])
-        .any(|it| it.key == figure.key)
+    RARE.iter().chain([&ELECTIONS]).any(|it| it.key == figure.key)
 }
 
 fn facts(run: &Measurements, figures: &[Figure]) -> String {
     let facts = figures.iter().filter_map(|figure| {
-        let (name, value) = (
-            figure.name_and_unit().0,
-            figure.with_unit(Some(figure.of(run)?)),
-        );
+        let (name, value) = (figure.name_and_unit().0, figure.with_unit(Some(figure.of(run)?)));
         Some(format!("<div><dt>{name}</dt><dd>{value}</dd></div>"))
     });
     format!("<dl class=\"facts\">{}</dl>\n", facts.collect::<String>())
 }
 
 /// A table with a row for each part, and a column for each of these figures that any has.
-fn by_part(
-    run: &Measurements,
-    kind: PartKind,
-    parts: &[Part<'_>],
-    figures: &[Figure],
-    title: &str,
-) -> String {
-    let figures = figures.iter().filter(|it| {
-        parts
-            .iter()
-            .any(|part| it.of_part(run, Some(*part)).is_some())
-    });
+fn by_part(run: &Measurements, kind: PartKind, parts: &[Part<'_>], figures: &[Figure], title: &str) -> String {
+    let figures = figures.iter().filter(|it| parts.iter().any(|part| it.of_part(run, Some(*part)).is_some()));
     let rows = parts.iter().map(|part| {
-        let cells = figures
-            .clone()
-            .map(|it| it.with_unit(it.of_part(run, Some(*part))));
+        let cells = figures.clone().map(|it| it.with_unit(it.of_part(run, Some(*part))));
         [part.1.to_owned()].into_iter().chain(cells).collect()
     });
-    let table = Table {
-        rows: rows.collect(),
-        header: header(kind.title(), figures),
-    };
+    let table = Table { rows: rows.collect(), header: header(kind.title(), figures) };
     table.html(&format!("{title} by {}", kind.name()), &[])
 }
 
 fn header<'f>(first: &str, figures: impl Iterator<Item = &'f Figure>) -> Vec<String> {
     let names = figures.map(|it| it.name_and_unit().0);
-    [first]
-        .into_iter()
-        .chain(names)
-        .map(str::to_owned)
-        .collect()
+    [first].into_iter().chain(names).map(str::to_owned).collect()
 }
 
 fn plots(charts: &[Chart]) -> String {
-    format!(
-        "<div class=\"plots\">{}</div>",
-        charts.iter().map(Chart::element).collect::<String>()
-    )
+    format!("<div class=\"plots\">{}</div>", charts.iter().map(Chart::element).collect::<String>())
 }

@@ -27,35 +27,22 @@ enum Course {
 impl Series {
     /// A value at each second of the run or of its part, or NaN where nothing was measured.
     pub(crate) fn points(&self, run: &Measurements, part: Option<Part<'_>>) -> Vec<(f64, f64)> {
-        let point = |from: u64, to, value: Option<f64>| {
-            (seconds(from.midpoint(to)), value.unwrap_or(f64::NAN))
-        };
+        let point = |from: u64, to, value: Option<f64>| (seconds(from.midpoint(to)), value.unwrap_or(f64::NAN));
         let queue = run.messages_of(part).into_iter();
         match self.course {
-            Course::Sends(value) => run
-                .intervals
-                .iter()
-                .map(|it| point(it.from, it.to, value(it)))
-                .collect(),
-            Course::Work(value) => queue
-                .flat_map(|it| &it.intervals)
-                .map(|it| point(it.from, it.to, value(it)))
-                .collect(),
+            Course::Sends(value) => run.intervals.iter().map(|it| point(it.from, it.to, value(it))).collect(),
+            Course::Work(value) => {
+                queue.flat_map(|it| &it.intervals).map(|it| point(it.from, it.to, value(it))).collect()
+            }
             Course::Backlog(value) => {
-                let intervals = queue
-                    .filter(|it| it.backlog.is_some())
-                    .flat_map(|it| &it.intervals);
+                let intervals = queue.filter(|it| it.backlog.is_some()).flat_map(|it| &it.intervals);
                 intervals.map(|it| (seconds(it.to), value(it))).collect()
             }
         }
     }
 
     pub(crate) fn curve(&self, name: &str, run: &Measurements, part: Option<Part<'_>>) -> Curve {
-        Curve {
-            name: name.to_owned(),
-            points: self.points(run, part),
-            bars: Vec::new(),
-        }
+        Curve { name: name.to_owned(), points: self.points(run, part), bars: Vec::new() }
     }
 
     pub(crate) fn is_of_queue(&self) -> bool {
@@ -64,34 +51,16 @@ impl Series {
 
     /// Its key, and by how much its values are smaller than those of that figure.
     pub(crate) fn scale(&self) -> (&'static str, f64) {
-        (
-            self.key,
-            if self.title.ends_with(", s") {
-                1e3
-            } else {
-                1.0
-            },
-        )
+        (self.key, if self.title.ends_with(", s") { 1e3 } else { 1.0 })
     }
 }
 
-pub(crate) const SENDS: Series = Series {
-    key: "sends_per_second",
-    title: "Sends per second",
-    course: Course::Sends(Period::rate),
-};
+pub(crate) const SENDS: Series =
+    Series { key: "sends_per_second", title: "Sends per second", course: Course::Sends(Period::rate) };
 
 pub(crate) const LATENCIES: [Series; 2] = [
-    Series {
-        key: "p50_millis",
-        title: "Median latency, ms",
-        course: Course::Sends(|it| it.p50.map(millis)),
-    },
-    Series {
-        key: "p99_millis",
-        title: "p99 latency, ms",
-        course: Course::Sends(|it| it.p99.map(millis)),
-    },
+    Series { key: "p50_millis", title: "Median latency, ms", course: Course::Sends(|it| it.p50.map(millis)) },
+    Series { key: "p99_millis", title: "p99 latency, ms", course: Course::Sends(|it| it.p99.map(millis)) },
 ];
 
 /// This one and the next show the highest value of each interval, so that they reach the figure.
@@ -107,11 +76,8 @@ pub(crate) const AGE: Series = Series {
     course: Course::Backlog(|it| seconds(it.oldest_peak.max(it.oldest))),
 };
 
-const DEAD_LETTERS: Series = Series {
-    key: "dead_letters",
-    title: "Dead letters so far",
-    course: Course::Backlog(|it| float(it.dead)),
-};
+const DEAD_LETTERS: Series =
+    Series { key: "dead_letters", title: "Dead letters so far", course: Course::Backlog(|it| float(it.dead)) };
 
 pub(crate) const OF_QUEUE: [Series; 7] = [
     BACKLOG,
@@ -126,11 +92,7 @@ pub(crate) const OF_QUEUE: [Series; 7] = [
         title: "p99 from send to done, s",
         course: Course::Work(|it| it.done_p99.map(seconds)),
     },
-    Series {
-        key: "done_per_second",
-        title: "Jobs done per second",
-        course: Course::Work(Interval::done_rate),
-    },
+    Series { key: "done_per_second", title: "Jobs done per second", course: Course::Work(Interval::done_rate) },
     Series {
         key: "repeated_percent",
         title: "Repeated deliveries, %",
@@ -151,7 +113,5 @@ pub fn series_keys() -> impl Iterator<Item = &'static str> {
 /// The times of the faults and bursts of a run, in seconds.
 pub(crate) fn shaded(run: &Measurements) -> Vec<(f64, f64)> {
     let times = run.disturbances.iter();
-    times
-        .map(|(from, to)| (seconds(*from), seconds(*to)))
-        .collect()
+    times.map(|(from, to)| (seconds(*from), seconds(*to))).collect()
 }

@@ -112,10 +112,7 @@ impl Sweep {
         if self.figures.is_empty() {
             return shown(&self.measurements());
         }
-        self.figures
-            .iter()
-            .filter_map(|key| Figure::named(key))
-            .collect()
+        self.figures.iter().filter_map(|key| Figure::named(key)).collect()
     }
 
     fn zones(&self) -> BTreeSet<&str> {
@@ -129,8 +126,7 @@ impl Sweep {
             run.measurements.summary()
         } else {
             let chosen = self.shown().into_iter();
-            let chosen =
-                chosen.map(|it| format!("{} {}", it.key, rounded(it.of(&run.measurements))));
+            let chosen = chosen.map(|it| format!("{} {}", it.key, rounded(it.of(&run.measurements))));
             chosen.collect::<Vec<_>>().join(", ")
         };
         format!("{}: {}; {figures}", settings.join(", "), run.result())
@@ -140,16 +136,11 @@ impl Sweep {
     pub fn table(&self) -> Table {
         let figures = self.shown();
         let rows = self.distinct(|run| &run.values).into_iter().map(|values| {
-            let cells = figures
-                .iter()
-                .map(|it| self.cell(&|run| it.of(run), values));
+            let cells = figures.iter().map(|it| self.cell(&|run| it.of(run), values));
             values.iter().cloned().chain(cells).collect()
         });
         let titles = figures.iter().map(|figure| figure.title.to_owned());
-        Table {
-            header: self.keys.iter().cloned().chain(titles).collect(),
-            rows: rows.collect(),
-        }
+        Table { header: self.keys.iter().cloned().chain(titles).collect(), rows: rows.collect() }
     }
 
     /// The same with a row for each queue, each tenant and each zone, if these have any of the figures. Each table has a name.
@@ -159,14 +150,12 @@ impl Sweep {
         figures.retain(Figure::is_of_queue);
         for (kind, parts) in divisions(&self.measurements()) {
             let names = parts.iter().map(|it| it.1).collect();
-            let value = |run: &Measurements, name: &str, column: usize| {
-                figures[column].of_part(run, Some(Part(kind, name)))
-            };
+            let value =
+                |run: &Measurements, name: &str, column: usize| figures[column].of_part(run, Some(Part(kind, name)));
             tables.extend(self.table_by(kind.title(), &names, &figures, &value));
         }
         let figures: Vec<Figure> = of_zones.iter().map(|it| it.overall).collect();
-        let value =
-            |run: &Measurements, zone: &str, column: usize| (of_zones[column].value)(run, zone);
+        let value = |run: &Measurements, zone: &str, column: usize| (of_zones[column].value)(run, zone);
         tables.extend(self.table_by("Zone", &self.zones(), &figures, &value));
         tables
     }
@@ -182,8 +171,7 @@ impl Sweep {
         let mut rows = Vec::new();
         for values in self.distinct(|run| &run.values) {
             for name in names {
-                let cells = (0..figures.len())
-                    .map(|column| self.cell(&|run| value(run, name, column), values));
+                let cells = (0..figures.len()).map(|column| self.cell(&|run| value(run, name, column), values));
                 let cells: Vec<String> = cells.collect();
                 if cells.iter().any(|it| *it != rounded(None)) {
                     rows.push([&values[..], &[(*name).to_owned()], &cells].concat());
@@ -191,18 +179,8 @@ impl Sweep {
             }
         }
         let titles = [title].into_iter().chain(figures.iter().map(|it| it.title));
-        let header = self
-            .keys
-            .iter()
-            .cloned()
-            .chain(titles.map(str::to_owned))
-            .collect();
-        (!rows.is_empty()).then(|| {
-            (
-                format!("By {}", title.to_lowercase()),
-                Table { header, rows },
-            )
-        })
+        let header = self.keys.iter().cloned().chain(titles.map(str::to_owned)).collect();
+        (!rows.is_empty()).then(|| (format!("By {}", title.to_lowercase()), Table { header, rows }))
     }
 
     /// The median of the runs with these values, with the range if they differ.
@@ -210,14 +188,8 @@ impl Sweep {
         let Some(spread) = Spread::of(self.values(value, |run| run.values == values)) else {
             return rounded(None);
         };
-        let [least, median, most] = [spread.least, spread.median, spread.most]
-            .map(Some)
-            .map(rounded);
-        if least == most {
-            median
-        } else {
-            format!("{median} ({least}–{most})")
-        }
+        let [least, median, most] = [spread.least, spread.median, spread.most].map(Some).map(rounded);
+        if least == most { median } else { format!("{median} ({least}–{most})") }
     }
 
     /// The warnings of the runs, each once, the most frequent first.
@@ -231,11 +203,7 @@ impl Sweep {
         let (all, rest) = (self.runs.len(), counts.len().saturating_sub(MAX_WARNINGS));
         let shown = counts.iter().take(MAX_WARNINGS);
         let shown = shown.map(|(warning, count)| format!("In {count} of {all} runs: {warning}"));
-        shown
-            .chain(
-                (rest > 0).then(|| format!("Further warnings in the reports of the runs: {rest}")),
-            )
-            .collect()
+        shown.chain((rest > 0).then(|| format!("Further warnings in the reports of the runs: {rest}"))).collect()
     }
 
     /// How many runs kept all guarantees and met all expectations, in a sentence.
@@ -246,29 +214,15 @@ impl Sweep {
             0 => String::new(),
             count => format!(" Left out for lack of faults: {count}."),
         };
-        let failed = match self
-            .runs
-            .iter()
-            .filter(|it| !it.missed().is_empty())
-            .count()
-        {
+        let failed = match self.runs.iter().filter(|it| !it.missed().is_empty()).count() {
             0 => String::new(),
             count => format!(" Missed an expectation: {count}."),
         };
-        let warned = match self
-            .runs
-            .iter()
-            .filter(|it| !it.warnings.is_empty())
-            .count()
-        {
+        let warned = match self.runs.iter().filter(|it| !it.warnings.is_empty()).count() {
             0 => String::new(),
             count => format!(" With warnings: {count}."),
         };
-        format!(
-            "{} of {} runs passed.{missed}{failed}{warned}",
-            passed.count(),
-            self.runs.len()
-        )
+        format!("{} of {} runs passed.{missed}{failed}{warned}", passed.count(), self.runs.len())
     }
 
     /// A self-contained SVG file with a chart for each figure.
@@ -281,29 +235,15 @@ impl Sweep {
         let (medians, figures) = (self.table(), self.shown());
         let rows = self.runs.iter().zip(1_u64..).map(|(run, number)| {
             let first = [format!("Run {number}"), run.seed.to_string(), run.result()];
-            let figures = figures
-                .iter()
-                .map(|figure| rounded(figure.of(&run.measurements)));
-            first
-                .into_iter()
-                .chain(run.values.clone())
-                .chain(figures)
-                .collect()
+            let figures = figures.iter().map(|figure| rounded(figure.of(&run.measurements)));
+            first.into_iter().chain(run.values.clone()).chain(figures).collect()
         });
         let first = ["Report", "Seed", "Verdict"].map(str::to_owned);
-        let runs = Table {
-            header: [&first[..], &medians.header].concat(),
-            rows: rows.collect(),
-        };
+        let runs = Table { header: [&first[..], &medians.header].concat(), rows: rows.collect() };
         let links: Vec<String> = self.runs.iter().map(|run| url(&run.report)).collect();
-        let of_parts = self
-            .tables_of_parts()
-            .into_iter()
-            .map(|(name, it)| it.html(&name, &[]));
-        let warnings = self
-            .warnings()
-            .into_iter()
-            .map(|it| format!("<p class=\"notice degraded\">{}</p>\n", escaped(&it)));
+        let of_parts = self.tables_of_parts().into_iter().map(|(name, it)| it.html(&name, &[]));
+        let warnings =
+            self.warnings().into_iter().map(|it| format!("<p class=\"notice degraded\">{}</p>\n", escaped(&it)));
         let main = format!(
             "<p class=\"lead\">{}</p>\n{}<div class=\"plots\">{}</div>\n\
              <section><h2>Medians and ranges</h2>\n{}</section>\n<section><h2>All runs</h2>\n{}</section>",
@@ -318,19 +258,13 @@ impl Sweep {
 
     fn method(&self) -> String {
         let seeds = self.distinct(|run| &run.seed).len();
-        let seeds = if seeds == 1 {
-            "one seed".to_owned()
-        } else {
-            format!("{seeds} seeds")
-        };
+        let seeds = if seeds == 1 { "one seed".to_owned() } else { format!("{seeds} seeds") };
         let verdicts = self.verdicts();
         match self.plot {
-            Plot::Medians => format!(
-                "Medians of {seeds}, with bars from the lowest to the highest value. {verdicts}"
-            ),
-            Plot::Distributions => format!(
-                "Distributions over {seeds}: the share of runs with at most this value. {verdicts}"
-            ),
+            Plot::Medians => format!("Medians of {seeds}, with bars from the lowest to the highest value. {verdicts}"),
+            Plot::Distributions => {
+                format!("Distributions over {seeds}: the share of runs with at most this value. {verdicts}")
+            }
             Plot::OverTime => {
                 format!("The runs with the first seed. Faults are shaded. {verdicts}")
             }
@@ -346,11 +280,7 @@ impl Sweep {
     /// The different values of a property, in the order of the runs.
     fn distinct<T: Ord + ?Sized>(&self, property: impl Fn(&SweepRun) -> &T) -> Vec<&T> {
         let mut seen = BTreeSet::new();
-        self.runs
-            .iter()
-            .map(property)
-            .filter(|value| seen.insert(*value))
-            .collect()
+        self.runs.iter().map(property).filter(|value| seen.insert(*value)).collect()
     }
 }
 

@@ -82,10 +82,7 @@ pub struct Timeline {
 impl Timeline {
     /// The scenario, with the values of a sweep and the planted bug.
     pub(crate) fn title(&self) -> String {
-        let bug = self
-            .planted_bug
-            .as_ref()
-            .map(|it| format!("the planted bug {}", it.name));
+        let bug = self.planted_bug.as_ref().map(|it| format!("the planted bug {}", it.name));
         let changes: Vec<String> = self.settings.iter().cloned().chain(bug).collect();
         if changes.is_empty() {
             return self.scenario.clone();
@@ -97,11 +94,7 @@ impl Timeline {
     pub fn lines(&self) -> Vec<String> {
         let mut lines = self.measurements.lines();
         lines.extend(self.leaders_line());
-        lines.extend(
-            self.opening()
-                .into_iter()
-                .filter(|_| self.measurements.queue.is_some()),
-        );
+        lines.extend(self.opening().into_iter().filter(|_| self.measurements.queue.is_some()));
         lines.extend(self.warnings.iter().map(|it| format!("warning: {it}")));
         lines
     }
@@ -119,10 +112,7 @@ impl Timeline {
             nodes.map(|it| it.zone.as_str()).collect::<BTreeSet<_>>()
         });
         let hit: BTreeSet<&str> = hit.filter(|zones| *zones != all).flatten().collect();
-        let unseen: Vec<&str> = hit
-            .into_iter()
-            .filter(|it| !self.measurements.gaps.contains_key(*it))
-            .collect();
+        let unseen: Vec<&str> = hit.into_iter().filter(|it| !self.measurements.gaps.contains_key(*it)).collect();
         if !unseen.is_empty() {
             self.warnings.push(format!(
                 "a fault has hit zone {}, where no client sends, so the figures leave out what clients there would see: \
@@ -152,10 +142,7 @@ impl Timeline {
         let left_out = format!("{} heartbeats and their answers", all - others);
         self.left_out.push(left_out);
         if others > MAX_RPCS {
-            let left_out = format!(
-                "{} messages between nodes, the last ones",
-                others - MAX_RPCS
-            );
+            let left_out = format!("{} messages between nodes, the last ones", others - MAX_RPCS);
             self.left_out.push(left_out);
             self.rpcs.truncate(MAX_RPCS);
         }
@@ -198,18 +185,12 @@ pub enum Verdict {
 impl Verdict {
     /// The verdict of a run that cannot be judged.
     pub fn unknown(reason: String) -> Verdict {
-        Verdict::Unknown {
-            reason,
-            missed_faults: false,
-        }
+        Verdict::Unknown { reason, missed_faults: false }
     }
 
     /// The verdict of a run whose faults have all missed.
     pub fn untested(reason: String) -> Verdict {
-        Verdict::Unknown {
-            reason,
-            missed_faults: true,
-        }
+        Verdict::Unknown { reason, missed_faults: true }
     }
 
     /// The exit code of a command with this verdict.

@@ -118,11 +118,7 @@ impl Size {
             1..=4 => (1, Some(3)),
             _ => (2, Some(2 + u32::from(random.happens(0.75)))),
         };
-        Size {
-            nodes_per_zone,
-            queue_groups,
-            ..self
-        }
+        Size { nodes_per_zone, queue_groups, ..self }
     }
 }
 
@@ -155,37 +151,25 @@ impl Application {
 
     /// The queues that are subscribed to a topic.
     pub fn subscribers<'a>(&'a self, topic: &'a str) -> impl Iterator<Item = &'a DrawnQueue> {
-        let is_subscribed =
-            move |it: &&DrawnQueue| matches!(&it.topic, Some((name, _)) if name == topic);
+        let is_subscribed = move |it: &&DrawnQueue| matches!(&it.topic, Some((name, _)) if name == topic);
         self.queues.iter().filter(is_subscribed)
     }
 }
 
 /// A queue with up to two dead-letter queues behind each other, the last one first.
-fn draw_chain(
-    chain: &str,
-    topic: &str,
-    shared: &BTreeSet<Feature>,
-    random: &mut impl RandomSource,
-) -> Vec<DrawnQueue> {
+fn draw_chain(chain: &str, topic: &str, shared: &BTreeSet<Feature>, random: &mut impl RandomSource) -> Vec<DrawnQueue> {
     let is_fifo = random.happens(0.7);
     let typed = |stem: &str| format!("{stem}{}", if is_fifo { ".fifo" } else { "" });
     // A name with this ending has the group of its source.
     let ending = if random.happens(0.6) { "dlq" } else { "failed" };
-    let names = [
-        chain,
-        &format!("{chain}-{ending}"),
-        &format!("{chain}-last"),
-    ]
-    .map(typed);
+    let names = [chain, &format!("{chain}-{ending}"), &format!("{chain}-last")].map(typed);
     let names = &names[..[1, 2, 2, 2, 3][random.below(5) as usize]];
     let subscriber = [0, 0, 0, 0, 0, 1, 3][random.below(7) as usize];
     let mut queues: Vec<DrawnQueue> = Vec::new();
     for (at, name) in names.iter().enumerate().rev() {
         let is_published = at == subscriber;
         let is_high_throughput = is_fifo && random.happens(0.9);
-        let is_direct =
-            random.happens(if is_published { 0.85 } else { 0.7 }) || (at == 0 && !is_published);
+        let is_direct = random.happens(if is_published { 0.85 } else { 0.7 }) || (at == 0 && !is_published);
         let can_spread = shared.contains(&Feature::Groups) && is_high_throughput == is_fifo;
         let drawn = [
             (Feature::Fifo, is_fifo),
@@ -199,10 +183,7 @@ fn draw_chain(
             (Feature::AttemptIds, is_fifo && random.happens(0.4)),
             (Feature::Purges, random.happens(0.35)),
             (Feature::MovesOut, at > 0 && random.happens(0.5)),
-            (
-                Feature::MovesIn,
-                queues.last().is_some_and(|it| it.has(Feature::MovesOut)),
-            ),
+            (Feature::MovesIn, queues.last().is_some_and(|it| it.has(Feature::MovesOut))),
             (Feature::Settings, random.happens(0.35)),
             (Feature::Spread, can_spread && random.happens(0.8)),
         ];
@@ -215,10 +196,9 @@ fn draw_chain(
             delay_millis: 1_000 * u64::from(features.contains(&Feature::Delay)),
             visibility_millis: 1_000 * u64::from(1 + random.below(2)),
             retention_millis: None,
-            dead_letters: names.get(at + 1).map(|queue| DeadLetters {
-                queue: queue.clone(),
-                max_receives: u64::from(1 + random.below(2)),
-            }),
+            dead_letters: names
+                .get(at + 1)
+                .map(|queue| DeadLetters { queue: queue.clone(), max_receives: u64::from(1 + random.below(2)) }),
             subscribed: is_published,
         };
         queues.push(DrawnQueue {

@@ -202,23 +202,13 @@ impl Default for Arrivals {
 
 impl Default for Workers {
     fn default() -> Self {
-        Workers {
-            count: 4,
-            work_millis: 0,
-            work: Work::Fixed,
-            fail_percent: 0.0,
-        }
+        Workers { count: 4, work_millis: 0, work: Work::Fixed, fail_percent: 0.0 }
     }
 }
 
 impl Default for JobQueue {
     fn default() -> Self {
-        JobQueue {
-            fifo: false,
-            visibility_seconds: 5,
-            max_receives: 0,
-            fair: true,
-        }
+        JobQueue { fifo: false, visibility_seconds: 5, max_receives: 0, fair: true }
     }
 }
 
@@ -278,22 +268,12 @@ impl Jobs {
         tenants: &BTreeMap<Name, Tenant>,
     ) -> Result<Jobs, String> {
         let whole = WorkQueue {
-            name: if queue.fifo {
-                Workload::FifoJobs
-            } else {
-                Workload::Jobs
-            }
-            .target()
-            .to_owned(),
+            name: if queue.fifo { Workload::FifoJobs } else { Workload::Jobs }.target().to_owned(),
             workers,
             visibility_seconds: queue.visibility_seconds,
             max_receives: queue.max_receives,
         };
-        let source = Source {
-            tenant: None,
-            per_second: arrivals.per_second,
-            burst: arrivals.burst.clone(),
-        };
+        let source = Source { tenant: None, per_second: arrivals.per_second, burst: arrivals.burst.clone() };
         Ok(Jobs {
             arrivals,
             sources: divisions::sources(source, tenants)?,
@@ -306,11 +286,7 @@ impl Jobs {
 
     /// The lane that stands for these clients.
     pub fn workload(&self) -> Workload {
-        if self.is_fifo {
-            Workload::FifoJobs
-        } else {
-            Workload::Jobs
-        }
+        if self.is_fifo { Workload::FifoJobs } else { Workload::Jobs }
     }
 
     /// All queues with their settings, each after its dead-letter queue.
@@ -323,16 +299,11 @@ impl Jobs {
             };
             let dead = queue.dead_letter_queue();
             let own = Settings {
-                dead_letters: dead.clone().map(|name| DeadLetters {
-                    queue: name,
-                    max_receives: queue.max_receives,
-                }),
+                dead_letters: dead.clone().map(|name| DeadLetters { queue: name, max_receives: queue.max_receives }),
                 subscribed: self.has_topic,
                 ..plain.clone()
             };
-            dead.map(|name| (name, plain))
-                .into_iter()
-                .chain([(queue.name.clone(), own)])
+            dead.map(|name| (name, plain)).into_iter().chain([(queue.name.clone(), own)])
         };
         self.queues.iter().flat_map(of_queue).collect()
     }
@@ -350,12 +321,7 @@ impl Jobs {
 
     /// The jobs of a run, ordered by time. They do not depend on the number of senders, and those of a tenant not on the
     /// other tenants' settings: `rng_of` gives each source its own random numbers.
-    pub fn plan<R: RandomSource>(
-        &self,
-        length: Duration,
-        groups: u32,
-        rng_of: impl Fn(&Source) -> R,
-    ) -> Vec<Job> {
+    pub fn plan<R: RandomSource>(&self, length: Duration, groups: u32, rng_of: impl Fn(&Source) -> R) -> Vec<Job> {
         let (arrivals, mut jobs) = (&self.arrivals, Vec::new());
         let count: f64 = self.sources.iter().map(|_| 1.0).sum();
         for ((position, source), turn) in self.sources.iter().enumerate().zip(0_u32..) {
@@ -394,18 +360,14 @@ impl Jobs {
     }
 }
 
-fn number<'de, D: Deserializer<'de>, const LEAST: u64, const MOST: u64>(
-    from: D,
-) -> Result<u64, D::Error> {
+fn number<'de, D: Deserializer<'de>, const LEAST: u64, const MOST: u64>(from: D) -> Result<u64, D::Error> {
     within(from, LEAST..=MOST)
 }
 
 fn fraction<'de, D: Deserializer<'de>>(from: D, least: f64, most: f64) -> Result<f64, D::Error> {
     match f64::deserialize(from)? {
         number if (least..=most).contains(&number) => Ok(number),
-        number => Err(de::Error::custom(format!(
-            "expected {least} to {most}, and not {number}"
-        ))),
+        number => Err(de::Error::custom(format!("expected {least} to {most}, and not {number}"))),
     }
 }
 
@@ -420,8 +382,6 @@ fn percent<'de, D: Deserializer<'de>>(from: D) -> Result<f64, D::Error> {
 fn listed<'de, D: Deserializer<'de>, T: Deserialize<'de>>(from: D) -> Result<Vec<T>, D::Error> {
     match Vec::deserialize(from)? {
         items if items.len() <= MAX_LISTED => Ok(items),
-        _ => Err(de::Error::custom(format!(
-            "expected at most {MAX_LISTED} items"
-        ))),
+        _ => Err(de::Error::custom(format!("expected at most {MAX_LISTED} items"))),
     }
 }

@@ -196,68 +196,39 @@ const fn simulator(evidence: &'static [&'static str]) -> Properties {
 
 /// A kind that `zonemq run` can also inject into real processes.
 const fn both_engines(evidence: &'static [&'static str]) -> Properties {
-    Properties {
-        runs_on_processes: true,
-        ..simulator(evidence)
-    }
+    Properties { runs_on_processes: true, ..simulator(evidence) }
 }
 
 impl Properties {
     const fn or_links(self) -> Properties {
-        Properties {
-            applies_to_links: true,
-            ..self
-        }
+        Properties { applies_to_links: true, ..self }
     }
 
     const fn destroys_durable_data(self) -> Properties {
-        Properties {
-            destroys_durable_data: true,
-            ..self
-        }
+        Properties { destroys_durable_data: true, ..self }
     }
 
     const fn amount(self, amount: Amount) -> Properties {
-        Properties {
-            amount: Some(amount),
-            ..self
-        }
+        Properties { amount: Some(amount), ..self }
     }
 }
 
 const fn millis(least: f64, most: f64) -> Amount {
-    Amount {
-        unit: "milliseconds",
-        possible: 0.0..=600_000.0,
-        by_chance: (least, most),
-    }
+    Amount { unit: "milliseconds", possible: 0.0..=600_000.0, by_chance: (least, most) }
 }
 
 const fn share(least: f64, most: f64) -> Amount {
-    Amount {
-        unit: "as a share",
-        possible: 0.0..=1.0,
-        by_chance: (least, most),
-    }
+    Amount { unit: "as a share", possible: 0.0..=1.0, by_chance: (least, most) }
 }
 
 const fn rate(least: f64, most: f64) -> Amount {
-    Amount {
-        unit: "bytes per second",
-        possible: 1.0..=1e12,
-        by_chance: (least, most),
-    }
+    Amount { unit: "bytes per second", possible: 1.0..=1e12, by_chance: (least, most) }
 }
 
 impl Kind {
     /// The ways in which one file of a stopped node is damaged.
-    pub const FILE_DAMAGES: [Kind; 5] = [
-        Kind::FileTruncated,
-        Kind::FileLost,
-        Kind::BlockZeroed,
-        Kind::BlockOverwritten,
-        Kind::WritesDropped,
-    ];
+    pub const FILE_DAMAGES: [Kind; 5] =
+        [Kind::FileTruncated, Kind::FileLost, Kind::BlockZeroed, Kind::BlockOverwritten, Kind::WritesDropped];
 
     /// Whether it stops a node, and damages one of its files.
     pub fn damages_a_file(self) -> bool {
@@ -266,10 +237,7 @@ impl Kind {
 
     /// Whether it happens to the workers of a scenario, and not to nodes.
     pub fn hits_workers(self) -> bool {
-        matches!(
-            self,
-            Kind::StopWorkers | Kind::SlowWorkers | Kind::FailWorkers
-        )
+        matches!(self, Kind::StopWorkers | Kind::SlowWorkers | Kind::FailWorkers)
     }
 
     fn properties(self) -> &'static Properties {
@@ -299,8 +267,7 @@ impl Kind {
 
     /// Whether it is known to do nothing if it ends at once. A killed process still has to start again.
     pub fn needs_duration(self) -> bool {
-        self.runs_on_processes()
-            && !matches!(self, Kind::Kill | Kind::RestartStorm | Kind::RollingRestart)
+        self.runs_on_processes() && !matches!(self, Kind::Kill | Kind::RestartStorm | Kind::RollingRestart)
     }
 
     /// The simulator's counters that prove the effect: one of them is enough.

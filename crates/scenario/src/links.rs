@@ -53,9 +53,7 @@ impl Links {
     /// The given nodes, or those at either end of the links.
     pub fn nodes(&self) -> Target {
         match self {
-            Links::OneWay(from, to) | Links::BothWays(from, to) => {
-                Target::List(vec![from.clone(), to.clone()])
-            }
+            Links::OneWay(from, to) | Links::BothWays(from, to) => Target::List(vec![from.clone(), to.clone()]),
             Links::Of(target) => target.clone(),
         }
     }
@@ -75,8 +73,7 @@ impl FromStr for Links {
         }
         // Only links between single nodes are split at the hyphen, because `leader-zone` has one, too.
         if let Some((from, to)) = text.split_once('-')
-            && let (Ok(from @ Target::Node(_)), Ok(to @ Target::Node(_))) =
-                (from.parse(), to.parse())
+            && let (Ok(from @ Target::Node(_)), Ok(to @ Target::Node(_))) = (from.parse(), to.parse())
         {
             return Ok(Links::BothWays(from, to));
         }

@@ -34,11 +34,7 @@ pub struct Planned {
 impl Planned {
     /// Describes a fault of workers, without its number and time.
     pub fn describe_for_workers(&self) -> String {
-        let Fault {
-            kind,
-            target,
-            amount,
-        } = &self.fault;
+        let Fault { kind, target, amount } = &self.fault;
         match kind {
             Kind::SlowWorkers => format!("{kind} of {target}, {amount:.1} times as long"),
             Kind::FailWorkers => {
@@ -78,11 +74,7 @@ pub fn plan(scenario: &Scenario, rng: &mut impl RandomSource) -> Vec<Planned> {
         let mut at = timed.at;
         loop {
             let drawn = strength(timed.kind.amounts(), rng);
-            let fault = Fault {
-                kind: timed.kind,
-                target: timed.target.clone(),
-                amount: timed.amount.unwrap_or(drawn),
-            };
+            let fault = Fault { kind: timed.kind, target: timed.target.clone(), amount: timed.amount.unwrap_or(drawn) };
             faults.push((at, timed.lasts, fault, Origin::Named));
             match timed.every {
                 Some(every) if at + every < scenario.run.seconds => at += every,
@@ -96,15 +88,7 @@ pub fn plan(scenario: &Scenario, rng: &mut impl RandomSource) -> Vec<Planned> {
     // Faults with the same time keep their order, because the sort is stable.
     faults.sort_by_key(|(at, ..)| *at);
     let numbered = faults.into_iter().enumerate();
-    numbered
-        .map(|(number, (at, lasts, fault, origin))| Planned {
-            number,
-            at,
-            lasts,
-            fault,
-            origin,
-        })
-        .collect()
+    numbered.map(|(number, (at, lasts, fault, origin))| Planned { number, at, lasts, fault, origin }).collect()
 }
 
 fn strength((least, most): (f64, f64), rng: &mut impl RandomSource) -> f64 {
@@ -143,11 +127,7 @@ fn draw_all(
         let lasts = span(random.lasts_millis, rng);
         let target = Links::Of(target(kind, rng));
         let amount = strength(kind.amounts(), rng);
-        let fault = Fault {
-            kind,
-            target,
-            amount,
-        };
+        let fault = Fault { kind, target, amount };
         faults.push((at, lasts, fault, Origin::Drawn));
     }
 }

@@ -41,18 +41,12 @@ fn known() -> String {
 }
 
 /// Loads a bundled scenario, one with a single kind of fault such as `kind:kill`, or a file, which `read` reads.
-pub fn load(
-    name: &str,
-    read: impl FnOnce(&str) -> io::Result<String>,
-) -> Result<Scenario, ScenarioError> {
+pub fn load(name: &str, read: impl FnOnce(&str) -> io::Result<String>) -> Result<Scenario, ScenarioError> {
     parse(name, &source(name, read)?)
 }
 
 /// The text of the scenario that [`load`] would parse.
-pub fn source(
-    name: &str,
-    read: impl FnOnce(&str) -> io::Result<String>,
-) -> Result<String, ScenarioError> {
+pub fn source(name: &str, read: impl FnOnce(&str) -> io::Result<String>) -> Result<String, ScenarioError> {
     if let Some((_, text)) = BUNDLED.iter().find(|(known, _)| *known == name) {
         return Ok((*text).to_owned());
     }
@@ -64,10 +58,7 @@ pub fn source(
         return Err(ScenarioError::Unknown(name.to_owned()));
     }
     let text = read(name).and_then(|text| check_toml_size(&text).map(|()| text));
-    text.map_err(|source| ScenarioError::Unreadable {
-        file: name.to_owned(),
-        source,
-    })
+    text.map_err(|source| ScenarioError::Unreadable { file: name.to_owned(), source })
 }
 
 /// Parses a scenario. `file` is its name in errors.
@@ -87,15 +78,11 @@ pub fn parse(file: &str, text: &str) -> Result<Scenario, ScenarioError> {
 
 /// What to write instead, if a file repeats a table as it repeats faults.
 fn single_table(text: &str) -> Option<String> {
-    let mut names = text
-        .lines()
-        .filter_map(|it| it.trim().strip_prefix("[[")?.split("]]").next());
+    let mut names = text.lines().filter_map(|it| it.trim().strip_prefix("[[")?.split("]]").next());
     names.find_map(|name| {
         let instead = match name {
             "arrivals" => "[arrivals] once, and [tenants.NAME] for several streams of jobs",
-            "workers" | "queue" => {
-                "[workers] and [queue] once, and [subscribers.NAME] for several queues"
-            }
+            "workers" | "queue" => "[workers] and [queue] once, and [subscribers.NAME] for several queues",
             "subscribers" => "[subscribers.NAME] for each subscriber",
             "tenants" => "[tenants.NAME] for each tenant",
             _ => return None,
@@ -108,9 +95,7 @@ fn single_table(text: &str) -> Option<String> {
 fn equivalent_fault(text: &str, part: Range<usize>) -> Option<String> {
     let key = text.get(..part.start)?.trim_end_matches([' ', '\t', '=']);
     let quoted = text.get(part).filter(|_| key.ends_with("kind"))?;
-    let name = quoted
-        .strip_prefix(['"', '\''])?
-        .strip_suffix(['"', '\''])?;
+    let name = quoted.strip_prefix(['"', '\''])?.strip_suffix(['"', '\''])?;
     let equivalent = match name {
         "partition" => "`isolate` with one side as its target, or `halves`",
         "slow" => "`delay`, `jitter`, `loss` or `slow-link`",
@@ -119,9 +104,7 @@ fn equivalent_fault(text: &str, part: Range<usize>) -> Option<String> {
         "add-node" => "`node-added`",
         _ => return None,
     };
-    Some(format!(
-        "scenarios have no fault `{name}`: use {equivalent}"
-    ))
+    Some(format!("scenarios have no fault `{name}`: use {equivalent}"))
 }
 
 #[cfg(test)]
@@ -135,10 +118,7 @@ mod tests {
     #[test]
     fn fault_of_the_command_line_is_refused_with_its_equivalent() {
         let message = refused("fault = [{ kind = 'restart', target = 'n1', at = 1 }]");
-        assert!(
-            message.contains("no fault `restart`: use `kill`"),
-            "{message}"
-        );
+        assert!(message.contains("no fault `restart`: use `kill`"), "{message}");
     }
 
     #[test]
@@ -149,29 +129,16 @@ mod tests {
     #[test]
     fn scenario_errors_name_the_file_and_the_line() {
         let message = refused("teaches = \"\"\n\n[workload]\nsenders = 2\nlane = []\n");
+        assert!(message.starts_with("mine.toml, line 5: unknown field `lane`"), "{message}");
+        let message = refused("teaches = \"\"\n[[fault]]\nkind = \"kil\"\ntarget = \"n1\"\nat = 1.0\n");
         assert!(
-            message.starts_with("mine.toml, line 5: unknown field `lane`"),
-            "{message}"
-        );
-        let message =
-            refused("teaches = \"\"\n[[fault]]\nkind = \"kil\"\ntarget = \"n1\"\nat = 1.0\n");
-        assert!(
-            message.starts_with(
-                "mine.toml, line 3: `kil` is not a kind of fault: did you mean `kill`?"
-            ),
+            message.starts_with("mine.toml, line 3: `kil` is not a kind of fault: did you mean `kill`?"),
             "{message}"
         );
         let message = refused("[random]\npause_millis = [1, 2]\nweights.paus = 1");
-        assert!(
-            message.starts_with("mine.toml, line 3: `paus` is not a kind of fault"),
-            "{message}"
-        );
-        let message =
-            refused("teaches = \"\"\n[[fault]]\nkind = \"kill\"\ntarget = \"nobody\"\nat = 1.0\n");
-        assert!(
-            message.starts_with("mine.toml, line 4: \"nobody\" is not a target"),
-            "{message}"
-        );
+        assert!(message.starts_with("mine.toml, line 3: `paus` is not a kind of fault"), "{message}");
+        let message = refused("teaches = \"\"\n[[fault]]\nkind = \"kill\"\ntarget = \"nobody\"\nat = 1.0\n");
+        assert!(message.starts_with("mine.toml, line 4: \"nobody\" is not a target"), "{message}");
         let message = refused("teaches = \"\"\n[run\n");
         assert!(message.starts_with("mine.toml, line 2: "), "{message}");
     }
@@ -185,10 +152,7 @@ mod tests {
             ("[subscribers.'a b']", "a name has 1 to 40"),
             ("[subscribers.dead-a]", "rename that subscriber"),
             ("subscribers.a.workers = 0", "expected 1 to 1000"),
-            (
-                "workers.count = 501\nsubscribers = { a = {}, b = {} }",
-                "1000 workers in all",
-            ),
+            ("workers.count = 501\nsubscribers = { a = {}, b = {} }", "1000 workers in all"),
         ] {
             let message = refused(text);
             assert!(message.contains(advice), "{message}");
@@ -198,21 +162,14 @@ mod tests {
     #[test]
     fn empty_and_oversized_clusters_are_rejected() {
         for (zones, each) in [(0, 1), (1, 0), (27, 1), (4, 4), (255, 255)] {
-            let message = refused(&format!(
-                "teaches = \"\"\n[cluster]\nzones = {zones}\nnodes_per_zone = {each}\n"
-            ));
-            assert!(
-                message.ends_with("a cluster has 1 to 26 zones and 1 to 15 nodes"),
-                "{message}"
-            );
+            let message = refused(&format!("teaches = \"\"\n[cluster]\nzones = {zones}\nnodes_per_zone = {each}\n"));
+            assert!(message.ends_with("a cluster has 1 to 26 zones and 1 to 15 nodes"), "{message}");
         }
     }
 
     #[test]
     fn node_fault_on_a_link_is_rejected_with_an_explanation() {
-        let scenario = |kind| {
-            format!("teaches = \"\"\n[[fault]]\nkind = \"{kind}\"\ntarget = \"n1->n2\"\nat = 1.0")
-        };
+        let scenario = |kind| format!("teaches = \"\"\n[[fault]]\nkind = \"{kind}\"\ntarget = \"n1->n2\"\nat = 1.0");
         assert!(parse("mine.toml", &scenario("delay")).is_ok());
         let message = refused(&scenario("kill"));
         let problem = "mine.toml, line 2: kill cannot happen to the link n1->n2";
@@ -223,34 +180,13 @@ mod tests {
     fn out_of_range_numbers_are_rejected_with_the_valid_range() {
         let fault = |rest: &str| format!("[[fault]]\nkind = \"delay\"\ntarget = \"n1\"\n{rest}");
         for (text, problem) in [
-            (
-                fault("at = 1\namount = -5"),
-                "the amount of delay is 0 to 600000, milliseconds, and not -5",
-            ),
-            (
-                fault("at = -1"),
-                "expected a number of seconds, as 5 or 0.5",
-            ),
-            (
-                fault("at = \"5s\""),
-                "expected a number of seconds, as 5 or 0.5",
-            ),
-            (
-                "[workload]\nsenders = 0".to_owned(),
-                "without senders there is nothing to judge",
-            ),
-            (
-                "[workload]\nreceivers = 2000000".to_owned(),
-                "at most 1000 senders",
-            ),
-            (
-                format!("workload.lanes = [{}]", "'fifo',".repeat(201)),
-                "at most 200 lanes",
-            ),
-            (
-                "store.segment_bytes = 4096".to_owned(),
-                "expected 4288 to 4294967295, and not 4096",
-            ),
+            (fault("at = 1\namount = -5"), "the amount of delay is 0 to 600000, milliseconds, and not -5"),
+            (fault("at = -1"), "expected a number of seconds, as 5 or 0.5"),
+            (fault("at = \"5s\""), "expected a number of seconds, as 5 or 0.5"),
+            ("[workload]\nsenders = 0".to_owned(), "without senders there is nothing to judge"),
+            ("[workload]\nreceivers = 2000000".to_owned(), "at most 1000 senders"),
+            (format!("workload.lanes = [{}]", "'fifo',".repeat(201)), "at most 200 lanes"),
+            ("store.segment_bytes = 4096".to_owned(), "expected 4288 to 4294967295, and not 4096"),
         ] {
             let message = refused(&text);
             assert!(message.contains(problem), "{message}");
@@ -262,11 +198,7 @@ mod tests {
         let manual = include_str!("../../../docs/scenario-file.md");
         for kind in Kind::ALL {
             let unit = kind.amount().map_or("|", |amount| amount.unit);
-            let real = if kind.runs_on_processes() {
-                "yes"
-            } else {
-                "no"
-            };
+            let real = if kind.runs_on_processes() { "yes" } else { "no" };
             let row = format!("| `{kind}` | {real} | {unit}");
             assert!(manual.contains(&row), "{row}");
             for alias in kind.aliases() {
@@ -281,9 +213,7 @@ mod tests {
         for kind in Kind::ALL {
             for name in kind.names() {
                 let timed = format!("fault = [{{ kind = '{name}', target = 'n1', at = 1 }}]");
-                let random = format!(
-                    "[random]\npause_millis = [1, 2]\nlasts_millis = [1, 2]\nweights.{name} = 1"
-                );
+                let random = format!("[random]\npause_millis = [1, 2]\nlasts_millis = [1, 2]\nweights.{name} = 1");
                 for text in [timed, random] {
                     assert_eq!(parse("mine.toml", &text).expect(&text).kinds(), [kind]);
                 }
@@ -331,16 +261,10 @@ mod tests {
         let message = load("kind:nothing", no_files).unwrap_err().to_string();
         assert!(message.contains("not a kind of fault"), "{message}");
         let message = load("nonsense", no_files).unwrap_err().to_string();
-        assert!(
-            message.starts_with("there is no scenario nonsense"),
-            "{message}"
-        );
+        assert!(message.starts_with("there is no scenario nonsense"), "{message}");
         let absent = |_: &str| Err(io::Error::from(io::ErrorKind::NotFound));
         let message = load("absent.toml", absent).unwrap_err().to_string();
-        assert!(
-            message.starts_with("absent.toml cannot be read"),
-            "{message}"
-        );
+        assert!(message.starts_with("absent.toml cannot be read"), "{message}");
         let there = |_: &str| Ok("teaches = \"\"".to_owned());
         assert!(load("there.toml", there).is_ok());
     }

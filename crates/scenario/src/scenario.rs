@@ -64,11 +64,7 @@ pub struct Scenario {
 impl<'de> Deserialize<'de> for Scenario {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Scenario, D::Error> {
         let mut scenario = Scenario::deserialize(from)?;
-        let (arrivals, workers, queue) = (
-            scenario.arrivals.take(),
-            scenario.workers.take(),
-            scenario.queue.take(),
-        );
+        let (arrivals, workers, queue) = (scenario.arrivals.take(), scenario.workers.take(), scenario.queue.take());
         let is_divided = !scenario.subscribers.is_empty() || !scenario.tenants.is_empty();
         if arrivals.is_none() && workers.is_none() && queue.is_none() && !is_divided {
             return Ok(scenario);
@@ -79,13 +75,8 @@ impl<'de> Deserialize<'de> for Scenario {
                 "[arrivals], [workers] and [queue] replace the lanes: remove workload.lanes and workload.drawn",
             ));
         }
-        let tables = (
-            arrivals.unwrap_or_default(),
-            workers.unwrap_or_default(),
-            queue.unwrap_or_default(),
-        );
-        let jobs = Jobs::new(tables, &scenario.subscribers, &scenario.tenants)
-            .map_err(de::Error::custom)?;
+        let tables = (arrivals.unwrap_or_default(), workers.unwrap_or_default(), queue.unwrap_or_default());
+        let jobs = Jobs::new(tables, &scenario.subscribers, &scenario.tenants).map_err(de::Error::custom)?;
         (load.workloads, load.jobs) = (vec![jobs.workload()], Some(jobs));
         Ok(scenario)
     }
@@ -93,10 +84,7 @@ impl<'de> Deserialize<'de> for Scenario {
 
 /// The values that a figure may have, including these two.
 #[derive(Clone, Copy, Debug, PartialEq, Deserialize)]
-#[serde(
-    deny_unknown_fields,
-    expecting = "a limit, as in `backlog_peak.max = 100`"
-)]
+#[serde(deny_unknown_fields, expecting = "a limit, as in `backlog_peak.max = 100`")]
 #[allow(missing_docs, reason = "plain data")]
 pub struct Limits {
     pub min: Option<f64>,
@@ -124,10 +112,7 @@ impl<'de> Visitor<'de> for Expectations {
                 continue;
             }
             for (name, own) in table.next_value::<BTreeMap<String, Self::Value>>()? {
-                all.extend(
-                    own.into_iter()
-                        .map(|(figure, it)| (format!("{key}.{name}.{figure}"), it)),
-                );
+                all.extend(own.into_iter().map(|(figure, it)| (format!("{key}.{name}.{figure}"), it)));
             }
         }
         Ok(all)
@@ -236,14 +221,7 @@ impl TryFrom<WrittenFault> for TimedFault {
     type Error = String;
 
     fn try_from(written: WrittenFault) -> Result<TimedFault, String> {
-        let WrittenFault {
-            kind,
-            target,
-            at,
-            every,
-            lasts,
-            amount,
-        } = written;
+        let WrittenFault { kind, target, at, every, lasts, amount } = written;
         if !matches!(target, Links::Of(_)) && !kind.applies_to_links() {
             return Err(format!(
                 "{kind} cannot happen to the link {target}: isolate, half-open, delay, jitter, loss \
@@ -263,14 +241,7 @@ impl TryFrom<WrittenFault> for TimedFault {
                 possible.end()
             ));
         }
-        Ok(TimedFault {
-            kind,
-            target,
-            at,
-            every,
-            lasts,
-            amount,
-        })
+        Ok(TimedFault { kind, target, at, every, lasts, amount })
     }
 }
 
@@ -301,11 +272,7 @@ impl Scenario {
         let mut kinds: Vec<Kind> = self.fault.iter().map(|fault| fault.kind).collect();
         if let Some(random) = &self.random {
             let weights = random.weights().into_iter();
-            kinds.extend(
-                weights
-                    .filter(|(_, weight)| *weight > 0)
-                    .map(|(kind, _)| kind),
-            );
+            kinds.extend(weights.filter(|(_, weight)| *weight > 0).map(|(kind, _)| kind));
         }
         kinds.sort_unstable();
         kinds.dedup();
@@ -318,9 +285,7 @@ impl RandomFaults {
     pub(crate) fn weights(&self) -> Vec<(Kind, u32)> {
         if self.weights.is_empty() {
             // Another kind in this list would change the faults of every seed.
-            let kinds = Kind::ALL
-                .into_iter()
-                .filter(|kind| *kind <= Kind::ClockDrift);
+            let kinds = Kind::ALL.into_iter().filter(|kind| *kind <= Kind::ClockDrift);
             return kinds.map(|kind| (kind, 1)).collect();
         }
         let named = self.weights.iter().map(|(kind, weight)| (*kind, *weight));

@@ -26,20 +26,14 @@ const COMMON: [&str; 22] = [
     "ssm",
 ];
 /// The names of clients in SDKs that differ from those in their signatures.
-const ALIASES: [(&str, &str); 4] = [
-    ("cloudwatch", "monitoring"),
-    ("eventbridge", "events"),
-    ("states", "states"),
-    ("stepfunctions", "states"),
-];
+const ALIASES: [(&str, &str); 4] =
+    [("cloudwatch", "monitoring"), ("eventbridge", "events"), ("states", "states"), ("stepfunctions", "states")];
 
 /// The service that a target names: a common one by itself, so that a misspelled one is an error, and any other as
 /// `service:NAME`.
 pub(crate) fn named(target: &str) -> Option<String> {
     let target = target.to_ascii_lowercase();
-    let (name, has_prefix) = target
-        .strip_prefix("service:")
-        .map_or((&*target, false), |it| (it, true));
+    let (name, has_prefix) = target.strip_prefix("service:").map_or((&*target, false), |it| (it, true));
     let alias = ALIASES.iter().find(|(alias, _)| *alias == name);
     let own = ((has_prefix && !name.is_empty()) || COMMON.contains(&name)).then_some(name);
     alias.map(|(_, it)| *it).or(own).map(str::to_owned)
@@ -67,10 +61,7 @@ mod tests {
             ("service:", None),
         ] {
             assert_eq!(named(target).as_deref(), service, "{target}");
-            assert_eq!(
-                service.and_then(|it| named(&target_of(it))).as_deref(),
-                service
-            );
+            assert_eq!(service.and_then(|it| named(&target_of(it))).as_deref(), service);
         }
     }
 }

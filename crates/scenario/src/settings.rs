@@ -9,17 +9,10 @@ use serde::{Deserialize, Deserializer, de};
 const MAX_MILLIS: u64 = 10_000;
 
 /// Reads a number, and rejects it if it is outside of a range.
-pub(crate) fn within<'de, D: Deserializer<'de>>(
-    from: D,
-    range: RangeInclusive<u64>,
-) -> Result<u64, D::Error> {
+pub(crate) fn within<'de, D: Deserializer<'de>>(from: D, range: RangeInclusive<u64>) -> Result<u64, D::Error> {
     let number = u64::deserialize(from)?;
     if !range.contains(&number) {
-        return Err(de::Error::custom(format!(
-            "expected {} to {}, and not {number}",
-            range.start(),
-            range.end()
-        )));
+        return Err(de::Error::custom(format!("expected {} to {}, and not {number}", range.start(), range.end())));
     }
     Ok(number)
 }
@@ -52,10 +45,7 @@ pub enum Cut {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
-#[serde(
-    untagged,
-    expecting = "expected 0 to 10000 milliseconds, or a table of them such as { a-b = 1, a-c = 35 }"
-)]
+#[serde(untagged, expecting = "expected 0 to 10000 milliseconds, or a table of them such as { a-b = 1, a-c = 35 }")]
 enum Latency {
     All(Millis),
     Between(BTreeMap<String, Millis>),
@@ -73,10 +63,7 @@ impl Default for Latency {
 impl Network {
     /// Only the links between one pair of zones, such as `a-b`, have a latency.
     pub(crate) fn with_one_slow_pair(pair: &str, millis: u64) -> Network {
-        Network {
-            latency_millis: Latency::Between([(pair.to_owned(), Millis(millis))].into()),
-            ..Network::default()
-        }
+        Network { latency_millis: Latency::Between([(pair.to_owned(), Millis(millis))].into()), ..Network::default() }
     }
 
     /// The latency from one zone to another, in milliseconds. It is the same in both directions.
@@ -84,9 +71,7 @@ impl Network {
         match &self.latency_millis {
             Latency::All(Millis(millis)) => *millis,
             Latency::Between(pairs) => {
-                let pair = pairs
-                    .get(&format!("{from}-{to}"))
-                    .or(pairs.get(&format!("{to}-{from}")));
+                let pair = pairs.get(&format!("{from}-{to}")).or(pairs.get(&format!("{to}-{from}")));
                 pair.map_or(0, |Millis(millis)| *millis)
             }
         }
@@ -131,11 +116,7 @@ fn writeback<'de, D: Deserializer<'de>>(from: D) -> Result<u64, D::Error> {
 
 impl Default for DiskSettings {
     fn default() -> Self {
-        DiskSettings {
-            sync: true,
-            sync_millis: 1,
-            writeback_millis: 1_000,
-        }
+        DiskSettings { sync: true, sync_millis: 1, writeback_millis: 1_000 }
     }
 }
 
@@ -160,9 +141,7 @@ mod tests {
     #[test]
     fn latency_is_one_number_or_a_table_of_pairs_in_either_order() {
         let latencies = |text: &str| {
-            let network = parse("file", &format!("network.latency_millis = {text}"))
-                .unwrap()
-                .network;
+            let network = parse("file", &format!("network.latency_millis = {text}")).unwrap().network;
             [("a", "b"), ("c", "a"), ("b", "c")].map(|(from, to)| network.latency_millis(from, to))
         };
         assert_eq!(latencies("7"), [7, 7, 7]);
@@ -174,10 +153,7 @@ mod tests {
         for (line, expected) in [
             ("raft.election_timeout_millis = 0", "expected 20 to 2000"),
             ("disk.writeback_millis = 0", "expected 1 to 60000"),
-            (
-                "network.latency_millis = { a-b = -1 }",
-                "or a table of them",
-            ),
+            ("network.latency_millis = { a-b = -1 }", "or a table of them"),
             ("workload.sends_per_second = 0", "expected 1 to"),
             ("workload.message_bytes = 300000", "expected 0 to 262144"),
             ("cluster.queue_groups = 65", "at most 64 queue groups"),
@@ -186,12 +162,7 @@ mod tests {
             assert!(error.contains(expected), "{error}");
         }
         let scenario = parse("file", "network.latency_millis = { a-d = 1 }").unwrap();
-        let error = scenario
-            .check_targets(&scenario.cluster.places())
-            .unwrap_err();
-        assert!(
-            error.to_string().starts_with("a-d is not a pair of zones"),
-            "{error}"
-        );
+        let error = scenario.check_targets(&scenario.cluster.places()).unwrap_err();
+        assert!(error.to_string().starts_with("a-d is not a pair of zones"), "{error}");
     }
 }

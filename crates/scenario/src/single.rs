@@ -54,8 +54,7 @@ pub fn of_kind(kind: Kind) -> String {
         ("command meets", String::new())
     } else {
         let lanes = r#"lanes = ["standard", "fifo"]"#;
-        let load =
-            format!("{lanes}\nsenders = 3\nreceivers = 2\nsend_pause_millis = {send_pause_millis}");
+        let load = format!("{lanes}\nsenders = 3\nreceivers = 2\nsend_pause_millis = {send_pause_millis}");
         ("leader meets", format!("\n[workload]\n{load}\n"))
     };
     format!(

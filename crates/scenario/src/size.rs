@@ -125,10 +125,7 @@ impl Size {
     /// Whether the file sets nothing, apart from leaving switches to the seed.
     pub fn is_unset(self) -> bool {
         let drawn = self.drawn;
-        self == Size {
-            drawn,
-            ..Size::default()
-        }
+        self == Size { drawn, ..Size::default() }
     }
 }
 
@@ -166,9 +163,6 @@ mod tests {
         assert_eq!(switches(one_drawn, false), (true, false));
         assert_eq!(switches("take_detours = false", true), (false, false));
         let error = toml::from_str::<Size>("take_detours = 'yes'").unwrap_err();
-        assert!(
-            error.to_string().contains("true, false or \"drawn\""),
-            "{error}"
-        );
+        assert!(error.to_string().contains("true, false or \"drawn\""), "{error}");
     }
 }

@@ -193,9 +193,7 @@ impl Target {
         match self {
             Target::All => Some(true),
             Target::Zone(name) => Some(name == zone),
-            Target::List(all) => all
-                .iter()
-                .try_fold(false, |has, it| Some(has | it.has_workers_of(zone)?)),
+            Target::List(all) => all.iter().try_fold(false, |has, it| Some(has | it.has_workers_of(zone)?)),
             _ => None,
         }
     }
@@ -220,8 +218,7 @@ impl FromStr for Target {
 
     fn from_str(text: &str) -> Result<Target, InvalidTarget> {
         if text.contains(',') {
-            let targets: Result<Vec<Target>, InvalidTarget> =
-                text.split(',').map(str::parse).collect();
+            let targets: Result<Vec<Target>, InvalidTarget> = text.split(',').map(str::parse).collect();
             return targets.map(Target::List);
         }
         Ok(match text.to_ascii_lowercase().as_str() {
@@ -235,9 +232,7 @@ impl FromStr for Target {
             "leader-zone" => Target::LeaderZone,
             "zone:?" => Target::AnyZone,
             _ => {
-                let other = service::named(text)
-                    .map(Target::Service)
-                    .or_else(|| zone_or_node(text));
+                let other = service::named(text).map(Target::Service).or_else(|| zone_or_node(text));
                 return other.ok_or_else(|| InvalidTarget(text.to_owned()));
             }
         })
@@ -288,23 +283,13 @@ pub(crate) mod tests {
     /// Nodes 1 to 5 in the zones a, b, c, a and b.
     pub(crate) fn five(leader: Option<u64>) -> Members {
         let zones = (1..).zip(["a", "b", "c", "a", "b"]);
-        let nodes = zones.map(|(id, zone)| Member {
-            id,
-            zone: zone.to_owned(),
-            runs: true,
-        });
-        Members {
-            nodes: nodes.collect(),
-            leader,
-            without_vote: Vec::new(),
-        }
+        let nodes = zones.map(|(id, zone)| Member { id, zone: zone.to_owned(), runs: true });
+        Members { nodes: nodes.collect(), leader, without_vote: Vec::new() }
     }
 
     fn nodes(target: &str) -> Vec<u64> {
         let target: Target = target.parse().expect("well formed");
-        target
-            .resolve(&five(Some(2)))
-            .expect("there are such nodes")
+        target.resolve(&five(Some(2))).expect("there are such nodes")
     }
 
     #[test]
@@ -335,14 +320,8 @@ pub(crate) mod tests {
             target.resolve(members).unwrap_err().to_string()
         };
         let led = five(Some(2));
-        assert_eq!(
-            unmet("n6", &led),
-            "this cluster has only n1, n2, n3, n4, n5"
-        );
-        assert_eq!(
-            unmet("zone:d", &led),
-            "this cluster has no zone d, but a, b, c"
-        );
+        assert_eq!(unmet("n6", &led), "this cluster has only n1, n2, n3, n4, n5");
+        assert_eq!(unmet("zone:d", &led), "this cluster has no zone d, but a, b, c");
         for role in ["leader", "follower", "leader-minority", "leader-zone"] {
             assert_eq!(unmet(role, &five(None)), "no node leads at the moment");
         }

@@ -79,9 +79,7 @@ mod tests {
         ] {
             assert_eq!(
                 UnknownKind(name).to_string(),
-                format!(
-                    "`{name}` is not a kind of fault{advice} docs/scenario-file.md lists all kinds"
-                )
+                format!("`{name}` is not a kind of fault{advice} docs/scenario-file.md lists all kinds")
             );
         }
     }
@@ -90,9 +88,6 @@ mod tests {
     fn error_stays_short_for_a_common_word_and_for_a_long_name() {
         assert_eq!(similar_kinds("disk").len(), MAX_SUGGESTIONS);
         let message = UnknownKind(&"\u{1b}x".repeat(100_000)).to_string();
-        assert!(
-            message.len() < 400 && !message.contains('\u{1b}'),
-            "{message}"
-        );
+        assert!(message.len() < 400 && !message.contains('\u{1b}'), "{message}");
     }
 }

@@ -42,12 +42,7 @@ pub enum Impossible {
         "{kind} of {target} begins after {} s, but the run ends after {} s: use a longer run",
         at.as_secs_f64(), end.as_secs_f64()
     )]
-    TooLate {
-        kind: Kind,
-        target: Links,
-        at: Duration,
-        end: Duration,
-    },
+    TooLate { kind: Kind, target: Links, at: Duration, end: Duration },
     /// A time is beyond the limit.
     #[error("a run or a fault takes at most 100 years: times are in seconds")]
     TooLong,
@@ -57,9 +52,7 @@ pub enum Impossible {
     )]
     TooMany(f64),
     /// The history would be too large.
-    #[error(
-        "a run has at most {MAX_JOBS} jobs, and this one has about {0:.0}: use a shorter run, or a lower rate"
-    )]
+    #[error("a run has at most {MAX_JOBS} jobs, and this one has about {0:.0}: use a shorter run, or a lower rate")]
     TooManyJobs(f64),
     /// A burst or a poison message comes when the run is over.
     #[error("{0} is after the end of the run: use a longer run")]
@@ -139,16 +132,10 @@ impl Scenario {
         let lacks_fifo = !load.drawn && load.workloads.iter().all(|it| it.groups().is_none());
         let has_pause = load.send_pause_millis != Load::default().send_pause_millis;
         let has_jobs = load.jobs.is_some();
-        let has_tenants = load
-            .jobs
-            .iter()
-            .flat_map(|it| &it.sources)
-            .any(|it| it.tenant.is_some());
+        let has_tenants = load.jobs.iter().flat_map(|it| &it.sources).any(|it| it.tenant.is_some());
         let settings = [
             (
-                load.jobs
-                    .as_ref()
-                    .is_some_and(|it| !it.is_fair && (it.is_fifo || !has_tenants)),
+                load.jobs.as_ref().is_some_and(|it| !it.is_fair && (it.is_fifo || !has_tenants)),
                 "queue.fair is ignored without tenants, and in a FIFO queue",
             ),
             (
@@ -159,56 +146,29 @@ impl Scenario {
                 has_jobs && (has_pause || load.sends_per_second.is_some()),
                 "arrivals.per_second replaces send_pause_millis and sends_per_second",
             ),
-            (
-                has_jobs && load.receivers != Load::default().receivers,
-                "workers.count replaces receivers",
-            ),
-            (
-                lacks_fifo && load.high_throughput,
-                "high_throughput is ignored without a FIFO lane",
-            ),
-            (
-                lacks_fifo && load.message_groups.is_some(),
-                "message_groups is ignored without a FIFO lane",
-            ),
-            (
-                has_pause && load.sends_per_second.is_some(),
-                "sends_per_second replaces send_pause_millis",
-            ),
+            (has_jobs && load.receivers != Load::default().receivers, "workers.count replaces receivers"),
+            (lacks_fifo && load.high_throughput, "high_throughput is ignored without a FIFO lane"),
+            (lacks_fifo && load.message_groups.is_some(), "message_groups is ignored without a FIFO lane"),
+            (has_pause && load.sends_per_second.is_some(), "sends_per_second replaces send_pause_millis"),
             (
                 self.cluster.spreads_busy_queues && self.cluster.queue_groups.is_none(),
                 "spread_busy_queues needs queue groups",
             ),
         ];
-        let faults = self
-            .fault
-            .iter()
-            .filter(|it| it.amount.is_some() && it.kind.amount().is_none());
-        let amounts = faults.map(|it| {
-            format!(
-                "the amount of {} is ignored: `lasts` sets its duration",
-                it.kind
-            )
-        });
+        let faults = self.fault.iter().filter(|it| it.amount.is_some() && it.kind.amount().is_none());
+        let amounts = faults.map(|it| format!("the amount of {} is ignored: `lasts` sets its duration", it.kind));
         let settings = settings.into_iter().filter(|(is_ignored, _)| *is_ignored);
-        amounts
-            .chain(settings.map(|(_, it)| it.to_owned()))
-            .collect()
+        amounts.chain(settings.map(|(_, it)| it.to_owned())).collect()
     }
 
     /// Checks that the targets of all faults exist in a cluster with these nodes and zones.
     pub fn check_targets(&self, places: &ClusterNames) -> Result<(), Impossible> {
         let is_pair = |pair: &&String| {
             let zones = pair.split_once('-');
-            zones.is_some_and(|(one, other)| {
-                one != other && places.zones.contains(one) && places.zones.contains(other)
-            })
+            zones.is_some_and(|(one, other)| one != other && places.zones.contains(one) && places.zones.contains(other))
         };
         if let Some(pair) = self.network.pairs().into_iter().find(|pair| !is_pair(pair)) {
-            return Err(Impossible::NoZones {
-                pair: pair.clone(),
-                places: places.names(),
-            });
+            return Err(Impossible::NoZones { pair: pair.clone(), places: places.names() });
         }
         if self.kinds().contains(&Kind::FailService) {
             return Err(Impossible::NoCommand);
@@ -227,33 +187,17 @@ impl Scenario {
                 .fault
                 .iter()
                 .find(|it| it.kind.hits_workers() && is_of_zones(&it.target))
-                .filter(|_| {
-                    queues
-                        .iter()
-                        .any(|it| it.workers.count < self.cluster.zones.into())
-                })
+                .filter(|_| queues.iter().any(|it| it.workers.count < self.cluster.zones.into()))
             {
-                return Err(Impossible::NoWork(
-                    it.kind,
-                    "a worker in each zone for this target: raise workers.count",
-                ));
-            } else if queues.iter().all(|it| it.workers.work_millis == 0)
-                && self.kinds().contains(&Kind::SlowWorkers)
-            {
-                return Err(Impossible::NoWork(
-                    Kind::SlowWorkers,
-                    "work that takes time: set workers.work_millis",
-                ));
+                return Err(Impossible::NoWork(it.kind, "a worker in each zone for this target: raise workers.count"));
+            } else if queues.iter().all(|it| it.workers.work_millis == 0) && self.kinds().contains(&Kind::SlowWorkers) {
+                return Err(Impossible::NoWork(Kind::SlowWorkers, "work that takes time: set workers.work_millis"));
             }
         }
         let places = self.with_newcomers(places);
         let strange = self.fault.iter().find(|fault| !places.have(&fault.target));
         strange.map_or(Ok(()), |fault| {
-            Err(Impossible::NoTarget {
-                kind: fault.kind,
-                target: fault.target.clone(),
-                places: places.names(),
-            })
+            Err(Impossible::NoTarget { kind: fault.kind, target: fault.target.clone(), places: places.names() })
         })
     }
 
@@ -278,14 +222,9 @@ impl Scenario {
             repeats.unwrap_or(1.0) * storm.unwrap_or(1.0).max(1.0)
         });
         let drawn = self.random.iter().map(|random| {
-            let has_storms =
-                |&(kind, weight): &(Kind, u32)| kind == Kind::RestartStorm && weight > 0;
+            let has_storms = |&(kind, weight): &(Kind, u32)| kind == Kind::RestartStorm && weight > 0;
             let storm = random.weights().iter().any(has_storms);
-            let each = if storm {
-                typical_seconds(random.lasts_millis)
-            } else {
-                1.0
-            };
+            let each = if storm { typical_seconds(random.lasts_millis) } else { 1.0 };
             end.as_secs_f64() / typical_seconds(random.pause_millis) * each.max(1.0)
         });
         named.chain(drawn).sum()
@@ -294,10 +233,7 @@ impl Scenario {
     /// Checks that the faults begin before the end, and that their times and their number are within the limits.
     pub fn check_times(&self) -> Result<(), Impossible> {
         let end = self.run.seconds;
-        let of_faults = self
-            .fault
-            .iter()
-            .flat_map(|it| it.every.into_iter().chain([it.lasts]));
+        let of_faults = self.fault.iter().flat_map(|it| it.every.into_iter().chain([it.lasts]));
         if of_faults.chain([end]).any(|time| time > MAX_TIME) {
             return Err(Impossible::TooLong);
         }
@@ -305,20 +241,11 @@ impl Scenario {
         if count > f64::from(MAX_FAULTS) {
             return Err(Impossible::TooMany(count));
         }
-        if let Some(
-            all @ Jobs {
-                arrivals, sources, ..
-            },
-        ) = &self.workload.jobs
-        {
+        if let Some(all @ Jobs { arrivals, sources, .. }) = &self.workload.jobs {
             let jobs = all.expected(end);
             if jobs > f64::from(MAX_JOBS) {
                 return Err(Impossible::TooManyJobs(jobs));
-            } else if sources
-                .iter()
-                .flat_map(|it| &it.burst)
-                .any(|it| it.at >= end)
-            {
+            } else if sources.iter().flat_map(|it| &it.burst).any(|it| it.at >= end) {
                 return Err(Impossible::ArrivesTooLate("a burst"));
             } else if arrivals.poison_at.iter().any(|it| it.0 >= end) {
                 return Err(Impossible::ArrivesTooLate("poison_at"));
@@ -326,12 +253,7 @@ impl Scenario {
         }
         let late = self.fault.iter().find(|fault| fault.at >= end);
         late.map_or(Ok(()), |fault| {
-            Err(Impossible::TooLate {
-                kind: fault.kind,
-                target: fault.target.clone(),
-                at: fault.at,
-                end,
-            })
+            Err(Impossible::TooLate { kind: fault.kind, target: fault.target.clone(), at: fault.at, end })
         })
     }
 }
@@ -368,10 +290,7 @@ mod tests {
         for target in ["n4", "n0", "n1->n9", "n1-n1", "zone:d", "n1,n4"] {
             let message = with_fault(target, 1).check_targets(&three).unwrap_err();
             let message = message.to_string();
-            assert!(
-                message.contains("n1, n2, n3 in the zones a, b, c"),
-                "{message}"
-            );
+            assert!(message.contains("n1, n2, n3 in the zones a, b, c"), "{message}");
         }
         let mut joined = with_fault("n4", 1);
         joined.fault.extend(with_fault("leader", 0).fault);
@@ -393,10 +312,7 @@ mod tests {
     fn fault_must_start_before_the_end_of_the_run() {
         assert_eq!(with_fault("n1", 7).check_times(), Ok(()));
         let message = with_fault("n1", 8).check_times().unwrap_err().to_string();
-        assert!(
-            message.contains("begins after 8 s, but the run ends after 8 s"),
-            "{message}"
-        );
+        assert!(message.contains("begins after 8 s, but the run ends after 8 s"), "{message}");
     }
 
     #[test]
@@ -405,18 +321,11 @@ mod tests {
             let scenario = parse("mine.toml", &format!("run.seconds = 86400\n{rest}"));
             scenario.expect(rest).check_times()
         };
-        let fault = |kind: &str, rest: &str| {
-            format!("fault = [{{ kind = '{kind}', target = 'n1', at = 0, {rest} }}]")
-        };
-        let random =
-            |pause: &str| format!("random = {{ pause_millis = {pause}, lasts_millis = [1, 2] }}");
+        let fault = |kind: &str, rest: &str| format!("fault = [{{ kind = '{kind}', target = 'n1', at = 0, {rest} }}]");
+        let random = |pause: &str| format!("random = {{ pause_millis = {pause}, lasts_millis = [1, 2] }}");
         assert_eq!(checked(&fault("kill", "every = 1")), Ok(()));
         assert_eq!(checked(&random("[500, 3000]")), Ok(()));
-        for many in [
-            fault("kill", "every = 0.001"),
-            fault("restart-storm", "lasts = 1e9"),
-            random("[0, 0]"),
-        ] {
+        for many in [fault("kill", "every = 0.001"), fault("restart-storm", "lasts = 1e9"), random("[0, 0]")] {
             let message = checked(&many).unwrap_err().to_string();
             assert!(message.contains("at most 100000 faults"), "{message}");
         }
@@ -426,42 +335,24 @@ mod tests {
 
     #[test]
     fn jobs_that_cannot_happen_are_rejected_with_advice() {
-        let stop =
-            |target| format!("fault = [{{ kind = 'stop-workers', target = '{target}', at = 1 }}]");
+        let stop = |target| format!("fault = [{{ kind = 'stop-workers', target = '{target}', at = 1 }}]");
         for (text, advice) in [
             (stop("all"), "add the table [workers]"),
             (stop("leader") + "\n[workers]", "use all, or zones"),
             (stop("zone:x") + "\n[workers]", "in the zones a, b, c"),
+            (stop("zone:a") + "\nworkers.count = 2", "raise workers.count"),
+            (stop("all").replace("stop", "slow") + "\n[workers]", "set workers.work_millis"),
+            (stop("all").replace("stop", "fail"), "add the table [workers]"),
             (
-                stop("zone:a") + "\nworkers.count = 2",
-                "raise workers.count",
-            ),
-            (
-                stop("all").replace("stop", "slow") + "\n[workers]",
-                "set workers.work_millis",
-            ),
-            (
-                stop("all").replace("stop", "fail"),
-                "add the table [workers]",
-            ),
-            (
-                stop("all")
-                    .replace("stop", "fail")
-                    .replace("at =", "amount = 50, at ="),
+                stop("all").replace("stop", "fail").replace("at =", "amount = 50, at ="),
                 "is 0 to 1, as a share, and not 50",
             ),
             ("arrivals.per_second = 20000".into(), "has about 400000"),
             ("arrivals.poison_at = [20]".into(), "use a longer run"),
             ("arrivals.per_second = nan".into(), "expected 0.001 to"),
             ("workers.count = 0".into(), "expected 1 to 1000"),
-            (
-                "workload.lanes = ['fifo']\n[queue]".into(),
-                "remove workload.lanes",
-            ),
-            (
-                "expect.backlog_peak = 5".into(),
-                "as in `backlog_peak.max = 100`",
-            ),
+            ("workload.lanes = ['fifo']\n[queue]".into(), "remove workload.lanes"),
+            ("expect.backlog_peak = 5".into(), "as in `backlog_peak.max = 100`"),
         ] {
             let checked = parse("mine.toml", &text).map_err(|it| it.to_string());
             let checked = checked.and_then(|it| {

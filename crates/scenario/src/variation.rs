@@ -39,9 +39,7 @@ pub enum VariationError {
     #[error("{0} is given twice: remove one")]
     Repeated(String),
     /// The key leads past the end of a list, or into a plain value.
-    #[error(
-        "the scenario has no key {0}: items of a list are counted from 0, as in fault.0.amount"
-    )]
+    #[error("the scenario has no key {0}: items of a list are counted from 0, as in fault.0.amount")]
     UnknownKey(String),
     /// The result is not a valid scenario.
     #[error("the scenario is not valid with {settings}: {problem}")]
@@ -98,25 +96,17 @@ pub fn variants(text: &str, variations: &[Variation]) -> Result<Vec<Variant>, Va
     }
     let mut combinations: Vec<Vec<&Value>> = vec![Vec::new()];
     for Variation { values, .. } in variations {
-        let longer = combinations
-            .iter()
-            .flat_map(|chosen| values.iter().map(|value| [&chosen[..], &[value]].concat()));
+        let longer = combinations.iter().flat_map(|chosen| values.iter().map(|value| [&chosen[..], &[value]].concat()));
         combinations = longer.collect();
     }
-    combinations
-        .iter()
-        .map(|values| variant(text, &keys, values))
-        .collect()
+    combinations.iter().map(|values| variant(text, &keys, values)).collect()
 }
 
 fn variant(text: &str, keys: &[&str], values: &[&Value]) -> Result<Variant, VariationError> {
     let settings = keys.iter().zip(values);
     let settings = settings.map(|(key, value)| format!("{key}={}", shown(value)));
     let settings = settings.collect::<Vec<_>>().join(", ");
-    let invalid = |problem: &str| VariationError::Invalid {
-        settings: settings.clone(),
-        problem: problem.to_owned(),
-    };
+    let invalid = |problem: &str| VariationError::Invalid { settings: settings.clone(), problem: problem.to_owned() };
     let mut file: Table = toml::from_str(text).map_err(|error| invalid(error.message()))?;
     // The description tells what happens with the original values.
     if !keys.is_empty() {
@@ -124,15 +114,11 @@ fn variant(text: &str, keys: &[&str], values: &[&Value]) -> Result<Variant, Vari
     }
     let mut file = Value::Table(file);
     for (&key, &value) in keys.iter().zip(values) {
-        let place = key
-            .split('.')
-            .try_fold(&mut file, |outer, part| match outer {
-                Value::Table(table) => {
-                    Some(table.entry(part).or_insert_with(|| Table::new().into()))
-                }
-                Value::Array(items) => items.get_mut(part.parse::<usize>().ok()?),
-                _ => None,
-            });
+        let place = key.split('.').try_fold(&mut file, |outer, part| match outer {
+            Value::Table(table) => Some(table.entry(part).or_insert_with(|| Table::new().into())),
+            Value::Array(items) => items.get_mut(part.parse::<usize>().ok()?),
+            _ => None,
+        });
         *place.ok_or_else(|| VariationError::UnknownKey(key.to_owned()))? = value.clone();
     }
     let text = toml::to_string(&file).map_err(|error| invalid(&error.to_string()))?;
@@ -145,9 +131,7 @@ fn variant(text: &str, keys: &[&str], values: &[&Value]) -> Result<Variant, Vari
 }
 
 fn shown(value: &Value) -> String {
-    value
-        .as_str()
-        .map_or_else(|| value.to_string(), str::to_owned)
+    value.as_str().map_or_else(|| value.to_string(), str::to_owned)
 }
 
 fn repeated<T: PartialEq>(items: &[T]) -> Option<&T> {
@@ -161,12 +145,8 @@ mod tests {
     use crate::workload::Workload;
 
     fn varied(variations: &[&str]) -> Result<Vec<Variant>, VariationError> {
-        let variations: Result<Vec<Variation>, _> =
-            variations.iter().map(|text| text.parse()).collect();
-        variants(
-            "teaches = 'It takes 1 ms.'\n[[fault]]\nkind = 'delay'\ntarget = 'n1'\nat = 1",
-            &variations?,
-        )
+        let variations: Result<Vec<Variation>, _> = variations.iter().map(|text| text.parse()).collect();
+        variants("teaches = 'It takes 1 ms.'\n[[fault]]\nkind = 'delay'\ntarget = 'n1'\nat = 1", &variations?)
     }
 
     #[test]
@@ -177,24 +157,14 @@ mod tests {
         assert_eq!(all[3].settings, "fault.0.amount=2.5, fault.0.target=n1->n2");
         assert_eq!(all[3].scenario.teaches, "");
         let last = &all[3].scenario.fault[0];
-        assert_eq!(
-            (last.amount, last.target.to_string()),
-            (Some(2.5), "n1->n2".to_owned())
-        );
+        assert_eq!((last.amount, last.target.to_string()), (Some(2.5), "n1->n2".to_owned()));
     }
 
     #[test]
     fn sweep_can_add_missing_keys_and_use_lists_as_values() {
-        let all = varied(&[
-            "cluster.zones=5",
-            "workload.lanes=['fifo'],['fifo','delays']",
-        ])
-        .unwrap();
+        let all = varied(&["cluster.zones=5", "workload.lanes=['fifo'],['fifo','delays']"]).unwrap();
         assert_eq!(all[1].scenario.cluster.zones, 5);
-        assert_eq!(
-            all[1].scenario.workload.workloads,
-            [Workload::Fifo, Workload::Delays]
-        );
+        assert_eq!(all[1].scenario.workload.workloads, [Workload::Fifo, Workload::Delays]);
     }
 
     #[test]
@@ -204,18 +174,12 @@ mod tests {
             (&["fault.0.amount="], "such as fault.0.amount=1,5,20"),
             (&["fault.0.amount=1,,2"], "such as fault.0.amount=1,5,20"),
             (&["fault.0.amount=1,1"], "fault.0.amount=1 is given twice"),
-            (
-                &["run.seconds=1", "run.seconds=2"],
-                "run.seconds is given twice",
-            ),
+            (&["run.seconds=1", "run.seconds=2"], "run.seconds is given twice"),
             (&["fault.1.amount=1"], "no key fault.1.amount"),
             (&["a.b.c.d.e.f.g.h.i=1"], "no key a.b.c"),
             (&["fault.amount=1"], "no key fault.amount"),
             (&["fault.0.amuont=1"], "unknown field `amuont`"),
-            (
-                &["fault.0.amount=1,-5"],
-                "with fault.0.amount=-5: the amount of delay is 0 to",
-            ),
+            (&["fault.0.amount=1,-5"], "with fault.0.amount=-5: the amount of delay is 0 to"),
         ] {
             let message = varied(variations).unwrap_err().to_string();
             assert!(message.contains(problem), "{message}");

@@ -63,36 +63,18 @@ pub enum Role {
 impl Workload {
     /// The queues with their settings. Queues that others refer to come first.
     pub fn queues(self) -> Vec<(&'static str, Settings)> {
-        let standard = Settings {
-            visibility_millis: VISIBILITY_MILLIS,
-            subscribed: self.has_topic(),
-            ..Settings::default()
-        };
+        let standard =
+            Settings { visibility_millis: VISIBILITY_MILLIS, subscribed: self.has_topic(), ..Settings::default() };
         match self {
             Workload::Standard => vec![("work", standard)],
-            Workload::Fifo => vec![(
-                "ordered.fifo",
-                Settings {
-                    fifo: true,
-                    ..standard
-                },
-            )],
-            Workload::Turns => vec![(
-                "crowded.fifo",
-                Settings {
-                    fifo: true,
-                    ..standard
-                },
-            )],
+            Workload::Fifo => vec![("ordered.fifo", Settings { fifo: true, ..standard })],
+            Workload::Turns => vec![("crowded.fifo", Settings { fifo: true, ..standard })],
             Workload::DeadLetters => vec![
                 ("dead", standard.clone()),
                 (
                     "mortal",
                     Settings {
-                        dead_letters: Some(DeadLetters {
-                            queue: "dead".to_owned(),
-                            max_receives: 2,
-                        }),
+                        dead_letters: Some(DeadLetters { queue: "dead".to_owned(), max_receives: 2 }),
                         ..standard.clone()
                     },
                 ),
@@ -100,10 +82,7 @@ impl Workload {
             ],
             Workload::Retries => {
                 let mortal = |queue: &str, max_receives| Settings {
-                    dead_letters: Some(DeadLetters {
-                        queue: queue.to_owned(),
-                        max_receives,
-                    }),
+                    dead_letters: Some(DeadLetters { queue: queue.to_owned(), max_receives }),
                     ..standard.clone()
                 };
                 vec![
@@ -118,37 +97,16 @@ impl Workload {
                 names.map(|name| (name, standard.clone())).into()
             }
             Workload::FifoTopics => {
-                let names = [
-                    "lines-a.fifo",
-                    "lines-b.fifo",
-                    "lines-c.fifo",
-                    "lines-d.fifo",
-                    "lines-e.fifo",
-                ];
-                let fifo = Settings {
-                    fifo: true,
-                    ..standard
-                };
+                let names = ["lines-a.fifo", "lines-b.fifo", "lines-c.fifo", "lines-d.fifo", "lines-e.fifo"];
+                let fifo = Settings { fifo: true, ..standard };
                 names.map(|name| (name, fifo.clone())).into()
             }
             Workload::Undeliverable => vec![("undelivered", standard)],
             // See `Load::queues_of`.
             Workload::Jobs | Workload::FifoJobs => Vec::new(),
-            Workload::Delays => vec![(
-                "later",
-                Settings {
-                    delay_millis: 2_000,
-                    ..standard
-                },
-            )],
+            Workload::Delays => vec![("later", Settings { delay_millis: 2_000, ..standard })],
             Workload::Purges => vec![("wiped", standard)],
-            Workload::Retention => vec![(
-                "brief",
-                Settings {
-                    retention_millis: Some(60_000),
-                    ..standard
-                },
-            )],
+            Workload::Retention => vec![("brief", Settings { retention_millis: Some(60_000), ..standard })],
         }
     }
 
@@ -189,10 +147,7 @@ impl Workload {
 
     /// Whether senders publish to a topic, whose messages get to all queues.
     fn has_topic(self) -> bool {
-        matches!(
-            self,
-            Workload::Topics | Workload::FifoTopics | Workload::Undeliverable
-        )
+        matches!(self, Workload::Topics | Workload::FifoTopics | Workload::Undeliverable)
     }
 
     /// The queue that is subscribed in place of each real one, and is never created.
@@ -333,9 +288,7 @@ fn clients<'de, D: Deserializer<'de>>(from: D) -> Result<u64, D::Error> {
 fn senders<'de, D: Deserializer<'de>>(from: D) -> Result<u64, D::Error> {
     let senders = clients(from)?;
     if senders == 0 {
-        return Err(de::Error::custom(
-            "without senders there is nothing to judge",
-        ));
+        return Err(de::Error::custom("without senders there is nothing to judge"));
     }
     Ok(senders)
 }
@@ -370,22 +323,13 @@ impl Load {
 
     /// The queues of one of its workloads, with their settings. Queues that others refer to come first.
     pub fn queues_of(&self, workload: Workload) -> Vec<(String, Settings)> {
-        let of_lane = || {
-            workload
-                .queues()
-                .into_iter()
-                .map(|(name, it)| (name.to_owned(), it))
-                .collect()
-        };
+        let of_lane = || workload.queues().into_iter().map(|(name, it)| (name.to_owned(), it)).collect();
         self.jobs.as_ref().map_or_else(of_lane, Jobs::settings)
     }
 
     /// The topic to which the senders of one of its workloads publish, if they do.
     pub fn topic_of(&self, workload: Workload) -> Option<&'static str> {
-        let has_topic = self
-            .jobs
-            .as_ref()
-            .map_or(workload.has_topic(), |it| it.has_topic);
+        let has_topic = self.jobs.as_ref().map_or(workload.has_topic(), |it| it.has_topic);
         has_topic.then(|| workload.target())
     }
 

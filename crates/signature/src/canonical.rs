@@ -21,11 +21,7 @@ pub(crate) struct Canonical<'r> {
 
 impl<'r> Canonical<'r> {
     /// Omits the parameter `X-Amz-Signature`, which cannot cover itself.
-    pub(crate) fn of(
-        request: &'r Request<Bytes>,
-        signed_headers: &'r str,
-        body_hash: &'r str,
-    ) -> Canonical<'r> {
+    pub(crate) fn of(request: &'r Request<Bytes>, signed_headers: &'r str, body_hash: &'r str) -> Canonical<'r> {
         Canonical {
             method: request.method().as_str(),
             path: request.uri().path(),
@@ -56,15 +52,7 @@ impl<'r> Canonical<'r> {
         paths.map(|path| {
             let mut encoded = String::new();
             encode(path.as_bytes(), b"/", &mut encoded);
-            [
-                self.method,
-                &encoded,
-                &self.query,
-                &self.headers,
-                self.signed_headers,
-                self.body_hash,
-            ]
-            .join("\n")
+            [self.method, &encoded, &self.query, &self.headers, self.signed_headers, self.body_hash].join("\n")
         })
     }
 }
@@ -99,10 +87,7 @@ fn query(sent: &str) -> String {
         .map(|(name, value)| (reencoded(name), reencoded(value)))
         .collect();
     pairs.sort_unstable();
-    let pairs: Vec<String> = pairs
-        .into_iter()
-        .map(|(name, value)| format!("{name}={value}"))
-        .collect();
+    let pairs: Vec<String> = pairs.into_iter().map(|(name, value)| format!("{name}={value}")).collect();
     pairs.join("&")
 }
 

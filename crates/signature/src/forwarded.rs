@@ -19,18 +19,12 @@ pub(crate) struct ClientUrl {
 /// All combinations of hosts and paths, except those of the request itself.
 pub(crate) fn called<B>(request: &Request<B>, public_url: Option<&str>) -> Vec<ClientUrl> {
     let public_url = public_url.and_then(|url| url.parse::<Uri>().ok());
-    let arrived = ClientUrl {
-        host: text(request.headers(), HOST.as_str()).to_owned(),
-        path: request.uri().path().to_owned(),
-    };
+    let arrived =
+        ClientUrl { host: text(request.headers(), HOST.as_str()).to_owned(), path: request.uri().path().to_owned() };
     let hosts = hosts(request.headers(), public_url.as_ref());
     let paths = paths(request, public_url.as_ref());
-    let combined = paths.iter().flat_map(|path| {
-        hosts.iter().map(|host| ClientUrl {
-            host: host.clone(),
-            path: path.clone(),
-        })
-    });
+    let combined =
+        paths.iter().flat_map(|path| hosts.iter().map(|host| ClientUrl { host: host.clone(), path: path.clone() }));
     let others = combined.filter(|called| *called != arrived);
     others.take(MAX_COMBINATIONS).collect()
 }
@@ -42,11 +36,8 @@ fn hosts(headers: &HeaderMap, public_url: Option<&Uri>) -> Vec<String> {
     let is_tls = scheme == Some("https") || first(headers, "x-forwarded-proto") == "https";
     let default_port = if is_tls { "443" } else { "80" };
     let ports = [first(headers, "x-forwarded-port"), default_port];
-    let named = [
-        first(headers, "x-forwarded-host"),
-        text(headers, HOST.as_str()),
-        public.map_or("", |public| public.as_str()),
-    ];
+    let named =
+        [first(headers, "x-forwarded-host"), text(headers, HOST.as_str()), public.map_or("", |public| public.as_str())];
     let mut hosts = Vec::new();
     for name in named.into_iter().filter(|name| !name.is_empty()) {
         let bare = without_port(name);
@@ -110,14 +101,8 @@ fn without_port(host: &str) -> &str {
 mod tests {
     use super::*;
 
-    fn called_at(
-        path: &str,
-        headers: &[(&str, &str)],
-        public_url: Option<&str>,
-    ) -> Vec<(String, String)> {
-        let request = headers.iter().fold(Request::post(path), |request, it| {
-            request.header(it.0, it.1)
-        });
+    fn called_at(path: &str, headers: &[(&str, &str)], public_url: Option<&str>) -> Vec<(String, String)> {
+        let request = headers.iter().fold(Request::post(path), |request, it| request.header(it.0, it.1));
         let request = request.body(()).expect("a request");
         let called = called(&request, public_url).into_iter();
         called.map(|it| (it.host, it.path)).collect()
@@ -140,12 +125,7 @@ mod tests {
 
     #[test]
     fn ipv6_addresses_in_forwarded_hosts_are_parsed_correctly() {
-        for (host, bare) in [
-            ("[::1]", "[::1]"),
-            ("[::1]:80", "[::1]"),
-            ("a:80", "a"),
-            ("a", "a"),
-        ] {
+        for (host, bare) in [("[::1]", "[::1]"), ("[::1]:80", "[::1]"), ("a:80", "a"), ("a", "a")] {
             assert_eq!(without_port(host), bare);
         }
     }

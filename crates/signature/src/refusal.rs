@@ -37,10 +37,7 @@ pub enum Refusal {
          for this request should have been\n'{canonical_request}'\n\nThe String-to-Sign should have been\n\
          '{string_to_sign}'\n"
     )]
-    Mismatch {
-        canonical_request: String,
-        string_to_sign: String,
-    },
+    Mismatch { canonical_request: String, string_to_sign: String },
     /// The signature is for another service or region, or does not cover the host.
     #[error("{0}")]
     Scope(String),

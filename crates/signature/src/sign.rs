@@ -27,26 +27,14 @@ impl Signature<'_> {
 
     /// The same for a client with many requests, which keeps its last signing key: deriving one takes longer than
     /// signing.
-    pub fn add_with(
-        &self,
-        last: &mut Option<(Scope, SigningKey)>,
-        request: &mut Request<Bytes>,
-        now: UnixSeconds,
-    ) {
+    pub fn add_with(&self, last: &mut Option<(Scope, SigningKey)>, request: &mut Request<Bytes>, now: UnixSeconds) {
         let date = now.to_string();
         let day = date.split('T').next().unwrap_or_default().to_owned();
         if let Ok(date) = HeaderValue::from_str(&date) {
             request.headers_mut().insert(SIGNED_AT, date);
         }
-        let names = [
-            CONTENT_TYPE.as_str(),
-            HOST.as_str(),
-            "x-amz-date",
-            "x-amz-target",
-        ];
-        let signed = names
-            .into_iter()
-            .filter(|name| request.headers().contains_key(*name));
+        let names = [CONTENT_TYPE.as_str(), HOST.as_str(), "x-amz-date", "x-amz-target"];
+        let signed = names.into_iter().filter(|name| request.headers().contains_key(*name));
         let signed: Vec<&str> = signed.collect();
         let claim = Claim {
             access_key: self.key.id.clone(),
@@ -60,8 +48,7 @@ impl Signature<'_> {
         };
         let scope = claim.scope();
         last.take_if(|(of, _)| *of != scope);
-        let (_, key) =
-            last.get_or_insert_with(|| (scope, claim.signing_key(self.key.secret.expose())));
+        let (_, key) = last.get_or_insert_with(|| (scope, claim.signing_key(self.key.secret.expose())));
         // An access key with characters that headers do not allow is not sent. The server then rejects the request.
         if let Ok(authorization) = HeaderValue::from_str(&claim.authorize(key, request)) {
             request.headers_mut().insert(AUTHORIZATION, authorization);

@@ -24,11 +24,7 @@ impl UnixSeconds {
         let year = i32::from(number(date, 0, 2)?) * 100 + i32::from(number(date, 2, 4)?);
         let month = Month::try_from(number(date, 4, 6)?).ok()?;
         let date = Date::from_calendar_date(year, month, number(date, 6, 8)?).ok()?;
-        let moment = date.with_hms(
-            number(time, 0, 2)?,
-            number(time, 2, 4)?,
-            number(time, 4, 6)?,
-        );
+        let moment = date.with_hms(number(time, 0, 2)?, number(time, 2, 4)?, number(time, 4, 6)?);
         let seconds = moment.ok()?.as_utc().unix_timestamp();
         seconds.try_into().ok().map(UnixSeconds)
     }
@@ -41,10 +37,7 @@ impl fmt::Display for UnixSeconds {
         let (year, month, day) = moment.to_calendar_date();
         let (hour, minute, second) = moment.as_hms();
         let month = u8::from(month);
-        write!(
-            f,
-            "{year:04}{month:02}{day:02}T{hour:02}{minute:02}{second:02}Z"
-        )
+        write!(f, "{year:04}{month:02}{day:02}T{hour:02}{minute:02}{second:02}Z")
     }
 }
 

@@ -88,16 +88,12 @@ impl Claim {
         let found = match (headers.next(), in_uri) {
             (None, None) => return Ok(None),
             (Some(_), Some(_)) => {
-                return Err(incomplete(
-                    "The request has signatures in both its URI and a header.",
-                ));
+                return Err(incomplete("The request has signatures in both its URI and a header."));
             }
             (None, Some(found)) => found,
             (Some(header), None) => {
                 let text = header.to_str().ok().filter(|_| headers.next().is_none());
-                let text = text.ok_or_else(|| {
-                    incomplete("The request has more than one Authorization header.")
-                })?;
+                let text = text.ok_or_else(|| incomplete("The request has more than one Authorization header."))?;
                 in_header(text, request.headers())?
             }
         };
@@ -116,12 +112,7 @@ impl Claim {
 
     /// The scope of the signing key: access key, day, region and service.
     pub fn scope(&self) -> Scope {
-        Scope([
-            self.access_key.clone(),
-            self.day.clone(),
-            self.region.clone(),
-            self.service.clone(),
-        ])
+        Scope([self.access_key.clone(), self.day.clone(), self.region.clone(), self.service.clone()])
     }
 
     /// Derives the signing key for this [scope](Claim::scope) from a secret. This takes longer than signing.
@@ -159,10 +150,7 @@ impl Claim {
             if verified.is_ok() && has_valid_hash {
                 return Ok(());
             }
-            Err(Refusal::Mismatch {
-                canonical_request,
-                string_to_sign,
-            })
+            Err(Refusal::Mismatch { canonical_request, string_to_sign })
         };
         let mut refusal = None;
         let canonical = Canonical::of(request, &self.signed_headers, &body_hash);
@@ -172,17 +160,11 @@ impl Claim {
                 refusal.get_or_insert(mismatch);
                 false
             }
-        }) || called(request, public_url).iter().any(|called| {
-            canonical
-                .called(request, called)
-                .requests()
-                .any(|it| check(it).is_ok())
-        });
+        }) || called(request, public_url)
+            .iter()
+            .any(|called| canonical.called(request, called).requests().any(|it| check(it).is_ok()));
         if is_valid {
-            return Ok(Signer {
-                access_key: self.access_key,
-                region: self.region,
-            });
+            return Ok(Signer { access_key: self.access_key, region: self.region });
         }
         Err(refusal.unwrap_or_else(|| incomplete("The request has no path.")))
     }
@@ -192,20 +174,10 @@ impl Claim {
     pub(crate) fn authorize(&self, key: &SigningKey, request: &Request<Bytes>) -> String {
         let body_hash = hex::encode(digest::digest(&digest::SHA256, request.body()).as_ref());
         let canonical = Canonical::of(request, &self.signed_headers, &body_hash);
-        let string_to_sign = canonical
-            .requests()
-            .next()
-            .map(|it| self.string_to_sign(&it));
+        let string_to_sign = canonical.requests().next().map(|it| self.string_to_sign(&it));
         let string_to_sign = string_to_sign.unwrap_or_default();
         let signature = hmac::sign(&key.0, string_to_sign.as_bytes());
-        let Claim {
-            access_key,
-            day,
-            region,
-            service,
-            signed_headers,
-            ..
-        } = self;
+        let Claim { access_key, day, region, service, signed_headers, .. } = self;
         format!(
             "{ALGORITHM} Credential={access_key}/{day}/{region}/{service}/{REQUEST}, \
              SignedHeaders={signed_headers}, Signature={}",
@@ -227,48 +199,25 @@ impl Claim {
         let earliest = UnixSeconds(now.0.saturating_sub(VALID_SECONDS));
         let latest = UnixSeconds(now.0.saturating_add(VALID_SECONDS));
         if signed < earliest {
-            return Err(Refusal::Expired {
-                signed,
-                earliest,
-                now,
-            });
+            return Err(Refusal::Expired { signed, earliest, now });
         }
         if signed > latest {
-            return Err(Refusal::NotYetCurrent {
-                signed,
-                latest,
-                now,
-            });
+            return Err(Refusal::NotYetCurrent { signed, latest, now });
         }
         Ok(())
     }
 
     fn string_to_sign(&self, canonical_request: &str) -> String {
         let hash = digest::digest(&digest::SHA256, canonical_request.as_bytes());
-        let Claim {
-            date,
-            day,
-            region,
-            service,
-            ..
-        } = self;
+        let Claim { date, day, region, service, .. } = self;
         let hash = hex::encode(hash.as_ref());
-        [
-            ALGORITHM, "\n", date, "\n", day, "/", region, "/", service, "/", REQUEST, "\n", &hash,
-        ]
-        .concat()
+        [ALGORITHM, "\n", date, "\n", day, "/", region, "/", service, "/", REQUEST, "\n", &hash].concat()
     }
 }
 
 impl Parts {
     fn nothing(location: Location) -> Parts {
-        Parts {
-            location,
-            credential: None,
-            signed_headers: None,
-            signature: None,
-            signed_at: None,
-        }
+        Parts { location, credential: None, signed_headers: None, signature: None, signed_at: None }
     }
 
     fn into_claim(self, headers: &HeaderMap) -> Result<Claim, Refusal> {
@@ -282,13 +231,7 @@ impl Parts {
         let parts = parts.map(|(name, part)| (name, part.filter(|part| !part.is_empty())));
         let missing = parts.iter().filter(|(_, part)| part.is_none());
         let missing: Vec<&str> = missing.map(|(name, _)| *name).collect();
-        let [
-            (_, Some(credential)),
-            (_, Some(signature)),
-            (_, Some(signed_headers)),
-            (_, Some(date)),
-        ] = parts
-        else {
+        let [(_, Some(credential)), (_, Some(signature)), (_, Some(signed_headers)), (_, Some(date))] = parts else {
             return Err(location.lacks(&missing));
         };
         let signed_at = UnixSeconds::parse(&date).ok_or_else(|| {
@@ -328,9 +271,7 @@ impl Parts {
                 &date[..8]
             )));
         }
-        let is_region = region
-            .bytes()
-            .all(|byte| byte.is_ascii_alphanumeric() || byte == b'-');
+        let is_region = region.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-');
         if !is_region {
             let why = "Credential should be scoped to a valid region. ";
             return Err(Refusal::Scope(why.to_owned()));
@@ -357,11 +298,9 @@ impl Location {
                 (Location::Uri, name) => {
                     format!("AWS query-string parameters must include 'X-Amz-{name}'.")
                 }
-                (Location::Header, "Date") => {
-                    "Authorization header requires existence of either a 'X-Amz-Date' \
+                (Location::Header, "Date") => "Authorization header requires existence of either a 'X-Amz-Date' \
                                             or a 'Date' header."
-                        .to_owned()
-                }
+                    .to_owned(),
                 (Location::Header, name) => {
                     format!("Authorization header requires '{name}' parameter.")
                 }
@@ -381,18 +320,14 @@ fn in_header(text: &str, headers: &HeaderMap) -> Result<Parts, Refusal> {
     })?;
     let text = |name| headers.get(name)?.to_str().ok();
     let date = text(SIGNED_AT).map(str::to_owned);
-    let mut found = Parts {
-        signed_at: date.or_else(|| text(DATE).map(in_basic_format)),
-        ..Parts::nothing(Location::Header)
-    };
+    let mut found =
+        Parts { signed_at: date.or_else(|| text(DATE).map(in_basic_format)), ..Parts::nothing(Location::Header) };
     for part in parts.split(',').map(str::trim) {
         if part.is_empty() {
             continue;
         }
         let (name, value) = part.split_once('=').ok_or_else(|| {
-            incomplete(&format!(
-                "'{part}' not a valid key=value pair (missing equal-sign) in Authorization header."
-            ))
+            incomplete(&format!("'{part}' not a valid key=value pair (missing equal-sign) in Authorization header."))
         })?;
         let location = match name {
             "Credential" => &mut found.credential,
@@ -432,9 +367,7 @@ fn in_uri(query: &str) -> Result<Option<Parts>, Refusal> {
 fn put(location: &mut Option<String>, value: &str, name: &str) -> Result<(), Refusal> {
     match location.replace(value.to_owned()) {
         None => Ok(()),
-        Some(_) => Err(incomplete(&format!(
-            "The signature has more than one '{name}'."
-        ))),
+        Some(_) => Err(incomplete(&format!("The signature has more than one '{name}'."))),
     }
 }
 
@@ -444,10 +377,7 @@ fn in_basic_format(date: &str) -> String {
     let date_of_http = date.replace("-0000", "GMT");
     let moment = httpdate::parse_http_date(&date_of_http).ok();
     let since_1970 = moment.and_then(|moment| moment.duration_since(UNIX_EPOCH).ok());
-    since_1970.map_or_else(
-        || date.to_owned(),
-        |since| UnixSeconds(since.as_secs()).to_string(),
-    )
+    since_1970.map_or_else(|| date.to_owned(), |since| UnixSeconds(since.as_secs()).to_string())
 }
 
 fn incomplete(why: &str) -> Refusal {

@@ -8,9 +8,7 @@ use zonemq_sqs::shared::write_text;
 use crate::error::Error;
 
 /// Encodes the outcome of a command. Created with the command, and called with its reply.
-pub(crate) struct ResponseEncoder(
-    Box<dyn FnOnce(Outcome) -> Result<ResultXml, Error> + Send + Sync>,
-);
+pub(crate) struct ResponseEncoder(Box<dyn FnOnce(Outcome) -> Result<ResultXml, Error> + Send + Sync>);
 
 impl ResponseEncoder {
     pub(crate) fn of(
@@ -66,11 +64,7 @@ impl ResultXml {
         self.with(|xml| write_text(xml, element, text))
     }
 
-    pub(crate) fn list(
-        self,
-        element: &str,
-        members: impl IntoIterator<Item = ResultXml>,
-    ) -> ResultXml {
+    pub(crate) fn list(self, element: &str, members: impl IntoIterator<Item = ResultXml>) -> ResultXml {
         self.with(|xml| {
             let members = members.into_iter().filter_map(|member| member.0);
             let members = members.map(|member| format!("<member>{member}</member>"));
@@ -79,11 +73,7 @@ impl ResultXml {
         })
     }
 
-    pub(crate) fn map<'m>(
-        self,
-        element: &str,
-        entries: impl IntoIterator<Item = (&'m str, &'m str)>,
-    ) -> ResultXml {
+    pub(crate) fn map<'m>(self, element: &str, entries: impl IntoIterator<Item = (&'m str, &'m str)>) -> ResultXml {
         self.with(|xml| {
             let _ = write!(xml, "<{element}>");
             for (key, value) in entries {

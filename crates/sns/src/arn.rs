@@ -18,27 +18,16 @@ pub(crate) fn topic(arn: Option<&str>, parameter: &str, region: &str) -> Result<
             parts.len()
         )));
     }
-    let topic = TopicKey {
-        region: parts[3].to_owned(),
-        account: parts[4].to_owned(),
-        name: parts[5].to_owned(),
-    };
+    let topic = TopicKey { region: parts[3].to_owned(), account: parts[4].to_owned(), name: parts[5].to_owned() };
     let is_ours = matches!(parts[..], ["arn", partition, "sns", named, _, _]
         if named == region && is_partition_of(partition, region));
-    is_ours
-        .then_some(topic)
-        .ok_or_else(|| Error::invalid(parameter))
+    is_ours.then_some(topic).ok_or_else(|| Error::invalid(parameter))
 }
 
 /// The subscription whose ARN is in this parameter, and its topic.
-pub(crate) fn subscription(
-    arn: Option<&str>,
-    region: &str,
-) -> Result<(TopicKey, SubscriptionId), Error> {
+pub(crate) fn subscription(arn: Option<&str>, region: &str) -> Result<(TopicKey, SubscriptionId), Error> {
     let Some(arn) = arn else {
-        return Err(Error::invalid(
-            "SubscriptionArn Reason: no value for required parameter",
-        ));
+        return Err(Error::invalid("SubscriptionArn Reason: no value for required parameter"));
     };
     let id = arn.split(':').nth(PARTS);
     let Some(id) = id else {
@@ -49,9 +38,7 @@ pub(crate) fn subscription(
     let of_topic = arn.strip_suffix(id).and_then(|rest| rest.strip_suffix(':'));
     let topic = topic(of_topic, "SubscriptionArn", region)?;
     let digits = id.replace('-', "");
-    let id = (digits.len() == 32)
-        .then(|| u128::from_str_radix(&digits, 16).ok())
-        .flatten();
+    let id = (digits.len() == 32).then(|| u128::from_str_radix(&digits, 16).ok()).flatten();
     let id = id.ok_or_else(|| Error::invalid("SubscriptionId"))?;
     Ok((topic, SubscriptionId(id)))
 }

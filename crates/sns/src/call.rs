@@ -32,13 +32,8 @@ pub fn is_asked(request: &Request<Bytes>) -> bool {
         return false;
     }
     let version = format!("Version={VERSION}");
-    let written = [
-        request.uri().query().unwrap_or_default().as_bytes(),
-        request.body(),
-    ];
-    let mut written = written
-        .into_iter()
-        .flat_map(|text| text.split(|byte| *byte == b'&'));
+    let written = [request.uri().query().unwrap_or_default().as_bytes(), request.body()];
+    let mut written = written.into_iter().flat_map(|text| text.split(|byte| *byte == b'&'));
     written.any(|pair| pair == version.as_bytes() || is_action_of_ours(pair))
 }
 
@@ -47,10 +42,8 @@ pub fn needs_no_topic(request: &Request<Bytes>) -> bool {
     let Ok(input) = parameters(request).map(Parameters) else {
         return false;
     };
-    let is_to_device = input.given("PhoneNumber").is_some()
-        || input
-            .given("TargetArn")
-            .is_some_and(crate::publish::is_of_device);
+    let is_to_device =
+        input.given("PhoneNumber").is_some() || input.given("TargetArn").is_some_and(crate::publish::is_of_device);
     match input.given("Action").map(Operation::named) {
         Some(Some(Operation::Publish)) => is_to_device && input.given("TopicArn").is_none(),
         Some(None) => input.given("ResourceArn").is_none(),
@@ -63,16 +56,11 @@ fn is_action_of_ours(pair: &[u8]) -> bool {
     let action = pair.strip_prefix(b"Action=");
     let action = action.and_then(|action| std::str::from_utf8(action).ok());
     let operation = action.and_then(Operation::named);
-    operation
-        .is_some_and(|it| !matches!(it, Operation::AddPermission | Operation::RemovePermission))
+    operation.is_some_and(|it| !matches!(it, Operation::AddPermission | Operation::RemovePermission))
 }
 
 /// Decodes and validates a complete HTTP request.
-pub fn decode(
-    request: &Request<Bytes>,
-    defaults: &Defaults,
-    identity: &Identity,
-) -> Result<Call, Failure> {
+pub fn decode(request: &Request<Bytes>, defaults: &Defaults, identity: &Identity) -> Result<Call, Failure> {
     let failed = |operation| move |error| Failure { operation, error };
     let input = parameters(request).map_err(|why| Error::new(Kind::ValidationError, why));
     let input = Parameters(input.map_err(failed(None))?);
@@ -125,9 +113,7 @@ fn operation(input: &Parameters) -> Result<Operation, Error> {
         let action: String = action.chars().take(100).collect();
         Error::new(
             Kind::InvalidAction,
-            format!(
-                "The operation {action} is not supported. See docs/events.md for the supported features of SNS."
-            ),
+            format!("The operation {action} is not supported. See docs/events.md for the supported features of SNS."),
         )
     })
 }
@@ -152,9 +138,7 @@ impl Call {
     /// itself. The endpoint then gets links to the node that delivers.
     pub fn forget_called_address(&mut self) {
         if let Some(Command::Topic(command)) = &mut self.command
-            && let TopicCommand::SubscribeHttpEndpoint {
-                topic, subscriber, ..
-            } = &**command
+            && let TopicCommand::SubscribeHttpEndpoint { topic, subscriber, .. } = &**command
         {
             let (topic, subscriber) = (topic.clone(), subscriber.clone());
             **command = TopicCommand::SubscribeWith { topic, subscriber };
@@ -193,10 +177,7 @@ impl Call {
                     && self.operation != Operation::Unsubscribe =>
             {
                 let why = "Request is missing Authentication Token";
-                refuse(
-                    &Error::new(Kind::MissingAuthenticationToken, why),
-                    request_id,
-                )
+                refuse(&Error::new(Kind::MissingAuthenticationToken, why), request_id)
             }
             Err(error) => refuse(&error, request_id),
         }
@@ -228,10 +209,7 @@ impl Failure {
             Denial::Throttled => Kind::Throttling,
             Denial::Undecided => Kind::ServiceUnavailable,
         };
-        Failure {
-            operation: None,
-            error: Error::new(kind, why),
-        }
+        Failure { operation: None, error: Error::new(kind, why) }
     }
 
     /// The HTTP response with this error.
@@ -242,11 +220,7 @@ impl Failure {
 
 fn refuse(error: &Error, request_id: &str) -> Response<Bytes> {
     let status = error.status();
-    let fault = if status.is_server_error() {
-        "Receiver"
-    } else {
-        "Sender"
-    };
+    let fault = if status.is_server_error() { "Receiver" } else { "Sender" };
     let mut xml = format!("<ErrorResponse xmlns=\"{NAMESPACE}\"><Error>");
     write_text(&mut xml, "Type", fault);
     write_text(&mut xml, "Code", error.code());
@@ -261,12 +235,7 @@ fn refuse(error: &Error, request_id: &str) -> Response<Bytes> {
     response
 }
 
-fn respond(
-    status: StatusCode,
-    outcome: &'static str,
-    xml: String,
-    request_id: &str,
-) -> Response<Bytes> {
+fn respond(status: StatusCode, outcome: &'static str, xml: String, request_id: &str) -> Response<Bytes> {
     let mut response = Response::new(Bytes::from(xml));
     *response.status_mut() = status;
     let headers = response.headers_mut();

@@ -27,9 +27,7 @@ const REASON_CHARACTERS: usize = 300;
 pub(crate) fn checked(text: &str) -> Result<Contract, Error> {
     let refuse = |why: String| Err(Error::invalid(format!("Contract Reason: {why}")));
     if text.len() > ATTRIBUTE_BYTES {
-        return refuse(format!(
-            "it must not be longer than {ATTRIBUTE_BYTES} bytes"
-        ));
+        return refuse(format!("it must not be longer than {ATTRIBUTE_BYTES} bytes"));
     }
     let contract = match parsed(text) {
         Ok(contract) => contract,
@@ -51,9 +49,7 @@ fn parsed(text: &str) -> Result<Contract, String> {
     serde_json::from_str::<Value>(text).map_err(|why| format!("it is not valid JSON: {why}"))?;
     serde_json::from_str(text).map_err(|why| {
         let why: String = why.to_string().chars().take(REASON_CHARACTERS).collect();
-        format!(
-            r#"{why}: it must have the form {{"mode": "observe", "schema": {{"type": "object"}}}}"#
-        )
+        format!(r#"{why}: it must have the form {{"mode": "observe", "schema": {{"type": "object"}}}}"#)
     })
 }
 
@@ -102,11 +98,7 @@ impl Contracts {
             let why = schema.violation(&body)?;
             Some(why.chars().take(REASON_CHARACTERS).collect())
         });
-        let breaches = reasons.map(|why| ContractViolation {
-            version: ready.version,
-            mode: ready.mode,
-            why,
-        });
+        let breaches = reasons.map(|why| ContractViolation { version: ready.version, mode: ready.mode, why });
         breaches.collect()
     }
 
@@ -145,17 +137,11 @@ mod tests {
     #[test]
     fn invalid_topic_schema_is_rejected_with_location_and_cause() {
         for (text, expected) in [
-            (
-                "{\"mode\": \"observe\",\n}",
-                "trailing comma at line 2 column 1",
-            ),
+            ("{\"mode\": \"observe\",\n}", "trailing comma at line 2 column 1"),
             (r#"{"mode": "strict"}"#, "unknown variant `strict`"),
             (r#"{"mode": "observe"}"#, "missing field `schema`"),
             (r#"{"type": "object"}"#, "unknown field `type`"),
-            (
-                r#"{"mode": "observe", "schema": {"properties": {"id": {"type": "text"}}}}"#,
-                "/properties/id/type: ",
-            ),
+            (r#"{"mode": "observe", "schema": {"properties": {"id": {"type": "text"}}}}"#, "/properties/id/type: "),
         ] {
             let message = checked(text).expect_err(text).message;
             assert!(message.contains(expected), "{message}");
@@ -168,17 +154,14 @@ mod tests {
         let (open, close) = ("[".repeat(100), "]".repeat(100));
         let link = |at: u32| format!(r##""{at}":{open}{{"$ref":"#/$defs/{}"}}{close}"##, at + 1);
         let links = (0..100).map(link).collect::<Vec<_>>().join(",");
-        let text = format!(
-            r##"{{"mode":"observe","schema":{{"$ref":"#/$defs/0","$defs":{{{links}}}}}}}"##
-        );
+        let text = format!(r##"{{"mode":"observe","schema":{{"$ref":"#/$defs/0","$defs":{{{links}}}}}}}"##);
         let message = checked(&text).expect_err("too deep").message;
         assert!(message.contains("more than 1000 checks"), "{message}");
     }
 
     #[test]
     fn expensive_schemas_are_rejected() {
-        let line =
-            json!({"$defs": {"line": {"type": "object"}}, "items": {"$ref": "#/$defs/line"}});
+        let line = json!({"$defs": {"line": {"type": "object"}}, "items": {"$ref": "#/$defs/line"}});
         assert_eq!(refusal(&line), None);
         let deeper = json!({"anyOf": [{"properties": {"a": {"$ref": "#"}}}]});
         let in_turn = json!({"$defs": {"a": {"not": {"$ref": "#/$defs/b"}}, "b": {"$ref": "#/$defs/a"}},
@@ -195,19 +178,10 @@ mod tests {
             (deeper, "# refers to itself"),
             (in_turn, "#/$defs/a refers to itself"),
             (doubled, "more than 1000 checks"),
-            (
-                json!({"$ref": "file:///etc/hostname"}),
-                "is not a reference within the schema",
-            ),
+            (json!({"$ref": "file:///etc/hostname"}), "is not a reference within the schema"),
             (json!({"type": "nothing"}), "not a valid JSON Schema"),
-            (
-                json!({"pattern": "^(?=.*[0-9]).{8,}$"}),
-                "the pattern ^(?=.*[0-9]).{8,}$ uses look-around",
-            ),
-            (
-                json!({"properties": {"a": {"pattern": "(a)\\1"}}}),
-                "uses look-around",
-            ),
+            (json!({"pattern": "^(?=.*[0-9]).{8,}$"}), "the pattern ^(?=.*[0-9]).{8,}$ uses look-around"),
+            (json!({"properties": {"a": {"pattern": "(a)\\1"}}}), "uses look-around"),
             (json!({"pattern": "("}), "not a valid JSON Schema"),
         ] {
             let refused = refusal(&schema).expect(expected);

@@ -63,9 +63,7 @@ impl Backoff {
             Backoff::Geometric => span.mul_f64(share.powf(2.2)),
             Backoff::Exponential => {
                 let seconds = (span.as_secs_f64() + 1.0).powf(share) - 1.0;
-                Duration::try_from_secs_f64(seconds)
-                    .unwrap_or_default()
-                    .min(span)
+                Duration::try_from_secs_f64(seconds).unwrap_or_default().min(span)
             }
         }
     }
@@ -105,10 +103,8 @@ impl DeliveryPolicy {
     /// Merges the policies of a topic and a subscription, which takes precedence. Missing values are replaced by
     /// defaults, as are invalid ones, which earlier releases stored.
     pub fn of(topic: Option<&str>, subscription: Option<&str>) -> DeliveryPolicy {
-        let parsed = |text: Option<&str>| -> Value {
-            text.and_then(|text| serde_json::from_str(text).ok())
-                .unwrap_or_default()
-        };
+        let parsed =
+            |text: Option<&str>| -> Value { text.and_then(|text| serde_json::from_str(text).ok()).unwrap_or_default() };
         let (topic, subscription) = (&parsed(topic)["http"], parsed(subscription));
         let mut policy = DeliveryPolicy::default();
         policy.take(
@@ -259,11 +255,7 @@ mod tests {
                 r#"{{"healthyRetryPolicy":{{"numRetries":8,"minDelayTarget":2,"maxDelayTarget":64,
                     "backoffFunction":"{function}"}}}}"#
             );
-            assert_eq!(
-                delays(&DeliveryPolicy::of(None, Some(&own))),
-                expected,
-                "{function}"
-            );
+            assert_eq!(delays(&DeliveryPolicy::of(None, Some(&own))), expected, "{function}");
         }
     }
 
@@ -297,10 +289,7 @@ mod tests {
             "minDelayTarget":99999999,"maxDelayTarget":-1}}"#;
         let delays = delays(&DeliveryPolicy::of(None, Some(wild)));
         assert_eq!(delays, [3_600]);
-        assert_eq!(
-            DeliveryPolicy::of(Some("{"), Some("7")),
-            DeliveryPolicy::default()
-        );
+        assert_eq!(DeliveryPolicy::of(Some("{"), Some("7")), DeliveryPolicy::default());
     }
 
     #[test]

@@ -12,11 +12,7 @@ use crate::parameters::Parameters;
 const EMAIL_ADDRESS_BYTES: usize = 254;
 const FUNCTION_ARN_BYTES: usize = 512;
 
-pub(crate) fn endpoint(
-    input: &Parameters,
-    topic: &TopicKey,
-    caller: &RequestCaller,
-) -> Result<Endpoint, Error> {
+pub(crate) fn endpoint(input: &Parameters, topic: &TopicKey, caller: &RequestCaller) -> Result<Endpoint, Error> {
     let wanted = input.text("Endpoint").unwrap_or_default();
     let refuse = |why: String| Err(Error::invalid(why));
     match input.text("Protocol").unwrap_or_default() {
@@ -31,9 +27,7 @@ pub(crate) fn endpoint(
                 })
             };
             // LocalStack ignores the service in an ARN, so many init scripts have this mistake.
-            let misnamed = || {
-                queue_of_arn(&wanted.replacen(":sns:", ":sqs:", 1)).filter(|_| caller.is_for_tests)
-            };
+            let misnamed = || queue_of_arn(&wanted.replacen(":sns:", ":sqs:", 1)).filter(|_| caller.is_for_tests);
             let queue = queue_of_arn(wanted).or_else(by_url).or_else(misnamed);
             let queue = queue.ok_or_else(|| Error::invalid("SQS endpoint ARN"))?;
             if queue.is_fifo() && !topic.is_fifo() {
@@ -49,8 +43,7 @@ pub(crate) fn endpoint(
         protocol @ ("http" | "https") => {
             let url = EndpointUrl::parse(wanted).filter(|url| url.scheme.as_str() == protocol);
             let no_url = || Error::invalid("Endpoint must match the specified protocol");
-            url.ok_or_else(no_url)
-                .map(|_| Endpoint::Http(wanted.to_owned()))
+            url.ok_or_else(no_url).map(|_| Endpoint::Http(wanted.to_owned()))
         }
         "lambda" if caller.has_functions => function(wanted, topic),
         "email" if caller.is_for_tests => email(EmailProtocol::Text, wanted, topic),
@@ -67,9 +60,7 @@ pub(crate) fn endpoint(
                 "Protocol Reason: {known} is not supported, only queues (sqs) and HTTP endpoints (http, https){advice}"
             ))
         }
-        other => refuse(format!(
-            "Amazon SNS does not support this protocol string: {other}"
-        )),
+        other => refuse(format!("Amazon SNS does not support this protocol string: {other}")),
     }
 }
 
@@ -98,13 +89,9 @@ fn email(protocol: EmailProtocol, address: &str, topic: &TopicKey) -> Result<End
     }
     let is_allowed = |it: char| !it.is_whitespace() && !it.is_control() && !"@:,;<>".contains(it);
     let is_part = |part: &str| !part.is_empty() && part.chars().all(is_allowed);
-    let parts = address
-        .split_once('@')
-        .filter(|_| address.len() <= EMAIL_ADDRESS_BYTES);
+    let parts = address.split_once('@').filter(|_| address.len() <= EMAIL_ADDRESS_BYTES);
     match parts {
-        Some((user, host)) if is_part(user) && is_part(host) => {
-            Ok(Endpoint::Email(protocol, address.to_owned()))
-        }
+        Some((user, host)) if is_part(user) && is_part(host) => Ok(Endpoint::Email(protocol, address.to_owned())),
         _ => Err(Error::invalid("Email address")),
     }
 }

@@ -34,11 +34,7 @@ impl EndpointUrl {
         let host = uri.host()?;
         let port = match host_and_port.strip_prefix(host)? {
             "" => default_port(scheme),
-            port => port
-                .strip_prefix(':')?
-                .parse()
-                .ok()
-                .filter(|port| *port > 0)?,
+            port => port.strip_prefix(':')?.parse().ok().filter(|port| *port > 0)?,
         };
         let host = host.to_owned();
         Some(EndpointUrl { scheme, host, port })
@@ -47,9 +43,7 @@ impl EndpointUrl {
 
 /// The URL with its password masked.
 pub fn without_password(url: &str) -> String {
-    let authority = url
-        .split_once("://")
-        .and_then(|(_, rest)| rest.split(['/', '?', '#']).next());
+    let authority = url.split_once("://").and_then(|(_, rest)| rest.split(['/', '?', '#']).next());
     let user = authority.and_then(|authority| Some(authority.rsplit_once('@')?.0));
     match user.and_then(|user| user.split_once(':')) {
         Some((_, password)) => url.replacen(&format!(":{password}@"), ":****@", 1),
@@ -63,13 +57,9 @@ pub fn without_credentials(url: &str) -> String {
     let Some((scheme, rest)) = url.split_once("://") else {
         return url.to_owned();
     };
-    let (rest, query) = rest
-        .split_once(['?', '#'])
-        .map_or((rest, ""), |(rest, _)| (rest, "?…"));
+    let (rest, query) = rest.split_once(['?', '#']).map_or((rest, ""), |(rest, _)| (rest, "?…"));
     let (authority, path) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
-    let host = authority
-        .rsplit_once('@')
-        .map_or(authority, |(_, host)| host);
+    let host = authority.rsplit_once('@').map_or(authority, |(_, host)| host);
     format!("{scheme}://{host}{path}{query}")
 }
 
@@ -91,14 +81,7 @@ mod tests {
         ] {
             assert_eq!(port(url).as_deref(), Some(expected));
         }
-        for wrong in [
-            "ftp://a/",
-            "http://a:99999/",
-            "http://a:0/",
-            "http://a:/",
-            "/x",
-            "",
-        ] {
+        for wrong in ["ftp://a/", "http://a:99999/", "http://a:0/", "http://a:/", "/x", ""] {
             assert_eq!(port(wrong), None, "{wrong}");
         }
     }

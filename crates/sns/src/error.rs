@@ -63,10 +63,7 @@ impl Error {
 
     fn other_attributes(of: &str) -> Error {
         let why = format!("Attributes Reason: {of} already exists with different attributes");
-        Error {
-            kind: Kind::HasOtherAttributes,
-            ..Error::invalid(why)
-        }
+        Error { kind: Kind::HasOtherAttributes, ..Error::invalid(why) }
     }
 
     /// A required member is missing. `path` is its name in AWS's model, which begins in lower case.
@@ -138,26 +135,22 @@ pub(crate) fn refused(error: CommandError, operation: Operation) -> Error {
             "The cluster's disks are full. Messages can still be received and deleted. Publishing works again once there is space.",
         ),
         // Not `Throttled` of the API's model, which boto3 does not retry in its standard mode.
-        CommandError::Overloaded | CommandError::MemoryFull => Error::new(
-            Kind::Throttling,
-            format!("Nothing was published, because {error}. Try again later."),
-        ),
+        CommandError::Overloaded | CommandError::MemoryFull => {
+            Error::new(Kind::Throttling, format!("Nothing was published, because {error}. Try again later."))
+        }
         CommandError::ChannelFull => Error::new(
             Kind::ServiceUnavailable,
             "Nothing was published, because too many messages are waiting for a subscribed queue whose nodes are unavailable or out of disk space. Try again later.",
         ),
-        CommandError::FiltersChanged => Error::new(
-            Kind::ServiceUnavailable,
-            format!("The publish was not completed, because {error}. Try again."),
-        ),
-        CommandError::RequestAbandoned => Error::new(
-            Kind::ServiceUnavailable,
-            "The request was cancelled before it was executed. Try again.",
-        ),
-        CommandError::MasterKey(MasterKeyError::NotFound) => Error::new(
-            Kind::KmsNotFound,
-            "The KMS key of this topic is not among those that the nodes were given.",
-        ),
+        CommandError::FiltersChanged => {
+            Error::new(Kind::ServiceUnavailable, format!("The publish was not completed, because {error}. Try again."))
+        }
+        CommandError::RequestAbandoned => {
+            Error::new(Kind::ServiceUnavailable, "The request was cancelled before it was executed. Try again.")
+        }
+        CommandError::MasterKey(MasterKeyError::NotFound) => {
+            Error::new(Kind::KmsNotFound, "The KMS key of this topic is not among those that the nodes were given.")
+        }
         CommandError::MasterKey(MasterKeyError::Disabled) => {
             Error::new(Kind::KmsDisabled, "The KMS key of this topic is disabled.")
         }
@@ -177,41 +170,33 @@ fn refused_by_topics(error: TopicError, operation: Operation) -> Error {
         }
         TopicError::DoesNotExist => Error::new(Kind::NotFound, "Topic does not exist"),
         TopicError::HasOtherAttributes => Error::other_attributes("Topic"),
-        TopicError::HasOtherTags => {
-            Error::invalid("Tags Reason: Topic already exists with different tags")
-        }
-        TopicError::SubscriptionDoesNotExist => {
-            Error::new(Kind::NotFound, "Subscription does not exist")
-        }
+        TopicError::HasOtherTags => Error::invalid("Tags Reason: Topic already exists with different tags"),
+        TopicError::SubscriptionDoesNotExist => Error::new(Kind::NotFound, "Subscription does not exist"),
         TopicError::SubscriptionExists => Error::other_attributes("Subscription"),
         TopicError::FilterPolicyIsInvalid { why } => Error::invalid(filter_policy(&why)),
-        TopicError::TooManyTopics => Error::new(
-            Kind::TopicLimitExceeded,
-            "The maximum number of topics has been reached.",
-        ),
+        TopicError::TooManyTopics => {
+            Error::new(Kind::TopicLimitExceeded, "The maximum number of topics has been reached.")
+        }
         TopicError::TooManySubscriptions => Error::new(
             Kind::SubscriptionLimitExceeded,
             "The maximum number of subscriptions for this topic has been reached.",
         ),
-        TopicError::TooManyTags => Error::new(
-            Kind::TagLimitExceeded,
-            "Could not complete request: tag quota of per resource exceeded",
-        ),
+        TopicError::TooManyTags => {
+            Error::new(Kind::TagLimitExceeded, "Could not complete request: tag quota of per resource exceeded")
+        }
         TopicError::DeduplicationIdMissing => Error::invalid(
             "The topic should either have ContentBasedDeduplication enabled or MessageDeduplicationId provided \
              explicitly",
         ),
-        TopicError::MessageTooLong { .. } if operation == Operation::PublishBatch => {
-            batch_too_long()
-        }
+        TopicError::MessageTooLong { .. } if operation == Operation::PublishBatch => batch_too_long(),
         TopicError::MessageTooLong { .. } => Error::invalid("Message too long"),
         TopicError::TokenIsUnknown => Error::invalid("Token"),
         TopicError::TokenIsOfOtherTopic => Error::invalid("Topic"),
         TopicError::ContractIsInvalid { why } => Error::invalid(format!("Contract Reason: {why}")),
         TopicError::ContractIsBroken { why } => Error::invalid(format!("Message Reason: {why}")),
-        TopicError::NoHttpEndpoint => Error::invalid(
-            "DeliveryPolicy: only subscriptions of HTTP endpoints can have this attribute",
-        ),
+        TopicError::NoHttpEndpoint => {
+            Error::invalid("DeliveryPolicy: only subscriptions of HTTP endpoints can have this attribute")
+        }
         TopicError::DeadLetterQueueOfOtherType => Error::invalid(format!(
             "{of_attribute}RedrivePolicy: must use a FIFO queue as DLQ for a FIFO Subscription to a FIFO Topic."
         )),
@@ -223,17 +208,10 @@ fn refused_by_topics(error: TopicError, operation: Operation) -> Error {
 }
 
 pub(crate) fn batch_too_long() -> Error {
-    Error::new(
-        Kind::BatchRequestTooLong,
-        "The length of all the messages put together is more than the limit.",
-    )
+    Error::new(Kind::BatchRequestTooLong, "The length of all the messages put together is more than the limit.")
 }
 
 /// The message for an invalid filter policy. Leaders send the reason as text.
 pub(crate) fn filter_policy(why: &str) -> String {
-    if why == PolicyError::Nested.to_string() {
-        why.to_owned()
-    } else {
-        format!("FilterPolicy: {why}")
-    }
+    if why == PolicyError::Nested.to_string() { why.to_owned() } else { format!("FilterPolicy: {why}") }
 }

@@ -43,13 +43,7 @@ struct SignedConfirmation<'c> {
 
 impl Confirmation {
     /// Asks an HTTP endpoint to confirm its subscription.
-    pub fn of_subscription(
-        topic: &TopicKey,
-        token: Token,
-        id: MessageId,
-        now: Millis,
-        links: &Links,
-    ) -> Confirmation {
+    pub fn of_subscription(topic: &TopicKey, token: Token, id: MessageId, now: Millis, links: &Links) -> Confirmation {
         let arn = arn_of_topic(topic);
         Confirmation {
             r#type: "SubscriptionConfirmation",
@@ -67,13 +61,7 @@ impl Confirmation {
     }
 
     /// Notifies an HTTP endpoint that its subscription has ended, with a link to restore it.
-    pub fn of_end(
-        subscriber: &Subscriber,
-        token: Token,
-        id: MessageId,
-        now: Millis,
-        links: &Links,
-    ) -> Confirmation {
+    pub fn of_end(subscriber: &Subscriber, token: Token, id: MessageId, now: Millis, links: &Links) -> Confirmation {
         let subscription = arn_of_subscription(&subscriber.topic, subscriber.id);
         Confirmation {
             r#type: "UnsubscribeConfirmation",
@@ -106,10 +94,7 @@ impl Confirmation {
     pub fn request(&self, proof: Proof) -> Request<Bytes> {
         let confirmation = self;
         // Never fails: all keys are strings.
-        let body = serde_json::to_string(&SignedConfirmation {
-            confirmation,
-            proof,
-        });
+        let body = serde_json::to_string(&SignedConfirmation { confirmation, proof });
         let headers = [
             ("x-amz-sns-message-type", self.r#type.to_owned()),
             ("x-amz-sns-message-id", self.message_id.clone()),
@@ -150,10 +135,7 @@ pub fn notification(
         ("x-amz-sns-message-type", "Notification".to_owned()),
         ("x-amz-sns-message-id", published.id.to_string()),
         ("x-amz-sns-topic-arn", arn_of_topic(&published.topic)),
-        (
-            "x-amz-sns-subscription-arn",
-            arn_of_subscription(&published.topic, subscription),
-        ),
+        ("x-amz-sns-subscription-arn", arn_of_subscription(&published.topic, subscription)),
     ];
     let mut request = post(body, content_type, headers);
     if form == DeliveryFormat::Raw {
@@ -163,19 +145,12 @@ pub fn notification(
     Some(request)
 }
 
-fn post<const N: usize>(
-    body: Bytes,
-    content_type: &str,
-    headers: [(&'static str, String); N],
-) -> Request<Bytes> {
+fn post<const N: usize>(body: Bytes, content_type: &str, headers: [(&'static str, String); N]) -> Request<Bytes> {
     let mut request = Request::new(body);
     *request.method_mut() = Method::POST;
     let all = request.headers_mut();
     let plain = HeaderValue::from_static("text/plain; charset=UTF-8");
-    all.insert(
-        CONTENT_TYPE,
-        HeaderValue::from_str(content_type).unwrap_or(plain),
-    );
+    all.insert(CONTENT_TYPE, HeaderValue::from_str(content_type).unwrap_or(plain));
     all.insert(USER_AGENT, HeaderValue::from_static(AGENT));
     all.insert(CONNECTION, HeaderValue::from_static("Keep-Alive"));
     let encodings = HeaderValue::from_static("gzip,deflate");

@@ -7,9 +7,7 @@ use base64::engine::general_purpose::STANDARD as BASE64;
 use bytes::Bytes;
 use serde_json::Value;
 use zonemq_queue::ids::TopicKey;
-use zonemq_queue::message::{
-    AttributeContent, AttributeValue, Content, MessageAttributes, NewMessage,
-};
+use zonemq_queue::message::{AttributeContent, AttributeValue, Content, MessageAttributes, NewMessage};
 use zonemq_queue::topics::command::{Part, Publication};
 use zonemq_queue::topics::endpoint::Scheme;
 use zonemq_sqs::json_size;
@@ -32,9 +30,7 @@ pub(crate) fn publications(
     topic: &TopicKey,
     caller: &RequestCaller,
 ) -> Result<Vec<Publication>, Error> {
-    let message = input
-        .given("Message")
-        .ok_or_else(|| Error::invalid("Empty message"))?;
+    let message = input.given("Message").ok_or_else(|| Error::invalid("Empty message"))?;
     let subject = input.text("Subject").map(checked_subject).transpose()?;
     let (body, others) = match input.given("MessageStructure") {
         None => (message.to_owned(), Vec::new()),
@@ -46,9 +42,7 @@ pub(crate) fn publications(
     let message_group = id(input, "MessageGroupId")?;
     let deduplication_id = id(input, "MessageDeduplicationId")?;
     if topic.is_fifo() && message_group.is_none() {
-        return Err(Error::invalid(
-            "The MessageGroupId parameter is required for FIFO topics",
-        ));
+        return Err(Error::invalid("The MessageGroupId parameter is required for FIFO topics"));
     }
     if !topic.is_fifo() && deduplication_id.is_some() {
         return Err(Error::invalid(
@@ -70,10 +64,8 @@ pub(crate) fn publications(
         delay: None,
         message_group,
     };
-    let mut publications = vec![Publication {
-        message: message.clone(),
-        part: subject.map_or(Part::Message, Part::WithSubject),
-    }];
+    let mut publications =
+        vec![Publication { message: message.clone(), part: subject.map_or(Part::Message, Part::WithSubject) }];
     if !topic.is_fifo() {
         publications.extend(others.into_iter().map(|(scheme, text)| {
             let mut message = message.clone();
@@ -88,8 +80,7 @@ pub(crate) fn publications(
 /// Checks a message group id or a deduplication id, with the rules of SQS.
 fn id(input: &Parameters, name: &str) -> Result<Option<String>, Error> {
     let id = input.given(name);
-    let is_possible =
-        |id: &str| id.len() <= ID_CHARACTERS && id.bytes().all(|it| it.is_ascii_graphic());
+    let is_possible = |id: &str| id.len() <= ID_CHARACTERS && id.bytes().all(|it| it.is_ascii_graphic());
     if id.is_some_and(|id| !is_possible(id)) {
         return Err(Error::invalid(format!(
             "{name} Reason: must consist of 1 to {ID_CHARACTERS} ASCII letters, digits and punctuation marks"
@@ -111,9 +102,8 @@ fn texts(message: &str, has_functions: bool) -> Result<(String, Vec<(Scheme, Str
     let texts: BTreeMap<String, Value> = json_size::parse(message.as_bytes())
         .ok_or_else(|| Error::invalid("Message Structure - JSON message body failed to parse"))?;
     let text = |protocol| texts.get(protocol).and_then(Value::as_str);
-    let default = text("default").ok_or_else(|| {
-        Error::invalid("Message Structure - No default entry in JSON message body")
-    })?;
+    let default =
+        text("default").ok_or_else(|| Error::invalid("Message Structure - No default entry in JSON message body"))?;
     let for_queues = text("sqs").unwrap_or(default);
     let [http, https, lambda] = ["http", "https", "lambda"].map(|it| text(it).unwrap_or(default));
     let has_own_text = has_functions && lambda != http;
@@ -149,9 +139,7 @@ fn attribute(entry: &Parameters, prefix: &str) -> Result<(String, AttributeValue
     let value = match (entry.given(wanted), entry.given(other)) {
         (Some(value), _) => value,
         (None, Some(_)) => {
-            return wrong(format!(
-                "The message attribute '{name}' with type '{data_type}' must use field '{field}'."
-            ));
+            return wrong(format!("The message attribute '{name}' with type '{data_type}' must use field '{field}'."));
         }
         (None, None) => {
             return wrong(format!(
@@ -166,9 +154,7 @@ fn attribute(entry: &Parameters, prefix: &str) -> Result<(String, AttributeValue
             Err(error) => return wrong(format!("The attribute '{name}' is not base64: {error}")),
         },
         "Number" if !is_number(value) => {
-            return wrong(format!(
-                "Could not cast message attribute '{name}' value to number."
-            ));
+            return wrong(format!("Could not cast message attribute '{name}' value to number."));
         }
         _ => AttributeContent::Text(value.to_owned()),
     };

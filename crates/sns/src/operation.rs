@@ -55,10 +55,7 @@ impl Operation {
 
     /// Whether this is an operation on tags. Those have their own error code for missing topics.
     pub(crate) fn is_about_tags(self) -> bool {
-        matches!(
-            self,
-            Operation::ListTagsForResource | Operation::TagResource | Operation::UntagResource
-        )
+        matches!(self, Operation::ListTagsForResource | Operation::TagResource | Operation::UntagResource)
     }
 }
 

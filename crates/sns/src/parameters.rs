@@ -45,9 +45,7 @@ impl Parameters {
     /// The elements of a list of strings.
     pub(crate) fn texts(&self, name: &str) -> Vec<String> {
         let elements = self.list(name).into_iter();
-        elements
-            .filter_map(|mut element| element.0.remove(""))
-            .collect()
+        elements.filter_map(|mut element| element.0.remove("")).collect()
     }
 
     /// The entries of a map.
@@ -58,12 +56,8 @@ impl Parameters {
     /// A map from strings to strings.
     pub(crate) fn map(&self, name: &str) -> BTreeMap<String, String> {
         let entries = self.entries(name).into_iter();
-        let pairs = entries.filter_map(|mut entry| {
-            Some((
-                entry.0.remove("key")?,
-                entry.0.remove("value").unwrap_or_default(),
-            ))
-        });
+        let pairs =
+            entries.filter_map(|mut entry| Some((entry.0.remove("key")?, entry.0.remove("value").unwrap_or_default())));
         pairs.collect()
     }
 }

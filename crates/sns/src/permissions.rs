@@ -43,44 +43,25 @@ fn label(input: &Parameters) -> Result<String, Error> {
     let label = input.given("Label").unwrap_or_default();
     let is_allowed = |letter: char| letter.is_ascii_alphanumeric() || "_-".contains(letter);
     let is_label = (1..=LABEL_CHARACTERS).contains(&label.len()) && label.chars().all(is_allowed);
-    is_label
-        .then(|| label.to_owned())
-        .ok_or_else(|| Error::invalid("Label"))
+    is_label.then(|| label.to_owned()).ok_or_else(|| Error::invalid("Label"))
 }
 
-pub(crate) fn add(
-    input: &Parameters,
-    caller: &RequestCaller,
-) -> Result<(Command, ResponseEncoder), Error> {
+pub(crate) fn add(input: &Parameters, caller: &RequestCaller) -> Result<(Command, ResponseEncoder), Error> {
     let (accounts, actions) = (input.texts("AWSAccountId"), input.texts("ActionName"));
     if !actions.iter().all(|it| ACTIONS.contains(&it.as_str())) {
-        return Err(Error::invalid(
-            "Policy statement action out of service scope!",
-        ));
+        return Err(Error::invalid("Policy statement action out of service scope!"));
     }
-    let is_account = |text: &String| {
-        text.len() == ACCOUNT_DIGITS && text.bytes().all(|byte| byte.is_ascii_digit())
-    };
+    let is_account = |text: &String| text.len() == ACCOUNT_DIGITS && text.bytes().all(|byte| byte.is_ascii_digit());
     if accounts.is_empty() || actions.is_empty() || !accounts.iter().all(is_account) {
         return Err(Error::invalid("AWSAccountId, ActionName"));
     }
-    let command = TopicCommand::AddPermission {
-        topic: the_topic(input, caller)?,
-        label: label(input)?,
-        accounts,
-        actions,
-    };
+    let command =
+        TopicCommand::AddPermission { topic: the_topic(input, caller)?, label: label(input)?, accounts, actions };
     Ok((asked(command), ResponseEncoder::done()))
 }
 
-pub(crate) fn remove(
-    input: &Parameters,
-    caller: &RequestCaller,
-) -> Result<(Command, ResponseEncoder), Error> {
-    let command = TopicCommand::RemovePermission {
-        topic: the_topic(input, caller)?,
-        label: label(input)?,
-    };
+pub(crate) fn remove(input: &Parameters, caller: &RequestCaller) -> Result<(Command, ResponseEncoder), Error> {
+    let command = TopicCommand::RemovePermission { topic: the_topic(input, caller)?, label: label(input)? };
     Ok((asked(command), ResponseEncoder::done()))
 }
 
@@ -98,8 +79,7 @@ mod tests {
         let request = Request::post("/").body(Bytes::new()).expect("a request");
         let refusal = |identity, statement: &str| {
             let caller = called_by(&request, &Defaults::default(), &identity);
-            let policy =
-                format!(r#"{{"Statement": {{"Principal": "*", "Action": "*", {statement}}}}}"#);
+            let policy = format!(r#"{{"Statement": {{"Principal": "*", "Action": "*", {statement}}}}}"#);
             let checked = check_policy(&policy, &caller);
             checked.err().map(|error| error.to_string())
         };
@@ -107,16 +87,8 @@ mod tests {
         // Without signatures, policies do not apply, so these condition keys are accepted.
         for (identity, statement, wanted) in [
             (Identity::Anonymous, r#""Effect": "Allow""#, None),
-            (
-                Identity::Anonymous,
-                r#""Effect": "Deny", "Effect": "Allow""#,
-                Some("Policy Error: null"),
-            ),
-            (
-                Identity::Anonymous,
-                unknown,
-                Some("requests never have the key aws:Colour"),
-            ),
+            (Identity::Anonymous, r#""Effect": "Deny", "Effect": "Allow""#, Some("Policy Error: null")),
+            (Identity::Anonymous, unknown, Some("requests never have the key aws:Colour")),
             (Identity::Unverified, unknown, None),
         ] {
             let refusal = refusal(identity, statement);

@@ -25,9 +25,9 @@ fn topic(input: &Parameters, caller: &RequestCaller) -> Result<TopicKey, Error> 
         ));
     }
     match input.given("TargetArn") {
-        Some(target) if is_of_device(target) => Err(Error::invalid(
-            "TargetArn Reason: No endpoint found for the target arn specified",
-        )),
+        Some(target) if is_of_device(target) => {
+            Err(Error::invalid("TargetArn Reason: No endpoint found for the target arn specified"))
+        }
         Some(target) => arn::topic(Some(target), "TargetArn", &caller.region),
         None => {
             let is_named = |name: &&str| input.text(name).is_some();
@@ -57,15 +57,10 @@ fn sent(answered: ResultXml, sent: &SentMessage) -> ResultXml {
     }
 }
 
-pub(crate) fn one(
-    input: &Parameters,
-    caller: &RequestCaller,
-) -> Result<(Command, ResponseEncoder), Error> {
+pub(crate) fn one(input: &Parameters, caller: &RequestCaller) -> Result<(Command, ResponseEncoder), Error> {
     let targets = ["PhoneNumber", "TargetArn", "TopicArn"];
     if targets.iter().all(|name| input.text(name).is_none()) {
-        return Err(Error::invalid(
-            "TopicArn or TargetArn Reason: no value for required parameter",
-        ));
+        return Err(Error::invalid("TopicArn or TargetArn Reason: no value for required parameter"));
     }
     let topic = topic(input, caller)?;
     let publications = publications(input, "", &topic, caller)?;
@@ -79,24 +74,15 @@ pub(crate) fn one(
     Ok((command(topic, publications), answer))
 }
 
-pub(crate) fn batch(
-    input: &Parameters,
-    caller: &RequestCaller,
-) -> Result<(Command, ResponseEncoder), Error> {
+pub(crate) fn batch(input: &Parameters, caller: &RequestCaller) -> Result<(Command, ResponseEncoder), Error> {
     let topic = topic(input, caller)?;
     let entries = input.list("PublishBatchRequestEntries");
     let refuse = |kind, message: &str| Err(Error::new(kind, message));
     if entries.is_empty() {
-        return refuse(
-            Kind::EmptyBatchRequest,
-            "The batch request doesn't contain any entries.",
-        );
+        return refuse(Kind::EmptyBatchRequest, "The batch request doesn't contain any entries.");
     }
     if entries.len() > MAX_ENTRIES {
-        return refuse(
-            Kind::TooManyEntriesInBatchRequest,
-            "The batch request contains more entries than permissible.",
-        );
+        return refuse(Kind::TooManyEntriesInBatchRequest, "The batch request contains more entries than permissible.");
     }
     let mut ids = Vec::new();
     for entry in &entries {
@@ -105,10 +91,7 @@ pub(crate) fn batch(
         ids.push(id.to_owned());
     }
     if ids.iter().collect::<BTreeSet<_>>().len() < ids.len() {
-        return refuse(
-            Kind::BatchEntryIdsNotDistinct,
-            "Two or more batch entries in the request have the same Id.",
-        );
+        return refuse(Kind::BatchEntryIdsNotDistinct, "Two or more batch entries in the request have the same Id.");
     }
     let paths = (1..).map(|number| format!("publishBatchRequestEntries.{number}.member."));
     let messages = entries.iter().zip(paths);
@@ -124,18 +107,12 @@ pub(crate) fn batch(
             match result.map_err(|error| refused(error, Operation::PublishBatch)) {
                 Ok(accepted) => successful.push(sent(entry, &accepted)),
                 Err(error) => {
-                    let entry = entry
-                        .text("Code", error.code())
-                        .text("Message", &error.message);
-                    failed.push(
-                        entry.text("SenderFault", &error.status().is_client_error().to_string()),
-                    );
+                    let entry = entry.text("Code", error.code()).text("Message", &error.message);
+                    failed.push(entry.text("SenderFault", &error.status().is_client_error().to_string()));
                 }
             }
         }
-        Ok(ResultXml::new()
-            .list("Successful", successful)
-            .list("Failed", failed))
+        Ok(ResultXml::new().list("Successful", successful).list("Failed", failed))
     });
     Ok((command(topic, messages), answer))
 }

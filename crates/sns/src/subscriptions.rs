@@ -7,13 +7,9 @@ use base64::engine::general_purpose::STANDARD as BASE64;
 use serde_json::{Value, json};
 use zonemq_queue::command::Command;
 use zonemq_queue::ids::{QueueKey, SubscriptionId, TopicKey, partition_of};
-use zonemq_queue::topics::command::{
-    Subscriber, SubscriptionChange, SubscriptionsOf, TopicCommand, TopicOutcome,
-};
+use zonemq_queue::topics::command::{Subscriber, SubscriptionChange, SubscriptionsOf, TopicCommand, TopicOutcome};
 use zonemq_queue::topics::endpoint::{Endpoint, NewSubscriber, Token, function_in};
-use zonemq_queue::topics::subscription::{
-    DeliveryFormat, Filter, FilterScope, SubscriptionOptions,
-};
+use zonemq_queue::topics::subscription::{DeliveryFormat, Filter, FilterScope, SubscriptionOptions};
 use zonemq_sqs::json_size;
 use zonemq_sqs::shared::{RequestCaller, arn_of_queue, arn_of_topic, queue_of_arn};
 
@@ -30,37 +26,24 @@ const DELIVERY_POLICY_BYTES: usize = 4 << 10;
 /// Limits the size of snapshots, which contain all filter policies.
 const FILTER_POLICY_BYTES: usize = 128 << 10;
 
-pub(crate) fn subscribe(
-    input: &Parameters,
-    caller: &RequestCaller,
-) -> Result<(Command, ResponseEncoder), Error> {
+pub(crate) fn subscribe(input: &Parameters, caller: &RequestCaller) -> Result<(Command, ResponseEncoder), Error> {
     let topic = arn::topic(input.text("TopicArn"), "TopicArn", &caller.region)?;
     let endpoint = endpoint(input, &topic, caller)?;
     let subscriber = subscriber(endpoint, &input.map("Attributes"));
-    let subscriber =
-        subscriber.map_err(|wrong| Error::invalid(format!("Attributes Reason: {wrong}")))?;
+    let subscriber = subscriber.map_err(|wrong| Error::invalid(format!("Attributes Reason: {wrong}")))?;
     let (of, called_at) = (topic.clone(), caller.endpoint.clone());
     let is_http_endpoint = matches!(subscriber.endpoint, Endpoint::Http(_));
     let subscriber = Box::new(subscriber);
     let command = if is_http_endpoint && called_at.len() <= URL_BYTES {
-        TopicCommand::SubscribeHttpEndpoint {
-            topic: of,
-            subscriber,
-            called_at,
-        }
+        TopicCommand::SubscribeHttpEndpoint { topic: of, subscriber, called_at }
     } else {
-        TopicCommand::SubscribeWith {
-            topic: of,
-            subscriber,
-        }
+        TopicCommand::SubscribeWith { topic: of, subscriber }
     };
     let wants_arn = input.text("ReturnSubscriptionArn") == Some("true");
     let answer = encode(move |outcome| {
         let arn = match outcome {
             TopicOutcome::Pending(_) if !wants_arn => "pending confirmation".to_owned(),
-            TopicOutcome::Pending(id) | TopicOutcome::Subscribed(id) => {
-                arn::arn_of_subscription(&topic, id)
-            }
+            TopicOutcome::Pending(id) | TopicOutcome::Subscribed(id) => arn::arn_of_subscription(&topic, id),
             _ => return None,
         };
         Some(ResultXml::new().text("SubscriptionArn", &arn))
@@ -69,30 +52,21 @@ pub(crate) fn subscribe(
 }
 
 /// Builds a subscriber from its attributes.
-fn subscriber(
-    endpoint: Endpoint,
-    attributes: &BTreeMap<String, String>,
-) -> Result<NewSubscriber, String> {
+fn subscriber(endpoint: Endpoint, attributes: &BTreeMap<String, String>) -> Result<NewSubscriber, String> {
     let scope = attributes.get("FilterPolicyScope");
     let scope = scope.map(|scope| filter_scope(scope)).transpose()?;
     let mut subscriber = NewSubscriber {
         endpoint,
-        wanted: SubscriptionOptions {
-            scope,
-            ..SubscriptionOptions::default()
-        },
+        wanted: SubscriptionOptions { scope, ..SubscriptionOptions::default() },
         dead_letter_queue: None,
         delivery_policy: None,
     };
     let wanted = &mut subscriber.wanted;
-    let is_function =
-        matches!(&subscriber.endpoint, Endpoint::Http(url) if function_in(url).is_some());
+    let is_function = matches!(&subscriber.endpoint, Endpoint::Http(url) if function_in(url).is_some());
     for (name, value) in attributes {
         match change(name, value, &format!("Unknown attribute {name}"))? {
             SubscriptionChange::Form(DeliveryFormat::Raw) if is_function => {
-                return Err(
-                    "Delivery protocol [lambda] does not support raw message delivery.".to_owned(),
-                );
+                return Err("Delivery protocol [lambda] does not support raw message delivery.".to_owned());
             }
             SubscriptionChange::Form(form) => wanted.form = Some(form),
             SubscriptionChange::Scope(_) | SubscriptionChange::Filter(None) => {}
@@ -105,10 +79,7 @@ fn subscriber(
             SubscriptionChange::DeliveryPolicy(Some(_))
                 if is_function || !matches!(subscriber.endpoint, Endpoint::Http(_)) =>
             {
-                return Err(
-                    "DeliveryPolicy: only subscriptions of HTTP endpoints can have this attribute"
-                        .to_owned(),
-                );
+                return Err("DeliveryPolicy: only subscriptions of HTTP endpoints can have this attribute".to_owned());
             }
             SubscriptionChange::DeliveryPolicy(policy) => subscriber.delivery_policy = policy,
         }
@@ -132,14 +103,10 @@ fn change(name: &str, value: &str, unknown: &str) -> Result<SubscriptionChange, 
         "RawMessageDelivery" => match value.to_lowercase().as_str() {
             "true" => Ok(SubscriptionChange::Form(DeliveryFormat::Raw)),
             "false" => Ok(SubscriptionChange::Form(DeliveryFormat::Envelope)),
-            _ => Err(format!(
-                "RawMessageDelivery: Invalid value [{value}]. Must be true or false."
-            )),
+            _ => Err(format!("RawMessageDelivery: Invalid value [{value}]. Must be true or false.")),
         },
         "FilterPolicyScope" => filter_scope(value).map(SubscriptionChange::Scope),
-        "FilterPolicy" if value.len() > FILTER_POLICY_BYTES => {
-            Err(filter_policy("Filter policy is too complex"))
-        }
+        "FilterPolicy" if value.len() > FILTER_POLICY_BYTES => Err(filter_policy("Filter policy is too complex")),
         "FilterPolicy" => {
             let is_none = value.is_empty() || value == "{}";
             if !is_none {
@@ -147,9 +114,7 @@ fn change(name: &str, value: &str, unknown: &str) -> Result<SubscriptionChange, 
                 let filter = Filter::parse(value, FilterScope::MessageBody);
                 filter.map_err(|error| filter_policy(&error.to_string()))?;
             }
-            Ok(SubscriptionChange::Filter(
-                (!is_none).then(|| value.to_owned()),
-            ))
+            Ok(SubscriptionChange::Filter((!is_none).then(|| value.to_owned())))
         }
         "RedrivePolicy" => redrive_policy(value).map(SubscriptionChange::DeadLetterQueue),
         "DeliveryPolicy" if value.is_empty() => Ok(SubscriptionChange::DeliveryPolicy(None)),
@@ -160,9 +125,7 @@ fn change(name: &str, value: &str, unknown: &str) -> Result<SubscriptionChange, 
             validation::of_subscription(&policy).map_err(|why| format!("DeliveryPolicy: {why}"))?;
             Ok(SubscriptionChange::DeliveryPolicy(Some(value.to_owned())))
         }
-        "ReplayPolicy" => {
-            Err("ReplayPolicy: not supported, because topics do not archive messages".to_owned())
-        }
+        "ReplayPolicy" => Err("ReplayPolicy: not supported, because topics do not archive messages".to_owned()),
         _ => Err(unknown.to_owned()),
     }
 }
@@ -172,21 +135,13 @@ fn redrive_policy(text: &str) -> Result<Option<QueueKey>, String> {
     if text.is_empty() {
         return Ok(None);
     }
-    let policy: Value =
-        json_size::parse(text.as_bytes()).ok_or("RedrivePolicy: failed to parse JSON.")?;
-    let queue = policy["deadLetterTargetArn"]
-        .as_str()
-        .and_then(queue_of_arn);
-    queue
-        .map(Some)
-        .ok_or_else(|| "RedrivePolicy: deadLetterTargetArn is an invalid arn".to_owned())
+    let policy: Value = json_size::parse(text.as_bytes()).ok_or("RedrivePolicy: failed to parse JSON.")?;
+    let queue = policy["deadLetterTargetArn"].as_str().and_then(queue_of_arn);
+    queue.map(Some).ok_or_else(|| "RedrivePolicy: deadLetterTargetArn is an invalid arn".to_owned())
 }
 
 /// `ConfirmSubscription`, which is called through the link in the confirmation request or by an operator.
-pub(crate) fn confirm(
-    input: &Parameters,
-    caller: &RequestCaller,
-) -> Result<(Command, ResponseEncoder), Error> {
+pub(crate) fn confirm(input: &Parameters, caller: &RequestCaller) -> Result<(Command, ResponseEncoder), Error> {
     let topic = arn::topic(input.text("TopicArn"), "Topic", &caller.region);
     let topic = topic.map_err(|_| Error::invalid("Topic"))?;
     let token = Token::parse(input.text("Token").unwrap_or_default());
@@ -200,37 +155,22 @@ pub(crate) fn confirm(
         }
         _ => None,
     });
-    let command = TopicCommand::ConfirmWith {
-        topic,
-        token,
-        authenticated_by: only_signed.then(|| caller.account.clone()),
-    };
+    let command =
+        TopicCommand::ConfirmWith { topic, token, authenticated_by: only_signed.then(|| caller.account.clone()) };
     Ok((asked(command), answer))
 }
 
-fn the_subscription(
-    input: &Parameters,
-    caller: &RequestCaller,
-) -> Result<(TopicKey, SubscriptionId), Error> {
+fn the_subscription(input: &Parameters, caller: &RequestCaller) -> Result<(TopicKey, SubscriptionId), Error> {
     arn::subscription(input.given("SubscriptionArn"), &caller.region)
 }
 
-pub(crate) fn unsubscribe(
-    input: &Parameters,
-    caller: &RequestCaller,
-) -> Result<(Command, ResponseEncoder), Error> {
+pub(crate) fn unsubscribe(input: &Parameters, caller: &RequestCaller) -> Result<(Command, ResponseEncoder), Error> {
     let (topic, subscription) = the_subscription(input, caller)?;
-    let command = TopicCommand::Unsubscribe {
-        topic,
-        subscription,
-    };
+    let command = TopicCommand::Unsubscribe { topic, subscription };
     Ok((asked(command), ResponseEncoder::done()))
 }
 
-pub(crate) fn set(
-    input: &Parameters,
-    caller: &RequestCaller,
-) -> Result<(Command, ResponseEncoder), Error> {
+pub(crate) fn set(input: &Parameters, caller: &RequestCaller) -> Result<(Command, ResponseEncoder), Error> {
     let (topic, subscription) = the_subscription(input, caller)?;
     let name = input.text("AttributeName").unwrap_or_default();
     let value = input.text("AttributeValue").unwrap_or_default();
@@ -242,21 +182,13 @@ pub(crate) fn set(
     Ok((asked(command), ResponseEncoder::done()))
 }
 
-pub(crate) fn describe(
-    input: &Parameters,
-    caller: &RequestCaller,
-) -> Result<(Command, ResponseEncoder), Error> {
+pub(crate) fn describe(input: &Parameters, caller: &RequestCaller) -> Result<(Command, ResponseEncoder), Error> {
     let (topic, id) = the_subscription(input, caller)?;
-    let command = TopicCommand::DescribeSubscription {
-        topic: topic.clone(),
-        subscription: id,
-    };
+    let command = TopicCommand::DescribeSubscription { topic: topic.clone(), subscription: id };
     let answer = encode(move |outcome| match outcome {
         TopicOutcome::Subscription(subscriber) => {
             let attributes = attributes(&subscriber);
-            let attributes = attributes
-                .iter()
-                .map(|(name, value)| (*name, value.as_str()));
+            let attributes = attributes.iter().map(|(name, value)| (*name, value.as_str()));
             Some(ResultXml::new().map("Attributes", attributes))
         }
         _ => None,
@@ -273,12 +205,7 @@ fn endpoint_of(subscriber: &Subscriber) -> (&'static str, String) {
 }
 
 fn attributes(subscriber: &Subscriber) -> Vec<(&'static str, String)> {
-    let Subscriber {
-        topic,
-        id,
-        subscription,
-        ..
-    } = subscriber;
+    let Subscriber { topic, id, subscription, .. } = subscriber;
     let account = &topic.account;
     let (protocol, endpoint) = endpoint_of(subscriber);
     let mut attributes = vec![
@@ -288,25 +215,10 @@ fn attributes(subscriber: &Subscriber) -> Vec<(&'static str, String)> {
         ("Protocol", protocol.to_owned()),
         ("Endpoint", endpoint),
         // Terraform waits until this is false.
-        (
-            "PendingConfirmation",
-            (!subscriber.is_confirmed()).to_string(),
-        ),
-        (
-            "ConfirmationWasAuthenticated",
-            subscriber.was_authenticated().to_string(),
-        ),
-        (
-            "RawMessageDelivery",
-            (subscription.form == DeliveryFormat::Raw).to_string(),
-        ),
-        (
-            "SubscriptionPrincipal",
-            format!(
-                "arn:{}:iam::{account}:user/zonemq",
-                partition_of(&topic.region)
-            ),
-        ),
+        ("PendingConfirmation", (!subscriber.is_confirmed()).to_string()),
+        ("ConfirmationWasAuthenticated", subscriber.was_authenticated().to_string()),
+        ("RawMessageDelivery", (subscription.form == DeliveryFormat::Raw).to_string()),
+        ("SubscriptionPrincipal", format!("arn:{}:iam::{account}:user/zonemq", partition_of(&topic.region))),
     ];
     if let Some(filter) = &subscription.filter {
         let scope = match subscription.scope {
@@ -327,40 +239,23 @@ fn attributes(subscriber: &Subscriber) -> Vec<(&'static str, String)> {
     attributes
 }
 
-pub(crate) fn list(
-    input: &Parameters,
-    caller: &RequestCaller,
-) -> Result<(Command, ResponseEncoder), Error> {
-    let of = SubscriptionsOf::Account {
-        account: caller.account.clone(),
-        region: caller.region.clone(),
-    };
+pub(crate) fn list(input: &Parameters, caller: &RequestCaller) -> Result<(Command, ResponseEncoder), Error> {
+    let of = SubscriptionsOf::Account { account: caller.account.clone(), region: caller.region.clone() };
     page(of, input, caller)
 }
 
-pub(crate) fn list_by_topic(
-    input: &Parameters,
-    caller: &RequestCaller,
-) -> Result<(Command, ResponseEncoder), Error> {
+pub(crate) fn list_by_topic(input: &Parameters, caller: &RequestCaller) -> Result<(Command, ResponseEncoder), Error> {
     let topic = arn::topic(input.text("TopicArn"), "TopicArn", &caller.region)?;
     page(SubscriptionsOf::Topic(topic), input, caller)
 }
 
-fn page(
-    of: SubscriptionsOf,
-    input: &Parameters,
-    caller: &RequestCaller,
-) -> Result<(Command, ResponseEncoder), Error> {
+fn page(of: SubscriptionsOf, input: &Parameters, caller: &RequestCaller) -> Result<(Command, ResponseEncoder), Error> {
     let after = input.given("NextToken").map(|token| {
         let last = after(token)?;
         let last = arn::subscription(Some(&last), &caller.region);
         last.map_err(|_| Error::invalid("NextToken"))
     });
-    let command = TopicCommand::ListSubscriptions {
-        of,
-        after: after.transpose()?,
-        limit: PAGE,
-    };
+    let command = TopicCommand::ListSubscriptions { of, after: after.transpose()?, limit: PAGE };
     let answer = encode(|outcome| match outcome {
         TopicOutcome::Subscriptions { found, more } => {
             let arn = |it: &Subscriber| arn::arn_of_subscription(&it.topic, it.id);
@@ -368,11 +263,7 @@ fn page(
             let token = last.map(|last| BASE64.encode(arn(last)));
             let members = found.iter().map(|subscriber| {
                 let (protocol, endpoint) = endpoint_of(subscriber);
-                let arn = if subscriber.is_confirmed() {
-                    arn(subscriber)
-                } else {
-                    "PendingConfirmation".to_owned()
-                };
+                let arn = if subscriber.is_confirmed() { arn(subscriber) } else { "PendingConfirmation".to_owned() };
                 ResultXml::new()
                     .text("SubscriptionArn", &arn)
                     .text("Owner", &subscriber.topic.account)

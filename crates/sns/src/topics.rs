@@ -34,11 +34,7 @@ const ATTRIBUTES: [&str; 7] = [
     "TracingConfig",
 ];
 /// Further attributes that only FIFO topics have.
-const FIFO_ATTRIBUTES: [&str; 3] = [
-    "ArchivePolicy",
-    "ContentBasedDeduplication",
-    "FifoThroughputScope",
-];
+const FIFO_ATTRIBUTES: [&str; 3] = ["ArchivePolicy", "ContentBasedDeduplication", "FifoThroughputScope"];
 pub(crate) fn asked(command: TopicCommand) -> Command {
     Command::Topic(Box::new(command))
 }
@@ -57,10 +53,7 @@ pub(crate) fn the_topic(input: &Parameters, caller: &RequestCaller) -> Result<To
     arn::topic(input.text("TopicArn"), "TopicArn", &caller.region)
 }
 
-pub(crate) fn create(
-    input: &Parameters,
-    caller: &RequestCaller,
-) -> Result<(Command, ResponseEncoder), Error> {
+pub(crate) fn create(input: &Parameters, caller: &RequestCaller) -> Result<(Command, ResponseEncoder), Error> {
     let mut attributes = input.map("Attributes");
     for (name, value) in &mut attributes {
         *value = normalized(name, value);
@@ -99,11 +92,7 @@ pub(crate) fn create(
         attributes.insert("Contract".to_owned(), contract.to_text());
     }
     let arn = arn_of_topic(&topic);
-    let command = TopicCommand::Create {
-        topic,
-        attributes,
-        tags: tags(input)?,
-    };
+    let command = TopicCommand::Create { topic, attributes, tags: tags(input)? };
     let answer = ResponseEncoder::of(move |outcome| match outcome {
         Outcome::Exists => Ok(ResultXml::new().text("TopicArn", &arn)),
         _ => Err(Error::unexpected_reply()),
@@ -144,15 +133,9 @@ fn check_attribute(
         "DeliveryPolicy" if !value.is_empty() && !is_object(value) => "failed to parse JSON.",
         "Policy" if !value.is_empty() => return check_policy(value, caller),
         "SignatureVersion" if !["", "1", "2"].contains(&value) => "must be 1 or 2",
-        "TracingConfig" if !["", "PassThrough", "Active"].contains(&value) => {
-            "must be PassThrough or Active"
-        }
-        "ContentBasedDeduplication" if !["true", "false"].contains(&value) => {
-            "must be true or false"
-        }
-        "FifoThroughputScope" if !["Topic", "MessageGroup"].contains(&value) => {
-            "must be Topic or MessageGroup"
-        }
+        "TracingConfig" if !["", "PassThrough", "Active"].contains(&value) => "must be PassThrough or Active",
+        "ContentBasedDeduplication" if !["true", "false"].contains(&value) => "must be true or false",
+        "FifoThroughputScope" if !["Topic", "MessageGroup"].contains(&value) => "must be Topic or MessageGroup",
         "MaximumMessageSize" if !is_message_size(value) => "must be a number from 1024 to 1048576",
         _ => return Ok(()),
     };
@@ -174,10 +157,7 @@ fn is_about_delivery_logs(name: &str) -> bool {
     let protocols = ["Application", "Firehose", "HTTP", "Lambda", "SQS"];
     let mut protocols = protocols.into_iter();
     let suffix = protocols.find_map(|protocol| name.strip_prefix(protocol));
-    matches!(
-        suffix,
-        Some("SuccessFeedbackRoleArn" | "SuccessFeedbackSampleRate" | "FailureFeedbackRoleArn")
-    )
+    matches!(suffix, Some("SuccessFeedbackRoleArn" | "SuccessFeedbackSampleRate" | "FailureFeedbackRoleArn"))
 }
 
 fn is_object(text: &str) -> bool {
@@ -218,21 +198,12 @@ fn tags(input: &Parameters) -> Result<BTreeMap<String, String>, Error> {
     Ok(tags)
 }
 
-pub(crate) fn delete(
-    input: &Parameters,
-    caller: &RequestCaller,
-) -> Result<(Command, ResponseEncoder), Error> {
+pub(crate) fn delete(input: &Parameters, caller: &RequestCaller) -> Result<(Command, ResponseEncoder), Error> {
     let topic = the_topic(input, caller)?;
-    Ok((
-        asked(TopicCommand::Delete { topic }),
-        ResponseEncoder::done(),
-    ))
+    Ok((asked(TopicCommand::Delete { topic }), ResponseEncoder::done()))
 }
 
-pub(crate) fn list(
-    input: &Parameters,
-    caller: &RequestCaller,
-) -> Result<(Command, ResponseEncoder), Error> {
+pub(crate) fn list(input: &Parameters, caller: &RequestCaller) -> Result<(Command, ResponseEncoder), Error> {
     let (account, region) = (caller.account.clone(), caller.region.clone());
     let command = TopicCommand::List {
         account: account.clone(),
@@ -242,17 +213,10 @@ pub(crate) fn list(
     };
     let answer = encode(move |outcome| match outcome {
         TopicOutcome::Topics { names, more } => {
-            let token = names
-                .last()
-                .filter(|_| more)
-                .map(|last| BASE64.encode(last));
+            let token = names.last().filter(|_| more).map(|last| BASE64.encode(last));
             let arns = names.into_iter().map(|name| {
                 let (account, region) = (account.clone(), region.clone());
-                let topic = TopicKey {
-                    account,
-                    region,
-                    name,
-                };
+                let topic = TopicKey { account, region, name };
                 ResultXml::new().text("TopicArn", &arn_of_topic(&topic))
             });
             let page = ResultXml::new().list("Topics", arns);
@@ -268,32 +232,17 @@ pub(crate) fn list(
 
 /// Decodes a `NextToken`: the last element of the previous page.
 pub(crate) fn after(token: &str) -> Result<String, Error> {
-    let text = BASE64
-        .decode(token)
-        .ok()
-        .and_then(|it| String::from_utf8(it).ok());
+    let text = BASE64.decode(token).ok().and_then(|it| String::from_utf8(it).ok());
     text.ok_or_else(|| Error::invalid("NextToken"))
 }
 
-pub(crate) fn describe(
-    input: &Parameters,
-    caller: &RequestCaller,
-) -> Result<(Command, ResponseEncoder), Error> {
+pub(crate) fn describe(input: &Parameters, caller: &RequestCaller) -> Result<(Command, ResponseEncoder), Error> {
     let topic = the_topic(input, caller)?;
-    let command = TopicCommand::Describe {
-        topic: topic.clone(),
-    };
+    let command = TopicCommand::Describe { topic: topic.clone() };
     let answer = encode(move |outcome| match outcome {
-        TopicOutcome::Described {
-            attributes,
-            subscriptions,
-            pending,
-            unsubscribed,
-        } => {
+        TopicOutcome::Described { attributes, subscriptions, pending, unsubscribed } => {
             let all = with_defaults(&topic, attributes, (subscriptions, pending, unsubscribed));
-            let all = all
-                .iter()
-                .map(|(name, value)| (name.as_str(), value.as_str()));
+            let all = all.iter().map(|(name, value)| (name.as_str(), value.as_str()));
             Some(ResultXml::new().map("Attributes", all))
         }
         _ => None,
@@ -310,10 +259,7 @@ fn with_defaults(
     let read_only = [
         ("TopicArn", arn_of_topic(topic)),
         ("Owner", topic.account.clone()),
-        (
-            "SubscriptionsConfirmed",
-            (subscriptions - pending).to_string(),
-        ),
+        ("SubscriptionsConfirmed", (subscriptions - pending).to_string()),
         ("SubscriptionsPending", pending.to_string()),
         ("SubscriptionsDeleted", unsubscribed.to_string()),
         ("EffectiveDeliveryPolicy", effective_policy(delivery_policy)),
@@ -330,10 +276,7 @@ fn with_defaults(
     attributes
 }
 
-pub(crate) fn set(
-    input: &Parameters,
-    caller: &RequestCaller,
-) -> Result<(Command, ResponseEncoder), Error> {
+pub(crate) fn set(input: &Parameters, caller: &RequestCaller) -> Result<(Command, ResponseEncoder), Error> {
     let topic = the_topic(input, caller)?;
     let name = input.text("AttributeName").unwrap_or_default();
     let value = &normalized(name, input.text("AttributeValue").unwrap_or_default());
@@ -357,44 +300,27 @@ fn the_resource(input: &Parameters, caller: &RequestCaller) -> Result<TopicKey, 
     arn::topic(input.text("ResourceArn"), "ResourceArn", &caller.region)
 }
 
-pub(crate) fn tag(
-    input: &Parameters,
-    caller: &RequestCaller,
-) -> Result<(Command, ResponseEncoder), Error> {
+pub(crate) fn tag(input: &Parameters, caller: &RequestCaller) -> Result<(Command, ResponseEncoder), Error> {
     if !input.has_list("Tags") {
         return Err(Error::missing("tags"));
     }
-    let command = TopicCommand::Tag {
-        topic: the_resource(input, caller)?,
-        tags: tags(input)?,
-    };
+    let command = TopicCommand::Tag { topic: the_resource(input, caller)?, tags: tags(input)? };
     Ok((asked(command), ResponseEncoder::empty()))
 }
 
-pub(crate) fn untag(
-    input: &Parameters,
-    caller: &RequestCaller,
-) -> Result<(Command, ResponseEncoder), Error> {
+pub(crate) fn untag(input: &Parameters, caller: &RequestCaller) -> Result<(Command, ResponseEncoder), Error> {
     if !input.has_list("TagKeys") {
         return Err(Error::missing("tagKeys"));
     }
-    let command = TopicCommand::Untag {
-        topic: the_resource(input, caller)?,
-        keys: input.texts("TagKeys"),
-    };
+    let command = TopicCommand::Untag { topic: the_resource(input, caller)?, keys: input.texts("TagKeys") };
     Ok((asked(command), ResponseEncoder::empty()))
 }
 
-pub(crate) fn list_tags(
-    input: &Parameters,
-    caller: &RequestCaller,
-) -> Result<(Command, ResponseEncoder), Error> {
+pub(crate) fn list_tags(input: &Parameters, caller: &RequestCaller) -> Result<(Command, ResponseEncoder), Error> {
     let topic = the_resource(input, caller)?;
     let answer = ResponseEncoder::of(|outcome| match outcome {
         Outcome::Tags(tags) => {
-            let tags = tags
-                .iter()
-                .map(|(key, value)| ResultXml::new().text("Key", key).text("Value", value));
+            let tags = tags.iter().map(|(key, value)| ResultXml::new().text("Key", key).text("Value", value));
             Ok(ResultXml::new().list("Tags", tags))
         }
         _ => Err(Error::unexpected_reply()),

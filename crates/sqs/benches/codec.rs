@@ -38,10 +38,8 @@ fn cases() -> Vec<Case> {
     let body = "x".repeat(BODY_BYTES);
     let handles: Vec<_> = (0..BATCH).map(|place| handle(place).to_string()).collect();
     let sends = (0..BATCH).map(|id| json!({ "Id": id.to_string(), "MessageBody": body }));
-    let deletes = handles
-        .iter()
-        .enumerate()
-        .map(|(id, handle)| json!({ "Id": id.to_string(), "ReceiptHandle": handle }));
+    let deletes =
+        handles.iter().enumerate().map(|(id, handle)| json!({ "Id": id.to_string(), "ReceiptHandle": handle }));
     let entries = |operation: &str, member: &str, values: &[String]| -> String {
         let entries = values.iter().enumerate().map(|(id, value)| {
             let entry = format!("&{operation}RequestEntry.{}", id + 1);
@@ -111,12 +109,7 @@ fn handle(place: usize) -> ReceiptHandle {
 }
 
 fn sent(count: usize) -> Outcome {
-    let messages = (0..count).map(|place| {
-        Ok(SentMessage {
-            id: MessageId(place as u128),
-            sequence_number: None,
-        })
-    });
+    let messages = (0..count).map(|place| Ok(SentMessage { id: MessageId(place as u128), sequence_number: None }));
     Outcome::Sent(messages.collect())
 }
 
@@ -154,13 +147,8 @@ impl Case {
             .header("content-type", "application/x-amz-json-1.0")
             .header("x-amz-target", format!("AmazonSQS.{}", self.operation))
             .body(Bytes::from(json.to_string()));
-        let form = format!(
-            "Action={}&Version=2012-11-05&QueueUrl={QUEUE_URL}{}",
-            self.operation, self.form
-        );
-        let query = post()
-            .header("content-type", "application/x-www-form-urlencoded")
-            .body(Bytes::from(form));
+        let form = format!("Action={}&Version=2012-11-05&QueueUrl={QUEUE_URL}{}", self.operation, self.form);
+        let query = post().header("content-type", "application/x-www-form-urlencoded").body(Bytes::from(form));
         let request = |request: http::Result<_>| request.expect("a request");
         [("json", request(json)), ("query", request(query))]
     }
@@ -170,8 +158,7 @@ fn codec(criterion: &mut Criterion) {
     let defaults = Defaults::default();
     for case in cases() {
         for (protocol, request) in case.requests() {
-            let call =
-                || decode(&request, &defaults, &Identity::Unverified).expect("a valid request");
+            let call = || decode(&request, &defaults, &Identity::Unverified).expect("a valid request");
             let reply: Reply = Ok(case.reply.clone());
             // Checks that the case succeeds. Otherwise, the benchmark would measure an error response.
             let answer = call().answer(Some(reply.clone()), REQUEST_ID);
@@ -180,9 +167,7 @@ fn codec(criterion: &mut Criterion) {
             let mut group = criterion.benchmark_group(protocol);
             group.throughput(Throughput::Elements(case.messages as u64));
             group.bench_function(format!("decode/{}", case.name), |bencher| {
-                bencher.iter_with_large_drop(|| {
-                    decode(black_box(&request), &defaults, &Identity::Unverified)
-                });
+                bencher.iter_with_large_drop(|| decode(black_box(&request), &defaults, &Identity::Unverified));
             });
             group.bench_function(format!("encode/{}", case.name), |bencher| {
                 bencher.iter_batched(

@@ -60,10 +60,7 @@ pub(crate) fn check<E: Entry>(entries: Option<Vec<Structure<E>>>) -> Result<Vec<
     let entries: Vec<E> = entries.into_iter().map(|Structure(entry)| entry).collect();
     let mut ids = BTreeSet::new();
     for (position, entry) in entries.iter().enumerate() {
-        let id = entry
-            .id()
-            .ok_or_else(|| Error::missing(&format!("{}.{}.Id", E::SHAPE, position + 1)))?
-            .as_str();
+        let id = entry.id().ok_or_else(|| Error::missing(&format!("{}.{}.Id", E::SHAPE, position + 1)))?.as_str();
         if !is_identifier(id) || id.len() > limits::BATCH_ENTRY_ID_CHARACTERS {
             return Err(Error::new(
                 ErrorCode::InvalidBatchEntryId,
@@ -72,10 +69,7 @@ pub(crate) fn check<E: Entry>(entries: Option<Vec<Structure<E>>>) -> Result<Vec<
             ));
         }
         if !ids.insert(id) {
-            return Err(Error::new(
-                ErrorCode::BatchEntryIdsNotDistinct,
-                format!("Id {id} repeated."),
-            ));
+            return Err(Error::new(ErrorCode::BatchEntryIdsNotDistinct, format!("Id {id} repeated.")));
         }
     }
     Ok(entries)
@@ -103,10 +97,7 @@ impl<T> BatchEntries<T> {
         succeed: impl Fn(String, T, R) -> S,
     ) -> BatchOutput<S> {
         let mut results = results.into_iter();
-        let mut output = BatchOutput {
-            successful: Vec::new(),
-            failed: Vec::new(),
-        };
+        let mut output = BatchOutput { successful: Vec::new(), failed: Vec::new() };
         for (id, verdict) in self.0 {
             let outcome = verdict.and_then(|entry| match results.next() {
                 Some(Ok(result)) => Ok((entry, result)),

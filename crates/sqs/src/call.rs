@@ -27,11 +27,7 @@ pub fn is_certainly_asked(request: &Request<Bytes>) -> bool {
 }
 
 /// Decodes and validates a complete HTTP request.
-pub fn decode(
-    request: &Request<Bytes>,
-    defaults: &Defaults,
-    identity: &Identity,
-) -> Result<Call, Failure> {
+pub fn decode(request: &Request<Bytes>, defaults: &Defaults, identity: &Identity) -> Result<Call, Failure> {
     decode_for(request, defaults, identity, None)
 }
 
@@ -55,24 +51,14 @@ pub fn decode_for(
 ) -> Result<Call, Failure> {
     let protocol = Protocol::of(request);
     let input = protocol.input(request);
-    let operation = protocol
-        .operation(request, &input)
-        .map_err(|refusal| Failure {
-            operation: None,
-            refusal,
-        })?;
+    let operation = protocol.operation(request, &input).map_err(|refusal| Failure { operation: None, refusal })?;
     let sends_empty_ids = protocol != Protocol::Json;
     let mut caller = Caller::of(request, sends_empty_ids, defaults, identity);
     caller.meant = meant;
     let planned = plan(operation, protocol, &input, &caller)
         .or_else(|error| plan_refusal(operation, protocol, &input, &caller, error));
-    let Plan {
-        command,
-        completion,
-    } = planned.map_err(|error| Failure {
-        operation: Some(operation),
-        refusal: protocol.refusal(error),
-    })?;
+    let Plan { command, completion } =
+        planned.map_err(|error| Failure { operation: Some(operation), refusal: protocol.refusal(error) })?;
     let asks_for_a_change = command.as_ref().is_some_and(Command::changes_queues);
     let is_unsigned = *identity == Identity::Anonymous;
     Ok(Call {
@@ -149,19 +135,13 @@ impl Call {
             (false, false) => return None,
         };
         let escaped = outcome.received_bytes(|content| {
-            let texts = content
-                .attributes
-                .values()
-                .filter_map(|it| match &it.value {
-                    AttributeContent::Text(text) => Some(text.as_bytes()),
-                    AttributeContent::Binary(_) => None,
-                });
+            let texts = content.attributes.values().filter_map(|it| match &it.value {
+                AttributeContent::Text(text) => Some(text.as_bytes()),
+                AttributeContent::Binary(_) => None,
+            });
             texts.chain([&*content.body]).map(escaped_characters).sum()
         });
-        let (plain, added) = (
-            outcome.received_bytes(Content::size_bytes),
-            escaped * growth as u64,
-        );
+        let (plain, added) = (outcome.received_bytes(Content::size_bytes), escaped * growth as u64);
         (added > plain).then_some(plain + added)
     }
 
@@ -201,8 +181,7 @@ impl Call {
         match self.completion.complete(reply) {
             Ok(output) => {
                 let bytes = output.expected_bytes();
-                self.protocol
-                    .success(self.operation, &output, bytes, request_id)
+                self.protocol.success(self.operation, &output, bytes, request_id)
             }
             Err(mut error) => {
                 if let (ErrorCode::AccessDenied, Some(url)) = (error.code, self.unsigned_url) {
@@ -221,9 +200,7 @@ impl Call {
 
     /// The response if the command was not executed, or if its outcome is unknown.
     pub fn unavailable(self, reason: &str, request_id: &str) -> Response<Bytes> {
-        self.protocol
-            .refusal(Error::service_unavailable(reason))
-            .into_response(request_id)
+        self.protocol.refusal(Error::service_unavailable(reason)).into_response(request_id)
     }
 }
 
@@ -269,10 +246,7 @@ pub enum Unreadable {
 
 impl Failure {
     pub(crate) fn of(protocol: Protocol, error: Error) -> Failure {
-        Failure {
-            operation: None,
-            refusal: protocol.refusal(error),
-        }
+        Failure { operation: None, refusal: protocol.refusal(error) }
     }
 
     /// The error for a request that is denied, whatever it asks for.
@@ -291,18 +265,15 @@ impl Failure {
     /// The error for a request whose body could not be read. The body in `request` is ignored.
     pub fn unreadable(request: &Request<Bytes>, why: Unreadable) -> Failure {
         let error = match why {
-            Unreadable::TooLarge { limit_bytes } => Error::new(
-                ErrorCode::RequestTooLarge,
-                format!("The request must be shorter than {limit_bytes} bytes."),
-            ),
-            Unreadable::Incomplete => Error::new(
-                ErrorCode::Serialization,
-                "The connection was closed before the body was complete.",
-            ),
-            Unreadable::TooSlow => Error::new(
-                ErrorCode::RequestTimeout,
-                "The body of the request did not arrive in time.",
-            ),
+            Unreadable::TooLarge { limit_bytes } => {
+                Error::new(ErrorCode::RequestTooLarge, format!("The request must be shorter than {limit_bytes} bytes."))
+            }
+            Unreadable::Incomplete => {
+                Error::new(ErrorCode::Serialization, "The connection was closed before the body was complete.")
+            }
+            Unreadable::TooSlow => {
+                Error::new(ErrorCode::RequestTimeout, "The body of the request did not arrive in time.")
+            }
         };
         Failure::of(Protocol::of(request), error)
     }

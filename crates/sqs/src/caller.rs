@@ -74,12 +74,7 @@ impl<'r> Caller<'r> {
         let (account, access_key, region) = match identity {
             Identity::Unverified => unverified(request, defaults),
             Identity::Anonymous => (defaults.account.as_str(), None, None),
-            Identity::Signed {
-                account,
-                access_key,
-                region,
-                ..
-            } => {
+            Identity::Signed { account, access_key, region, .. } => {
                 let region = Some(region.as_str());
                 (account.as_str(), Some(access_key.as_str()), region)
             }
@@ -160,11 +155,7 @@ pub(crate) fn unverified<'r>(
     let scope = scope_of(request);
     let access_key = scope.map(|scope| scope.access_key);
     let account = access_key.filter(|access_key| is_account(access_key));
-    (
-        account.unwrap_or(&defaults.account),
-        access_key,
-        scope.map(|scope| scope.region),
-    )
+    (account.unwrap_or(&defaults.account), access_key, scope.map(|scope| scope.region))
 }
 
 /// The service for which a request claims to be signed.
@@ -195,8 +186,7 @@ fn credential(headers: &HeaderMap) -> Option<&[u8]> {
     let authorization = headers.get(AUTHORIZATION)?.as_bytes();
     // All SDKs begin like this, which saves the search.
     let usual = authorization.strip_prefix(b"AWS4-HMAC-SHA256 Credential=");
-    let rest =
-        usual.or_else(|| authorization.get(memmem::find(authorization, NAME)? + NAME.len()..))?;
+    let rest = usual.or_else(|| authorization.get(memmem::find(authorization, NAME)? + NAME.len()..))?;
     Some(&rest[..memchr2(b',', b' ', rest).unwrap_or(rest.len())])
 }
 
@@ -225,29 +215,16 @@ fn presigned_scope(query: &str) -> Option<CredentialScope<'_>> {
 
 /// Reads the parts of a credential, from the last to the first.
 fn scope_in<'r>(mut parts: impl Iterator<Item = &'r str>) -> Option<CredentialScope<'r>> {
-    let ("aws4_request", service, region, _date, access_key) = (
-        parts.next()?,
-        parts.next()?,
-        parts.next()?,
-        parts.next()?,
-        parts.next()?,
-    ) else {
+    let ("aws4_request", service, region, _date, access_key) =
+        (parts.next()?, parts.next()?, parts.next()?, parts.next()?, parts.next()?)
+    else {
         return None;
     };
-    let is_region = !region.is_empty()
-        && region
-            .bytes()
-            .all(|byte| byte.is_ascii_alphanumeric() || byte == b'-');
-    is_region.then_some(CredentialScope {
-        access_key,
-        region,
-        service,
-    })
+    let is_region = !region.is_empty() && region.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-');
+    is_region.then_some(CredentialScope { access_key, region, service })
 }
 
 fn trace_header(headers: &HeaderMap) -> Option<&str> {
     let trace = headers.get(TRACE_ID)?.to_str().ok()?;
-    (1..=limits::TRACE_HEADER_BYTES)
-        .contains(&trace.len())
-        .then_some(trace)
+    (1..=limits::TRACE_HEADER_BYTES).contains(&trace.len()).then_some(trace)
 }

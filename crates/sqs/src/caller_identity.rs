@@ -29,18 +29,12 @@ impl CallerIdentity {
     pub fn is_asked(request: &Request<Bytes>) -> bool {
         let query = request.uri().query().unwrap_or_default().as_bytes();
         let mut written = [query, request.body()].into_iter();
-        let is_action =
-            |pair: &[u8]| pair.strip_prefix(b"Action=") == Some(Self::OPERATION.as_bytes());
-        !request.headers().contains_key(TARGET)
-            && written.any(|text| text.split(|byte| *byte == b'&').any(is_action))
+        let is_action = |pair: &[u8]| pair.strip_prefix(b"Action=") == Some(Self::OPERATION.as_bytes());
+        !request.headers().contains_key(TARGET) && written.any(|text| text.split(|byte| *byte == b'&').any(is_action))
     }
 
     /// The caller of a request; `None` if the server requires signatures, and there is none.
-    pub fn of(
-        request: &Request<Bytes>,
-        defaults: &Defaults,
-        identity: &Identity,
-    ) -> Option<CallerIdentity> {
+    pub fn of(request: &Request<Bytes>, defaults: &Defaults, identity: &Identity) -> Option<CallerIdentity> {
         let (account, access_key, region, name) = match identity {
             Identity::Anonymous => return None,
             Identity::Unverified => {
@@ -48,22 +42,12 @@ impl CallerIdentity {
                 let region = region.unwrap_or(&defaults.region);
                 (account, access_key, region, Cow::from("root"))
             }
-            Identity::Signed {
-                account,
-                access_key,
-                region,
-                who,
-            } => {
+            Identity::Signed { account, access_key, region, who } => {
                 let name = match who {
                     VerifiedIdentity::User(name) => Cow::from(format!("user/{name}")),
                     VerifiedIdentity::Root | VerifiedIdentity::Anonymous => Cow::from("root"),
                 };
-                (
-                    account.as_str(),
-                    Some(access_key.as_str()),
-                    region.as_str(),
-                    name,
-                )
+                (account.as_str(), Some(access_key.as_str()), region.as_str(), name)
             }
         };
         Some(CallerIdentity {
@@ -118,22 +102,15 @@ mod tests {
         });
         let response = signed.unwrap().into_response("r-1");
         let xml = std::str::from_utf8(response.body()).unwrap();
-        assert!(
-            xml.contains("<Arn>arn:aws:iam::222222222222:user/shop</Arn>"),
-            "{xml}"
-        );
-        assert!(
-            xml.contains("<UserId>AKIA1</UserId><Account>222222222222</Account>"),
-            "{xml}"
-        );
+        assert!(xml.contains("<Arn>arn:aws:iam::222222222222:user/shop</Arn>"), "{xml}");
+        assert!(xml.contains("<UserId>AKIA1</UserId><Account>222222222222</Account>"), "{xml}");
         assert_eq!(of(Identity::Anonymous), None);
     }
 
     /// Terraform builds its ARNs with this partition.
     #[test]
     fn the_arn_of_the_caller_has_the_partition_of_its_region() {
-        let request =
-            asked("AWS4-HMAC-SHA256 Credential=a/20261223/eusc-de-east-1/sts/aws4_request");
+        let request = asked("AWS4-HMAC-SHA256 Credential=a/20261223/eusc-de-east-1/sts/aws4_request");
         let caller = CallerIdentity::of(&request, &Defaults::default(), &Identity::Unverified);
         assert_eq!(caller.unwrap().arn, "arn:aws-eusc:iam::000000000000:root");
     }

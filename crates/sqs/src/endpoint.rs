@@ -50,12 +50,10 @@ impl fmt::Display for Endpoint {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Endpoint::Configured(url) => f.write_str(url),
-            Endpoint::Requested { scheme, host, own } => {
-                match own.filter(|own| is_own_without_port(host, *own)) {
-                    Some(own) => write!(f, "{scheme}://{host}:{}", own.port()),
-                    None => write!(f, "{scheme}://{host}"),
-                }
-            }
+            Endpoint::Requested { scheme, host, own } => match own.filter(|own| is_own_without_port(host, *own)) {
+                Some(own) => write!(f, "{scheme}://{host}:{}", own.port()),
+                None => write!(f, "{scheme}://{host}"),
+            },
         }
     }
 }

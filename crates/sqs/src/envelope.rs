@@ -43,15 +43,8 @@ struct Attribute<'m> {
 }
 
 /// Wraps a received message in an envelope, unless its subscription asks for raw delivery.
-pub(crate) fn in_envelope(
-    received: Notified,
-    links: &Links,
-    signatures: &Signatures,
-) -> ReceivedMessage {
-    let Notified {
-        mut message,
-        notification,
-    } = received;
+pub(crate) fn in_envelope(received: Notified, links: &Links, signatures: &Signatures) -> ReceivedMessage {
+    let Notified { mut message, notification } = received;
     if let Some(notification) = notification {
         // Derived from the message if the publisher set none.
         message.content.deduplication_id = message.deduplication_id().map(Cow::into_owned);
@@ -84,18 +77,12 @@ pub fn envelope(
     let envelope = Envelope {
         r#type: "Notification",
         message_id: notification.id.to_string(),
-        sequence_number: notification
-            .heading
-            .sequence_number()
-            .map(|number| number.to_string()),
+        sequence_number: notification.heading.sequence_number().map(|number| number.to_string()),
         subject: notification.heading.subject(),
         message: text_of(content),
         timestamp: timestamp(notification.published_at),
         signature: (!notification.topic.is_fifo()).then(|| links.proof(region, signature)),
-        unsubscribe_url: format!(
-            "{}/?Action=Unsubscribe&SubscriptionArn={subscription}",
-            links.endpoint
-        ),
+        unsubscribe_url: format!("{}/?Action=Unsubscribe&SubscriptionArn={subscription}", links.endpoint),
         message_attributes: attributes.collect(),
         topic_arn: topic,
     };

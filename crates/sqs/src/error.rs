@@ -130,69 +130,43 @@ impl ErrorCode {
 
 impl Error {
     pub(crate) fn new(code: ErrorCode, message: impl Into<String>) -> Error {
-        Error {
-            code,
-            message: message.into(),
-        }
+        Error { code, message: message.into() }
     }
 
     fn throttled(why: &CommandError) -> Error {
-        Error::new(
-            ErrorCode::RequestThrottled,
-            format!("Nothing was stored, because {why}. Try again later."),
-        )
+        Error::new(ErrorCode::RequestThrottled, format!("Nothing was stored, because {why}. Try again later."))
     }
 
     pub(crate) fn missing(parameter: &str) -> Error {
-        Error::new(
-            ErrorCode::MissingParameter,
-            format!("The request must contain the parameter {parameter}."),
-        )
+        Error::new(ErrorCode::MissingParameter, format!("The request must contain the parameter {parameter}."))
     }
 
     pub(crate) fn invalid_parameter(message: impl Into<String>) -> Error {
         Error::new(ErrorCode::InvalidParameterValue, message)
     }
 
-    pub(crate) fn invalid_value(
-        value: impl std::fmt::Display,
-        parameter: &str,
-        reason: &str,
-    ) -> Error {
-        Error::invalid_parameter(format!(
-            "Value {value} for parameter {parameter} is invalid. Reason: {reason}"
-        ))
+    pub(crate) fn invalid_value(value: impl std::fmt::Display, parameter: &str, reason: &str) -> Error {
+        Error::invalid_parameter(format!("Value {value} for parameter {parameter} is invalid. Reason: {reason}"))
     }
 
     /// A parameter was set that only FIFO queues support.
     pub(crate) fn not_for_this_queue_type(value: impl std::fmt::Display, parameter: &str) -> Error {
-        Error::invalid_value(
-            value,
-            parameter,
-            "The request include parameter that is not valid for this queue type.",
-        )
+        Error::invalid_value(value, parameter, "The request include parameter that is not valid for this queue type.")
     }
 
     pub(crate) fn unknown_attribute(name: &str) -> Error {
-        Error::new(
-            ErrorCode::InvalidAttributeName,
-            format!("Unknown Attribute {name}."),
-        )
+        Error::new(ErrorCode::InvalidAttributeName, format!("Unknown Attribute {name}."))
     }
 
     pub(crate) fn queue_does_not_exist() -> Error {
-        Error::new(
-            ErrorCode::QueueDoesNotExist,
-            "The specified queue does not exist.",
-        )
+        Error::new(ErrorCode::QueueDoesNotExist, "The specified queue does not exist.")
     }
 
     /// The same, with the first places at which a queue of that name exists.
     pub(crate) fn queue_is_elsewhere(others: &[zonemq_queue::ids::QueueKey]) -> Error {
         const NAMED: usize = 3;
         let locations = others.iter().take(NAMED);
-        let locations =
-            locations.map(|it| format!("region {} of account {}", it.region, it.account));
+        let locations = locations.map(|it| format!("region {} of account {}", it.region, it.account));
         let locations = locations.collect::<Vec<_>>().join(", and in ");
         let mut error = Error::queue_does_not_exist();
         error.message = format!(
@@ -227,10 +201,7 @@ impl Error {
 
     /// The reply does not match the command, which is a bug in zonemq.
     pub(crate) fn unexpected_reply() -> Error {
-        Error::new(
-            ErrorCode::InternalFailure,
-            "The reply of the replicated state does not match this request.",
-        )
+        Error::new(ErrorCode::InternalFailure, "The reply of the replicated state does not match this request.")
     }
 }
 
@@ -259,9 +230,7 @@ impl Subject {
     fn value(&self) -> String {
         match self {
             Subject::Delivery(handle) | Subject::Visibility(handle, _) => handle.to_string(),
-            Subject::Queue(text) | Subject::RedrivePolicy { text, .. } | Subject::Label(text) => {
-                text.clone()
-            }
+            Subject::Queue(text) | Subject::RedrivePolicy { text, .. } | Subject::Label(text) => text.clone(),
             Subject::Request | Subject::BatchEntry => String::new(),
         }
     }
@@ -287,19 +256,15 @@ impl Subject {
 }
 
 fn queue_name_exists(attribute: &str) -> Error {
-    let sentence = format!(
-        "A queue already exists with the same name and a different value for attribute {attribute}"
-    );
+    let sentence = format!("A queue already exists with the same name and a different value for attribute {attribute}");
     Error::new(ErrorCode::QueueNameExists, sentence)
 }
 
 /// Translates errors of the replicated state into those of SQS.
 #[expect(clippy::too_many_lines, reason = "a flat list of errors")]
 pub(crate) fn refused(error: CommandError, subject: &Subject) -> Error {
-    let invalid_handle =
-        |reason: &str| Error::invalid_value(subject.value(), "ReceiptHandle", reason);
-    let invalid_redrive_policy =
-        |reason: &str| Error::invalid_value(subject.value(), "RedrivePolicy", reason);
+    let invalid_handle = |reason: &str| Error::invalid_value(subject.value(), "ReceiptHandle", reason);
+    let invalid_redrive_policy = |reason: &str| Error::invalid_value(subject.value(), "RedrivePolicy", reason);
     let invalid = |sentence: &str| Error::invalid_parameter(sentence);
     let invalid_label = |reason: &str| Error::invalid_value(subject.value(), "Label", reason);
     match error {
@@ -315,9 +280,7 @@ pub(crate) fn refused(error: CommandError, subject: &Subject) -> Error {
             "Invalid value for the parameter FifoThroughputLimit. Reason: perMessageGroupId is \
              allowed only when the value of DeduplicationScope is messageGroup.",
         ),
-        CommandError::DeadLetterQueueDoesNotExist => {
-            invalid_redrive_policy("Dead letter target does not exist.")
-        }
+        CommandError::DeadLetterQueueDoesNotExist => invalid_redrive_policy("Dead letter target does not exist."),
         CommandError::DeadLetterQueueOfOtherType => {
             // AWS writes two full stops.
             invalid_redrive_policy("Dead-letter queue must be same type of queue as the source..")
@@ -328,10 +291,9 @@ pub(crate) fn refused(error: CommandError, subject: &Subject) -> Error {
             "The value for the dead-letter queue's RedriveAllowPolicy attribute prevents you from \
              completing this request.",
         ),
-        CommandError::TooManyTags => Error::invalid_parameter(format!(
-            "Too many tags added for queue {}.",
-            subject.value()
-        )),
+        CommandError::TooManyTags => {
+            Error::invalid_parameter(format!("Too many tags added for queue {}.", subject.value()))
+        }
         CommandError::PermissionExists => invalid_label("Already exists."),
         CommandError::PermissionDoesNotExist => invalid_label("can't find label."),
         CommandError::TooManyPermissions => Error::new(
@@ -352,13 +314,12 @@ pub(crate) fn refused(error: CommandError, subject: &Subject) -> Error {
             Error::receipt_handle_is_invalid(&subject.value())
         }
         CommandError::ReceiptHandleHasExpired => invalid_handle("The receipt handle has expired."),
-        CommandError::MessageDoesNotExist => invalid_handle(
-            "Message does not exist or is not available for visibility timeout change.",
-        ),
-        CommandError::MessageNotInflight => Error::new(
-            ErrorCode::MessageNotInflight,
-            "The specified message isn't in flight.",
-        ),
+        CommandError::MessageDoesNotExist => {
+            invalid_handle("Message does not exist or is not available for visibility timeout change.")
+        }
+        CommandError::MessageNotInflight => {
+            Error::new(ErrorCode::MessageNotInflight, "The specified message isn't in flight.")
+        }
         CommandError::VisibilityBeyondLimit => Error::invalid_value(
             subject.visibility_timeout().0,
             "VisibilityTimeout",
@@ -367,10 +328,9 @@ pub(crate) fn refused(error: CommandError, subject: &Subject) -> Error {
                 limits::VISIBILITY_TIMEOUT_SECONDS
             ),
         ),
-        CommandError::OverLimit => Error::new(
-            ErrorCode::OverLimit,
-            "The maximum number of in flight messages is reached.",
-        ),
+        CommandError::OverLimit => {
+            Error::new(ErrorCode::OverLimit, "The maximum number of in flight messages is reached.")
+        }
         CommandError::MoveSourceDoesNotExist => Error::resource_not_found("SourceArn"),
         CommandError::MoveDestinationDoesNotExist => Error::resource_not_found("DestinationArn"),
         CommandError::MoveSourceIsNotDeadLetterQueue => {
@@ -383,9 +343,7 @@ pub(crate) fn refused(error: CommandError, subject: &Subject) -> Error {
             "There is already a task running. Only one active task is allowed for a source queue \
              arn at a given time.",
         ),
-        CommandError::MoveTaskDoesNotExist => {
-            Error::new(ErrorCode::ResourceNotFound, "Task does not exist.")
-        }
+        CommandError::MoveTaskDoesNotExist => Error::new(ErrorCode::ResourceNotFound, "Task does not exist."),
         CommandError::MoveTaskHasEnded => invalid("Only active tasks can be cancelled."),
         CommandError::StorageFull => Error::service_unavailable(DISK_IS_FULL),
         CommandError::Overloaded | CommandError::MemoryFull => Error::throttled(&error),
@@ -395,9 +353,9 @@ pub(crate) fn refused(error: CommandError, subject: &Subject) -> Error {
         CommandError::CopiesPending => Error::service_unavailable(
             "The change is stored, but a partition of the queue has not confirmed it, and goes by the old settings until it does. See `zonemq status`.",
         ),
-        CommandError::RequestAbandoned => Error::service_unavailable(
-            "The request was cancelled before it was executed. Try again.",
-        ),
+        CommandError::RequestAbandoned => {
+            Error::service_unavailable("The request was cancelled before it was executed. Try again.")
+        }
         CommandError::AccessDenied(why) => Error::new(ErrorCode::AccessDenied, why),
         CommandError::MasterKey(why) => master_key(why),
         CommandError::Topic(_)
@@ -417,10 +375,9 @@ pub(crate) fn refused_entry(error: CommandError, subject: &Subject) -> Error {
         CommandError::MessageDoesNotExist => {
             "Message does not exist or is not available for visibility timeout change".to_owned()
         }
-        CommandError::ReceiptHandleOfAnotherQueue => format!(
-            "The receipt handle \"{}\" is not valid for this queue.",
-            subject.value()
-        ),
+        CommandError::ReceiptHandleOfAnotherQueue => {
+            format!("The receipt handle \"{}\" is not valid for this queue.", subject.value())
+        }
         other => return refused(other, subject),
     };
     Error::new(ErrorCode::ReceiptHandleIsInvalid, sentence)
@@ -433,10 +390,9 @@ fn master_key(why: MasterKeyError) -> Error {
             ErrorCode::KmsNotFound,
             "The KMS key of this queue, or of a message in it, is not among those that the nodes were given.",
         ),
-        MasterKeyError::Disabled => Error::new(
-            ErrorCode::KmsDisabled,
-            "The KMS key of this queue, or of a message in it, is disabled.",
-        ),
+        MasterKeyError::Disabled => {
+            Error::new(ErrorCode::KmsDisabled, "The KMS key of this queue, or of a message in it, is disabled.")
+        }
     }
 }
 
@@ -449,11 +405,7 @@ fn purge_in_progress(queue_name: &str) -> Error {
 
 /// A message exceeds the limit of its queue or of SQS.
 pub(crate) fn message_too_long(limit_bytes: usize, subject: &Subject) -> Error {
-    let verdict = if *subject == Subject::BatchEntry {
-        "cannot be validated"
-    } else {
-        "are invalid"
-    };
+    let verdict = if *subject == Subject::BatchEntry { "cannot be validated" } else { "are invalid" };
     Error::invalid_parameter(format!(
         "One or more parameters {verdict}. Reason: Message must be shorter than {limit_bytes} \
          bytes."

@@ -48,11 +48,7 @@ mod tests {
             (r#"["\\",[{}]]"#, 4),
             (r#"[1,"never closed,,"#, 2),
         ] {
-            assert_eq!(
-                count_outside_strings(json.as_bytes(), b",[{"),
-                count,
-                "{json}"
-            );
+            assert_eq!(count_outside_strings(json.as_bytes(), b",[{"), count, "{json}");
         }
     }
 }

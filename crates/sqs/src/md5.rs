@@ -113,23 +113,12 @@ mod tests {
     #[test]
     fn md5_of_message_attributes_matches_aws() {
         let string = text("attribName1", "String", "attribValue 1");
-        let number = text(
-            "customNumberTypeAttrib",
-            "Number.float",
-            "4563442423554324324264524243.32543234",
-        );
-        let binary = attribute(
-            "binaryAttribute",
-            "Binary",
-            AttributeContent::Binary("Hello binary world!".into()),
-        );
+        let number = text("customNumberTypeAttrib", "Number.float", "4563442423554324324264524243.32543234");
+        let binary = attribute("binaryAttribute", "Binary", AttributeContent::Binary("Hello binary world!".into()));
         assert_eq!(sum(&[&string]), "19e27d4e946b072f3f58da80d94fd778");
         assert_eq!(sum(&[&number]), "9fe1b90bbd9965bdf77bac517c7d2495");
         assert_eq!(sum(&[&binary]), "31a92b15d92f8db860eda32aceb656c3");
-        assert_eq!(
-            sum(&[&string, &number, &binary]),
-            "c932db14a896c663f83c260297d594ff"
-        );
+        assert_eq!(sum(&[&string, &number, &binary]), "c932db14a896c663f83c260297d594ff");
     }
 
     #[test]
@@ -139,10 +128,7 @@ mod tests {
 
     #[test]
     fn md5_of_a_body_is_computed_over_its_bytes() {
-        assert_eq!(
-            of_body(b"msg").to_string(),
-            "6e2baaf3b97dbeef01c0043275f9a0e7"
-        );
+        assert_eq!(of_body(b"msg").to_string(), "6e2baaf3b97dbeef01c0043275f9a0e7");
         // Leading zeros are kept.
         assert_eq!(of_body(b"jk8ssl").to_string().len(), 32);
         assert!(of_body(b"jk8ssl").to_string().starts_with("0000000018"));

@@ -52,11 +52,7 @@ impl From<AttributeValue> for AttributeOutput {
             AttributeContent::Text(text) => (Some(text), None),
             AttributeContent::Binary(bytes) => (None, Some(BASE64.encode(bytes))),
         };
-        AttributeOutput {
-            data_type: attribute.data_type,
-            string_value,
-            binary_value,
-        }
+        AttributeOutput { data_type: attribute.data_type, string_value, binary_value }
     }
 }
 
@@ -115,10 +111,7 @@ fn check_name(name: &str) -> Result<(), Error> {
         "The request must contain non-empty message (user) attribute names."
     } else if name.len() > limits::ATTRIBUTE_NAME_BYTES {
         "Message (user) attribute name must be shorter than 256 bytes."
-    } else if !name
-        .chars()
-        .all(|letter| letter.is_alphanumeric() || matches!(letter, '_' | '-' | '.'))
-    {
+    } else if !name.chars().all(|letter| letter.is_alphanumeric() || matches!(letter, '_' | '-' | '.')) {
         "Message (user) attributes name can only contain upper and lower score characters, \
          digits, periods, hyphens and underscores."
     } else if has_prefix_in_any_case(name, "aws.") || has_prefix_in_any_case(name, "amazon.") {
@@ -137,8 +130,7 @@ fn check_name(name: &str) -> Result<(), Error> {
 }
 
 fn has_prefix_in_any_case(name: &str, prefix: &str) -> bool {
-    name.get(..prefix.len())
-        .is_some_and(|start| start.eq_ignore_ascii_case(prefix))
+    name.get(..prefix.len()).is_some_and(|start| start.eq_ignore_ascii_case(prefix))
 }
 
 /// The part of a data type before its custom label.
@@ -187,17 +179,13 @@ impl AttributeInput<'_> {
                  following supported type prefixes: Binary, Number, String."
             ))
         })?;
-        if is_filled(self.string_list_values.as_ref())
-            || is_filled(self.binary_list_values.as_ref())
-        {
+        if is_filled(self.string_list_values.as_ref()) || is_filled(self.binary_list_values.as_ref()) {
             return Err(Error::new(
                 ErrorCode::UnsupportedOperation,
                 "Message attribute list values in SendMessage operation are not supported.",
             ));
         }
-        if given(self.string_value.as_ref()).is_some()
-            && given(self.binary_value.as_ref()).is_some()
-        {
+        if given(self.string_value.as_ref()).is_some() && given(self.binary_value.as_ref()).is_some() {
             return Err(Error::invalid_parameter(format!(
                 "Message {kind} attribute '{name}' must have a single value."
             )));
@@ -209,8 +197,7 @@ impl AttributeInput<'_> {
                 if text.is_empty() {
                     return Err(empty_value(name, kind, "String"));
                 }
-                message_body::check_characters(&text)
-                    .map_err(|error| Error::invalid_parameter(error.message))?;
+                message_body::check_characters(&text).map_err(|error| Error::invalid_parameter(error.message))?;
                 if matches!(base, BaseType::Number) && !is_number(&text) {
                     return Err(Error::invalid_parameter(format!(
                         "Can't cast the value of message {kind} attribute '{name}' to a number."
@@ -219,8 +206,7 @@ impl AttributeInput<'_> {
                 AttributeContent::Text(text)
             }
             BaseType::Binary => {
-                let base64 = given(self.binary_value.as_ref())
-                    .ok_or_else(|| empty_value(name, kind, "Binary"))?;
+                let base64 = given(self.binary_value.as_ref()).ok_or_else(|| empty_value(name, kind, "Binary"))?;
                 let bytes = BASE64.decode(base64).map_err(|error| {
                     Error::new(
                         ErrorCode::Serialization,
@@ -253,11 +239,8 @@ pub fn is_number(text: &str) -> bool {
     };
     let mantissa = without_sign(mantissa);
     let (whole, fraction) = mantissa.split_once('.').unwrap_or((mantissa, ""));
-    let mantissa_is_number =
-        !(whole.is_empty() && fraction.is_empty()) && all_digits(whole) && all_digits(fraction);
-    let exponent_is_number = exponent
-        .map(without_sign)
-        .is_none_or(|digits| !digits.is_empty() && all_digits(digits));
+    let mantissa_is_number = !(whole.is_empty() && fraction.is_empty()) && all_digits(whole) && all_digits(fraction);
+    let exponent_is_number = exponent.map(without_sign).is_none_or(|digits| !digits.is_empty() && all_digits(digits));
     mantissa_is_number && exponent_is_number
 }
 
@@ -274,9 +257,7 @@ mod tests {
         for number in ["1", "-1", "+1.5", ".5", "5.", "1e10", "1.5E-3", "007"] {
             assert!(is_number(number), "{number}");
         }
-        for other in [
-            "", ".", "-", "e5", "1e", "1e+", "1.2.3", "0x10", "NaN", "1 ", "ten", "--1",
-        ] {
+        for other in ["", ".", "-", "e5", "1e", "1e+", "1.2.3", "0x10", "NaN", "1 ", "ten", "--1"] {
             assert!(!is_number(other), "{other}");
         }
     }

@@ -6,9 +6,7 @@ use crate::error::{Error, ErrorCode};
 pub(crate) fn check_characters(text: &str) -> Result<(), Error> {
     // Fast path: most texts have no control characters, and this loop is vectorized.
     let no_control = text.bytes().fold(u8::MAX, u8::min) >= b' '
-        || text
-            .bytes()
-            .all(|byte| byte >= b' ' || matches!(byte, b'\t' | b'\n' | b'\r'));
+        || text.bytes().all(|byte| byte >= b' ' || matches!(byte, b'\t' | b'\n' | b'\r'));
     // Fast path: most texts are ASCII, and this check is much faster than iterating over characters.
     let no_noncharacter = text.is_ascii() || !text.contains(['\u{FFFE}', '\u{FFFF}']);
     if no_control && no_noncharacter {

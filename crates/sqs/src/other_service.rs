@@ -51,9 +51,7 @@ impl OtherService {
                 Method::OPTIONS => !has_action && !may_be_our_preflight(head),
                 Method::PUT | Method::DELETE => true,
                 Method::GET | Method::HEAD => !has_action && head.uri().path() != "/",
-                Method::POST => {
-                    content_type(head).is_some_and(|it| it.starts_with("multipart/form-data"))
-                }
+                Method::POST => content_type(head).is_some_and(|it| it.starts_with("multipart/form-data")),
                 _ => false,
             },
         }
@@ -67,10 +65,8 @@ impl OtherService {
     /// Whether a request is for STS. Those that assume a role with a web identity have no signature.
     pub fn is_sts(request: &Request<Bytes>) -> bool {
         let mut parameters = request.body().split(|byte| *byte == b'&');
-        signed_service(request).map_or_else(
-            || parameters.any(|it| it.starts_with(b"Action=AssumeRole")),
-            |it| it == "sts",
-        )
+        signed_service(request)
+            .map_or_else(|| parameters.any(|it| it.starts_with(b"Action=AssumeRole")), |it| it == "sts")
     }
 
     /// The refusal.
@@ -84,37 +80,21 @@ impl OtherService {
     }
 
     /// Any other error for a request with these headers. If they name no service, it is taken for S3.
-    pub fn error(
-        head: &Request<Bytes>,
-        status: StatusCode,
-        code: &'static str,
-        message: &str,
-    ) -> Response<Bytes> {
+    pub fn error(head: &Request<Bytes>, status: StatusCode, code: &'static str, message: &str) -> Response<Bytes> {
         let form = ErrorForm::of(head).unwrap_or(ErrorForm::S3);
         form.response(status, code, message)
     }
 }
 
 fn header<'r>(head: &'r Request<Bytes>, name: &str) -> &'r str {
-    head.headers()
-        .get(name)
-        .and_then(|it| it.to_str().ok())
-        .unwrap_or_default()
+    head.headers().get(name).and_then(|it| it.to_str().ok()).unwrap_or_default()
 }
 
 /// Version 2, with which boto3 presigns URLs by default. That of SQS names its version.
 fn has_old_signature_of_s3(head: &Request<Bytes>) -> bool {
-    let has = |name| {
-        head.uri()
-            .query()
-            .unwrap_or_default()
-            .split('&')
-            .any(|it| it.starts_with(name))
-    };
+    let has = |name| head.uri().query().unwrap_or_default().split('&').any(|it| it.starts_with(name));
     (has("AWSAccessKeyId=") && has("Expires=") && !has("SignatureVersion=") && !has("Action="))
-        || (header(head, "authorization").starts_with("AWS ")
-            && head.method() != Method::POST
-            && !has("Action="))
+        || (header(head, "authorization").starts_with("AWS ") && head.method() != Method::POST && !has("Action="))
 }
 
 /// Whether the request that a browser asks about may be for SQS or SNS: these go to the root, or to the URL of a queue.
@@ -159,12 +139,10 @@ impl ErrorForm {
                 ("application/json", body.to_string().into_bytes())
             }
             ErrorForm::Cbor => ("application/cbor", cbor(code, message)),
-            ErrorForm::Query => xml(format!(
-                "<ErrorResponse><Error><Type>Sender</Type>{error}</Error></ErrorResponse>"
-            )),
-            ErrorForm::Ec2 => xml(format!(
-                "<Response><Errors><Error>{error}</Error></Errors></Response>"
-            )),
+            ErrorForm::Query => {
+                xml(format!("<ErrorResponse><Error><Type>Sender</Type>{error}</Error></ErrorResponse>"))
+            }
+            ErrorForm::Ec2 => xml(format!("<Response><Errors><Error>{error}</Error></Errors></Response>")),
             ErrorForm::S3 => xml(format!("<Error>{error}</Error>")),
         };
         let mut response = Response::new(body.into());

@@ -26,12 +26,9 @@ impl<T> Page<T> {
         element: impl FnOnce(&str) -> Option<T>,
     ) -> Result<Page<T>, Error> {
         let limit = match max_results {
-            Some(max_results) => max_results.within(
-                1,
-                limits::LISTED_QUEUES,
-                "MaxResults",
-                "Must be >= 1 and <= 1000, if provided.",
-            )?,
+            Some(max_results) => {
+                max_results.within(1, limits::LISTED_QUEUES, "MaxResults", "Must be >= 1 and <= 1000, if provided.")?
+            }
             None => limits::LISTED_QUEUES,
         };
         let after = given(next_token)
@@ -39,20 +36,10 @@ impl<T> Page<T> {
                 let text = BASE64.decode(token).ok();
                 text.and_then(|bytes| String::from_utf8(bytes).ok())
                     .and_then(|text| element(&text))
-                    .ok_or_else(|| {
-                        Error::invalid_value(
-                            token,
-                            "NextToken",
-                            "The token does not belong to this list.",
-                        )
-                    })
+                    .ok_or_else(|| Error::invalid_value(token, "NextToken", "The token does not belong to this list."))
             })
             .transpose()?;
-        Ok(Page {
-            limit: u16::try_from(limit).unwrap_or(u16::MAX),
-            after,
-            size_is_named: max_results.is_some(),
-        })
+        Ok(Page { limit: u16::try_from(limit).unwrap_or(u16::MAX), after, size_is_named: max_results.is_some() })
     }
 }
 

@@ -39,11 +39,7 @@ pub struct Peek {
 
 impl Peek {
     /// Reads a request. Its `QueueUrl` names the queue, unless the server has found one `in_path`.
-    pub fn decode(
-        request: &Request<Bytes>,
-        defaults: &Defaults,
-        in_path: Option<QueueKey>,
-    ) -> Result<Peek, Failure> {
+    pub fn decode(request: &Request<Bytes>, defaults: &Defaults, in_path: Option<QueueKey>) -> Result<Peek, Failure> {
         let protocol = Protocol::of(request);
         let failed = |error| Failure::of(protocol, error);
         let operation = protocol.operation(request, &protocol.input(request));

@@ -9,15 +9,8 @@ use crate::limits;
 use crate::shapes::{Text, given, split_last_segment};
 
 /// The queue in `QueueUrl`, which may be a bare name as in AWS, or else the queue in the path of the request.
-pub(crate) fn queue_of(
-    queue_url: Option<&Text<'_>>,
-    caller: &Caller<'_>,
-) -> Result<QueueKey, Error> {
-    let Address {
-        region,
-        account,
-        name,
-    } = Address::of(given(queue_url), caller)?;
+pub(crate) fn queue_of(queue_url: Option<&Text<'_>>, caller: &Caller<'_>) -> Result<QueueKey, Error> {
+    let Address { region, account, name } = Address::of(given(queue_url), caller)?;
     // CreateQueue rejects such names, so the queue cannot exist.
     if !is_queue_name(name) {
         return Err(Error::queue_does_not_exist());
@@ -43,9 +36,7 @@ pub(crate) struct QueueUrls {
 impl QueueUrls {
     /// The queue URLs for this caller.
     pub(crate) fn for_caller(caller: &Caller<'_>) -> QueueUrls {
-        QueueUrls {
-            endpoint: caller.endpoint().to_string(),
-        }
+        QueueUrls { endpoint: caller.endpoint().to_string() }
     }
 
     pub(crate) fn of(&self, queue: &QueueKey) -> String {
@@ -73,10 +64,7 @@ pub(crate) fn is_queue_name(name: &str) -> bool {
 
 /// Whether the text consists of letters, digits, hyphens and underscores, and is not empty.
 pub(crate) fn is_identifier(text: &str) -> bool {
-    !text.is_empty()
-        && text
-            .bytes()
-            .all(|byte| byte.is_ascii_alphanumeric() || byte == b'-' || byte == b'_')
+    !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-' || byte == b'_')
 }
 
 /// The parts of a queue URL that identify the queue.
@@ -88,11 +76,7 @@ struct Address<'u> {
 
 impl<'u> Address<'u> {
     fn of(queue_url: Option<&'u str>, caller: &Caller<'u>) -> Result<Address<'u>, Error> {
-        let own = |name| Address {
-            region: None,
-            account: caller.account,
-            name,
-        };
+        let own = |name| Address { region: None, account: caller.account, name };
         let of_emulator = |url| {
             let name = name_in_emulator_url(url).filter(|_| caller.is_for_tests);
             name.map(own)
@@ -100,9 +84,7 @@ impl<'u> Address<'u> {
         match queue_url {
             Some(name) if is_queue_name(name) => Ok(own(name)),
             // A URL that cannot belong to a queue counts as that of a missing queue.
-            Some(url) => Address::in_url(url)
-                .or_else(|| of_emulator(url))
-                .ok_or_else(Error::queue_does_not_exist),
+            Some(url) => Address::in_url(url).or_else(|| of_emulator(url)).ok_or_else(Error::queue_does_not_exist),
             None => Address::in_path(caller.path)
                 .or_else(|| of_emulator(caller.path))
                 .ok_or_else(|| Error::missing("QueueUrl")),
@@ -111,9 +93,7 @@ impl<'u> Address<'u> {
 
     /// Accepts any host: the URL may come from another node or from outside of a proxy.
     fn in_url(url: &'u str) -> Option<Address<'u>> {
-        let rest = url
-            .strip_prefix("http://")
-            .or_else(|| url.strip_prefix("https://"))?;
+        let rest = url.strip_prefix("http://").or_else(|| url.strip_prefix("https://"))?;
         Address::in_path(&rest[rest.bytes().position(|byte| byte == b'/')?..])
     }
 
@@ -122,14 +102,9 @@ impl<'u> Address<'u> {
         let path = path.strip_suffix('/').unwrap_or(path);
         let (path, name) = split_last_segment(path)?;
         let (path, account) = split_last_segment(path)?;
-        let region = split_last_segment(path)
-            .and_then(|(path, region)| path.ends_with("/queue").then_some(region));
+        let region = split_last_segment(path).and_then(|(path, region)| path.ends_with("/queue").then_some(region));
         let is_address = is_account(account) && !name.is_empty();
-        is_address.then_some(Address {
-            region: region.filter(|region| is_region(region)),
-            account,
-            name,
-        })
+        is_address.then_some(Address { region: region.filter(|region| is_region(region)), account, name })
     }
 }
 

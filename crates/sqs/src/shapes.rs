@@ -28,9 +28,7 @@ impl Text<'_> {
     /// The text as a slice of the body if it was borrowed from there, otherwise as a copy.
     pub(crate) fn into_part_of(self, body: &Bytes) -> Bytes {
         match self.0 {
-            Cow::Borrowed(text) if body.as_ptr_range().contains(&text.as_ptr()) => {
-                body.slice_ref(text.as_bytes())
-            }
+            Cow::Borrowed(text) if body.as_ptr_range().contains(&text.as_ptr()) => body.slice_ref(text.as_bytes()),
             text => Bytes::from(text.into_owned()),
         }
     }
@@ -47,10 +45,7 @@ pub(crate) fn required<'t>(text: Option<&'t Text<'_>>, parameter: &str) -> Resul
 }
 
 /// The texts of a required list, which must not be empty.
-pub(crate) fn required_list(
-    texts: Option<Vec<Text<'_>>>,
-    parameter: &str,
-) -> Result<Vec<String>, Error> {
+pub(crate) fn required_list(texts: Option<Vec<Text<'_>>>, parameter: &str) -> Result<Vec<String>, Error> {
     let texts = texts.filter(|texts| !texts.is_empty());
     let texts = texts.ok_or_else(|| Error::missing(parameter))?;
     Ok(texts.into_iter().map(Text::into_string).collect())
@@ -68,13 +63,7 @@ pub(crate) struct Integer(pub(crate) i64);
 
 impl Integer {
     /// The number, if it is between `least` and `most`.
-    pub(crate) fn within(
-        self,
-        least: u32,
-        most: u32,
-        parameter: &str,
-        reason: &str,
-    ) -> Result<u32, Error> {
+    pub(crate) fn within(self, least: u32, most: u32, parameter: &str, reason: &str) -> Result<u32, Error> {
         u32::try_from(self.0)
             .ok()
             .filter(|number| (least..=most).contains(number))
@@ -109,10 +98,7 @@ impl<'de> Deserialize<'de> for Integer {
             }
 
             /// PHP and Lua write integers as floating-point numbers.
-            #[expect(
-                clippy::cast_possible_truncation,
-                reason = "saturates, out of every range"
-            )]
+            #[expect(clippy::cast_possible_truncation, reason = "saturates, out of every range")]
             fn visit_f64<E: serde::de::Error>(self, number: f64) -> Result<Integer, E> {
                 if number.fract() == 0.0 {
                     Ok(Integer(number as i64))

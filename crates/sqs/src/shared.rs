@@ -17,16 +17,12 @@ pub use crate::message_attributes::is_number;
 pub use crate::protocol::query::write_text;
 pub use crate::queue_address::name_in_emulator_url;
 pub use crate::topic_signatures::{
-    CERTIFICATE, Links, Proof, Signature, SignatureVersion, Signatures, Signed,
-    notification_to_sign, timestamp,
+    CERTIFICATE, Links, Proof, Signature, SignatureVersion, Signatures, Signed, notification_to_sign, timestamp,
 };
 
 /// The caller of a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[expect(
-    clippy::struct_excessive_bools,
-    reason = "independent settings of the server"
-)]
+#[expect(clippy::struct_excessive_bools, reason = "independent settings of the server")]
 pub struct RequestCaller {
     /// The account id, twelve digits.
     pub account: String,
@@ -49,11 +45,7 @@ pub struct RequestCaller {
 }
 
 /// The caller of this request.
-pub fn called_by(
-    request: &Request<Bytes>,
-    defaults: &Defaults,
-    identity: &Identity,
-) -> RequestCaller {
+pub fn called_by(request: &Request<Bytes>, defaults: &Defaults, identity: &Identity) -> RequestCaller {
     let caller = Caller::of(request, true, defaults, identity);
     RequestCaller {
         account: caller.account.to_owned(),

@@ -53,17 +53,13 @@ fn check_value(value: &str) -> Result<(), Error> {
 
 fn check_prefix(text: &str) -> Result<(), Error> {
     if text.starts_with(RESERVED_PREFIX) {
-        return Err(Error::invalid_parameter(
-            "Caller is an end user and not allowed to mutate system tags",
-        ));
+        return Err(Error::invalid_parameter("Caller is an end user and not allowed to mutate system tags"));
     }
     Ok(())
 }
 
 fn check_characters(what: &str, text: &str) -> Result<(), Error> {
-    let is_allowed = |letter: char| {
-        letter.is_alphanumeric() || letter.is_whitespace() || "_.:/=+-@".contains(letter)
-    };
+    let is_allowed = |letter: char| letter.is_alphanumeric() || letter.is_whitespace() || "_.:/=+-@".contains(letter);
     if text.chars().all(is_allowed) {
         return Ok(());
     }

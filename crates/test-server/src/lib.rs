@@ -25,9 +25,7 @@ use serde_json::Value;
 #[non_exhaustive]
 pub enum Error {
     /// The program cannot be started.
-    #[error(
-        "{program} cannot be started: {source}. Install zonemq, or set ZONEMQ_BIN to the path of its program"
-    )]
+    #[error("{program} cannot be started: {source}. Install zonemq, or set ZONEMQ_BIN to the path of its program")]
     Program {
         /// Its name or path.
         program: String,
@@ -83,11 +81,7 @@ impl Server {
     }
 
     fn spawn(program: &OsStr, options: &[&str]) -> Result<Server, Error> {
-        let has = |option| {
-            options
-                .iter()
-                .any(|it| it.split('=').next() == Some(option))
-        };
+        let has = |option| options.iter().any(|it| it.split('=').next() == Some(option));
         let mut command = Command::new(program);
         command.args(["test", "--local", "--json", "--stop-with-input"]);
         if !has("--port") {
@@ -99,15 +93,9 @@ impl Server {
                 );
             }
         }
-        let spawned = command
-            .args(options)
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .spawn();
-        let mut process = spawned.map_err(|source| Error::Program {
-            program: program.to_string_lossy().into_owned(),
-            source,
-        })?;
+        let spawned = command.args(options).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn();
+        let mut process =
+            spawned.map_err(|source| Error::Program { program: program.to_string_lossy().into_owned(), source })?;
         let mut line = String::new();
         if let Some(output) = process.stdout.take() {
             BufReader::new(output).read_line(&mut line)?;
@@ -132,10 +120,7 @@ impl Server {
     ///
     /// If the server does not respond.
     pub fn advance(&self, time: Duration) -> Result<(), Error> {
-        self.post(
-            "/admin/clock/advance",
-            &format!("{{\"millis\":{}}}", time.as_millis()),
-        )
+        self.post("/admin/clock/advance", &format!("{{\"millis\":{}}}", time.as_millis()))
     }
 
     /// Deletes all queues and topics.
@@ -158,11 +143,7 @@ impl Server {
         )?;
         let mut answer = String::new();
         connection.read_to_string(&mut answer)?;
-        if answer.starts_with("HTTP/1.1 200") {
-            Ok(())
-        } else {
-            Err(Error::Rejected(answer))
-        }
+        if answer.starts_with("HTTP/1.1 200") { Ok(()) } else { Err(Error::Rejected(answer)) }
     }
 }
 

@@ -64,25 +64,17 @@ impl Delivery {
     /// Calls the function once, or several times if the records are too large for one event.
     pub(crate) async fn deliver(&self, queue: &Description, mut records: Vec<Record>) -> Totals {
         let mut totals = Totals::default();
-        let limit = if self.function.is_trusted {
-            MAX_TIMEOUT
-        } else {
-            self.mapping.timeout_with(queue.visibility_timeout)
-        };
+        let limit =
+            if self.function.is_trusted { MAX_TIMEOUT } else { self.mapping.timeout_with(queue.visibility_timeout) };
         while !records.is_empty() {
             let turn = self.wait_for_turn(queue, &mut records).await;
             if records.is_empty() {
                 break;
             }
             let count = event::fitting(&records);
-            let (outcome, mut remarks) = match self
-                .function
-                .call(event::event(&records[..count]), limit, turn)
-                .await
-            {
+            let (outcome, mut remarks) = match self.function.call(event::event(&records[..count]), limit, turn).await {
                 Ok(response) => {
-                    let ids: BTreeSet<&str> =
-                        records[..count].iter().map(|it| it.id.as_str()).collect();
+                    let ids: BTreeSet<&str> = records[..count].iter().map(|it| it.id.as_str()).collect();
                     let outcome = response.outcome(&ids, self.mapping.batching().partial_failures);
                     (outcome, response.remarks)
                 }
@@ -108,9 +100,7 @@ impl Delivery {
                 let blocked: BTreeSet<_> = failed.map(|it| &it.group).collect();
                 records.retain(|it| !blocked.contains(&it.group));
             }
-            let of_topic = called
-                .first()
-                .filter(|_| self.mapping.source == Source::Topic);
+            let of_topic = called.first().filter(|_| self.mapping.source == Source::Topic);
             remarks.attempt = remarks.attempt.or(of_topic.map(Attempt::of_topic));
             if !called.is_empty() {
                 totals += self.settle(queue, called, &outcome, remarks).await;
@@ -154,11 +144,7 @@ impl Delivery {
         let mut renewal = Instant::now();
         while !records.is_empty() {
             if Instant::now() >= renewal {
-                records = self
-                    .queue
-                    .hide(queue, &records, HOLD)
-                    .await
-                    .unwrap_or_default();
+                records = self.queue.hide(queue, &records, HOLD).await.unwrap_or_default();
                 renewal = Instant::now() + HOLD / 3;
             }
             if self.is_stopped() {
@@ -167,10 +153,7 @@ impl Delivery {
                 break;
             }
             let Err(reason) = self.function.probe().await else {
-                let hidden = self
-                    .queue
-                    .hide(queue, &records, queue.visibility_timeout)
-                    .await;
+                let hidden = self.queue.hide(queue, &records, queue.visibility_timeout).await;
                 return hidden.unwrap_or_default();
             };
             self.note_pause(reason).await;
@@ -178,34 +161,18 @@ impl Delivery {
         Vec::new()
     }
 
-    async fn settle(
-        &self,
-        queue: &Description,
-        records: Vec<Record>,
-        outcome: &Outcome,
-        remarks: Remarks,
-    ) -> Totals {
+    async fn settle(&self, queue: &Description, records: Vec<Record>, outcome: &Outcome, remarks: Remarks) -> Totals {
         let (of, at) = (records.len(), Instant::now().into_std());
-        let (failed, mut done): (Vec<_>, Vec<_>) = records
-            .into_iter()
-            .partition(|it| outcome.has_failed(&it.id));
-        let totals = Totals {
-            succeeded: done.len() as u64,
-            failed: failed.len() as u64,
-            requests: 0,
-        };
+        let (failed, mut done): (Vec<_>, Vec<_>) = records.into_iter().partition(|it| outcome.has_failed(&it.id));
+        let totals = Totals { succeeded: done.len() as u64, failed: failed.len() as u64, requests: 0 };
         let reason = match outcome {
             Outcome::Failed(reason) => reason.clone(),
-            _ => (remarks.reason)
-                .unwrap_or_else(|| "the function listed them in batchItemFailures".to_owned()),
+            _ => (remarks.reason).unwrap_or_else(|| "the function listed them in batchItemFailures".to_owned()),
         };
         let notice = match (failed.first(), remarks.attempt) {
-            (Some(_), None) => Some(Notice::BatchFailed {
-                failed: failed.iter().map(|it| it.id.clone()).collect(),
-                of,
-                at,
-                reason,
-            }),
+            (Some(_), None) => {
+                Some(Notice::BatchFailed { failed: failed.iter().map(|it| it.id.clone()).collect(), of, at, reason })
+            }
             (Some(only), Some(attempt)) => {
                 let retry_in = attempt.retry_in();
                 match retry_in {
@@ -227,9 +194,7 @@ impl Delivery {
                 (!self.has_warned.swap(true, Ordering::Relaxed)).then_some(Notice::IgnoredFailures)
             }
             // The queue of a function outside of `MiniStack` is subscribed, so the story of the copy shows its end.
-            (None, Some(Attempt { id, .. })) if self.function.is_trusted => {
-                Some(Notice::Handled { id, at })
-            }
+            (None, Some(Attempt { id, .. })) if self.function.is_trusted => Some(Notice::Handled { id, at }),
             (None, _) => None,
         };
         self.delete(queue, &done).await;

@@ -59,8 +59,7 @@ impl Message {
     /// The record in the event of the queue with this ARN.
     pub(crate) fn into_queue_record(self, arn: &str) -> Record {
         let attributes = self.attributes.iter().map(|(name, it)| {
-            let mut attribute =
-                json!({ "dataType": it.data_type, "stringListValues": [], "binaryListValues": [] });
+            let mut attribute = json!({ "dataType": it.data_type, "stringListValues": [], "binaryListValues": [] });
             match &it.binary_value {
                 Some(bytes) => attribute["binaryValue"] = json!(bytes),
                 None => attribute["stringValue"] = json!(it.string_value),
@@ -90,10 +89,7 @@ impl Message {
         let mut sns = envelope
             .filter(|it| it.contains_key("TopicArn"))
             .unwrap_or_else(|| Map::from_iter([("Message".to_owned(), json!(self.body))]));
-        for (in_envelope, in_event) in [
-            ("SigningCertURL", "SigningCertUrl"),
-            ("UnsubscribeURL", "UnsubscribeUrl"),
-        ] {
+        for (in_envelope, in_event) in [("SigningCertURL", "SigningCertUrl"), ("UnsubscribeURL", "UnsubscribeUrl")] {
             let url = sns.remove(in_envelope).unwrap_or_default();
             sns.insert(in_event.to_owned(), url);
         }
@@ -114,10 +110,7 @@ impl Message {
             "EventSubscriptionArn": link.rsplit("SubscriptionArn=").next(),
             "Sns": sns,
         });
-        Record {
-            id,
-            ..self.into_record(&record)
-        }
+        Record { id, ..self.into_record(&record) }
     }
 
     fn into_record(self, json: &Value) -> Record {
@@ -228,8 +221,7 @@ mod tests {
             ("Binary", "AAE=", "Binary"),
         ] {
             let attributes = |kind| json!({ "a": { "Type": kind, "Value": value } });
-            let envelope =
-                json!({ "TopicArn": "topic", "MessageAttributes": attributes(published) });
+            let envelope = json!({ "TopicArn": "topic", "MessageAttributes": attributes(published) });
             let record = parsed(message(&envelope.to_string(), json!({})).into_topic_record());
             assert_eq!(record["Sns"]["MessageAttributes"], attributes(passed));
         }

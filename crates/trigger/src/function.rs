@@ -43,9 +43,7 @@ impl FromStr for FunctionUrl {
     fn from_str(text: &str) -> Result<FunctionUrl, &'static str> {
         let has_scheme = text.starts_with("http://") || text.starts_with("https://");
         let url = Url::parse(text).ok().filter(|_| has_scheme);
-        url.map(FunctionUrl).ok_or(
-            "expected a URL such as http://localhost:3002/2015-03-31/functions/NAME/invocations",
-        )
+        url.map(FunctionUrl).ok_or("expected a URL such as http://localhost:3002/2015-03-31/functions/NAME/invocations")
     }
 }
 
@@ -68,10 +66,7 @@ impl FunctionUrl {
     pub fn function_name(&self) -> String {
         let mut parts = self.0.path().split('/').skip_while(|it| *it != "functions");
         let name = parts.nth(1).filter(|it| !it.is_empty());
-        name.map_or_else(
-            || self.0.authority().rsplit('@').take(1).collect(),
-            str::to_owned,
-        )
+        name.map_or_else(|| self.0.authority().rsplit('@').take(1).collect(), str::to_owned)
     }
 
     /// The same text for all usual spellings of a URL on this machine.
@@ -132,31 +127,19 @@ impl Function {
 
     /// Waits until a call can start. `None` if calls may overlap.
     pub(crate) async fn turn(&self) -> Option<Turn> {
-        if self.takes_turns {
-            Some(self.server.clone().turn().await)
-        } else {
-            None
-        }
+        if self.takes_turns { Some(self.server.clone().turn().await) } else { None }
     }
 
-    pub(crate) async fn call(
-        &self,
-        event: String,
-        limit: Duration,
-        turn: Option<Turn>,
-    ) -> Result<Response, CallError> {
+    pub(crate) async fn call(&self, event: String, limit: Duration, turn: Option<Turn>) -> Result<Response, CallError> {
         let posted = match turn {
             Some(turn) => self.post_in_turn(event, limit, turn).await,
             None => timeout(limit, self.post(event)).await.ok(),
         };
         let posted = posted.unwrap_or_else(|| {
             let seconds = limit.as_secs_f64();
-            Err(CallError::Failed(format!(
-                "the call timed out after {seconds} s"
-            )))
+            Err(CallError::Failed(format!("the call timed out after {seconds} s")))
         });
-        self.answered
-            .send_replace(posted.is_ok().then(Instant::now));
+        self.answered.send_replace(posted.is_ok().then(Instant::now));
         let (response, is_from_werkzeug) = posted?;
         let is_unexpectedly_empty = response.is_empty_success() && !self.returns_nothing;
         if is_unexpectedly_empty && is_from_werkzeug && self.is_sam().await {
@@ -202,8 +185,7 @@ impl Function {
             return self.url.0.path().starts_with("/2015-03-31/functions/");
         };
         let error = response.headers().get("x-amzn-errortype");
-        let is_sam =
-            response.status() == 404 && error.is_some_and(|it| it == "PathNotFoundLocally");
+        let is_sam = response.status() == 404 && error.is_some_and(|it| it == "PathNotFoundLocally");
         *self.server.is_sam.get_or_init(|| is_sam)
     }
 
@@ -213,17 +195,11 @@ impl Function {
             if error.is_connect() {
                 CallError::NotStarted(self.no_answer(&error))
             } else {
-                CallError::Failed(format!(
-                    "the connection ended without a response: {}",
-                    cause(&error)
-                ))
+                CallError::Failed(format!("the connection ended without a response: {}", cause(&error)))
             }
         };
         // On a connection that is used again, a server that has stopped would look like a crash of the function.
-        let request = self
-            .http
-            .post(self.url.0.clone())
-            .header(CONNECTION, "close");
+        let request = self.http.post(self.url.0.clone()).header(CONNECTION, "close");
         let request = request.header(CONTENT_TYPE, "application/json").body(event);
         let mut response = request.send().await.map_err(failed)?;
         let (mut body, mut room) = (Vec::new(), None);
@@ -269,8 +245,7 @@ impl Function {
         let is_in_doubt = answered.is_none() && !self.is_trusted;
         let probed = timeout(PROBE_TIMEOUT, self.connect(is_in_doubt)).await;
         let probed = probed.unwrap_or_else(|_| Err(std::io::ErrorKind::TimedOut.into()));
-        self.answered
-            .send_replace(probed.is_ok().then(Instant::now));
+        self.answered.send_replace(probed.is_ok().then(Instant::now));
         probed.map_err(|error| self.no_answer(&error))
     }
 

@@ -57,11 +57,7 @@ pub struct Batching {
 
 impl Default for Batching {
     fn default() -> Batching {
-        Batching {
-            size: SQS_BATCH,
-            window: Duration::ZERO,
-            partial_failures: false,
-        }
+        Batching { size: SQS_BATCH, window: Duration::ZERO, partial_failures: false }
     }
 }
 
@@ -106,10 +102,7 @@ impl Mapping {
             Err(SettingError::FifoBatch)
         } else if size > SQS_BATCH && seconds == 0 {
             Err(SettingError::NoWindow)
-        } else if self
-            .timeout
-            .is_some_and(|it| it.is_zero() || it > MAX_TIMEOUT)
-        {
+        } else if self.timeout.is_some_and(|it| it.is_zero() || it > MAX_TIMEOUT) {
             Err(SettingError::Timeout)
         } else {
             Ok(())
@@ -135,10 +128,7 @@ impl Mapping {
     pub(crate) fn batching(&self) -> Batching {
         match self.source {
             Source::Queue(batching) => batching,
-            Source::Topic => Batching {
-                size: 1,
-                ..Batching::default()
-            },
+            Source::Topic => Batching { size: 1, ..Batching::default() },
         }
     }
 
@@ -156,11 +146,7 @@ mod tests {
             queue: queue.to_owned(),
             owner: None,
             url: "http://localhost/".parse().unwrap(),
-            source: Source::Queue(Batching {
-                size,
-                window: Duration::from_secs(window),
-                partial_failures: false,
-            }),
+            source: Source::Queue(Batching { size, window: Duration::from_secs(window), partial_failures: false }),
             concurrency: 1,
             timeout: timeout.map(Duration::from_secs),
             returns_nothing: false,

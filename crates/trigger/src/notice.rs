@@ -36,11 +36,7 @@ pub enum Notice {
     /// An asynchronous call has succeeded. It has the id that the publisher was told.
     Handled { id: String, at: Instant },
     /// The target of a pipe has taken messages.
-    PassedOn {
-        ids: Vec<String>,
-        target: String,
-        at: Instant,
-    },
+    PassedOn { ids: Vec<String>, target: String, at: Instant },
     /// Messages have matched no filter, and were deleted without a call.
     Filtered { ids: Vec<String>, at: Instant },
     /// A response has listed failures, which were deleted. Only the first time is reported.
@@ -74,10 +70,7 @@ impl Notice {
 
     /// Whether it is about the settings of the function, and so holds for every run.
     pub fn is_warning(&self) -> bool {
-        matches!(
-            self,
-            Notice::IgnoredFailures | Notice::WindowAboveVisibility
-        )
+        matches!(self, Notice::IgnoredFailures | Notice::WindowAboveVisibility)
     }
 }
 
@@ -112,7 +105,9 @@ impl fmt::Display for Notice {
                 "warning: the window is not shorter than the queue's visibility timeout, so a batch can have a message \
                  several times: raise VisibilityTimeout",
             ),
-            Notice::Paused(reason) | Notice::StoppedInPause(reason) => write!(f, "paused, because {}", one_line(reason)),
+            Notice::Paused(reason) | Notice::StoppedInPause(reason) => {
+                write!(f, "paused, because {}", one_line(reason))
+            }
             Notice::Resumed => f.write_str("resumed"),
             Notice::Recovered => f.write_str("a call has succeeded again"),
         }
@@ -121,9 +116,7 @@ impl fmt::Display for Notice {
 
 /// The first 300 characters of a reason, with single spaces for all white space.
 pub fn one_line(text: &str) -> String {
-    let words = text
-        .split_whitespace()
-        .flat_map(|it| " ".chars().chain(it.chars()));
+    let words = text.split_whitespace().flat_map(|it| " ".chars().chain(it.chars()));
     let mut characters = words.skip(1);
     let line: String = characters.by_ref().take(MAX_REASON_CHARACTERS).collect();
     line + characters.next().map_or("", |_| "…")

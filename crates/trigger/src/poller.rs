@@ -37,24 +37,14 @@ pub struct Trigger {
 
 impl Trigger {
     /// Checks a mapping, and receives nothing yet. `http` calls the function, which need not be running.
-    pub async fn new(
-        mapping: Mapping,
-        service: Service,
-        http: reqwest::Client,
-    ) -> Result<Trigger, StartError> {
+    pub async fn new(mapping: Mapping, service: Service, http: reqwest::Client) -> Result<Trigger, StartError> {
         mapping.check()?;
         let memory = service.memory.clone();
         let queue = Queue::new(service, &mapping);
         let description = queue.describe().await?;
         mapping.check_visibility(description.visibility_timeout)?;
         Ok(Trigger {
-            function: Function::new(
-                mapping.url.clone(),
-                mapping.concurrency,
-                mapping.returns_nothing,
-                http,
-                memory,
-            ),
+            function: Function::new(mapping.url.clone(), mapping.concurrency, mapping.returns_nothing, http, memory),
             mapping,
             queue,
             description,
@@ -94,14 +84,8 @@ impl Trigger {
         let mut last_error = None;
         while !delivery.is_stopped() {
             let memory = &delivery.function.memory;
-            if calls.len() >= delivery.mapping.concurrency
-                || (memory.is_full() && !calls.is_empty())
-            {
-                totals += calls
-                    .join_next()
-                    .await
-                    .and_then(Result::ok)
-                    .unwrap_or_default();
+            if calls.len() >= delivery.mapping.concurrency || (memory.is_full() && !calls.is_empty()) {
+                totals += calls.join_next().await.and_then(Result::ok).unwrap_or_default();
                 continue;
             }
             let batch = next_batch(&delivery, &mut description).await;
@@ -131,10 +115,7 @@ impl Trigger {
 }
 
 /// Receives until the batch is full, its window has ended, or its event is too large. The error is the reason for a pause.
-async fn next_batch(
-    delivery: &Delivery,
-    queue: &mut Arc<Description>,
-) -> Result<Vec<Record>, String> {
+async fn next_batch(delivery: &Delivery, queue: &mut Arc<Description>) -> Result<Vec<Record>, String> {
     delivery.function.probe().await?;
     let batching = delivery.mapping.batching();
     let (mut records, mut began) = (Vec::new(), None);
@@ -152,24 +133,16 @@ async fn next_batch(
             Ok(messages) => messages,
             // Its messages are gone too. A test may create it again, with other attributes.
             Err(error @ SqsError::NoQueue(_)) => {
-                *queue = Arc::new(
-                    until_created(delivery)
-                        .await
-                        .ok_or_else(|| error.to_string())?,
-                );
+                *queue = Arc::new(until_created(delivery).await.ok_or_else(|| error.to_string())?);
                 return Ok(Vec::new());
             }
             Err(_) if !records.is_empty() => return Ok(records),
             Err(error) => return Err(error.to_string()),
         };
-        records.extend(
-            messages
-                .into_iter()
-                .map(|it| match delivery.mapping.source {
-                    Source::Queue(_) => it.into_queue_record(&queue.arn),
-                    Source::Topic => it.into_topic_record(),
-                }),
-        );
+        records.extend(messages.into_iter().map(|it| match delivery.mapping.source {
+            Source::Queue(_) => it.into_queue_record(&queue.arn),
+            Source::Topic => it.into_topic_record(),
+        }));
         let is_full = records.len() >= batching.size || event::fitting(&records) < records.len();
         let is_due = began.get_or_insert_with(Instant::now).elapsed() >= batching.window;
         if records.is_empty() || is_full || is_due || delivery.is_stopped() {

@@ -114,30 +114,19 @@ impl Queue {
     /// Resolves when an open receive of a trigger that stops need not be awaited: its server is temporary, and the queue has
     /// no message that could be on its way.
     pub(crate) async fn until_dispensable(&self, queue: &Description) {
-        let names = [
-            "ApproximateNumberOfMessages",
-            "ApproximateNumberOfMessagesNotVisible",
-        ];
+        let names = ["ApproximateNumberOfMessages", "ApproximateNumberOfMessagesNotVisible"];
         let input = json!({ "QueueUrl": queue.url, "AttributeNames": names });
         let is_empty = |output: Value| names.iter().all(|it| output["Attributes"][it] == "0");
         if !self.service.is_temporary {
             return std::future::pending().await;
         }
-        while !self
-            .request("GetQueueAttributes", &input)
-            .await
-            .is_ok_and(is_empty)
-        {
+        while !self.request("GetQueueAttributes", &input).await.is_ok_and(is_empty) {
             sleep(RETRY_PAUSE / 2).await;
         }
     }
 
     /// Makes one attempt to receive up to `count` messages.
-    pub(crate) async fn receive(
-        &self,
-        queue: &Description,
-        count: usize,
-    ) -> Result<Vec<Message>, SqsError> {
+    pub(crate) async fn receive(&self, queue: &Description, count: usize) -> Result<Vec<Message>, SqsError> {
         let input = json!({
             "QueueUrl": queue.url,
             "MaxNumberOfMessages": count.min(SQS_BATCH),
@@ -148,21 +137,14 @@ impl Queue {
         let mut output = self.request("ReceiveMessage", &input).await?;
         let messages = output.get_mut("Messages").map(Value::take);
         let messages = messages.map(serde_json::from_value).transpose();
-        let messages = messages.map_err(|error| {
-            SqsError::Rejected("an invalid response".to_owned(), error.to_string())
-        })?;
+        let messages =
+            messages.map_err(|error| SqsError::Rejected("an invalid response".to_owned(), error.to_string()))?;
         Ok(messages.unwrap_or_default())
     }
 
     /// Deletes messages. A single entry fails only if its message is gone, or is with another receiver.
-    pub(crate) async fn delete(
-        &self,
-        queue: &Description,
-        records: &[Record],
-    ) -> Result<(), SqsError> {
-        self.for_each("DeleteMessageBatch", queue, records, &json!({}))
-            .await
-            .map(drop)
+    pub(crate) async fn delete(&self, queue: &Description, records: &[Record]) -> Result<(), SqsError> {
+        self.for_each("DeleteMessageBatch", queue, records, &json!({})).await.map(drop)
     }
 
     /// Hides messages for this time from now on, and returns those that were still ours.
@@ -173,9 +155,7 @@ impl Queue {
         time: Duration,
     ) -> Result<Vec<Record>, SqsError> {
         let change = json!({ "VisibilityTimeout": time.as_secs() });
-        let changed = self
-            .for_each("ChangeMessageVisibilityBatch", queue, records, &change)
-            .await?;
+        let changed = self.for_each("ChangeMessageVisibilityBatch", queue, records, &change).await?;
         Ok(changed.into_iter().cloned().collect())
     }
 
@@ -202,12 +182,7 @@ impl Queue {
                 let mut listed = output["Successful"].as_array().into_iter().flatten();
                 listed.any(|it| it["Id"].as_str() == Some(&number.to_string()))
             };
-            succeeded.extend(
-                (0..)
-                    .zip(batch)
-                    .filter(|(number, _)| is_listed(*number))
-                    .map(|(_, it)| it),
-            );
+            succeeded.extend((0..).zip(batch).filter(|(number, _)| is_listed(*number)).map(|(_, it)| it));
         }
         Ok(succeeded)
     }
@@ -225,13 +200,8 @@ impl Queue {
     }
 
     async fn request(&self, operation: &str, input: &Value) -> Result<Value, SqsError> {
-        let (endpoints, failovers) = (
-            &self.service.endpoints,
-            self.failovers.load(Ordering::Relaxed),
-        );
-        let endpoint = endpoints
-            .get(failovers % endpoints.len().max(1))
-            .map_or("", String::as_str);
+        let (endpoints, failovers) = (&self.service.endpoints, self.failovers.load(Ordering::Relaxed));
+        let endpoint = endpoints.get(failovers % endpoints.len().max(1)).map_or("", String::as_str);
         self.requests.fetch_add(1, Ordering::Relaxed);
         let reason = match self.post(endpoint, operation, input).await {
             Ok((status, output)) if status.is_success() => return Ok(output),
@@ -239,10 +209,7 @@ impl Queue {
                 let kind = output["__type"].as_str().unwrap_or(status.as_str());
                 let code = kind.rsplit('#').next().unwrap_or_default();
                 let message = output["message"].as_str().or(output["Message"].as_str());
-                let message = message
-                    .or(status.canonical_reason())
-                    .unwrap_or_default()
-                    .to_owned();
+                let message = message.or(status.canonical_reason()).unwrap_or_default().to_owned();
                 if code == "QueueDoesNotExist" {
                     return Err(SqsError::NoQueue(self.name.clone()));
                 } else if status.is_client_error() && !code.contains("Throttl") {
@@ -263,13 +230,7 @@ impl Queue {
         operation: &str,
         input: &Value,
     ) -> Result<(StatusCode, Value), Box<dyn std::error::Error + Send + Sync>> {
-        let Service {
-            http,
-            key,
-            region,
-            now,
-            ..
-        } = &self.service;
+        let Service { http, key, region, now, .. } = &self.service;
         let url = reqwest::Url::parse(endpoint)?;
         let host = url.authority().rsplit('@').next().unwrap_or_default();
         let mut request = Request::post(url.path())
@@ -279,19 +240,11 @@ impl Queue {
             .header("x-amz-target", format!("AmazonSQS.{operation}"))
             .body(Bytes::from(input.to_string()))?;
         let service = "sqs";
-        Signature {
-            key,
-            region,
-            service,
-        }
-        .add_to(&mut request, now());
+        Signature { key, region, service }.add_to(&mut request, now());
         let (head, body) = request.into_parts();
         let request = http.post(url).headers(head.headers).body(body);
         let response = request.timeout(REQUEST_TIMEOUT).send().await?;
         let status = response.status();
-        Ok((
-            status,
-            serde_json::from_slice(&response.bytes().await?).unwrap_or_default(),
-        ))
+        Ok((status, serde_json::from_slice(&response.bytes().await?).unwrap_or_default()))
     }
 }

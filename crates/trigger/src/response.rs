@@ -116,11 +116,9 @@ impl Response {
         if body.is_empty() || body == b"null" {
             return Ok(Members::default());
         }
-        let json: &RawValue =
-            serde_json::from_slice(body).map_err(|_| "the response is not JSON")?;
+        let json: &RawValue = serde_json::from_slice(body).map_err(|_| "the response is not JSON")?;
         // AWS does not say what other JSON means. Keeping the messages loses none.
-        json.deserialize_map(Members::default())
-            .map_err(|_| "the response is neither an object nor null")
+        json.deserialize_map(Members::default()).map_err(|_| "the response is neither an object nor null")
     }
 
     /// The error of the function. Each local server reports it in another way, and AWS only by the header.
@@ -129,9 +127,7 @@ impl Response {
         let body = quoted(&self.body);
         match (text(members.error_type), text(members.error_message)) {
             (Some(kind), Some(message)) => Some(format!("{kind}: {message}")),
-            _ if self.status != 200 => {
-                Some(format!("status {} instead of 200 {body}", self.status))
-            }
+            _ if self.status != 200 => Some(format!("status {} instead of 200 {body}", self.status)),
             (_, message) if self.has_error_header => Some(match message.unwrap_or(body) {
                 none if none.is_empty() => "the function reported an error".to_owned(),
                 message => message,
@@ -152,23 +148,18 @@ fn quoted(text: &[u8]) -> String {
 }
 
 /// The ids in `batchItemFailures`, or why that is not valid.
-fn listed_failures(
-    list: Option<&RawValue>,
-    ids: &BTreeSet<&str>,
-) -> Result<BTreeSet<String>, &'static str> {
+fn listed_failures(list: Option<&RawValue>, ids: &BTreeSet<&str>) -> Result<BTreeSet<String>, &'static str> {
     let Some(list) = list else {
         return Ok(BTreeSet::new());
     };
     if list.get().len() > MAX_LIST_BYTES {
         return Err("batchItemFailures is longer than any batch");
     }
-    let entries =
-        Vec::<&RawValue>::deserialize(list).map_err(|_| "batchItemFailures is not a list")?;
+    let entries = Vec::<&RawValue>::deserialize(list).map_err(|_| "batchItemFailures is not a list")?;
     let id_of = |entry: &RawValue| {
         let object = Some(entry).filter(|it| it.get().starts_with('{'));
         let entry = object.and_then(|it| Entry::deserialize(it).ok());
-        let entry = entry
-            .ok_or("an entry of batchItemFailures must have itemIdentifier as its only key")?;
+        let entry = entry.ok_or("an entry of batchItemFailures must have itemIdentifier as its only key")?;
         let id = string(entry.item_identifier).filter(|it| ids.contains(it.as_str()));
         id.ok_or("an itemIdentifier is not a messageId of this batch")
     };
@@ -180,13 +171,8 @@ mod tests {
     use super::*;
 
     fn outcome(status: u16, has_error_header: bool, body: &str, partial: bool) -> Outcome {
-        let response = Response {
-            remarks: Remarks::default(),
-            status,
-            has_error_header,
-            body: body.into(),
-            _room: None,
-        };
+        let response =
+            Response { remarks: Remarks::default(), status, has_error_header, body: body.into(), _room: None };
         response.outcome(&BTreeSet::from(["a", "b"]), partial)
     }
 
@@ -251,9 +237,6 @@ mod tests {
             assert_eq!(failed(true), kept, "{body}");
             assert_eq!(failed(false), "", "{body}");
         }
-        assert_eq!(
-            outcome(200, false, &id(r#""b""#), false),
-            Outcome::IgnoredFailures
-        );
+        assert_eq!(outcome(200, false, &id(r#""b""#), false), Outcome::IgnoredFailures);
     }
 }

@@ -49,10 +49,7 @@ impl Server {
 
     /// Waits for the turn. Callers get it in the order in which they asked.
     pub(crate) async fn turn(self: Arc<Self>) -> Turn {
-        Turn {
-            _guard: self.turn.clone().lock_owned().await,
-            server: self,
-        }
+        Turn { _guard: self.turn.clone().lock_owned().await, server: self }
     }
 
     pub(crate) fn is_overdue(&self) -> bool {

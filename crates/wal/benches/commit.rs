@@ -45,26 +45,13 @@ impl Log {
             open_segments: 32,
             progress: zonemq_wal::Progress::default(),
         };
-        let (wal, _) = Wal::open(&RealWorld::new(), options)
-            .await
-            .expect("a new log opens");
-        Log {
-            wal,
-            payload: Bytes::from(vec![b'x'; BODY_BYTES]),
-            next_index: 0,
-            purged_before: 0,
-            _folder: folder,
-        }
+        let (wal, _) = Wal::open(&RealWorld::new(), options).await.expect("a new log opens");
+        Log { wal, payload: Bytes::from(vec![b'x'; BODY_BYTES]), next_index: 0, purged_before: 0, _folder: folder }
     }
 
     /// Appends one entry. Resolves when it is durable.
     fn append(&mut self) -> oneshot::Receiver<()> {
-        let entry = Record::Entry {
-            group: GROUP,
-            term: 1,
-            index: self.next_index,
-            payload: self.payload.clone(),
-        };
+        let entry = Record::Entry { group: GROUP, term: 1, index: self.next_index, payload: self.payload.clone() };
         self.next_index += 1;
         self.hand_over(entry)
     }
@@ -98,17 +85,9 @@ impl Log {
         }
         self.purged_before = self.next_index;
         let last = self.next_index - 1;
-        let purge = Record::PurgeThrough {
-            group: GROUP,
-            index: last,
-            payload: Bytes::new(),
-        };
+        let purge = Record::PurgeThrough { group: GROUP, index: last, payload: Bytes::new() };
         self.hand_over(purge).await.expect("it is told");
-        let nothing = LiveData {
-            through: last,
-            before: self.wal.current_segment(),
-            bytes: BTreeMap::new(),
-        };
+        let nothing = LiveData { through: last, before: self.wal.current_segment(), bytes: BTreeMap::new() };
         self.wal.retire(GROUP, nothing);
     }
 }

@@ -90,11 +90,7 @@ impl MarkedGroup {
         let records = [
             vote.map(|payload| Record::Vote { group, payload }),
             note.map(|payload| Record::Note { group, payload }),
-            purged.map(|(index, payload)| Record::PurgeThrough {
-                group,
-                index,
-                payload,
-            }),
+            purged.map(|(index, payload)| Record::PurgeThrough { group, index, payload }),
         ];
         records.into_iter().flatten()
     }
@@ -148,9 +144,7 @@ impl EndMark {
             segments: take_segments(content)?,
             groups: take_list(content, take_group)?.into_iter().collect(),
             unknown_losses: take_list(content, take_segment)?,
-            known_damage: take_list(content, |from| {
-                Some((SegmentId(take_u64(from)?), take_u64(from)?))
-            })?,
+            known_damage: take_list(content, |from| Some((SegmentId(take_u64(from)?), take_u64(from)?)))?,
         };
         Some((sequence, mark))
     }
@@ -233,10 +227,7 @@ mod tests {
 
     #[test]
     fn end_mark_encoding_is_stable() {
-        let segment = |id| MarkedSegment {
-            header: SegmentHeader::with_salt(SegmentId(id), 7),
-            length: 0x4000,
-        };
+        let segment = |id| MarkedSegment { header: SegmentHeader::with_salt(SegmentId(id), 7), length: 0x4000 };
         let (term, first, last) = (2, 4, 9);
         let group = MarkedGroup {
             vote: Some("v".into()),

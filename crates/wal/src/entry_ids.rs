@@ -33,11 +33,7 @@ impl EntryIds {
         self.truncate_from(index);
         match self.0.last_mut() {
             Some(run) if run.term == term => run.last = index,
-            _ => self.0.push(TermRun {
-                term,
-                first: index,
-                last: index,
-            }),
+            _ => self.0.push(TermRun { term, first: index, last: index }),
         }
     }
 
@@ -62,9 +58,6 @@ impl EntryIds {
     }
 
     pub(crate) fn last(&self) -> Option<EntryId> {
-        self.0.last().map(|run| EntryId {
-            term: run.term,
-            index: run.last,
-        })
+        self.0.last().map(|run| EntryId { term: run.term, index: run.last })
     }
 }

@@ -100,11 +100,7 @@ pub(crate) struct EntryIndex {
 
 impl EntryIndex {
     pub(crate) fn add_segment(&mut self, id: SegmentId, seed: Seed) {
-        let segment = Segment {
-            seed,
-            payload_bytes: 0,
-            last_indexes: BTreeMap::new(),
-        };
+        let segment = Segment { seed, payload_bytes: 0, last_indexes: BTreeMap::new() };
         self.segments.insert(id, segment);
     }
 
@@ -144,9 +140,7 @@ impl EntryIndex {
 
     /// Updates the index for a record at this offset of a segment.
     pub(crate) fn note(&mut self, record: &Record, segment: SegmentId, offset: usize) {
-        if let (Some((group, index, bytes)), Some(segment)) =
-            (payload_of(record), self.segments.get_mut(&segment))
-        {
+        if let (Some((group, index, bytes)), Some(segment)) = (payload_of(record), self.segments.get_mut(&segment)) {
             segment.payload_bytes += bytes as u64;
             let last = segment.last_indexes.entry(group).or_default();
             *last = (*last).max(index);
@@ -166,9 +160,7 @@ impl EntryIndex {
             }
             Record::Retained { group, index, .. } => {
                 let group = self.groups.entry(*group).or_default();
-                group
-                    .retained
-                    .insert(*index, RecordLocation { segment, offset });
+                group.retained.insert(*index, RecordLocation { segment, offset });
             }
             Record::Vote { .. } | Record::Note { .. } | Record::PurgeThrough { .. } => {}
         }
@@ -183,27 +175,17 @@ impl EntryIndex {
             let runs = entries.runs.iter().filter(|(_, run)| run.segment == id);
             let summary = GroupSummary {
                 last_index: *last_index,
-                runs: runs
-                    .map(|(first, run)| (*first, run.offsets.clone()))
-                    .collect(),
+                runs: runs.map(|(first, run)| (*first, run.offsets.clone())).collect(),
                 retained: entries.retained.in_segment(id).collect(),
             };
             groups.insert(*group, summary);
         }
-        Some(Summary {
-            length,
-            end,
-            payload_bytes: segment.payload_bytes,
-            groups,
-        })
+        Some(Summary { length, end, payload_bytes: segment.payload_bytes, groups })
     }
 
     /// Adds a segment from its summary, after all earlier segments.
     pub(crate) fn note_summary(&mut self, id: SegmentId, summary: Summary) {
-        debug_assert!(
-            self.segments.contains_key(&id),
-            "a segment is added before its summary"
-        );
+        debug_assert!(self.segments.contains_key(&id), "a segment is added before its summary");
         let Some(segment) = self.segments.get_mut(&id) else {
             return;
         };
@@ -220,9 +202,7 @@ impl EntryIndex {
             }
             for (index, offset) in summary.retained {
                 let segment = id;
-                group
-                    .retained
-                    .insert(index, RecordLocation { segment, offset });
+                group.retained.insert(index, RecordLocation { segment, offset });
             }
         }
     }
@@ -275,43 +255,25 @@ impl EntryIndex {
         let (first, run) = group.runs.range(..=index).next_back()?;
         let at = usize::try_from(index - first).ok()?;
         let offset = *run.offsets.get(at)?;
-        Some(RecordLocation {
-            segment: run.segment,
-            offset,
-        })
+        Some(RecordLocation { segment: run.segment, offset })
     }
 }
 
 /// The group, the index and the payload size of a record that holds an entry or parts of one.
 fn payload_of(record: &Record) -> Option<(GroupId, u64, usize)> {
     match record {
-        Record::Entry {
-            group,
-            index,
-            payload,
-            ..
-        } => Some((*group, *index, payload.len())),
-        Record::Retained {
-            group,
-            index,
-            parts,
-        } => {
+        Record::Entry { group, index, payload, .. } => Some((*group, *index, payload.len())),
+        Record::Retained { group, index, parts } => {
             let bytes = parts.iter().map(|part| part.bytes.len()).sum();
             Some((*group, *index, bytes))
         }
-        Record::Vote { .. }
-        | Record::Note { .. }
-        | Record::TruncateAfter { .. }
-        | Record::PurgeThrough { .. } => None,
+        Record::Vote { .. } | Record::Note { .. } | Record::TruncateAfter { .. } | Record::PurgeThrough { .. } => None,
     }
 }
 
 impl GroupIndex {
     fn push(&mut self, index: u64, segment: SegmentId, offset: u32) {
-        if let Some((first, run)) = self
-            .runs
-            .last_entry()
-            .map(|last| (*last.key(), last.into_mut()))
+        if let Some((first, run)) = self.runs.last_entry().map(|last| (*last.key(), last.into_mut()))
             && run.segment == segment
             && first + run.offsets.len() as u64 == index
         {
@@ -325,10 +287,7 @@ impl GroupIndex {
     /// Adds a run after all others.
     fn begin_run(&mut self, first: u64, run: Run) {
         if let Some(mut previous) = self.runs.last_entry() {
-            debug_assert!(
-                *previous.key() + previous.get().offsets.len() as u64 <= first,
-                "runs do not overlap"
-            );
+            debug_assert!(*previous.key() + previous.get().offsets.len() as u64 <= first, "runs do not overlap");
             previous.get_mut().trim();
         }
         self.runs.insert(first, run);
@@ -364,12 +323,7 @@ mod tests {
     }
 
     fn note(entries: &mut EntryIndex, index: u64, segment: u64, offset: usize) {
-        let record = Record::Entry {
-            group: GROUP,
-            term: 1,
-            index,
-            payload: Bytes::new(),
-        };
+        let record = Record::Entry { group: GROUP, term: 1, index, payload: Bytes::new() };
         entries.note(&record, SegmentId(segment), offset);
     }
 
@@ -399,10 +353,7 @@ mod tests {
     #[test]
     fn rewritten_entries_replace_truncated_ones() {
         let mut entries = entries(&[(8, 100), (9, 200), (10, 50)]);
-        let truncate = Record::TruncateAfter {
-            group: GROUP,
-            index: Some(8),
-        };
+        let truncate = Record::TruncateAfter { group: GROUP, index: Some(8) };
         entries.note(&truncate, SegmentId(1), 0);
         assert_eq!(found(&entries, 9), None);
         note(&mut entries, 9, 1, 70);
@@ -413,21 +364,11 @@ mod tests {
     #[test]
     fn index_points_to_the_compacted_copy_after_the_original_segment_is_removed() {
         let mut entries = entries(&[(8, 100), (10, 50)]);
-        let retained = Record::Retained {
-            group: GROUP,
-            index: 8,
-            parts: Vec::new(),
-        };
+        let retained = Record::Retained { group: GROUP, index: 8, parts: Vec::new() };
         entries.note(&retained, SegmentId(1), 90);
         entries.remove_segments(&[SegmentId(0)]);
-        let location = RecordLocation {
-            segment: SegmentId(1),
-            offset: 90,
-        };
-        assert_eq!(
-            entries.locate(GROUP, 8),
-            Some(EntryLocation::Retained(location))
-        );
+        let location = RecordLocation { segment: SegmentId(1), offset: 90 };
+        assert_eq!(entries.locate(GROUP, 8), Some(EntryLocation::Retained(location)));
         entries.remove_segments(&[SegmentId(1)]);
         assert_eq!(entries.locate(GROUP, 8), None);
         assert_eq!(entries.locate(GROUP, 10), None);

@@ -18,10 +18,7 @@ pub struct DiskError {
 
 impl DiskError {
     pub(crate) fn new(path: &Path, source: io::Error) -> Self {
-        DiskError {
-            path: path.to_owned(),
-            source: Arc::new(source),
-        }
+        DiskError { path: path.to_owned(), source: Arc::new(source) }
     }
 }
 

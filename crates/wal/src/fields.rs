@@ -18,11 +18,7 @@ pub(crate) fn put_count(into: &mut Vec<u8>, count: usize) {
 }
 
 /// Appends the number of items, and each of them.
-pub(crate) fn put_list<T>(
-    into: &mut Vec<u8>,
-    items: impl ExactSizeIterator<Item = T>,
-    put: impl Fn(&mut Vec<u8>, T),
-) {
+pub(crate) fn put_list<T>(into: &mut Vec<u8>, items: impl ExactSizeIterator<Item = T>, put: impl Fn(&mut Vec<u8>, T)) {
     put_count(into, items.len());
     items.for_each(|item| put(into, item));
 }
@@ -40,9 +36,6 @@ pub(crate) fn take_u64(from: &mut &[u8]) -> Option<u64> {
 }
 
 /// The reverse of [`put_list`].
-pub(crate) fn take_list<T>(
-    from: &mut &[u8],
-    take: impl Fn(&mut &[u8]) -> Option<T>,
-) -> Option<Vec<T>> {
+pub(crate) fn take_list<T>(from: &mut &[u8], take: impl Fn(&mut &[u8]) -> Option<T>) -> Option<Vec<T>> {
     (0..take_u32(from)?).map(|_| take(from)).collect()
 }

@@ -39,12 +39,8 @@ pub enum RegionKind {
 pub fn regions(name: &str, bytes: &Bytes) -> Option<Vec<Region>> {
     let id = SegmentId::of_file_name(name)?;
     let (header, _) = SegmentHeader::decode(id, bytes).ok()?;
-    let mut regions: Vec<Region> = segment::header_copies()
-        .map(|bytes| Region {
-            bytes,
-            what: RegionKind::Header,
-        })
-        .collect();
+    let mut regions: Vec<Region> =
+        segment::header_copies().map(|bytes| Region { bytes, what: RegionKind::Header }).collect();
     let contents = segment::read(&header, bytes, Tail::UNMARKED);
     let mut start = segment::records_start();
     for write in contents.writes {
@@ -77,21 +73,13 @@ mod tests {
     use crate::write_batch;
 
     fn vote() -> Record {
-        Record::Vote {
-            group: GroupId(1),
-            payload: Bytes::from_static(b"for n2"),
-        }
+        Record::Vote { group: GroupId(1), payload: Bytes::from_static(b"for n2") }
     }
 
     #[test]
     fn segment_layout_covers_every_byte_and_both_copies_of_a_vote() {
         let header = SegmentHeader::with_salt(SegmentId(3), 7);
-        let entry = Record::Entry {
-            group: GroupId(1),
-            term: 1,
-            index: 1,
-            payload: Bytes::from_static(b"a message"),
-        };
+        let entry = Record::Entry { group: GroupId(1), term: 1, index: 1, payload: Bytes::from_static(b"a message") };
         let stored = [entry.clone(), vote()].map(Stored::Record);
         let mut bytes = header.encode();
         let start = segment::records_start();
@@ -111,15 +99,7 @@ mod tests {
         let header = RegionKind::Header;
         assert_eq!(
             what,
-            [
-                header.clone(),
-                header,
-                RegionKind::Head,
-                RegionKind::Record(entry),
-                vote.clone(),
-                vote,
-                RegionKind::End
-            ]
+            [header.clone(), header, RegionKind::Head, RegionKind::Record(entry), vote.clone(), vote, RegionKind::End]
         );
         let from_records = &found[2..];
         assert_eq!(from_records[0].bytes.start, start);
@@ -129,10 +109,7 @@ mod tests {
             padding.len() < ALIGNMENT && bytes[padding].iter().all(|byte| *byte == 0)
         };
         assert!(from_records.windows(2).all(is_padded), "{found:?}");
-        assert_eq!(
-            from_records[1].bytes.len(),
-            HEADER_BYTES + b"a message".len()
-        );
+        assert_eq!(from_records[1].bytes.len(), HEADER_BYTES + b"a message".len());
         assert_eq!(regions("0000000000000003.summary", &bytes), None);
     }
 }

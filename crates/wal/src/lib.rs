@@ -148,10 +148,7 @@ impl<D: Disk> AnyIndex for SharedIndex<D> {
 
 impl Wal {
     /// Opens the log, or creates it, and replays it. The end mark is written in the background.
-    pub async fn open<W: World>(
-        world: &W,
-        options: Options,
-    ) -> Result<(Wal, Recovered), OpenError> {
+    pub async fn open<W: World>(world: &W, options: Options) -> Result<(Wal, Recovered), OpenError> {
         Wal::open_with(world, options, Marking::Background).await
     }
 
@@ -182,19 +179,14 @@ impl Wal {
             }
         });
         spawned.map_err(|source| DiskError::new(&directory, source))?;
-        let (shared, recovered) = opened.await.map_err(|_| {
-            DiskError::new(&directory, io::Error::other("the log's thread has ended"))
-        })??;
+        let (shared, recovered) =
+            opened.await.map_err(|_| DiskError::new(&directory, io::Error::other("the log's thread has ended")))??;
         let mut queues = Vec::with_capacity(READERS);
         for _ in 0..READERS {
             let (sender, receiver) = mpsc::channel(WAITING_READS);
             world
                 .disk()
-                .spawn(
-                    "log-reader",
-                    Urgency::Foreground,
-                    reader::run(shared.clone(), receiver),
-                )
+                .spawn("log-reader", Urgency::Foreground, reader::run(shared.clone(), receiver))
                 .map_err(|source| DiskError::new(&directory, source))?;
             queues.push(sender);
         }
@@ -204,10 +196,7 @@ impl Wal {
             messages,
             failure,
             stats,
-            readers: Arc::new(Readers {
-                queues,
-                next: AtomicUsize::new(0),
-            }),
+            readers: Arc::new(Readers { queues, next: AtomicUsize::new(0) }),
             index: shared,
             notes: Arc::new(notes.collect()),
             had_damage: !recovered.damage.is_empty(),
@@ -245,10 +234,7 @@ impl Wal {
     /// directory. Full segments become hard links if the file system has those. Appends wait meanwhile.
     pub async fn copy_into(&self, folder: &Path) -> Result<(), DiskError> {
         let (done, copied) = oneshot::channel();
-        let request = CopyRequest {
-            folder: folder.to_owned(),
-            done,
-        };
+        let request = CopyRequest { folder: folder.to_owned(), done };
         // If the writer has ended, the request is dropped.
         let _ = self.messages.send(Message::Copy(request));
         let closed = |_| DiskError::new(folder, io::Error::other(WalFailed::Closed));
@@ -265,13 +251,7 @@ impl Wal {
         limit_bytes: usize,
     ) -> Result<Vec<RecoveredEntry>, ReadError> {
         let (reply, entries) = oneshot::channel();
-        let request = ReadRequest::Entries {
-            group,
-            from,
-            until,
-            limit_bytes,
-            reply,
-        };
+        let request = ReadRequest::Entries { group, from, until, limit_bytes, reply };
         self.send_to_reader(request).await?;
         entries.await.map_err(|_| ReadError::Closed)?
     }
@@ -283,11 +263,7 @@ impl Wal {
         locations: Vec<PartLocation>,
     ) -> Result<Vec<Result<Bytes, ReadError>>, ReadError> {
         let (reply, parts) = oneshot::channel();
-        let request = ReadRequest::Parts {
-            group,
-            locations,
-            reply,
-        };
+        let request = ReadRequest::Parts { group, locations, reply };
         self.send_to_reader(request).await?;
         parts.await.map_err(|_| ReadError::Closed)
     }

@@ -56,11 +56,7 @@ mod tests {
         let last = BTreeMap::from([(GROUP, 50)]);
         let dead = |live, purged| is_garbage(SegmentId(4), &last, &live, |_| purged);
         let live = |through, before, bytes| {
-            let live = LiveData {
-                through,
-                before: SegmentId(before),
-                bytes: BTreeMap::from([(SegmentId(4), bytes)]),
-            };
+            let live = LiveData { through, before: SegmentId(before), bytes: BTreeMap::from([(SegmentId(4), bytes)]) };
             BTreeMap::from([(GROUP, live)])
         };
         assert!(dead(live(50, 5, 0), Some(50)));

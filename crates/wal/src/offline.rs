@@ -32,20 +32,14 @@ pub struct OfflineLog<W: World> {
 
 impl<W: World> std::fmt::Debug for OfflineLog<W> {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("StoppedLog")
-            .field("segments", &self.segments)
-            .finish_non_exhaustive()
+        f.debug_struct("StoppedLog").field("segments", &self.segments).finish_non_exhaustive()
     }
 }
 
 impl<W: World> OfflineLog<W> {
     /// Reads the whole log. If it has no end mark, this may miss that the last segment is truncated, because the size of
     /// segments is unknown. [`OfflineLog::read_with`] takes that size.
-    pub async fn read(
-        world: &W,
-        directory: &Path,
-        progress: &Progress,
-    ) -> Result<OfflineLog<W>, OpenError> {
+    pub async fn read(world: &W, directory: &Path, progress: &Progress) -> Result<OfflineLog<W>, OpenError> {
         let options = Options {
             directory: directory.to_owned(),
             segment_bytes: 0,
@@ -82,11 +76,7 @@ impl<W: World> OfflineLog<W> {
     }
 
     /// Reads parts of entries of a group, without checking them.
-    pub async fn read_parts(
-        &self,
-        group: GroupId,
-        locations: &[PartLocation],
-    ) -> Vec<Result<Bytes, ReadError>> {
+    pub async fn read_parts(&self, group: GroupId, locations: &[PartLocation]) -> Vec<Result<Bytes, ReadError>> {
         reader::read_parts(&self.shared, group, locations).await
     }
 }

@@ -42,12 +42,7 @@ pub(crate) struct OpenFiles<F> {
 impl<F> OpenFiles<F> {
     /// Keeps at most this many full segments open, at least one.
     pub(crate) fn new(max_open: usize) -> Self {
-        OpenFiles {
-            max_open: max_open.max(1),
-            files: BTreeMap::new(),
-            current: None,
-            clock: VecDeque::new(),
-        }
+        OpenFiles { max_open: max_open.max(1), files: BTreeMap::new(), current: None, clock: VecDeque::new() }
     }
 
     /// Returns a segment if it is open.
@@ -93,11 +88,7 @@ impl<F> OpenFiles<F> {
 
     /// Closes the file of a removed segment.
     pub(crate) fn close(&mut self, id: SegmentId) {
-        debug_assert_ne!(
-            self.current,
-            Some(id),
-            "the current segment is never removed"
-        );
+        debug_assert_ne!(self.current, Some(id), "the current segment is never removed");
         if self.files.remove(&id).is_some() {
             self.clock.retain(|open| *open != id);
         }

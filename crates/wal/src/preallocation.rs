@@ -44,11 +44,7 @@ pub(crate) enum Blocks {
 impl Blocks {
     /// Chooses by the number of writes that have filled the last segment.
     pub(crate) fn after(writes: u64) -> Blocks {
-        if writes < FEW_WRITES {
-            Blocks::Allocated
-        } else {
-            Blocks::Written
-        }
+        if writes < FEW_WRITES { Blocks::Allocated } else { Blocks::Written }
     }
 }
 
@@ -84,11 +80,7 @@ enum Contents<F> {
     /// The header of a new segment.
     Header,
     /// A copy of a segment up to `end`.
-    Copy {
-        header: SegmentHeader,
-        segment: Arc<Readable<F>>,
-        end: u64,
-    },
+    Copy { header: SegmentHeader, segment: Arc<Readable<F>>, end: u64 },
 }
 
 /// Submits work to the thread that prepares and removes segments.
@@ -115,11 +107,7 @@ impl<W: World> Preallocator<W> {
     ) -> Result<Self, DiskError> {
         let (jobs, queue) = mpsc::unbounded_channel();
         let (end, ended) = oneshot::channel();
-        let worker = Worker {
-            world: world.clone(),
-            directory: directory.to_owned(),
-            stats,
-        };
+        let worker = Worker { world: world.clone(), directory: directory.to_owned(), stats };
         let work = async move {
             worker.run(queue).await;
             drop(end);
@@ -130,12 +118,7 @@ impl<W: World> Preallocator<W> {
             .map_err(|source| DiskError::new(directory, source))?;
         let (blocks, contents) = (Blocks::Written, Contents::Header);
         let next = submit_with(&jobs, first, segment_bytes, blocks, contents, on_full_disk);
-        Ok(Preallocator {
-            jobs,
-            next,
-            segment_bytes,
-            ended,
-        })
+        Ok(Preallocator { jobs, next, segment_bytes, ended })
     }
 
     /// Waits until the background thread has ended, so that nothing changes in the directory afterwards.
@@ -164,10 +147,7 @@ impl<W: World> Preallocator<W> {
         let next = std::mem::replace(&mut self.next, next);
         let prepared = put_in_place(world, directory, next).await?;
         assert_eq!(prepared.header.id, id, "segments are used in order");
-        debug_assert!(
-            prepared.length >= needed,
-            "the segment has room for the write"
-        );
+        debug_assert!(prepared.length >= needed, "the segment has room for the write");
         Ok(prepared)
     }
 
@@ -178,11 +158,7 @@ impl<W: World> Preallocator<W> {
         directory: &Path,
         current: &Current<File<W>>,
     ) -> Result<Prepared<File<W>>, DiskError> {
-        let contents = Contents::Copy {
-            header: current.header,
-            segment: current.file.clone(),
-            end: current.end,
-        };
+        let contents = Contents::Copy { header: current.header, segment: current.file.clone(), end: current.end };
         let (id, length) = (current.id(), current.length);
         let (blocks, on_full_disk) = (Blocks::Written, OnFullDisk::Wait);
         let copy = submit_with(&self.jobs, id, length, blocks, contents, on_full_disk);
@@ -228,18 +204,11 @@ async fn put_in_place<W: World>(
         }
         world.disk().sync_dir(directory).await
     };
-    rename
-        .await
-        .map_err(|source| DiskError::new(&path, source))?;
+    rename.await.map_err(|source| DiskError::new(&path, source))?;
     Ok(prepared)
 }
 
-fn submit<F>(
-    jobs: &mpsc::UnboundedSender<Job<F>>,
-    id: SegmentId,
-    length: u64,
-    blocks: Blocks,
-) -> PreparedReceiver<F> {
+fn submit<F>(jobs: &mpsc::UnboundedSender<Job<F>>, id: SegmentId, length: u64, blocks: Blocks) -> PreparedReceiver<F> {
     let (contents, on_full_disk) = (Contents::Header, OnFullDisk::Wait);
     submit_with(jobs, id, length, blocks, contents, on_full_disk)
 }
@@ -254,14 +223,7 @@ fn submit_with<F>(
 ) -> PreparedReceiver<F> {
     let (reply, prepared) = oneshot::channel();
     // If the thread has ended, the reply is dropped and the receiver is notified.
-    let _ = jobs.send(Job::Prepare(Preparation {
-        id,
-        length,
-        blocks,
-        contents,
-        on_full_disk,
-        reply,
-    }));
+    let _ = jobs.send(Job::Prepare(Preparation { id, length, blocks, contents, on_full_disk, reply }));
     prepared
 }
 
@@ -280,14 +242,8 @@ mod tests {
         let old = SegmentId(1);
         let path = folder.path().join(old.file_name());
         std::fs::write(&path, "old").unwrap();
-        let preallocator = Preallocator::start(
-            &world,
-            folder.path(),
-            1 << 16,
-            SegmentId(2),
-            OnFullDisk::Wait,
-            Arc::default(),
-        );
+        let preallocator =
+            Preallocator::start(&world, folder.path(), 1 << 16, SegmentId(2), OnFullDisk::Wait, Arc::default());
         let preallocator = preallocator.unwrap();
         preallocator.remove(old);
         let removed = async {
@@ -314,14 +270,7 @@ mod tests {
             old().filter(is_there).count()
         };
         let first = SegmentId(101);
-        let preallocator = Preallocator::start(
-            &world,
-            folder.path(),
-            1 << 16,
-            first,
-            OnFullDisk::Wait,
-            Arc::default(),
-        );
+        let preallocator = Preallocator::start(&world, folder.path(), 1 << 16, first, OnFullDisk::Wait, Arc::default());
         let mut preallocator = preallocator.unwrap();
         old().for_each(|id| preallocator.remove(id));
         let taken = preallocator.take(&world, folder.path(), first, 0, Blocks::Written);

@@ -21,11 +21,7 @@ use crate::shared_index::SharedIndex;
 pub enum ReadError {
     /// The data is damaged, or the disk reports an error.
     #[error("segment {:016x} cannot be read at byte {offset}: {reason}", segment.0)]
-    Damaged {
-        segment: SegmentId,
-        offset: u64,
-        reason: String,
-    },
+    Damaged { segment: SegmentId, offset: u64, reason: String },
     /// The log has no such entry.
     #[error("entry {0} is not in the log")]
     NotHere(u64),
@@ -62,28 +58,15 @@ pub(crate) enum ReadRequest {
 }
 
 /// Handles requests until no more can come.
-pub(crate) async fn run<D: Disk>(
-    shared: Arc<SharedIndex<D>>,
-    mut requests: mpsc::Receiver<ReadRequest>,
-) {
+pub(crate) async fn run<D: Disk>(shared: Arc<SharedIndex<D>>, mut requests: mpsc::Receiver<ReadRequest>) {
     while let Some(request) = requests.recv().await {
         // The receiver is gone if the caller has stopped waiting.
         match request {
-            ReadRequest::Entries {
-                group,
-                from,
-                until,
-                limit_bytes,
-                reply,
-            } => {
+            ReadRequest::Entries { group, from, until, limit_bytes, reply } => {
                 let entries = read_entries(&shared, group, from, until, limit_bytes).await;
                 let _ = reply.send(entries);
             }
-            ReadRequest::Parts {
-                group,
-                locations,
-                reply,
-            } => {
+            ReadRequest::Parts { group, locations, reply } => {
                 let _ = reply.send(read_parts(&shared, group, &locations).await);
             }
         }
@@ -100,10 +83,7 @@ async fn locate<D: Disk>(
     let (entry_location, open) = {
         let index = shared.index();
         let entry_location = find(&index.entry_index).ok_or_else(not_here)?;
-        (
-            entry_location,
-            index.files.get(entry_location.location().segment),
-        )
+        (entry_location, index.files.get(entry_location.location().segment))
     };
     if let Some(segment) = open {
         return Ok((entry_location, segment));
@@ -119,11 +99,7 @@ async fn locate_entry<D: Disk>(
     group: GroupId,
     index: u64,
 ) -> Result<(RecordLocation, Arc<Readable<D::File>>), ReadError> {
-    let entry = |entry_index: &EntryIndex| {
-        entry_index
-            .locate_entry(group, index)
-            .map(EntryLocation::Entry)
-    };
+    let entry = |entry_index: &EntryIndex| entry_index.locate_entry(group, index).map(EntryLocation::Entry);
     let (entry_location, segment) = locate(shared, index, entry).await?;
     Ok((entry_location.location(), segment))
 }
@@ -142,41 +118,24 @@ pub(crate) async fn read_entries<D: Disk>(
         let (header, payload) = read_record(&segment, location).await?;
         let fields = header.fields;
         if fields.kind != Kind::Entry || fields.index != index || fields.group != group {
-            return Err(damaged(
-                location,
-                "there is another record at this location",
-            ));
+            return Err(damaged(location, "there is another record at this location"));
         }
         bytes += payload.len();
         if bytes > limit_bytes && !entries.is_empty() {
             break;
         }
-        entries.push(RecoveredEntry {
-            term: fields.term,
-            index,
-            payload,
-        });
+        entries.push(RecoveredEntry { term: fields.term, index, payload });
     }
     Ok(entries)
 }
 
 fn damaged(location: RecordLocation, reason: &(impl ToString + ?Sized)) -> ReadError {
-    ReadError::Damaged {
-        segment: location.segment,
-        offset: location.offset.into(),
-        reason: reason.to_string(),
-    }
+    ReadError::Damaged { segment: location.segment, offset: location.offset.into(), reason: reason.to_string() }
 }
 
-async fn read_header<F: DiskFile>(
-    segment: &Readable<F>,
-    location: RecordLocation,
-) -> Result<Header, ReadError> {
-    let bytes = segment
-        .file
-        .read_at(location.offset.into(), HEADER_BYTES)
-        .await
-        .map_err(|error| damaged(location, &error))?;
+async fn read_header<F: DiskFile>(segment: &Readable<F>, location: RecordLocation) -> Result<Header, ReadError> {
+    let bytes =
+        segment.file.read_at(location.offset.into(), HEADER_BYTES).await.map_err(|error| damaged(location, &error))?;
     Header::at(&bytes, 0, segment.seed).ok_or_else(|| damaged(location, "the header is damaged"))
 }
 
@@ -186,11 +145,7 @@ async fn read_record<F: DiskFile>(
 ) -> Result<(Header, Bytes), ReadError> {
     let header = read_header(segment, location).await?;
     let start = payload_start(location);
-    let payload = segment
-        .file
-        .read_at(start, header.payload_bytes)
-        .await
-        .map_err(|error| damaged(location, &error))?;
+    let payload = segment.file.read_at(start, header.payload_bytes).await.map_err(|error| damaged(location, &error))?;
     if header.matches_checksum(&payload, segment.seed) {
         Ok((header, payload.into()))
     } else {
@@ -219,15 +174,12 @@ pub(crate) async fn read_parts<D: Disk>(
                 for adjacent in found.chunk_by(FoundPart::is_followed_by) {
                     // A part that was not retained may still be in the entry.
                     if let [FoundPart { part, start: None }] = adjacent
-                        && let Ok((location, segment)) =
-                            locate_entry(shared, group, part.index).await
+                        && let Ok((location, segment)) = locate_entry(shared, group, part.index).await
                     {
                         let found = FoundPart::in_entry(location, *part);
                         parts.extend(read_found(&segment, location, &[found]).await);
                     } else {
-                        parts.extend(
-                            read_found(&segment, entry_location.location(), adjacent).await,
-                        );
+                        parts.extend(read_found(&segment, entry_location.location(), adjacent).await);
                     }
                 }
             }
@@ -239,11 +191,7 @@ pub(crate) async fn read_parts<D: Disk>(
 }
 
 /// Reads a part of an entry if its segment is open and the data is in the page cache. Retained parts are not read.
-pub(crate) fn read_cached<D: Disk>(
-    shared: &SharedIndex<D>,
-    group: GroupId,
-    wanted: PartLocation,
-) -> Option<Bytes> {
+pub(crate) fn read_cached<D: Disk>(shared: &SharedIndex<D>, group: GroupId, wanted: PartLocation) -> Option<Bytes> {
     let (location, segment) = {
         let index = shared.index();
         match index.entry_index.locate(group, wanted.index)? {
@@ -288,8 +236,7 @@ async fn read_found<F: DiskFile>(
         let start = start.ok_or(ReadError::NotHere(found[0].part.index))?;
         let lengths = found.iter().map(|found| found.part.length as usize);
         let read = segment.file.read_at(start, lengths.sum()).await;
-        read.map(Bytes::from)
-            .map_err(|error| damaged(location, &error))
+        read.map(Bytes::from).map_err(|error| damaged(location, &error))
     };
     match read(found).await {
         Ok(mut bytes) => {
@@ -316,16 +263,12 @@ async fn find<F: DiskFile>(
 ) -> Result<Vec<FoundPart>, ReadError> {
     let wanted = wanted.iter().copied();
     match entry_location {
-        EntryLocation::Entry(location) => Ok(wanted
-            .map(|part| FoundPart::in_entry(location, part))
-            .collect()),
+        EntryLocation::Entry(location) => Ok(wanted.map(|part| FoundPart::in_entry(location, part)).collect()),
         EntryLocation::Retained(location) => {
             let retained = read_retained_table(segment, location).await?;
             let found = wanted.map(|part| {
                 let wanted = (part.offset, part.length as usize);
-                let retained = retained
-                    .iter()
-                    .find(|retained| (retained.offset, retained.length) == wanted);
+                let retained = retained.iter().find(|retained| (retained.offset, retained.length) == wanted);
                 let start = retained.map(|retained| payload_start(location) + retained.start);
                 FoundPart { part, start }
             });
@@ -356,30 +299,20 @@ async fn read_retained_table<F: DiskFile>(
     let header = read_header(segment, location).await?;
     let payload = payload_start(location);
     let read = |length: usize| async move {
-        segment
-            .file
-            .read_at(payload, length.min(header.payload_bytes))
-            .await
-            .map_err(|error| damaged(location, &error))
+        segment.file.read_at(payload, length.min(header.payload_bytes)).await.map_err(|error| damaged(location, &error))
     };
     let count = read(4).await?;
-    let count = count
-        .first_chunk()
-        .map_or(0, |count| u32::from_le_bytes(*count)) as usize;
+    let count = count.first_chunk().map_or(0, |count| u32::from_le_bytes(*count)) as usize;
     let table_bytes = count
         .checked_mul(PART_BYTES)
         .and_then(|bytes| bytes.checked_add(4))
         .filter(|bytes| *bytes <= header.payload_bytes)
         .ok_or_else(|| damaged(location, "the table of parts is damaged"))?;
-    let (table, start) = part_table(&read(table_bytes).await?)
-        .ok_or_else(|| damaged(location, "the table of parts is damaged"))?;
+    let (table, start) =
+        part_table(&read(table_bytes).await?).ok_or_else(|| damaged(location, "the table of parts is damaged"))?;
     let mut start = start as u64;
     let table = table.into_iter().map(|(offset, length)| {
-        let retained = RetainedPart {
-            offset,
-            length,
-            start,
-        };
+        let retained = RetainedPart { offset, length, start };
         start += length as u64;
         retained
     });

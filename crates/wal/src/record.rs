@@ -85,10 +85,7 @@ pub struct Part {
 pub(crate) enum Stored {
     /// The first record of a segment: how far the previous segment was written, and which segments exist, including
     /// this one.
-    Opening {
-        previous_end: u64,
-        segments: Vec<SegmentId>,
-    },
+    Opening { previous_end: u64, segments: Vec<SegmentId> },
     /// These segments are not needed any more.
     Retired { segments: Vec<SegmentId> },
     /// An appended record.
@@ -218,18 +215,10 @@ pub(crate) struct Fields {
 
 /// Appends one copy of a record to a batch that starts at `write_start` of its segment.
 pub(crate) fn encode(stored: &Stored, seed: Seed, write_start: u64, into: &mut Vec<u8>) {
-    let fields = |kind, group, term, index| Fields {
-        kind,
-        group,
-        term,
-        index,
-    };
+    let fields = |kind, group, term, index| Fields { kind, group, term, index };
     let none = GroupId(0);
     let (fields, put): (Fields, PayloadWriter<'_>) = match stored {
-        Stored::Opening {
-            previous_end,
-            segments,
-        } => (fields(Kind::Opening, none, 0, 0), &|into| {
+        Stored::Opening { previous_end, segments } => (fields(Kind::Opening, none, 0, 0), &|into| {
             into.extend(previous_end.to_le_bytes());
             put_segments(segments, into);
         }),
@@ -237,12 +226,7 @@ pub(crate) fn encode(stored: &Stored, seed: Seed, write_start: u64, into: &mut V
             put_segments(segments, into);
         }),
         Stored::Record(record) => match record {
-            Record::Entry {
-                group,
-                term,
-                index,
-                payload,
-            } => (fields(Kind::Entry, *group, *term, *index), &|into| {
+            Record::Entry { group, term, index, payload } => (fields(Kind::Entry, *group, *term, *index), &|into| {
                 into.extend_from_slice(payload);
             }),
             Record::Vote { group, payload } => (fields(Kind::Vote, *group, 0, 0), &|into| {
@@ -255,39 +239,23 @@ pub(crate) fn encode(stored: &Stored, seed: Seed, write_start: u64, into: &mut V
                 Some(index) => (fields(Kind::TruncateAfter, *group, 0, *index), &|_| {}),
                 None => (fields(Kind::TruncateAll, *group, 0, 0), &|_| {}),
             },
-            Record::PurgeThrough {
-                group,
-                index,
-                payload,
-            } => (fields(Kind::PurgeThrough, *group, 0, *index), &|into| {
-                into.extend_from_slice(payload);
-            }),
-            Record::Retained {
-                group,
-                index,
-                parts,
-            } => (fields(Kind::Retained, *group, 0, *index), &|into| {
+            Record::PurgeThrough { group, index, payload } => {
+                (fields(Kind::PurgeThrough, *group, 0, *index), &|into| {
+                    into.extend_from_slice(payload);
+                })
+            }
+            Record::Retained { group, index, parts } => (fields(Kind::Retained, *group, 0, *index), &|into| {
                 put_parts(parts, into);
             }),
         },
     };
     let start = into.len();
     encode_as(fields, seed, write_start, put, into);
-    debug_assert_eq!(
-        into.len() - start,
-        padded(stored.payload_bytes()),
-        "the size was predicted"
-    );
+    debug_assert_eq!(into.len() - start, padded(stored.payload_bytes()), "the size was predicted");
 }
 
 /// Appends a header, and the payload that `put` appends.
-pub(crate) fn encode_as(
-    fields: Fields,
-    seed: Seed,
-    write_start: u64,
-    put: PayloadWriter<'_>,
-    into: &mut Vec<u8>,
-) {
+pub(crate) fn encode_as(fields: Fields, seed: Seed, write_start: u64, put: PayloadWriter<'_>, into: &mut Vec<u8>) {
     let start = into.len();
     into.resize(start + HEADER_BYTES, 0);
     put(into);
@@ -361,12 +329,7 @@ impl Header {
 
     /// Decodes the record. Returns `None` for the head of a batch, and for invalid data.
     pub(crate) fn record(&self, payload: Bytes) -> Option<Stored> {
-        let Fields {
-            kind,
-            group,
-            term,
-            index,
-        } = self.fields;
+        let Fields { kind, group, term, index } = self.fields;
         let record = match kind {
             Kind::Write => return None,
             Kind::Opening => {
@@ -377,33 +340,15 @@ impl Header {
                 });
             }
             Kind::Retired => {
-                return Some(Stored::Retired {
-                    segments: segments_of(&payload),
-                });
+                return Some(Stored::Retired { segments: segments_of(&payload) });
             }
-            Kind::Entry => Record::Entry {
-                group,
-                term,
-                index,
-                payload,
-            },
+            Kind::Entry => Record::Entry { group, term, index, payload },
             Kind::Vote => Record::Vote { group, payload },
             Kind::Note => Record::Note { group, payload },
-            Kind::TruncateAfter => Record::TruncateAfter {
-                group,
-                index: Some(index),
-            },
+            Kind::TruncateAfter => Record::TruncateAfter { group, index: Some(index) },
             Kind::TruncateAll => Record::TruncateAfter { group, index: None },
-            Kind::PurgeThrough => Record::PurgeThrough {
-                group,
-                index,
-                payload,
-            },
-            Kind::Retained => Record::Retained {
-                group,
-                index,
-                parts: parts_of(&payload)?,
-            },
+            Kind::PurgeThrough => Record::PurgeThrough { group, index, payload },
+            Kind::Retained => Record::Retained { group, index, parts: parts_of(&payload)? },
         };
         Some(Stored::Record(record))
     }
@@ -416,16 +361,13 @@ pub(crate) fn is_one_record(bytes: &[u8], seed: Seed) -> bool {
         return false;
     };
     (rest.len().saturating_sub(ALIGNMENT - 1)..=rest.len()).any(|length| {
-        u32_at(header, 8) as usize == length
-            || u32_at(header, 4) == crc32c::crc32c_append(seed.0, &rest[..length])
+        u32_at(header, 8) as usize == length || u32_at(header, 4) == crc32c::crc32c_append(seed.0, &rest[..length])
     })
 }
 
 fn segments_of(bytes: &[u8]) -> Vec<SegmentId> {
     let (ids, _) = bytes.as_chunks::<8>();
-    ids.iter()
-        .map(|id| SegmentId(u64::from_le_bytes(*id)))
-        .collect()
+    ids.iter().map(|id| SegmentId(u64::from_le_bytes(*id))).collect()
 }
 
 /// Decodes the table of a [`Record::Retained`]: the offset in the entry and the length of each part. Also returns where
@@ -439,9 +381,7 @@ pub(crate) fn part_table(payload: &[u8]) -> Option<(Vec<(u32, usize)>, usize)> {
         let reversed = bytes.iter().rev();
         reversed.fold(0, |sum: u32, byte| sum << 8 | u32::from(*byte))
     };
-    let rows = rows
-        .iter()
-        .map(|row| (number(&row[..4]), number(&row[4..]) as usize));
+    let rows = rows.iter().map(|row| (number(&row[..4]), number(&row[4..]) as usize));
     Some((rows.collect(), 4 + table.len()))
 }
 
@@ -453,10 +393,7 @@ fn parts_of(payload: &Bytes) -> Option<Vec<Part>> {
         if end > payload.len() {
             return None;
         }
-        parts.push(Part {
-            offset,
-            bytes: payload.slice(start..end),
-        });
+        parts.push(Part { offset, bytes: payload.slice(start..end) });
         start = end;
     }
     Some(parts)

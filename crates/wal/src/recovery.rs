@@ -77,21 +77,14 @@ pub(crate) async fn recover<W: World>(
     access: Access,
 ) -> Result<(Recovered, Position<File<W>>), OpenError> {
     let (disk, directory, progress) = (world.disk(), &*options.directory, &options.progress);
-    let files = SegmentFiles {
-        disk,
-        directory,
-        access,
-    };
+    let files = SegmentFiles { disk, directory, access };
     let ids = files.list().await;
     let ids = ids.map_err(|source| DiskError::new(directory, source))?;
     let (mark_sequence, mark) = files::load(disk, directory).await?.unzip();
     let mut recovery = Recovery {
         world,
         files,
-        recovered: Recovered {
-            has_end_mark: mark.is_some(),
-            ..Recovered::default()
-        },
+        recovered: Recovered { has_end_mark: mark.is_some(), ..Recovered::default() },
         losses: Losses::new(mark.filter(|_| checks_end()), ids.last().copied()),
         position: Position {
             sealed: Vec::new(),
@@ -117,9 +110,7 @@ pub(crate) async fn recover<W: World>(
     let mut all_is_purged = access == Access::ReadWrite;
     while let Some(segment) = segments.pop_front() {
         if !segment.header_is_intact && access == Access::ReadOnly {
-            recovery
-                .losses
-                .report(segment.id(), 0, DamageKind::Unreadable);
+            recovery.losses.report(segment.id(), 0, DamageKind::Unreadable);
         }
         recovery.begin(&segment);
         if let Some(next) = segments.front() {
@@ -127,9 +118,7 @@ pub(crate) async fn recover<W: World>(
             recovery.replay_sealed(&segment, next, skipped).await?;
             all_is_purged &= recovery.position.is_purged(segment.id(), &purged);
         } else {
-            recovery
-                .replay_last(&segment, options.segment_bytes)
-                .await?;
+            recovery.replay_last(&segment, options.segment_bytes).await?;
         }
         progress.add_done(segment.bytes());
     }
@@ -147,8 +136,7 @@ pub const DAMAGE_FOUND: &str = "a write that was durable is damaged";
 
 fn log_damage(directory: &Path, recovered: &Recovered) {
     let directory = directory.display();
-    let lacks_data =
-        recovered.has_unknown_loss || recovered.groups.values().any(|log| log.lost.is_some());
+    let lacks_data = recovered.has_unknown_loss || recovered.groups.values().any(|log| log.lost.is_some());
     for damage in &recovered.damage {
         if lacks_data || !damage.is_known {
             tracing::error!(%directory, %damage, "{DAMAGE_FOUND}");
@@ -162,13 +150,8 @@ fn log_damage(directory: &Path, recovered: &Recovered) {
 /// Whether recovery checks for a lost end of the log. This is always true, except with injected bugs that lose writes:
 /// the check would hide their effect.
 fn checks_end() -> bool {
-    let bugs = [
-        Bug::LostEndUnnoticed,
-        Bug::DamageCutOff,
-        Bug::DirectorySyncSkipped,
-        Bug::SyncErrorIgnored,
-        Bug::SyncSkipped,
-    ];
+    let bugs =
+        [Bug::LostEndUnnoticed, Bug::DamageCutOff, Bug::DirectorySyncSkipped, Bug::SyncErrorIgnored, Bug::SyncSkipped];
     !bugs.into_iter().any(is_injected)
 }
 
@@ -182,9 +165,7 @@ impl<F> Position<F> {
     /// Whether all entries that the index has for a segment are purged.
     fn is_purged(&self, segment: SegmentId, purged: &BTreeMap<GroupId, u64>) -> bool {
         let last_indexes = self.entry_index.last_indexes(segment).into_iter().flatten();
-        last_indexes
-            .into_iter()
-            .all(|(group, last)| purged.get(group) >= Some(last))
+        last_indexes.into_iter().all(|(group, last)| purged.get(group) >= Some(last))
     }
 }
 
@@ -259,10 +240,7 @@ impl<W: World> Recovery<'_, W> {
         // Without the next opening, the latest votes may be only in this segment.
         let skipped = skipped.filter(|_| marked_length.is_none() && next.opening.is_some());
         let end = match self.files.summary(segment).await {
-            Some(summary)
-                if summary.length == length
-                    && skipped.is_some_and(|it| is_purged(&summary, it)) =>
-            {
+            Some(summary) if summary.length == length && skipped.is_some_and(|it| is_purged(&summary, it)) => {
                 let end = summary.end;
                 self.position.entry_index.note_summary(id, summary);
                 end
@@ -294,11 +272,7 @@ impl<W: World> Recovery<'_, W> {
 
     /// Replays the last segment, and makes it the current one. Its file is expected to have `usual_length` bytes, unless
     /// an end mark states its length.
-    async fn replay_last(
-        &mut self,
-        segment: &SegmentStart,
-        usual_length: u64,
-    ) -> Result<(), OpenError> {
+    async fn replay_last(&mut self, segment: &SegmentStart, usual_length: u64) -> Result<(), OpenError> {
         let (id, header) = (segment.id(), segment.header);
         let marked = self.losses.marked_end(header).unwrap_or(0);
         let bytes = self.files.read(segment).await?;
@@ -310,11 +284,7 @@ impl<W: World> Recovery<'_, W> {
         let is_truncated = segment.bytes() < full_length
             && !ends_with_unused_space(&bytes, end)
             && (checks_end() || bytes.len() < end);
-        let length = if is_truncated {
-            full_length
-        } else {
-            segment.bytes()
-        };
+        let length = if is_truncated { full_length } else { segment.bytes() };
         self.replay(segment, marked_length.unwrap_or(length), contents);
         if is_truncated {
             self.losses.add_unknown(MarkedSegment { header, length });
@@ -326,25 +296,14 @@ impl<W: World> Recovery<'_, W> {
         }
         let file = self.files.open(id).await.map_err(self.files.error(id))?;
         if self.files.access == Access::ReadWrite {
-            let last_write = LastWrite {
-                start: start as u64,
-                bytes: bytes.get(start..end).unwrap_or_default(),
-            };
-            let unused = if is_truncated {
-                0..0
-            } else {
-                end as u64..length
-            };
+            let last_write = LastWrite { start: start as u64, bytes: bytes.get(start..end).unwrap_or_default() };
+            let unused = if is_truncated { 0..0 } else { end as u64..length };
             let durable = self.make_durable(&file, &last_write, unused).await;
             durable.map_err(self.files.error(id))?;
         }
         let seed = header.seed();
-        self.position.current = Some(Current {
-            header,
-            length,
-            file: Arc::new(Readable { file, seed }),
-            end: end as u64,
-        });
+        self.position.current =
+            Some(Current { header, length, file: Arc::new(Readable { file, seed }), end: end as u64 });
         Ok(())
     }
 
@@ -384,9 +343,7 @@ impl<W: World> Recovery<'_, W> {
             }
             if checks_end() {
                 let segment = MarkedSegment { header, length };
-                let marked = self
-                    .losses
-                    .after_write(segment, &write, &mut self.recovered);
+                let marked = self.losses.after_write(segment, &write, &mut self.recovered);
                 if let Some(segments) = marked {
                     self.expected = segments.into_iter().collect();
                 }
@@ -397,12 +354,7 @@ impl<W: World> Recovery<'_, W> {
     /// Makes the recovered data durable, and fills the range `unused` with zeros, so that nothing of a torn write can be
     /// taken for a part of a later one. The last batch is written again, because a sync alone does nothing after a failed
     /// sync. The directory is synced as well, since that may have failed for a new segment.
-    async fn make_durable(
-        &self,
-        file: &File<W>,
-        last_write: &LastWrite<'_>,
-        unused: Range<u64>,
-    ) -> io::Result<()> {
+    async fn make_durable(&self, file: &File<W>, last_write: &LastWrite<'_>, unused: Range<u64>) -> io::Result<()> {
         if !last_write.bytes.is_empty() {
             file.write_at(last_write.start, last_write.bytes).await?;
         }
@@ -417,14 +369,11 @@ impl<W: World> Recovery<'_, W> {
     async fn remove_retired_segments(&mut self) -> Result<(), OpenError> {
         let is_there = |id: &SegmentId| self.position.entry_index.seed(*id).is_some();
         if let Some(missing) = self.expected.iter().find(|id| !is_there(id)) {
-            return Err(OpenError::SegmentMissing {
-                path: self.files.path(*missing),
-            });
+            return Err(OpenError::SegmentMissing { path: self.files.path(*missing) });
         }
-        let (sealed, retired): (Vec<Sealed>, Vec<Sealed>) =
-            std::mem::take(&mut self.position.sealed)
-                .into_iter()
-                .partition(|segment| self.expected.contains(&segment.id));
+        let (sealed, retired): (Vec<Sealed>, Vec<Sealed>) = std::mem::take(&mut self.position.sealed)
+            .into_iter()
+            .partition(|segment| self.expected.contains(&segment.id));
         self.position.sealed = sealed;
         for segment in retired {
             let path = self.files.path(segment.id);
@@ -446,9 +395,7 @@ impl<W: World> Recovery<'_, W> {
             }
             log.find_gap();
         }
-        self.position.known_damage = self
-            .losses
-            .known_damage(|id| entry_index.seed(id).is_some());
+        self.position.known_damage = self.losses.known_damage(|id| entry_index.seed(id).is_some());
         self.position.unknown_losses = self.losses.unknown_losses();
         self.summarize();
         self.recovered.has_unknown_loss = !self.position.unknown_losses.is_empty();
@@ -459,11 +406,7 @@ impl<W: World> Recovery<'_, W> {
     /// Creates summaries that are missing because of a crash or damage.
     fn summarize(&mut self) {
         for header in std::mem::take(&mut self.without_summary) {
-            let Position {
-                sealed,
-                entry_index,
-                ..
-            } = &mut self.position;
+            let Position { sealed, entry_index, .. } = &mut self.position;
             let Some(sealed) = sealed.iter().find(|sealed| sealed.id == header.id) else {
                 continue;
             };

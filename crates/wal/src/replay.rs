@@ -140,9 +140,7 @@ impl RecoveredGroup {
     /// Takes over the group's state from the end mark. Called when the replay has reached the position of the mark.
     pub(crate) fn apply_mark(&mut self, group: GroupId, marked: MarkedGroup) {
         let is_vote_lost = self.vote != marked.vote;
-        marked
-            .records(group)
-            .for_each(|record| self.replay(&record));
+        marked.records(group).for_each(|record| self.replay(&record));
         self.is_vote_restored = is_vote_lost;
         self.is_last_in_doubt = false;
         self.ids = marked.ids;
@@ -214,20 +212,11 @@ mod tests {
     const GROUP: GroupId = GroupId(1);
 
     fn entry(term: u64, index: u64) -> Record {
-        Record::Entry {
-            group: GROUP,
-            term,
-            index,
-            payload: Bytes::new(),
-        }
+        Record::Entry { group: GROUP, term, index, payload: Bytes::new() }
     }
 
     fn purge(index: u64) -> Record {
-        Record::PurgeThrough {
-            group: GROUP,
-            index,
-            payload: Bytes::new(),
-        }
+        Record::PurgeThrough { group: GROUP, index, payload: Bytes::new() }
     }
 
     fn finished(records: &[Record], last_entry: Option<(u64, u64)>) -> (Vec<u64>, Option<u64>) {

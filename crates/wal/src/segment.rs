@@ -75,10 +75,7 @@ pub(crate) enum HeaderError {
 
 impl SegmentHeader {
     pub(crate) fn new(id: SegmentId, random: &impl Random) -> Self {
-        SegmentHeader {
-            id,
-            salt: random.next_u64(),
-        }
+        SegmentHeader { id, salt: random.next_u64() }
     }
 
     pub(crate) fn with_salt(id: SegmentId, salt: u64) -> Self {
@@ -133,9 +130,7 @@ impl SegmentHeader {
     pub(crate) fn decode(id: SegmentId, block: &[u8]) -> Result<(Self, bool), HeaderError> {
         let second = block.get(SECOND_COPY..).unwrap_or_default();
         match Self::decode_once(id, block) {
-            Err(HeaderError::NotASegment) => {
-                Self::decode_once(id, second).map(|header| (header, false))
-            }
+            Err(HeaderError::NotASegment) => Self::decode_once(id, second).map(|header| (header, false)),
             first => first.map(|header| {
                 let agrees = Self::decode_once(id, second) == Ok(header);
                 (header, agrees)
@@ -144,34 +139,24 @@ impl SegmentHeader {
     }
 
     fn decode_once(id: SegmentId, bytes: &[u8]) -> Result<Self, HeaderError> {
-        let block = bytes
-            .first_chunk::<HEADER_BYTES>()
-            .ok_or(HeaderError::NotASegment)?;
+        let block = bytes.first_chunk::<HEADER_BYTES>().ok_or(HeaderError::NotASegment)?;
         let (body, checksum) = block.split_at(28);
         if crc32c::crc32c(body).to_le_bytes() != checksum || body[..8] != MAGIC[..] {
             return Err(HeaderError::NotASegment);
         }
         let number = |from: usize, to: usize| {
             let bytes = &body[from..to];
-            bytes
-                .iter()
-                .rev()
-                .fold(0, |sum: u64, byte| sum << 8 | u64::from(*byte))
+            bytes.iter().rev().fold(0, |sum: u64, byte| sum << 8 | u64::from(*byte))
         };
         let version = number(8, 12);
         if version != u64::from(VERSION) {
             // Four bytes were read, so it fits.
-            return Err(HeaderError::Version(
-                u32::try_from(version).unwrap_or(u32::MAX),
-            ));
+            return Err(HeaderError::Version(u32::try_from(version).unwrap_or(u32::MAX)));
         }
         if number(12, 20) != id.0 {
             return Err(HeaderError::NotASegment);
         }
-        Ok(SegmentHeader {
-            id,
-            salt: number(20, 28),
-        })
+        Ok(SegmentHeader { id, salt: number(20, 28) })
     }
 }
 
@@ -200,12 +185,7 @@ pub(crate) struct Contents {
 /// Reads the batches of a whole segment.
 pub(crate) fn read(header: &SegmentHeader, bytes: &Bytes, tail: Tail) -> Contents {
     let start = records_start();
-    let mut contents = Contents {
-        writes: Vec::new(),
-        last_write_start: start,
-        end: start,
-        damaged: Vec::new(),
-    };
+    let mut contents = Contents { writes: Vec::new(), last_write_start: start, end: start, damaged: Vec::new() };
     loop {
         let start = contents.end;
         let Some(write) = write_batch::read(bytes, start, header.seed(), tail) else {
@@ -225,20 +205,12 @@ pub(crate) fn read(header: &SegmentHeader, bytes: &Bytes, tail: Tail) -> Content
 mod tests {
     use super::*;
 
-    const HEADER: SegmentHeader = SegmentHeader {
-        id: SegmentId(0x1f),
-        salt: 0x0102_0304_0506_0708,
-    };
+    const HEADER: SegmentHeader = SegmentHeader { id: SegmentId(0x1f), salt: 0x0102_0304_0506_0708 };
 
     #[test]
     fn segments_are_named_by_number() {
         assert_eq!(HEADER.id.file_name(), "000000000000001f.log");
-        for name in [
-            "000000000000001f.log",
-            "1f.log",
-            "000000000000001F.log",
-            "x",
-        ] {
+        for name in ["000000000000001f.log", "1f.log", "000000000000001F.log", "x"] {
             let id = SegmentId::of_file_name(name);
             assert_eq!(id, (name == HEADER.id.file_name()).then_some(HEADER.id));
         }
@@ -246,12 +218,8 @@ mod tests {
 
     #[test]
     fn header_encoding_is_stable() {
-        let golden: [&[u8]; 4] = [
-            b"ZONEMQWL\x02\0\0\0",
-            b"\x1f\0\0\0\0\0\0\0",
-            b"\x08\x07\x06\x05\x04\x03\x02\x01",
-            b"\xe0\xda\x93\xc3",
-        ];
+        let golden: [&[u8]; 4] =
+            [b"ZONEMQWL\x02\0\0\0", b"\x1f\0\0\0\0\0\0\0", b"\x08\x07\x06\x05\x04\x03\x02\x01", b"\xe0\xda\x93\xc3"];
         let block = HEADER.encode();
         assert_eq!(block[..HEADER_BYTES], golden.concat());
         assert_eq!(block[SECOND_COPY..], golden.concat());

@@ -38,11 +38,7 @@ impl<F> Current<F> {
     }
 
     pub(crate) fn seal(&self) -> Sealed {
-        Sealed {
-            id: self.header.id,
-            length: self.length,
-            end: self.end,
-        }
+        Sealed { id: self.header.id, length: self.length, end: self.end }
     }
 }
 
@@ -59,10 +55,7 @@ impl<F> From<Prepared<F>> for Current<F> {
     fn from(prepared: Prepared<F>) -> Self {
         Current {
             length: prepared.length,
-            file: Arc::new(Readable {
-                file: prepared.file,
-                seed: prepared.header.seed(),
-            }),
+            file: Arc::new(Readable { file: prepared.file, seed: prepared.header.seed() }),
             header: prepared.header,
             end: prepared.end,
         }
@@ -80,8 +73,7 @@ pub(crate) async fn fill_with_zeros(file: &impl DiskFile, from: u64, until: u64)
     let zeros = vec![0; ZERO_CHUNK_BYTES];
     let mut offset = from;
     while offset < until {
-        let length = usize::try_from(until - offset)
-            .map_or(ZERO_CHUNK_BYTES, |left| left.min(ZERO_CHUNK_BYTES));
+        let length = usize::try_from(until - offset).map_or(ZERO_CHUNK_BYTES, |left| left.min(ZERO_CHUNK_BYTES));
         file.write_at(offset, &zeros[..length]).await?;
         offset += length as u64;
     }

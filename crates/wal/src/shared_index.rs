@@ -33,18 +33,9 @@ impl<D: Disk> std::fmt::Debug for SharedIndex<D> {
 
 impl<D: Disk> SharedIndex<D> {
     /// Creates the index of a directory. At most `open_segments` full segments are kept open.
-    pub(crate) fn new(
-        disk: &D,
-        directory: PathBuf,
-        entry_index: EntryIndex,
-        open_segments: usize,
-    ) -> Self {
+    pub(crate) fn new(disk: &D, directory: PathBuf, entry_index: EntryIndex, open_segments: usize) -> Self {
         let files = OpenFiles::new(open_segments);
-        SharedIndex {
-            disk: disk.clone(),
-            directory,
-            index: RwLock::new(Index { entry_index, files }),
-        }
+        SharedIndex { disk: disk.clone(), directory, index: RwLock::new(Index { entry_index, files }) }
     }
 
     pub(crate) fn index(&self) -> RwLockReadGuard<'_, Index<D::File>> {

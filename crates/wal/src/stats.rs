@@ -28,10 +28,7 @@ const BUCKETS: usize = 20;
 const FIRST_BUCKET_NANOS: u64 = 16_000;
 
 fn bucket_of(nanos: u64) -> usize {
-    let rank = nanos
-        .div_ceil(FIRST_BUCKET_NANOS)
-        .max(1)
-        .next_power_of_two();
+    let rank = nanos.div_ceil(FIRST_BUCKET_NANOS).max(1).next_power_of_two();
     (rank.ilog2() as usize).min(BUCKETS - 1)
 }
 
@@ -47,8 +44,7 @@ pub struct SyncTimes {
 impl Stats {
     pub(crate) fn count_write(&self, bytes: usize, sync: Duration) {
         let nanos = u64::try_from(sync.as_nanos()).unwrap_or(u64::MAX);
-        self.written_bytes
-            .fetch_add(bytes as u64, Ordering::Relaxed);
+        self.written_bytes.fetch_add(bytes as u64, Ordering::Relaxed);
         self.sync_nanos.fetch_add(nanos, Ordering::Relaxed);
         self.syncs[bucket_of(nanos)].fetch_add(1, Ordering::Relaxed);
     }
@@ -111,14 +107,7 @@ mod tests {
 
     #[test]
     fn fsync_durations_are_counted_in_the_right_histogram_bucket() {
-        for (nanos, bucket) in [
-            (0, 0),
-            (16_000, 0),
-            (16_001, 1),
-            (32_000, 1),
-            (32_001, 2),
-            (u64::MAX / 2, 19),
-        ] {
+        for (nanos, bucket) in [(0, 0), (16_000, 0), (16_001, 1), (32_000, 1), (32_001, 2), (u64::MAX / 2, 19)] {
             assert_eq!(bucket_of(nanos), bucket, "{nanos} ns");
         }
         let stats = Stats::default();

@@ -89,10 +89,7 @@ impl Summary {
         let mut groups = BTreeMap::new();
         for _ in 0..take_u32(rest)? {
             let id = GroupId(take_u32(rest)?);
-            let mut group = GroupSummary {
-                last_index: take_u64(rest)?,
-                ..GroupSummary::default()
-            };
+            let mut group = GroupSummary { last_index: take_u64(rest)?, ..GroupSummary::default() };
             for _ in 0..take_u32(rest)? {
                 let first = take_u64(rest)?;
                 let count = take_u32(rest)?;
@@ -104,12 +101,7 @@ impl Summary {
             }
             groups.insert(id, group);
         }
-        rest.is_empty().then_some(Summary {
-            length,
-            end,
-            payload_bytes,
-            groups,
-        })
+        rest.is_empty().then_some(Summary { length, end, payload_bytes, groups })
     }
 }
 
@@ -123,17 +115,8 @@ mod tests {
     }
 
     fn summary() -> Summary {
-        let group = GroupSummary {
-            last_index: 9,
-            runs: vec![(3, vec![0x10, 0x20])],
-            retained: vec![(2, 0x30)],
-        };
-        Summary {
-            length: 0x4000,
-            end: 0x3000,
-            payload_bytes: 0x200,
-            groups: BTreeMap::from([(GroupId(5), group)]),
-        }
+        let group = GroupSummary { last_index: 9, runs: vec![(3, vec![0x10, 0x20])], retained: vec![(2, 0x30)] };
+        Summary { length: 0x4000, end: 0x3000, payload_bytes: 0x200, groups: BTreeMap::from([(GroupId(5), group)]) }
     }
 
     #[test]

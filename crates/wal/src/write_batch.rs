@@ -21,9 +21,7 @@ use std::ops::Range;
 use bytes::Bytes;
 use zonemq_bug_injection::{Bug, is_injected};
 
-use crate::record::{
-    self, ALIGNMENT, Fields, GroupId, HEADER_BYTES, Header, Kind, Record, Seed, Stored,
-};
+use crate::record::{self, ALIGNMENT, Fields, GroupId, HEADER_BYTES, Header, Kind, Record, Seed, Stored};
 
 /// The size of a disk sector. After a crash, a sector is assumed to be written completely, not at all, or only in its
 /// first bytes.
@@ -63,29 +61,18 @@ pub(crate) fn encode(
         }
     }
     bytes.extend(TRAILER);
-    debug_assert_eq!(
-        bytes.len(),
-        head_bytes + body_bytes(stored),
-        "the size of the batch was predicted"
-    );
+    debug_assert_eq!(bytes.len(), head_bytes + body_bytes(stored), "the size of the batch was predicted");
 
     let checksums = sectors(start + head_bytes..start + bytes.len())
         .map(|sector| crc32c::crc32c(&bytes[sector.start - start..sector.end - start]));
     let mut checksums: Vec<u32> = checksums.collect();
-    debug_assert!(
-        checksums.len() <= sectors_count,
-        "the head has a checksum for each sector"
-    );
+    debug_assert!(checksums.len() <= sectors_count, "the head has a checksum for each sector");
     // Spare checksums are not zero, so that a written sector of the head never looks like an unwritten one.
     checksums.resize(sectors_count, u32::MAX);
     // The head reuses two fields of a record header: `term` is the length of the batch, and `index` the number of last
     // entries.
-    let fields = Fields {
-        kind: Kind::Write,
-        group: GroupId(0),
-        term: bytes.len() as u64,
-        index: last_entries.len() as u64,
-    };
+    let fields =
+        Fields { kind: Kind::Write, group: GroupId(0), term: bytes.len() as u64, index: last_entries.len() as u64 };
     let mut head = Vec::with_capacity(head_bytes);
     let put = |into: &mut Vec<u8>| {
         for last_entry in last_entries {
@@ -225,24 +212,12 @@ impl Head {
         let payload = header.payload(bytes, start, seed);
         let table = payload.and_then(|payload| {
             let last_entries = usize::try_from(header.fields.index).ok()?;
-            let (last_entries, checksums) =
-                payload.split_at_checked(last_entries.checked_mul(LAST_ENTRY_BYTES)?)?;
-            let last_entries = last_entries
-                .as_chunks::<LAST_ENTRY_BYTES>()
-                .0
-                .iter()
-                .map(last_entry_at);
+            let (last_entries, checksums) = payload.split_at_checked(last_entries.checked_mul(LAST_ENTRY_BYTES)?)?;
+            let last_entries = last_entries.as_chunks::<LAST_ENTRY_BYTES>().0.iter().map(last_entry_at);
             let checksums = checksums.as_chunks::<4>().0.iter();
-            Some((
-                last_entries.collect(),
-                checksums.map(|bytes| u32::from_le_bytes(*bytes)).collect(),
-            ))
+            Some((last_entries.collect(), checksums.map(|bytes| u32::from_le_bytes(*bytes)).collect()))
         });
-        Some(Head {
-            bytes: header.stored_bytes(),
-            end,
-            table,
-        })
+        Some(Head { bytes: header.stored_bytes(), end, table })
     }
 }
 
@@ -269,11 +244,7 @@ pub(crate) fn read(bytes: &Bytes, start: usize, seed: Seed, tail: Tail) -> Optio
     }
     let checksum = checksum_at(bytes, start);
     let head = Head::at(bytes, start, seed);
-    if let Some(Head {
-        bytes: head_bytes,
-        end,
-        table: Some((last_entries, _)),
-    }) = &head
+    if let Some(Head { bytes: head_bytes, end, table: Some((last_entries, _)) }) = &head
         && let Some(records) = all_records(bytes, start, start + head_bytes..*end, seed)
     {
         return Some(WriteBatch {
@@ -316,36 +287,19 @@ fn condition_of(bytes: &Bytes, batch: Range<usize>, seed: Seed) -> Condition {
         header.payload(bytes, offset, seed)?;
         (header.write_start == batch.start as u64).then_some(offset + header.stored_bytes())
     };
-    let after_records = |offset| {
-        successors(Some(offset), |at| after_record(*at))
-            .last()
-            .unwrap_or(offset)
-    };
+    let after_records = |offset| successors(Some(offset), |at| after_record(*at)).last().unwrap_or(offset);
     let trailer = batch.end.saturating_sub(TRAILER_BYTES);
     // The unreadable part lies between the records that can be read from the start and the next readable record.
     let from = after_records(batch.start);
     let mut offsets = (from..trailer.min(bytes.len())).step_by(ALIGNMENT);
-    let until = offsets
-        .find(|at| after_record(*at).is_some())
-        .unwrap_or(trailer);
-    let is_one = bytes
-        .get(from..until)
-        .is_some_and(|it| record::is_one_record(it, seed));
-    if is_one && after_records(until) == trailer {
-        Condition::OneRecordLost
-    } else {
-        Condition::RecordsLost
-    }
+    let until = offsets.find(|at| after_record(*at).is_some()).unwrap_or(trailer);
+    let is_one = bytes.get(from..until).is_some_and(|it| record::is_one_record(it, seed));
+    if is_one && after_records(until) == trailer { Condition::OneRecordLost } else { Condition::RecordsLost }
 }
 
 /// Returns the records in a range that consists of records of this batch and its trailer. `None` if there is anything
 /// else.
-fn all_records(
-    bytes: &Bytes,
-    write_start: usize,
-    region: Range<usize>,
-    seed: Seed,
-) -> Option<Vec<(usize, Stored)>> {
+fn all_records(bytes: &Bytes, write_start: usize, region: Range<usize>, seed: Seed) -> Option<Vec<(usize, Stored)>> {
     let mut records = Vec::new();
     let mut offset = region.start;
     let end = region.end.checked_sub(TRAILER.len())?;
@@ -357,12 +311,7 @@ fn all_records(
     (offset == end).then_some(records)
 }
 
-fn record_at(
-    bytes: &Bytes,
-    write_start: usize,
-    offset: usize,
-    seed: Seed,
-) -> Option<(Stored, usize)> {
+fn record_at(bytes: &Bytes, write_start: usize, offset: usize, seed: Seed) -> Option<(Stored, usize)> {
     let header = Header::at(bytes, offset, seed)?;
     if header.write_start != write_start as u64 {
         return None;
@@ -391,13 +340,10 @@ fn readable_records(bytes: &Bytes, start: usize, end: usize, seed: Seed) -> Vec<
 /// Returns the start of the next readable head after `start`. A later batch exists only if the one at `start` was
 /// durable.
 fn later_write(bytes: &Bytes, start: usize, seed: Seed) -> Option<usize> {
-    (start + ALIGNMENT..bytes.len())
-        .step_by(ALIGNMENT)
-        .find(|offset| {
-            Header::at(bytes, *offset, seed).is_some_and(|header| {
-                header.fields.kind == Kind::Write && header.write_start == *offset as u64
-            })
-        })
+    (start + ALIGNMENT..bytes.len()).step_by(ALIGNMENT).find(|offset| {
+        Header::at(bytes, *offset, seed)
+            .is_some_and(|header| header.fields.kind == Kind::Write && header.write_start == *offset as u64)
+    })
 }
 
 fn is_zero(bytes: &[u8], region: Range<usize>) -> bool {
@@ -433,9 +379,7 @@ fn is_torn(bytes: &Bytes, start: usize, head: Option<&Head>) -> bool {
     };
     sectors(body..head.end)
         .zip(checksums)
-        .any(|(sector, checksum)| {
-            is_zero(bytes, sector.clone()) && crc32c::crc32c(&bytes[sector]) != *checksum
-        })
+        .any(|(sector, checksum)| is_zero(bytes, sector.clone()) && crc32c::crc32c(&bytes[sector]) != *checksum)
 }
 
 /// The aligned offset after the last byte that is not zero, from `start` on.
@@ -450,10 +394,7 @@ fn end_of_written_data(bytes: &[u8], start: usize) -> usize {
 pub(crate) fn last_entries_of<'r>(records: impl Iterator<Item = &'r Record>) -> Vec<LastEntry> {
     let mut last_entries: Vec<LastEntry> = Vec::new();
     for record in records {
-        let Record::Entry {
-            group, term, index, ..
-        } = *record
-        else {
+        let Record::Entry { group, term, index, .. } = *record else {
             continue;
         };
         let last_entry = LastEntry { group, term, index };

@@ -52,10 +52,7 @@ pub(crate) struct CopyRequest {
 }
 
 /// Writes one batch after the other, until no caller is left, or the log is closed or has failed.
-pub(crate) async fn run<W: World>(
-    mut writer: Writer<W>,
-    mut messages: mpsc::UnboundedReceiver<Message>,
-) {
+pub(crate) async fn run<W: World>(mut writer: Writer<W>, mut messages: mpsc::UnboundedReceiver<Message>) {
     loop {
         let batch = tokio::select! {
             biased;
@@ -137,9 +134,7 @@ impl Batch {
             // The caller may have stopped waiting.
             let _ = done.send(Box::pin(writer.copy_into(&folder)).await);
         }
-        writer
-            .write_and_retire(&self.records, std::mem::take(&mut self.live))
-            .await?;
+        writer.write_and_retire(&self.records, std::mem::take(&mut self.live)).await?;
         if self.clears_unknown_loss {
             writer.clear_unknown_loss().await?;
         }

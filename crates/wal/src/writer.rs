@@ -85,11 +85,7 @@ impl<W: World> Writer<W> {
             &directory,
             options.segment_bytes,
             first_new,
-            if position.current.is_some() {
-                OnFullDisk::Wait
-            } else {
-                OnFullDisk::Fail
-            },
+            if position.current.is_some() { OnFullDisk::Wait } else { OnFullDisk::Fail },
             stats.clone(),
         )?;
         let mut entry_index = position.entry_index;
@@ -113,12 +109,7 @@ impl<W: World> Writer<W> {
             segment: marked(&current),
             end: current.end,
             last_write: position.last_write,
-            segments: position
-                .sealed
-                .iter()
-                .map(|it| it.id)
-                .chain([current.id()])
-                .collect(),
+            segments: position.sealed.iter().map(|it| it.id).chain([current.id()]).collect(),
             groups: groups.map(|(id, log)| (*id, log.marked())).collect(),
             unknown_losses: position.unknown_losses,
             known_damage: position.known_damage,
@@ -135,22 +126,11 @@ impl<W: World> Writer<W> {
             current,
             writes: FEW_WRITES,
             buffer: Vec::new(),
-            unrepaired: recovered
-                .groups
-                .iter()
-                .filter_map(|(id, log)| log.lost.map(|_| *id))
-                .collect(),
+            unrepaired: recovered.groups.iter().filter_map(|(id, log)| log.lost.map(|_| *id)).collect(),
             damaged: recovered.damage.last().map(|it| it.segment),
             shared: shared.clone(),
         };
-        writer
-            .resume(
-                &recovered,
-                position.is_truncated,
-                position.previous_end,
-                first_new,
-            )
-            .await?;
+        writer.resume(&recovered, position.is_truncated, position.previous_end, first_new).await?;
         Ok((writer, shared, recovered))
     }
 
@@ -236,9 +216,7 @@ impl<W: World> Writer<W> {
             copy_file(disk, &self.directory.join(&name), &copy.join(name)).await?;
             disk.sync_dir(&copy).await
         };
-        copied
-            .await
-            .map_err(|source| DiskError::new(&copy, source))?;
+        copied.await.map_err(|source| DiskError::new(&copy, source))?;
         let mark = self.marker.read(Clone::clone);
         MarkFiles::new(disk, &copy, 0).write(&mark).await
     }
@@ -269,10 +247,7 @@ impl<W: World> Writer<W> {
         let opened = RECORDS_START + encoded_bytes(&opening, RECORDS_START);
         let needed = opened + encoded_bytes(stored, opened) - RECORDS_START;
         let blocks = Blocks::after(std::mem::take(&mut self.writes));
-        let prepared = self
-            .preallocator
-            .take(&self.world, &self.directory, id, needed, blocks)
-            .await?;
+        let prepared = self.preallocator.take(&self.world, &self.directory, id, needed, blocks).await?;
         let full = std::mem::replace(&mut self.current, prepared.into());
         self.shared.add_segment(&self.current);
         if self.damaged != Some(full.id()) {
@@ -295,9 +270,7 @@ impl<W: World> Writer<W> {
 
     fn summarize(&self, full: &Current<File<W>>) {
         let index = self.shared.index();
-        let summary = index
-            .entry_index
-            .summarize(full.id(), full.length, full.end);
+        let summary = index.entry_index.summarize(full.id(), full.length, full.end);
         drop(index);
         debug_assert!(summary.is_some(), "a full segment is in the index");
         if let Some(summary) = summary {
@@ -314,10 +287,7 @@ impl<W: World> Writer<W> {
             segments.push(self.current.id());
         }
         segments.push(id);
-        let mut opening = vec![Stored::Opening {
-            previous_end,
-            segments,
-        }];
+        let mut opening = vec![Stored::Opening { previous_end, segments }];
         opening.extend(self.small_records());
         opening
     }
@@ -397,10 +367,7 @@ impl<W: World> Writer<W> {
         tracing::warn!(segment = segment.0, %refusal, "the disk is full: waiting for space to write the log");
         sleep(SPACE_PAUSE).await;
         self.shared.index_mut().files.expect_copy();
-        let copy = self
-            .preallocator
-            .copy(&self.world, &self.directory, &self.current)
-            .await?;
+        let copy = self.preallocator.copy(&self.world, &self.directory, &self.current).await?;
         self.current = copy.into();
         self.shared.set_current_file(&self.current);
         Ok(())
@@ -433,29 +400,22 @@ impl<W: World> Writer<W> {
         let purged = |group| Some(mark.groups.get(&group)?.purged.as_ref()?.0);
         let awaits_repair = |id| {
             let is_damaged = mark.known_damage.iter().any(|(it, _)| *it == id);
-            (is_damaged && !self.unrepaired.is_empty())
-                || mark.unknown_losses.iter().any(|it| it.header.id == id)
+            (is_damaged && !self.unrepaired.is_empty()) || mark.unknown_losses.iter().any(|it| it.header.id == id)
         };
         let is_garbage = |segment: &Sealed| {
             let entry_index = &self.shared.index().entry_index;
             let last_indexes = entry_index.last_indexes(segment.id);
             last_indexes.is_some_and(|last| is_garbage(segment.id, last, &entry_index.live, purged))
         };
-        let dead = self
-            .sealed
-            .iter()
-            .filter(|it| is_garbage(it) && !awaits_repair(it.id));
+        let dead = self.sealed.iter().filter(|it| is_garbage(it) && !awaits_repair(it.id));
         let segments: Vec<SegmentId> = dead.map(|segment| segment.id).collect();
         if segments.is_empty() {
             return Ok(());
         }
-        let retired = Stored::Retired {
-            segments: segments.clone(),
-        };
+        let retired = Stored::Retired { segments: segments.clone() };
         self.write(&[retired]).await?;
         self.mark_if_space().await?;
-        self.sealed
-            .retain(|segment| !segments.contains(&segment.id));
+        self.sealed.retain(|segment| !segments.contains(&segment.id));
         self.shared.remove_segments(&segments);
         for id in segments {
             self.preallocator.remove(id);
@@ -465,10 +425,7 @@ impl<W: World> Writer<W> {
 }
 
 fn marked<F>(current: &Current<F>) -> MarkedSegment {
-    MarkedSegment {
-        header: current.header,
-        length: current.length,
-    }
+    MarkedSegment { header: current.header, length: current.length }
 }
 
 fn records_of(stored: &[Stored]) -> impl Iterator<Item = &Record> {

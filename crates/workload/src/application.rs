@@ -53,9 +53,7 @@ impl Job {
         for queue in &application.queues {
             jobs.extend(vec![Job::Receive(queue.clone()); queue.receivers]);
             jobs.extend((queue.has(Feature::Policies)).then(|| Job::ReceiveAsGuest(queue.clone())));
-            let features = changes::ADMINISTRATED
-                .into_iter()
-                .filter(|it| queue.has(*it));
+            let features = changes::ADMINISTRATED.into_iter().filter(|it| queue.has(*it));
             jobs.extend(features.map(|it| Job::Administrate(queue.clone(), it)));
         }
         jobs
@@ -164,16 +162,9 @@ impl<N: Network> ApplicationClient<N> {
         let queues = self.application.queues.clone();
         let mut ways = Vec::new();
         for queue in &queues {
-            let weight = if queue.has(Feature::DeadLettersIn) {
-                1
-            } else {
-                3
-            };
+            let weight = if queue.has(Feature::DeadLettersIn) { 1 } else { 3 };
             for (feature, published) in [(Feature::Direct, false), (Feature::Published, true)] {
-                ways.extend(vec![
-                    (queue, published);
-                    weight * usize::from(queue.has(feature))
-                ]);
+                ways.extend(vec![(queue, published); weight * usize::from(queue.has(feature))]);
             }
         }
         while self.pause(3 * self.application.longest_pause).await {
@@ -235,11 +226,7 @@ impl<N: Network> ApplicationClient<N> {
     async fn receive(&mut self, queue: &DrawnQueue) {
         let wait_seconds = self.pick(&[0, 0, 1, 4]).unwrap_or(0);
         // Move tasks and purges need messages that wait.
-        let pause = if queue.has(Feature::MovesOut) || queue.has(Feature::Purges) {
-            3_000
-        } else {
-            300
-        };
+        let pause = if queue.has(Feature::MovesOut) || queue.has(Feature::Purges) { 3_000 } else { 300 };
         let pause = Duration::from_millis(self.pick(&[pause / 3, pause]).unwrap_or(0));
         let mut quiet_since = Instant::now();
         loop {
@@ -265,8 +252,7 @@ impl<N: Network> ApplicationClient<N> {
             if !self.busy.borrow().is_empty() {
                 quiet_since = Instant::now();
             }
-            if matches!(*self.phases.borrow(), Phase::Drain { quiet } if quiet_since.elapsed() >= quiet)
-            {
+            if matches!(*self.phases.borrow(), Phase::Drain { quiet } if quiet_since.elapsed() >= quiet) {
                 return;
             }
         }
@@ -284,11 +270,7 @@ impl<N: Network> ApplicationClient<N> {
 
     /// Deletes the received messages, or fails at one of them before draining.
     async fn settle(&mut self, queue: &DrawnQueue, messages: Vec<Delivery>, is_working: bool) {
-        let failures = if queue.has(Feature::DeadLettersOut) {
-            0.3
-        } else {
-            0.05
-        };
+        let failures = if queue.has(Feature::DeadLettersOut) { 0.3 } else { 0.05 };
         let mut handles = messages.into_iter().map(|it| it.handle);
         let mut done = Vec::new();
         while let Some(handle) = handles.next() {

@@ -13,11 +13,7 @@ pub fn calls(events: &[Event], zones: &BTreeMap<String, String>) -> Vec<Call> {
     let mut positions: BTreeMap<u64, usize> = BTreeMap::new();
     for Event { at, kind } in events {
         let (call, end, told) = match kind {
-            EventKind::Invoke {
-                client,
-                call,
-                operation,
-            } => {
+            EventKind::Invoke { client, call, operation } => {
                 positions.insert(*call, calls.len());
                 calls.push(Call {
                     number: *call,
@@ -45,10 +41,7 @@ pub fn calls(events: &[Event], zones: &BTreeMap<String, String>) -> Vec<Call> {
             | EventKind::Drained { .. }
             | EventKind::Note { .. } => continue,
         };
-        if let Some(call) = positions
-            .get(call)
-            .and_then(|position| calls.get_mut(*position))
-        {
+        if let Some(call) = positions.get(call).and_then(|position| calls.get_mut(*position)) {
             call.to = Some(*at);
             call.end = end;
             call.told = told;

@@ -98,12 +98,7 @@ pub struct Client<N: Network> {
 
 impl<N: Network> Client<N> {
     /// Starts with node number `first`.
-    pub fn new(
-        network: N,
-        nodes: impl Into<Nodes>,
-        first: usize,
-        credentials: Option<Credentials>,
-    ) -> Client<N> {
+    pub fn new(network: N, nodes: impl Into<Nodes>, first: usize, credentials: Option<Credentials>) -> Client<N> {
         let nodes = nodes.into();
         Client {
             credentials,
@@ -147,24 +142,14 @@ impl<N: Network> Client<N> {
     }
 
     /// Calls an SQS operation and waits for the result.
-    pub async fn call(
-        &mut self,
-        operation: &str,
-        input: &Value,
-        within: Duration,
-    ) -> Result<Value, CallError> {
+    pub async fn call(&mut self, operation: &str, input: &Value, within: Duration) -> Result<Value, CallError> {
         self.exchange(To::Operation(operation), input, within).await
     }
 
     /// Advances the queue time and waits for the result.
-    pub async fn advance_clock(
-        &mut self,
-        millis: u64,
-        within: Duration,
-    ) -> Result<Value, CallError> {
+    pub async fn advance_clock(&mut self, millis: u64, within: Duration) -> Result<Value, CallError> {
         let AdminRequest { path, json, .. } = AdminRequest::advance_clock(millis);
-        self.exchange(To::Path(&path), &json.unwrap_or_default(), within)
-            .await
+        self.exchange(To::Path(&path), &json.unwrap_or_default(), within).await
     }
 
     /// Calls an SNS operation and waits for the result, which is XML.
@@ -174,12 +159,7 @@ impl<N: Network> Client<N> {
         Ok(answer.as_str().unwrap_or_default().to_owned())
     }
 
-    async fn exchange(
-        &mut self,
-        to: To<'_>,
-        input: &Value,
-        within: Duration,
-    ) -> Result<Value, CallError> {
+    async fn exchange(&mut self, to: To<'_>, input: &Value, within: Duration) -> Result<Value, CallError> {
         if (self.check_of_home.as_mut()).is_some_and(|it| it.try_join_next().is_some()) {
             self.stay_at_home();
         }
@@ -194,12 +174,7 @@ impl<N: Network> Client<N> {
         result
     }
 
-    async fn attempt(
-        &mut self,
-        to: To<'_>,
-        input: &Value,
-        deadline: Instant,
-    ) -> Result<Value, CallError> {
+    async fn attempt(&mut self, to: To<'_>, input: &Value, deadline: Instant) -> Result<Value, CallError> {
         let mut connection = match self.rested().await {
             Some(connection) => connection,
             None => self.connect(deadline).await?,
@@ -210,9 +185,7 @@ impl<N: Network> Client<N> {
                 .header(header::CONTENT_TYPE, "application/x-amz-json-1.0")
                 .header("x-amz-target", format!("AmazonSQS.{name}")),
             To::Path(path) => Request::post(path).header(header::CONTENT_TYPE, "application/json"),
-            To::Topics => {
-                Request::post("/").header(header::CONTENT_TYPE, "application/x-www-form-urlencoded")
-            }
+            To::Topics => Request::post("/").header(header::CONTENT_TYPE, "application/x-www-form-urlencoded"),
         };
         let input = match input {
             Value::String(form) => form.clone(),
@@ -224,27 +197,16 @@ impl<N: Network> Client<N> {
             .map_err(|error| CallError::Failed(error.to_string()))?;
         if let Some(Credentials { key, region, now }) = &self.credentials {
             let service = if let To::Topics = to { "sns" } else { "sqs" };
-            let signature = Signature {
-                key,
-                region,
-                service,
-            };
+            let signature = Signature { key, region, service };
             signature.add_to(&mut request, now());
         }
         let request = request.map(Full::new);
         // From here on, the node may have received the request.
         let unknown = |error: &dyn std::fmt::Display| CallError::Unknown(error.to_string());
         let exchange = async {
-            let response = connection
-                .send_request(request)
-                .await
-                .map_err(|e| unknown(&e))?;
+            let response = connection.send_request(request).await.map_err(|e| unknown(&e))?;
             let status = response.status();
-            let body = response
-                .into_body()
-                .collect()
-                .await
-                .map_err(|e| unknown(&e))?;
+            let body = response.into_body().collect().await.map_err(|e| unknown(&e))?;
             Ok((status, body.to_bytes()))
         };
         let (status, body) = match timeout_at(deadline, exchange).await {
@@ -252,26 +214,18 @@ impl<N: Network> Client<N> {
             Err(elapsed) => return Err(unknown(&elapsed)),
         };
         if status.is_server_error() {
-            return Err(CallError::Unknown(
-                String::from_utf8_lossy(&body).into_owned(),
-            ));
+            return Err(CallError::Unknown(String::from_utf8_lossy(&body).into_owned()));
         }
         self.connection = Some(connection);
         if !status.is_success() {
-            return Err(CallError::Failed(
-                String::from_utf8_lossy(&body).into_owned(),
-            ));
+            return Err(CallError::Failed(String::from_utf8_lossy(&body).into_owned()));
         }
         if let To::Topics = to {
             return Ok(Value::from(String::from_utf8_lossy(&body)));
         }
         serde_json::from_slice(&body).or_else(|error| {
             // Some operations have an empty response.
-            if body.is_empty() {
-                Ok(Value::Null)
-            } else {
-                Err(unknown(&error))
-            }
+            if body.is_empty() { Ok(Value::Null) } else { Err(unknown(&error)) }
         })
     }
 
@@ -290,9 +244,7 @@ impl<N: Network> Client<N> {
             let node = self.nodes.at(self.at);
             let stream = self.network.connect(&node.into()).await;
             let stream = stream.map_err(|e| failed(&e))?;
-            handshake(TokioIo::new(stream))
-                .await
-                .map_err(|e| failed(&e))
+            handshake(TokioIo::new(stream)).await.map_err(|e| failed(&e))
         };
         let connected = timeout_at(deadline, connect).await;
         let (sender, connection) = connected.map_err(|e| failed(&e))??;

@@ -35,18 +35,12 @@ pub(crate) fn input(operation: &Operation) -> String {
             format!("{queue}: {}", bodies.join(", "))
         }
         Operation::Delete { queue, handles } => format!("{queue}: {} handles", handles.len()),
-        Operation::ChangeVisibility {
-            queue,
-            visibility_millis,
-            ..
-        } => format!("{queue}: hidden for {visibility_millis} ms"),
-        Operation::StartMove {
-            source,
-            destination,
-        } => format!(
-            "{source} to {}",
-            destination.as_deref().unwrap_or("where they came from")
-        ),
+        Operation::ChangeVisibility { queue, visibility_millis, .. } => {
+            format!("{queue}: hidden for {visibility_millis} ms")
+        }
+        Operation::StartMove { source, destination } => {
+            format!("{source} to {}", destination.as_deref().unwrap_or("where they came from"))
+        }
         Operation::AdvanceClock { millis } => format!("by {millis} ms"),
     }
 }
@@ -76,18 +70,13 @@ pub(crate) fn outcome(outcome: &Outcome) -> String {
         }
         Outcome::Received { messages } if messages.is_empty() => "nothing".to_owned(),
         Outcome::Received { messages } => {
-            let texts = messages
-                .iter()
-                .map(|delivery| format!("{} (receive {})", delivery.body, delivery.receive_count));
+            let texts =
+                messages.iter().map(|delivery| format!("{} (receive {})", delivery.body, delivery.receive_count));
             texts.collect::<Vec<String>>().join(", ")
         }
         Outcome::Deleted { refusals } => {
             let refused: Vec<&str> = refusals.iter().flatten().map(String::as_str).collect();
-            if refused.is_empty() {
-                "deleted".to_owned()
-            } else {
-                format!("refused: {}", refused.join(", "))
-            }
+            if refused.is_empty() { "deleted".to_owned() } else { format!("refused: {}", refused.join(", ")) }
         }
     }
 }

@@ -32,12 +32,8 @@ pub fn check_expectations(scenario: &Scenario) -> Result<(), InvalidExpectation>
             }
             // The queues of an application are known only afterwards.
             ((Some(part), _), Some(jobs)) if !parts(jobs).any(|it| it == part) => {
-                let names =
-                    parts(jobs).map(|Part(kind, name)| format!("the {} {name}", kind.name()));
-                return Err(InvalidExpectation::UnknownPart(
-                    key.clone(),
-                    names.collect::<Vec<_>>().join(", "),
-                ));
+                let names = parts(jobs).map(|Part(kind, name)| format!("the {} {name}", kind.name()));
+                return Err(InvalidExpectation::UnknownPart(key.clone(), names.collect::<Vec<_>>().join(", ")));
             }
             _ => {}
         }
@@ -57,16 +53,10 @@ fn parts(jobs: &Jobs) -> impl Iterator<Item = Part<'_>> {
 
 /// A sentence for each expectation that the scenario's own clients cannot measure.
 pub fn unmeasurable(scenario: &Scenario) -> Vec<String> {
-    let keys = scenario
-        .expect
-        .keys()
-        .filter(|_| scenario.workload.jobs.is_none());
+    let keys = scenario.expect.keys().filter(|_| scenario.workload.jobs.is_none());
     let of_queues = keys.filter(|key| queue_figure_keys().any(|it| it == Part::split(key).1));
     let sentence = |key: &String| {
-        format!(
-            "expect.{} will be missed, because only workers measure it: add [workers]",
-            key.escape_debug()
-        )
+        format!("expect.{} will be missed, because only workers measure it: add [workers]", key.escape_debug())
     };
     of_queues.map(sentence).collect()
 }
@@ -91,22 +81,13 @@ mod tests {
         let message = checked("backlog.max = 1").unwrap_err();
         assert!(message.contains("backlog_peak"), "{message}");
         for (text, refusal) in [
-            (
-                "queues.'a.fifo'.elections.max = 1",
-                "not a figure of a queue",
-            ),
-            (
-                "tenants.a.backlog_peak.max = 1\n[subscribers.a]",
-                "it has the queue a",
-            ),
+            ("queues.'a.fifo'.elections.max = 1", "not a figure of a queue"),
+            ("tenants.a.backlog_peak.max = 1\n[subscribers.a]", "it has the queue a"),
         ] {
             let message = checked(text).unwrap_err();
             assert!(message.contains(refusal), "{message}");
         }
-        assert_eq!(
-            checked("queues.a.backlog_peak.max = 1\n[subscribers.a]"),
-            Ok(())
-        );
+        assert_eq!(checked("queues.a.backlog_peak.max = 1\n[subscribers.a]"), Ok(()));
         for limits in ["{}", "{ min = 2, max = 1 }", "{ max = nan }"] {
             let message = checked(&format!("elections = {limits}")).unwrap_err();
             assert!(message.contains("needs a finite min or max"), "{message}");

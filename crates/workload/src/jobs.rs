@@ -126,9 +126,7 @@ impl JobBoard {
             Role::Administrator => &mut state.collectors,
         };
         *assigned += 1;
-        queues
-            .flat_map(|(position, it)| (0..clients(it)).map(move |_| position))
-            .nth(*assigned - 1)
+        queues.flat_map(|(position, it)| (0..clients(it)).map(move |_| position)).nth(*assigned - 1)
     }
 
     /// The queue or the topic of the senders.
@@ -137,9 +135,7 @@ impl JobBoard {
     }
 
     fn tenant_of(&self, number: usize) -> Option<&str> {
-        self.settings.sources[self.plan[number].source]
-            .tenant
-            .as_deref()
+        self.settings.sources[self.plan[number].source].tenant.as_deref()
     }
 
     /// Whether the workers of all queues have done a job.
@@ -153,10 +149,7 @@ impl JobBoard {
 
     /// Waits until this time of the scenario. Returns `false` as soon as the queues are drained instead.
     async fn works_until(&self, time: Duration) -> bool {
-        let (mut phases, left) = (
-            self.phases.clone(),
-            time.saturating_sub(self.recorder.elapsed()),
-        );
+        let (mut phases, left) = (self.phases.clone(), time.saturating_sub(self.recorder.elapsed()));
         // Even a timer of no length takes a millisecond.
         if !left.is_zero() {
             let _ = timeout(left, phases.wait_for(|it| *it != Phase::Work)).await;
@@ -167,19 +160,11 @@ impl JobBoard {
     /// The message of an attempt. Without deduplication, each one is a new message, and so needs a body of its own.
     fn message(&self, number: usize, attempt: u64) -> NewMessage {
         let (is_fifo, body) = (self.settings.is_fifo, format!("{BODY_PREFIX}{number}"));
-        let tenant = self
-            .tenant_of(number)
-            .filter(|_| is_fifo || self.settings.is_fair);
+        let tenant = self.tenant_of(number).filter(|_| is_fifo || self.settings.is_fair);
         NewMessage {
-            group: tenant
-                .map(str::to_owned)
-                .or_else(|| is_fifo.then(|| format!("g{}", self.plan[number].group))),
+            group: tenant.map(str::to_owned).or_else(|| is_fifo.then(|| format!("g{}", self.plan[number].group))),
             deduplication_id: is_fifo.then(|| body.clone()),
-            body: if is_fifo || attempt == 1 {
-                body
-            } else {
-                format!("{body}.{attempt}")
-            },
+            body: if is_fifo || attempt == 1 { body } else { format!("{body}.{attempt}") },
             ..NewMessage::default()
         }
     }
@@ -191,11 +176,7 @@ impl JobBoard {
     }
 
     fn bursts(&self) -> impl Iterator<Item = Range<Duration>> {
-        let bursts = self
-            .settings
-            .sources
-            .iter()
-            .flat_map(|it| it.bursts(self.length));
+        let bursts = self.settings.sources.iter().flat_map(|it| it.bursts(self.length));
         bursts.map(|(time, _)| time)
     }
 }
@@ -210,11 +191,7 @@ mod tests {
     use super::*;
 
     fn settings(text: &str) -> Jobs {
-        zonemq_scenario::parse("", text)
-            .unwrap()
-            .workload
-            .jobs
-            .unwrap()
+        zonemq_scenario::parse("", text).unwrap().workload.jobs.unwrap()
     }
 
     fn plan(text: &str) -> Vec<Job> {
@@ -228,9 +205,7 @@ mod tests {
                 "arrivals = {{ per_second = 3, pattern = 'poisson' }}\ntenants = {{ a.per_second = {rate}, b = {{}} }}"
             ));
             assert!(jobs.is_sorted_by_key(|it| it.due));
-            jobs.into_iter()
-                .filter(|it| it.source == 1)
-                .collect::<Vec<_>>()
+            jobs.into_iter().filter(|it| it.source == 1).collect::<Vec<_>>()
         };
         assert!((250..350).contains(&of_second(1).len()));
         assert_eq!(of_second(1), of_second(50));
@@ -238,16 +213,11 @@ mod tests {
 
     #[test]
     fn a_burst_adds_its_jobs_to_even_arrivals_and_poison_hits_the_next_job() {
-        let jobs = plan(
-            "[arrivals]\nper_second = 2\npoison_at = [1]\nburst = [{ at = 10, lasts = 5, per_second = 8 }]",
-        );
+        let jobs =
+            plan("[arrivals]\nper_second = 2\npoison_at = [1]\nburst = [{ at = 10, lasts = 5, per_second = 8 }]");
         let before = |seconds| jobs.partition_point(|it| it.due < Duration::from_secs(seconds));
         assert_eq!([10, 15, 100].map(before), [20, 70, 240]);
-        let poison: Vec<_> = jobs
-            .iter()
-            .filter(|it| it.is_poison)
-            .map(|it| it.due)
-            .collect();
+        let poison: Vec<_> = jobs.iter().filter(|it| it.is_poison).map(|it| it.due).collect();
         assert_eq!(poison, [Duration::from_millis(1_250)]);
     }
 
@@ -260,10 +230,7 @@ mod tests {
         let mean = Duration::from_millis(10);
         let gaps = jobs.windows(2).filter(|it| it[1].due > it[0].due + mean);
         // A share of 1/e is above the mean.
-        for above in [
-            gaps.count(),
-            jobs.iter().filter(|it| workers.time_for(it) > mean).count(),
-        ] {
+        for above in [gaps.count(), jobs.iter().filter(|it| workers.time_for(it) > mean).count()] {
             assert!((3_500..3_850).contains(&above), "{above}");
         }
         assert!((900..1_100).contains(&jobs.iter().filter(|it| it.is_poison).count()));

@@ -108,10 +108,7 @@ impl ClientPool {
     /// recorder's clock shows zero.
     pub fn waiting(load: &Load, recorder: Recorder) -> ClientPool {
         recorder.set_origin(None);
-        ClientPool {
-            start: Start::new(false),
-            ..ClientPool::new(load, recorder)
-        }
+        ClientPool { start: Start::new(false), ..ClientPool::new(load, recorder) }
     }
 
     /// Plans the jobs of the load, if it has any, for a run with this seed, length and faults.
@@ -143,17 +140,9 @@ impl ClientPool {
     }
 
     /// Creates a client for a workload. It starts working in [`Worker::run`].
-    pub fn worker<N: Network, C: Random>(
-        &self,
-        workload: Workload,
-        config: ClientConfig<N, C>,
-    ) -> Worker<N, C> {
+    pub fn worker<N: Network, C: Random>(&self, workload: Workload, config: ClientConfig<N, C>) -> Worker<N, C> {
         let client = self.recorded(config);
-        let shared = (
-            self.start.clone(),
-            self.schedules.clone(),
-            self.jobs.clone(),
-        );
+        let shared = (self.start.clone(), self.schedules.clone(), self.jobs.clone());
         Worker::new(client, workload, self.phase.subscribe(), shared, &self.load)
     }
 
@@ -177,12 +166,7 @@ impl ClientPool {
 
     fn recorded<N: Network, C>(&self, config: ClientConfig<N, C>) -> RecordedClient<N, C> {
         RecordedClient {
-            client: Client::new(
-                config.network,
-                config.nodes,
-                config.first,
-                config.credentials,
-            ),
+            client: Client::new(config.network, config.nodes, config.first, config.credentials),
             name: config.name,
             recorder: self.recorder.clone(),
             random: config.random,
@@ -218,12 +202,7 @@ impl ClientPool {
 
     /// Adds the figures of the sends that were due in a run of this length, and those of its jobs. `zones` has the zone
     /// of each client.
-    pub fn measure(
-        &self,
-        measurements: &mut Measurements,
-        zones: &BTreeMap<String, String>,
-        length: Duration,
-    ) {
+    pub fn measure(&self, measurements: &mut Measurements, zones: &BTreeMap<String, String>, length: Duration) {
         let deadline = Duration::from_millis(self.load.deadline_millis);
         // The fate of later sends depends on how the run ends.
         let until = length.saturating_sub(deadline);
@@ -237,10 +216,9 @@ impl ClientPool {
             };
             self.schedules.senders().into_iter().map(due).collect()
         };
-        let senders = senders.into_iter().map(|(name, sends)| DueSends {
-            zone: zones.get(&name).cloned().unwrap_or_default(),
-            ..sends
-        });
+        let senders = senders
+            .into_iter()
+            .map(|(name, sends)| DueSends { zone: zones.get(&name).cloned().unwrap_or_default(), ..sends });
         measurements.add_due_sends(&senders.collect::<Vec<_>>(), micros(deadline));
     }
 
@@ -258,10 +236,7 @@ impl ClientPool {
     pub fn note_drained(&self) {
         let events = self.recorder.events().into_iter();
         let created = events.filter_map(|event| match event.kind {
-            EventKind::Invoke {
-                operation: Operation::CreateQueue { queue, .. },
-                ..
-            } => Some(queue),
+            EventKind::Invoke { operation: Operation::CreateQueue { queue, .. }, .. } => Some(queue),
             _ => None,
         });
         for queue in created.collect::<BTreeSet<String>>() {

@@ -56,11 +56,7 @@ pub struct Names {
 
 impl Default for Names {
     fn default() -> Self {
-        Names {
-            account: "000000000000".to_owned(),
-            region: "us-east-1".to_owned(),
-            prefix: String::new(),
-        }
+        Names { account: "000000000000".to_owned(), region: "us-east-1".to_owned(), prefix: String::new() }
     }
 }
 
@@ -77,17 +73,13 @@ impl Names {
 
     /// The queue's Amazon Resource Name.
     pub fn arn(&self, queue: &str) -> String {
-        let Names {
-            account, region, ..
-        } = self;
+        let Names { account, region, .. } = self;
         format!("arn:aws:sqs:{region}:{account}:{}", self.name(queue))
     }
 
     /// The topic's Amazon Resource Name.
     pub fn topic_arn(&self, topic: &str) -> String {
-        let Names {
-            account, region, ..
-        } = self;
+        let Names { account, region, .. } = self;
         format!("arn:aws:sns:{region}:{account}:{}", self.name(topic))
     }
 
@@ -238,28 +230,18 @@ impl<N: Network, C> RecordedClient<N, C> {
 
     /// Creates a queue, if it does not exist.
     pub async fn create_queue(&mut self, queue: &str, settings: &Settings) -> CallResult {
-        let operation = Operation::CreateQueue {
-            queue: queue.to_owned(),
-            settings: settings.clone(),
-        };
+        let operation = Operation::CreateQueue { queue: queue.to_owned(), settings: settings.clone() };
         let input = self.names.creation_of(queue, settings);
-        self.call(operation, "CreateQueue", input, |_| Outcome::Done)
-            .await
-            .0
+        self.call(operation, "CreateQueue", input, |_| Outcome::Done).await.0
     }
 
     /// Sends one message, or several in a batch.
     pub async fn send(&mut self, queue: &str, messages: Vec<NewMessage>) -> CallResult {
-        let operation = Operation::Send {
-            queue: queue.to_owned(),
-            messages: messages.clone(),
-        };
+        let operation = Operation::Send { queue: queue.to_owned(), messages: messages.clone() };
         if let [message] = messages.as_slice() {
             let mut input = send_input(message, self.body_bytes);
             input["QueueUrl"] = json!(self.names.url(queue));
-            let read = |answer: &Value| Outcome::Sent {
-                messages: vec![Ok(accepted(answer))],
-            };
+            let read = |answer: &Value| Outcome::Sent { messages: vec![Ok(accepted(answer))] };
             return self.call(operation, "SendMessage", input, read).await.0;
         }
         let entries = messages.iter().enumerate().map(|(number, message)| {
@@ -267,33 +249,22 @@ impl<N: Network, C> RecordedClient<N, C> {
             entry["Id"] = json!(number.to_string());
             entry
         });
-        let input =
-            json!({ "QueueUrl": self.names.url(queue), "Entries": entries.collect::<Vec<_>>() });
+        let input = json!({ "QueueUrl": self.names.url(queue), "Entries": entries.collect::<Vec<_>>() });
         let read = |answer: &Value| Outcome::Sent {
             messages: (0..messages.len())
                 .map(|number| match entry(answer, "Successful", number) {
                     Some(sent) => Ok(accepted(sent)),
-                    None => Err(text(
-                        entry(answer, "Failed", number).unwrap_or(&Value::Null),
-                        "Code",
-                    )),
+                    None => Err(text(entry(answer, "Failed", number).unwrap_or(&Value::Null), "Code")),
                 })
                 .collect(),
         };
-        self.call(operation, "SendMessageBatch", input, read)
-            .await
-            .0
+        self.call(operation, "SendMessageBatch", input, read).await.0
     }
 
     /// Receives at most this many messages. Returns none if the call fails.
     pub async fn receive(&mut self, queue: &str, most: usize) -> (CallResult, Vec<Delivery>) {
-        let poll = Poll {
-            most,
-            wait_seconds: RECEIVE_WAIT_SECONDS,
-            attempt: None,
-        };
-        self.poll(queue, &poll, |it| unwrap_envelope(queue, it))
-            .await
+        let poll = Poll { most, wait_seconds: RECEIVE_WAIT_SECONDS, attempt: None };
+        self.poll(queue, &poll, |it| unwrap_envelope(queue, it)).await
     }
 
     /// The same with more options. `open` turns a delivery into what the history has.
@@ -321,9 +292,7 @@ impl<N: Network, C> RecordedClient<N, C> {
         let names = self.names.clone();
         let delivery = |message: &Value| open(delivery(message, &names));
         let read = |answer: &Value| Outcome::Received {
-            messages: answer["Messages"]
-                .as_array()
-                .map_or_default(|messages| messages.iter().map(delivery).collect()),
+            messages: answer["Messages"].as_array().map_or_default(|messages| messages.iter().map(delivery).collect()),
         };
         match self.call(operation, "ReceiveMessage", input, read).await {
             (result, Some(Outcome::Received { messages })) => (result, messages),
@@ -333,40 +302,27 @@ impl<N: Network, C> RecordedClient<N, C> {
 
     /// Deletes messages by their receipt handles, several in a batch.
     pub async fn delete(&mut self, queue: &str, handles: Vec<String>) -> CallResult {
-        let operation = Operation::Delete {
-            queue: queue.to_owned(),
-            handles: handles.clone(),
-        };
+        let operation = Operation::Delete { queue: queue.to_owned(), handles: handles.clone() };
         if let [handle] = handles.as_slice() {
             let input = json!({ "QueueUrl": self.names.url(queue), "ReceiptHandle": handle });
-            let read = |_: &Value| Outcome::Deleted {
-                refusals: vec![None],
-            };
+            let read = |_: &Value| Outcome::Deleted { refusals: vec![None] };
             return self.call(operation, "DeleteMessage", input, read).await.0;
         }
         let entries = handles
             .iter()
             .enumerate()
             .map(|(number, handle)| json!({ "Id": number.to_string(), "ReceiptHandle": handle }));
-        let input =
-            json!({ "QueueUrl": self.names.url(queue), "Entries": entries.collect::<Vec<_>>() });
+        let input = json!({ "QueueUrl": self.names.url(queue), "Entries": entries.collect::<Vec<_>>() });
         let read = |answer: &Value| Outcome::Deleted {
             refusals: (0..handles.len())
                 .map(|number| entry(answer, "Failed", number).map(|failed| text(failed, "Code")))
                 .collect(),
         };
-        self.call(operation, "DeleteMessageBatch", input, read)
-            .await
-            .0
+        self.call(operation, "DeleteMessageBatch", input, read).await.0
     }
 
     /// Changes the visibility timeout of a message.
-    pub async fn change_visibility(
-        &mut self,
-        queue: &str,
-        handle: &str,
-        seconds: u64,
-    ) -> CallResult {
+    pub async fn change_visibility(&mut self, queue: &str, handle: &str, seconds: u64) -> CallResult {
         let operation = Operation::ChangeVisibility {
             queue: queue.to_owned(),
             handle: handle.to_owned(),
@@ -378,33 +334,22 @@ impl<N: Network, C> RecordedClient<N, C> {
             "VisibilityTimeout": seconds,
         });
         let read = |_: &Value| Outcome::Done;
-        self.call(operation, "ChangeMessageVisibility", input, read)
-            .await
-            .0
+        self.call(operation, "ChangeMessageVisibility", input, read).await.0
     }
 
     /// Deletes all messages of the queue.
     pub async fn purge(&mut self, queue: &str) -> CallResult {
-        let operation = Operation::Purge {
-            queue: queue.to_owned(),
-        };
+        let operation = Operation::Purge { queue: queue.to_owned() };
         let input = json!({ "QueueUrl": self.names.url(queue) });
-        self.call(operation, "PurgeQueue", input, |_| Outcome::Done)
-            .await
-            .0
+        self.call(operation, "PurgeQueue", input, |_| Outcome::Done).await.0
     }
 
     /// Starts moving messages from a dead-letter queue.
     pub async fn start_move(&mut self, source: &str, destination: &str) -> CallResult {
-        let operation = Operation::StartMove {
-            source: source.to_owned(),
-            destination: Some(destination.to_owned()),
-        };
+        let operation = Operation::StartMove { source: source.to_owned(), destination: Some(destination.to_owned()) };
         let input = json!({ "SourceArn": self.names.arn(source), "DestinationArn": self.names.arn(destination) });
         let read = |_: &Value| Outcome::Done;
-        self.call(operation, "StartMessageMoveTask", input, read)
-            .await
-            .0
+        self.call(operation, "StartMessageMoveTask", input, read).await.0
     }
 
     /// Calls the operator API to correct the queue time.
@@ -457,17 +402,11 @@ fn some_text(object: &Value, member: &str) -> Option<String> {
 /// The result with this number as its id in a batch response.
 fn entry<'a>(answer: &'a Value, list: &str, number: usize) -> Option<&'a Value> {
     let id = number.to_string();
-    answer[list]
-        .as_array()?
-        .iter()
-        .find(|entry| entry["Id"] == id.as_str())
+    answer[list].as_array()?.iter().find(|entry| entry["Id"] == id.as_str())
 }
 
 pub(crate) fn accepted(answer: &Value) -> Accepted {
-    Accepted {
-        message_id: text(answer, "MessageId"),
-        sequence_number: some_text(answer, "SequenceNumber"),
-    }
+    Accepted { message_id: text(answer, "MessageId"), sequence_number: some_text(answer, "SequenceNumber") }
 }
 
 pub(crate) fn delivery(message: &Value, names: &Names) -> Delivery {

@@ -42,15 +42,8 @@ struct Recorded {
 impl Recorder {
     /// Creates an empty history.
     pub fn new(stopwatch: Stopwatch) -> Recorder {
-        let recorded = Recorded {
-            origin: Some(Duration::ZERO),
-            events: Vec::new(),
-            calls: 0,
-        };
-        Recorder {
-            stopwatch,
-            recorded: Arc::new(Mutex::new(recorded)),
-        }
+        let recorded = Recorded { origin: Some(Duration::ZERO), events: Vec::new(), calls: 0 };
+        Recorder { stopwatch, recorded: Arc::new(Mutex::new(recorded)) }
     }
 
     pub(crate) fn set_origin(&self, origin: Option<Duration>) {
@@ -96,11 +89,7 @@ impl Recorder {
             recorded.calls
         };
         let client = client.to_owned();
-        self.note(EventKind::Invoke {
-            client,
-            call,
-            operation,
-        });
+        self.note(EventKind::Invoke { client, call, operation });
         call
     }
 
@@ -110,12 +99,7 @@ impl Recorder {
     }
 
     /// Records the end of a call. `read` extracts the outcome from its response.
-    pub(crate) fn end<T>(
-        &self,
-        call: u64,
-        result: &Result<T, CallError>,
-        read: impl FnOnce(&T) -> Outcome,
-    ) {
+    pub(crate) fn end<T>(&self, call: u64, result: &Result<T, CallError>, read: impl FnOnce(&T) -> Outcome) {
         match result {
             Ok(response) => self.ok(call, read(response)),
             Err(CallError::Failed(why)) => self.failed(call, why.clone()),

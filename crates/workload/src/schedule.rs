@@ -32,17 +32,8 @@ impl Schedules {
     }
 
     pub(crate) fn begin(&self, sender: &str, due: Duration, began: Duration) {
-        let send = Send {
-            due,
-            began,
-            ended: None,
-            is_acknowledged: false,
-        };
-        self.0
-            .lock()
-            .entry(sender.to_owned())
-            .or_default()
-            .push(send);
+        let send = Send { due, began, ended: None, is_acknowledged: false };
+        self.0.lock().entry(sender.to_owned()).or_default().push(send);
     }
 
     pub(crate) fn end(&self, sender: &str, now: Duration, is_acknowledged: bool) {
@@ -156,22 +147,13 @@ mod tests {
             schedules.warning(at(1))
         };
         assert_eq!(warning(0), None, "the cluster was slow");
-        assert!(
-            warning(4)
-                .unwrap()
-                .starts_with("1 of 1 sends were late only")
-        );
+        assert!(warning(4).unwrap().starts_with("1 of 1 sends were late only"));
     }
 
     #[test]
     fn a_long_wait_of_a_sender_with_a_pause_counts_for_each_send_that_it_has_displaced() {
         let pace = Pace::Pause(Duration::from_millis(90));
-        let sends = [
-            (0, Some(10)),
-            (100, Some(110)),
-            (200, Some(610)),
-            (700, None),
-        ];
+        let sends = [(0, Some(10)), (100, Some(110)), (200, Some(610)), (700, None)];
         assert_eq!(due(pace, &sends), (vec![10, 10, 410, 310, 210, 110], 3));
     }
 }

@@ -19,9 +19,7 @@ impl Seeded {
         // FNV-1a. Any hash is sufficient, but it must never change.
         let mixed = name
             .bytes()
-            .fold(0xcbf2_9ce4_8422_2325 ^ seed, |hash, byte| {
-                (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3)
-            });
+            .fold(0xcbf2_9ce4_8422_2325 ^ seed, |hash, byte| (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3));
         Seeded(Arc::new(Mutex::new(StdRng::seed_from_u64(mixed))))
     }
 
@@ -57,11 +55,7 @@ impl RandomSource for Seeded {
 
     fn weighted(&mut self, weights: &[u32]) -> Option<usize> {
         let indexes: Vec<usize> = (0..weights.len()).collect();
-        let drawn = self.draw(|rng| {
-            indexes
-                .choose_weighted(rng, |index| weights[*index])
-                .copied()
-        });
+        let drawn = self.draw(|rng| indexes.choose_weighted(rng, |index| weights[*index]).copied());
         drawn.ok()
     }
 }

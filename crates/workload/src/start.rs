@@ -28,10 +28,7 @@ pub(crate) struct SettingUp(Start);
 
 impl Start {
     pub(crate) fn new(has_begun: bool) -> Start {
-        Start(watch::Sender::new(State {
-            setting_up: 0,
-            has_begun,
-        }))
+        Start(watch::Sender::new(State { setting_up: 0, has_begun }))
     }
 
     pub(crate) fn setting_up(&self) -> SettingUp {

@@ -25,10 +25,7 @@ pub(crate) fn unwrap_envelope(queue: &str, delivery: Delivery) -> Delivery {
     let text = |member: &str| envelope[member].as_str();
     // A dead letter is still the copy of its first queue.
     let source = delivery.dead_letter_source.clone();
-    let queue = source
-        .as_deref()
-        .filter(|it| queue.ends_with(it))
-        .unwrap_or(queue);
+    let queue = source.as_deref().filter(|it| queue.ends_with(it)).unwrap_or(queue);
     match (text("Message"), text("MessageId")) {
         (Some(body), Some(message_id)) => Delivery {
             body: text_in_queue(queue, unpadded(body)),
@@ -57,19 +54,11 @@ impl Names {
     }
 
     /// The form of `Subscribe`, with the name and the encoded value of an attribute.
-    pub fn subscription(
-        &self,
-        topic: &str,
-        queue: &str,
-        attribute: Option<(&str, &str)>,
-    ) -> String {
+    pub fn subscription(&self, topic: &str, queue: &str, attribute: Option<(&str, &str)>) -> String {
         let (topic, queue) = (self.topic_arn(topic), self.arn(queue));
         let mut form = format!("Action=Subscribe&TopicArn={topic}&Protocol=sqs&Endpoint={queue}");
         if let Some((name, value)) = attribute {
-            let _ = write!(
-                form,
-                "&Attributes.entry.1.key={name}&Attributes.entry.1.value={value}"
-            );
+            let _ = write!(form, "&Attributes.entry.1.key={name}&Attributes.entry.1.value={value}");
         }
         form
     }
@@ -78,10 +67,7 @@ impl Names {
     pub fn subscribing(&self, queue: &DrawnQueue) -> Vec<String> {
         let forms = queue.topic.iter().flat_map(|(topic, is_raw)| {
             let raw = is_raw.then_some(("RawMessageDelivery", "true"));
-            [
-                self.topic_creation(topic),
-                self.subscription(topic, &queue.name, raw),
-            ]
+            [self.topic_creation(topic), self.subscription(topic, &queue.name, raw)]
         });
         forms.collect()
     }
@@ -103,17 +89,9 @@ impl Names {
 impl<N: Network, C> RecordedClient<N, C> {
     /// Creates a topic, if it does not exist, and subscribes these queues. With a `missing` queue, subscribes that
     /// instead, with each of the others as its dead-letter queue.
-    pub async fn subscribe(
-        &mut self,
-        topic: &str,
-        queues: &[&str],
-        missing: Option<&str>,
-    ) -> CallResult {
+    pub async fn subscribe(&mut self, topic: &str, queues: &[&str], missing: Option<&str>) -> CallResult {
         let subscribe = queues.iter().map(|queue| {
-            let policy = format!(
-                "%7B%22deadLetterTargetArn%22:%22{}%22%7D",
-                self.names.arn(queue)
-            );
+            let policy = format!("%7B%22deadLetterTargetArn%22:%22{}%22%7D", self.names.arn(queue));
             let attribute = missing.map(|_| ("RedrivePolicy", policy.as_str()));
             (self.names).subscription(topic, missing.unwrap_or(queue), attribute)
         });
@@ -128,12 +106,7 @@ impl<N: Network, C> RecordedClient<N, C> {
     }
 
     /// Publishes a message to a topic with these subscribers.
-    pub async fn publish(
-        &mut self,
-        topic: &str,
-        queues: &[&str],
-        message: &NewMessage,
-    ) -> CallResult {
+    pub async fn publish(&mut self, topic: &str, queues: &[&str], message: &NewMessage) -> CallResult {
         let copies: Vec<(&str, &str)> = queues.iter().map(|it| (*it, *it)).collect();
         self.publish_copies(topic, &copies, message).await
     }
@@ -147,10 +120,7 @@ impl<N: Network, C> RecordedClient<N, C> {
     ) -> CallResult {
         let sends = queues.iter().map(|(queue, name)| Operation::Send {
             queue: (*queue).to_owned(),
-            messages: vec![NewMessage {
-                body: text_in_queue(name, &message.body),
-                ..message.clone()
-            }],
+            messages: vec![NewMessage { body: text_in_queue(name, &message.body), ..message.clone() }],
         });
         let sends: Vec<Operation> = sends.collect();
         let mut is_permitted = false;
@@ -160,9 +130,7 @@ impl<N: Network, C> RecordedClient<N, C> {
         if !is_permitted {
             return CallResult::Refused;
         }
-        let calls = sends
-            .into_iter()
-            .map(|send| self.recorder.invoke(&self.name, send));
+        let calls = sends.into_iter().map(|send| self.recorder.invoke(&self.name, send));
         let calls: Vec<u64> = calls.collect();
         let call = self.names.publication(topic, message, self.body_bytes);
         let answer = self.client.ask_topics(&call, self.timeout).await;

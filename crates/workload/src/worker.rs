@@ -119,9 +119,7 @@ impl<N: Network, C: Random> Worker<N, C> {
             let queues = subscribed(&self.queues);
             let missing = self.workload.missing_subscriber();
             // A cluster may be upgraded too late to support topics. Then there is nothing to drain.
-            while self.is_working()
-                && self.client.subscribe(topic, &queues, missing).await != CallResult::Done
-            {
+            while self.is_working() && self.client.subscribe(topic, &queues, missing).await != CallResult::Done {
                 // Only the restarts of the scenario bring that upgrade.
                 self.setting_up = None;
                 sleep(RETRY_PAUSE).await;
@@ -184,10 +182,7 @@ impl<N: Network, C: Random> Worker<N, C> {
             let mut result = self.client.publish(topic, &queues, &message).await;
             let mut retries = 0;
             // Without a deduplication id, it would be a new message.
-            while message.deduplication_id.is_some()
-                && result == CallResult::Unknown
-                && retries < RETRIES
-            {
+            while message.deduplication_id.is_some() && result == CallResult::Unknown && retries < RETRIES {
                 retries += 1;
                 result = self.client.publish(topic, &queues, &message).await;
             }
@@ -291,9 +286,7 @@ impl<N: Network, C: Random> Worker<N, C> {
                 done.push(message.handle);
             } else if self.client.happens(0.3) {
                 let seconds = if self.client.happens(0.5) { 0 } else { 5 };
-                self.client
-                    .change_visibility(queue, &message.handle, seconds)
-                    .await;
+                self.client.change_visibility(queue, &message.handle, seconds).await;
                 // Later messages of its group must wait.
                 if self.workload.groups().is_some() {
                     break;
@@ -305,11 +298,7 @@ impl<N: Network, C: Random> Worker<N, C> {
         }
         self.try_a_stale_handle(queue).await;
         while !done.is_empty() {
-            let count = if self.client.happens(0.5) {
-                done.len()
-            } else {
-                1
-            };
+            let count = if self.client.happens(0.5) { done.len() } else { 1 };
             let handles = done.drain(..count).collect();
             self.client.delete(queue, handles).await;
         }

@@ -41,10 +41,7 @@ impl Address {
 
 impl From<SocketAddr> for Address {
     fn from(address: SocketAddr) -> Address {
-        Address {
-            host: Host::Ip(address.ip()),
-            port: address.port(),
-        }
+        Address { host: Host::Ip(address.ip()), port: address.port() }
     }
 }
 
@@ -62,10 +59,7 @@ impl FromStr for Address {
         if !is_name || name.len() > LONGEST_NAME || !name.bytes().all(fits) {
             return Err(InvalidAddress);
         }
-        Ok(Address {
-            host: Host::Name(name.to_owned()),
-            port: port.parse().map_err(|_| InvalidAddress)?,
-        })
+        Ok(Address { host: Host::Name(name.to_owned()), port: port.parse().map_err(|_| InvalidAddress)? })
     }
 }
 
@@ -97,9 +91,7 @@ mod tests {
             assert_eq!(address.is_loopback(), is_loopback, "{text}");
         }
         let long = format!("{}:1", "a".repeat(254));
-        for wrong in [
-            "zonemq", "zonemq:", ":1", "a b:1", "10.0.0:1", "::1:9324", "a:70000", &long,
-        ] {
+        for wrong in ["zonemq", "zonemq:", ":1", "a b:1", "10.0.0:1", "::1:9324", "a:70000", &long] {
             assert_eq!(wrong.parse::<Address>(), Err(InvalidAddress), "{wrong}");
         }
     }

@@ -12,9 +12,7 @@ use std::{fmt, io};
 
 use tokio::io::{AsyncRead, AsyncWrite};
 
-use crate::{
-    Address, Clock, Disk, DiskFile, Listener, Network, OpenMode, Random, Urgency, Usage, World,
-};
+use crate::{Address, Clock, Disk, DiskFile, Listener, Network, OpenMode, Random, Urgency, Usage, World};
 
 type Boxed<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 type Value = Box<dyn Any + Send>;
@@ -285,10 +283,7 @@ impl World for AnyWorld {
     fn trusted_certificates(&self) -> Vec<Vec<u8>> {
         self.machine.trusted_certificates()
     }
-    async fn compute<T: Send + 'static>(
-        &self,
-        work: impl FnOnce() -> T + Send + 'static,
-    ) -> Option<T> {
+    async fn compute<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> Option<T> {
         let value = self.machine.compute(Box::new(|| Box::new(work()))).await?;
         value.downcast().ok().map(|value| *value)
     }

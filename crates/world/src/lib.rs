@@ -25,19 +25,14 @@ use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite};
 
 pub use address::{Address, Host, InvalidAddress};
-pub use any::{
-    AnyClock, AnyDisk, AnyFile, AnyListener, AnyNetwork, AnyRandom, AnyStream, AnyWorld, Stream,
-};
+pub use any::{AnyClock, AnyDisk, AnyFile, AnyListener, AnyNetwork, AnyRandom, AnyStream, AnyWorld, Stream};
 pub use copy::{copy_file, link_or_copy};
 #[cfg(unix)]
 pub use ownership::give_to_folder_owner;
 
 /// Whether the disk is full, or the quota of this user is used up. This ends when files are removed.
 pub fn is_lack_of_space(error: &io::Error) -> bool {
-    matches!(
-        error.kind(),
-        io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded
-    )
+    matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded)
 }
 
 /// The four parts together.
@@ -152,17 +147,9 @@ pub trait Disk: Clone + Send + Sync + 'static {
     /// The names of the files in a directory, sorted.
     fn list(&self, path: &Path) -> impl Future<Output = io::Result<Vec<String>>> + Send;
     /// Opens a file. If there are too many open files, it waits until one is closed.
-    fn open(
-        &self,
-        path: &Path,
-        mode: OpenMode,
-    ) -> impl Future<Output = io::Result<Self::File>> + Send;
+    fn open(&self, path: &Path, mode: OpenMode) -> impl Future<Output = io::Result<Self::File>> + Send;
     /// Whether the file at this path is still the open one. It may have been removed or replaced.
-    fn is_at(
-        &self,
-        path: &Path,
-        file: &Self::File,
-    ) -> impl Future<Output = io::Result<bool>> + Send;
+    fn is_at(&self, path: &Path, file: &Self::File) -> impl Future<Output = io::Result<bool>> + Send;
     /// Renames a file, and replaces a file that has the new name. Durable after [`Disk::sync_dir`].
     fn rename(&self, from: &Path, to: &Path) -> impl Future<Output = io::Result<()>> + Send;
     /// Gives a file a second name. Durable after [`Disk::sync_dir`]. Fails if the disk has no hard links.
@@ -177,12 +164,7 @@ pub trait Disk: Clone + Send + Sync + 'static {
     fn sync_dir(&self, path: &Path) -> impl Future<Output = io::Result<()>> + Send;
     /// Starts a task with disk work: on a thread of its own here, as an ordinary task in the simulator. `name` is the
     /// name of the thread.
-    fn spawn(
-        &self,
-        name: &str,
-        urgency: Urgency,
-        task: impl Future<Output = ()> + Send + 'static,
-    ) -> io::Result<()>;
+    fn spawn(&self, name: &str, urgency: Urgency, task: impl Future<Output = ()> + Send + 'static) -> io::Result<()>;
 }
 
 /// An open file, addressed by position.
@@ -191,11 +173,7 @@ pub trait DiskFile: Send + Sync + 'static {
     /// The length in bytes.
     fn len(&self) -> impl Future<Output = io::Result<u64>> + Send;
     /// Reads exactly `length` bytes from `offset`. Returns `UnexpectedEof` if the file is shorter.
-    fn read_at(
-        &self,
-        offset: u64,
-        length: usize,
-    ) -> impl Future<Output = io::Result<Vec<u8>>> + Send;
+    fn read_at(&self, offset: u64, length: usize) -> impl Future<Output = io::Result<Vec<u8>>> + Send;
     /// Reads from the page cache. Returns `None` if it would have to wait for the disk.
     fn read_cached(&self, offset: u64, length: usize) -> Option<Vec<u8>>;
     /// Writes all bytes at `offset`, and extends the file if necessary. Durable after [`DiskFile::sync_data`].
@@ -224,10 +202,7 @@ pub trait Network: Clone + Send + Sync + 'static {
         Err(io::ErrorKind::Unsupported.into())
     }
     /// Resolves a host name. For callers that must know the target before they connect.
-    fn look_up(
-        &self,
-        address: &Address,
-    ) -> impl Future<Output = io::Result<Vec<SocketAddr>>> + Send {
+    fn look_up(&self, address: &Address) -> impl Future<Output = io::Result<Vec<SocketAddr>>> + Send {
         let found = match &address.host {
             Host::Ip(ip) => Ok(vec![SocketAddr::new(*ip, address.port)]),
             Host::Name(_) => Err(io::Error::other("this network has no names")),
@@ -242,10 +217,7 @@ pub trait Network: Clone + Send + Sync + 'static {
     fn connect(&self, address: &Address) -> impl Future<Output = io::Result<Self::Stream>> + Send;
     /// The same for a connection that is reset when it is dropped, so that what has not arrived is not sent again. A
     /// network without resets closes it.
-    fn connect_abortive(
-        &self,
-        address: &Address,
-    ) -> impl Future<Output = io::Result<Self::Stream>> + Send {
+    fn connect_abortive(&self, address: &Address) -> impl Future<Output = io::Result<Self::Stream>> + Send {
         self.connect(address)
     }
 }

@@ -28,9 +28,7 @@ pub(crate) fn has_no_folder_syncs(error: &io::Error) -> bool {
 
 fn is_any_of(error: &io::Error, numbers: &[Errno]) -> bool {
     let number = error.raw_os_error();
-    numbers
-        .iter()
-        .any(|known| number == Some(known.raw_os_error()))
+    numbers.iter().any(|known| number == Some(known.raw_os_error()))
 }
 
 #[cfg(test)]

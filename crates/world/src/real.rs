@@ -88,10 +88,7 @@ impl World for RealWorld {
         let certificates = found.certs.into_iter();
         certificates.map(|it| it.as_ref().to_vec()).collect()
     }
-    async fn compute<T: Send + 'static>(
-        &self,
-        work: impl FnOnce() -> T + Send + 'static,
-    ) -> Option<T> {
+    async fn compute<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> Option<T> {
         tokio::task::spawn_blocking(work).await.ok()
     }
     fn usage(&self) -> Option<Usage> {
@@ -108,9 +105,7 @@ impl World for RealWorld {
 /// Reads the resident memory from a file that only Linux has.
 fn resident_bytes() -> Option<u64> {
     let status = std::fs::read_to_string("/proc/self/status").ok()?;
-    let line = status
-        .lines()
-        .find_map(|line| line.strip_prefix("VmRSS:"))?;
+    let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"))?;
     let kibibytes: u64 = line.trim().strip_suffix(" kB")?.parse().ok()?;
     Some(kibibytes * 1024)
 }
@@ -169,9 +164,7 @@ impl FileSystem {
     /// [`Disk::create_dir_all`] without a runtime.
     pub fn create_folder(&self, path: &Path) -> io::Result<()> {
         let parents = create_missing(path)?;
-        parents
-            .iter()
-            .try_for_each(|parent| self.sync_folder(parent))
+        parents.iter().try_for_each(|parent| self.sync_folder(parent))
     }
 
     /// [`Disk::sync_dir`] without a runtime. If the file system does not support this, it is logged once and the call
@@ -208,10 +201,7 @@ fn create_missing(path: &Path) -> io::Result<Vec<PathBuf>> {
         Some(if is_here { Path::new(".") } else { parent }.to_owned())
     });
     let parents = parents.collect();
-    DirBuilder::new()
-        .recursive(true)
-        .mode(PRIVATE)
-        .create(path)?;
+    DirBuilder::new().recursive(true).mode(PRIVATE).create(path)?;
     // From the top down, so that each directory gets the owner of the one above.
     for folder in missing.iter().rev() {
         // The owner of the parent directory may have replaced this one by a link, which must not be followed.
@@ -274,10 +264,7 @@ impl Disk for FileSystem {
             give_to_folder_owner(&file, path);
             write_in_place(&file);
         }
-        Ok(OpenFile {
-            file,
-            skips_syncs: self.skips_syncs,
-        })
+        Ok(OpenFile { file, skips_syncs: self.skips_syncs })
     }
 
     async fn is_at(&self, path: &Path, file: &OpenFile) -> io::Result<bool> {
@@ -310,15 +297,8 @@ impl Disk for FileSystem {
         when_files_are_free(|| self.sync_folder(path)).await
     }
 
-    fn spawn(
-        &self,
-        name: &str,
-        urgency: Urgency,
-        task: impl Future<Output = ()> + Send + 'static,
-    ) -> io::Result<()> {
-        let runtime = tokio::runtime::Builder::new_current_thread()
-            .enable_time()
-            .build()?;
+    fn spawn(&self, name: &str, urgency: Urgency, task: impl Future<Output = ()> + Send + 'static) -> io::Result<()> {
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build()?;
         std::thread::Builder::new()
             .name(name.to_owned())
             // Half of the default: `ulimit -d` counts unused stack too.
@@ -468,9 +448,6 @@ mod tests {
         std::fs::set_permissions(&there, PermissionsExt::from_mode(0o755)).expect("changed");
         let disk = RealWorld::new().disk().clone();
         disk.create_folder(&there.join("new/newer")).expect("made");
-        assert_eq!(
-            ["there", "there/new", "there/new/newer"].map(mode),
-            [0o755, 0o700, 0o700]
-        );
+        assert_eq!(["there", "there/new", "there/new/newer"].map(mode), [0o755, 0o700, 0o700]);
     }
 }

@@ -11,24 +11,12 @@ use crate::cli::Cli;
 
 /// The commands by task, for `--help` and `docs/commands.md`.
 pub(crate) const GROUPS: [(&str, &str); 7] = [
-    (
-        "for development and tests",
-        "up down send publish trigger with test",
-    ),
-    (
-        "for inspecting a cluster",
-        "status top health console peek trace events",
-    ),
+    ("for development and tests", "up down send publish trigger with test"),
+    ("for inspecting a cluster", "status top health console peek trace events"),
     ("for running a cluster", "node router member scale spread"),
     ("for security", "cluster-key keys policy ca"),
-    (
-        "for backup and recovery",
-        "backup restore webhooks check-store recover",
-    ),
-    (
-        "for experiments and learning",
-        "learn sandbox play fault bench run sweep compare check",
-    ),
+    ("for backup and recovery", "backup restore webhooks check-store recover"),
+    ("for experiments and learning", "learn sandbox play fault bench run sweep compare check"),
     ("for your shell", "completions"),
 ];
 
@@ -126,10 +114,7 @@ fn with_example(command: Command, path: &str, page: &str, examples: &[&str]) -> 
 
 /// Lists the commands in their groups, for `-h` without their descriptions. clap itself prints only one list.
 fn with_groups(all: Command) -> Command {
-    let (header, literal) = (
-        all.get_styles().get_header(),
-        all.get_styles().get_literal(),
-    );
+    let (header, literal) = (all.get_styles().get_header(), all.get_styles().get_literal());
     let mut long = "To begin, run `zonemq up`. The manual begins at docs/README.md.".to_owned();
     let mut short = long.clone();
     for (task, names) in GROUPS {
@@ -137,14 +122,8 @@ fn with_groups(all: Command) -> Command {
         let list = names.replace(' ', ", ");
         let _ = write!(short, "{heading}\n  {literal}{list}{literal:#}");
         long.push_str(&heading);
-        for command in names
-            .split(' ')
-            .filter_map(|name| all.find_subcommand(name))
-        {
-            let (name, about) = (
-                command.get_name(),
-                command.get_about().cloned().unwrap_or_default(),
-            );
+        for command in names.split(' ').filter_map(|name| all.find_subcommand(name)) {
+            let (name, about) = (command.get_name(), command.get_about().cloned().unwrap_or_default());
             let _ = write!(long, "\n  {literal}{name:12}{literal:#} {about}");
         }
     }
@@ -152,9 +131,7 @@ fn with_groups(all: Command) -> Command {
         "{{about-with-newline}}\n{{usage-heading}} {{usage}}\n\n{{before-help}}\
          {header}Options:{header:#}\n{{options}}\n\nFor the options of a command, run `zonemq help COMMAND`."
     );
-    all.before_help(short)
-        .before_long_help(long)
-        .help_template(template)
+    all.before_help(short).before_long_help(long).help_template(template)
 }
 
 /// Removes clap's suggestions of what cannot be undone, and adds advice for words that people expect to work.
@@ -164,20 +141,12 @@ pub(crate) fn with_safe_advice(mut error: clap::Error) -> clap::Error {
     let is_of_webhooks = usage.is_some_and(|it| it.to_string().contains(" webhooks "));
     let is_safe = |text: &str| {
         let mut words = text.split([' ', '\'']);
-        !words.any(|word| {
-            IRREVERSIBLE.split(' ').any(|it| it == word) || is_of_webhooks && word == "resume"
-        })
+        !words.any(|word| IRREVERSIBLE.split(' ').any(|it| it == word) || is_of_webhooks && word == "resume")
     };
-    for kind in [
-        ContextKind::SuggestedSubcommand,
-        ContextKind::SuggestedArg,
-        ContextKind::Suggested,
-    ] {
+    for kind in [ContextKind::SuggestedSubcommand, ContextKind::SuggestedArg, ContextKind::Suggested] {
         let safe = match error.remove(kind) {
             // The best match is the last. Without it, the others would mislead.
-            Some(ContextValue::Strings(mut names))
-                if names.last().is_some_and(|it| is_safe(it)) =>
-            {
+            Some(ContextValue::Strings(mut names)) if names.last().is_some_and(|it| is_safe(it)) => {
                 names.retain(|it| is_safe(it));
                 ContextValue::Strings(names)
             }
@@ -215,8 +184,7 @@ mod tests {
     fn visible_below(command: &Command) -> Vec<Command> {
         let is_visible = |it: &&Command| !it.is_hide_set() && it.get_name() != "help";
         let own = command.get_subcommands().filter(is_visible);
-        own.flat_map(|it| [vec![it.clone()], visible_below(it)].concat())
-            .collect()
+        own.flat_map(|it| [vec![it.clone()], visible_below(it)].concat()).collect()
     }
 
     fn commands() -> Vec<Command> {
@@ -230,10 +198,7 @@ mod tests {
         let all = Cli::command();
         let visible = all.get_subcommands().filter(|it| !it.is_hide_set());
         let mut visible: Vec<_> = visible.map(Command::get_name).collect();
-        let mut grouped: Vec<_> = GROUPS
-            .iter()
-            .flat_map(|(_, names)| names.split(' '))
-            .collect();
+        let mut grouped: Vec<_> = GROUPS.iter().flat_map(|(_, names)| names.split(' ')).collect();
         visible.sort_unstable();
         grouped.sort_unstable();
         assert_eq!(grouped, visible);

@@ -58,33 +58,22 @@ pub(crate) struct Response {
 impl Client {
     /// A client that trusts the CA in this file, or else those of this machine, if the endpoint uses TLS.
     pub(crate) fn trusting(endpoint: &str, ca: Option<&Path>) -> Result<Client, Failure> {
-        Ok(Client {
-            trust: trust(endpoint.parse().ok().as_slice(), ca)?,
-            ..Client::default()
-        })
+        Ok(Client { trust: trust(endpoint.parse().ok().as_slice(), ca)?, ..Client::default() })
     }
 
     /// The same for a node that the user has named, which gets more time than others.
     pub(crate) fn of_endpoint(endpoint: &str, ca: Option<&Path>) -> Result<Client, Failure> {
-        Ok(Client {
-            endpoint: Some(format!("{}/", endpoint.trim_end_matches('/'))),
-            ..Client::trusting(endpoint, ca)?
-        })
+        Ok(Client { endpoint: Some(format!("{}/", endpoint.trim_end_matches('/'))), ..Client::trusting(endpoint, ca)? })
     }
 
     /// Gives all nodes more time if the first request to the cluster `took` long.
     pub(crate) fn after_first_request(self, took: Duration) -> Client {
-        Client {
-            allowance: 2 * took,
-            ..self
-        }
+        Client { allowance: 2 * took, ..self }
     }
 
     fn timeout(&self, url: &str) -> Duration {
         let is_named = self.endpoint.as_ref().is_some_and(|it| url.starts_with(it));
-        self.timeout
-            .unwrap_or(if is_named { ENDPOINT_TIMEOUT } else { TIMEOUT })
-            + self.allowance
+        self.timeout.unwrap_or(if is_named { ENDPOINT_TIMEOUT } else { TIMEOUT }) + self.allowance
     }
 
     /// Signs requests with the root access key, if there is one.
@@ -93,10 +82,7 @@ impl Client {
     }
 
     pub(crate) fn with_timeout(&self, timeout: Duration) -> Client {
-        Client {
-            timeout: Some(timeout),
-            ..self.clone()
-        }
+        Client { timeout: Some(timeout), ..self.clone() }
     }
 
     /// The same client for a node that is known to respond, unless it has a timeout of its own.
@@ -112,21 +98,12 @@ impl Client {
     pub(crate) async fn status(&self, api: impl Display) -> anyhow::Result<Status> {
         let url = url(api, "/admin/status");
         // All nodes are asked, and the slowest delays the result.
-        let client = Client {
-            endpoint: None,
-            key: None,
-            ..self.clone()
-        };
+        let client = Client { endpoint: None, key: None, ..self.clone() };
         client.get(&url).await?.json()
     }
 
     /// Sends a request whose body is JSON or empty, and reads the response.
-    pub(crate) async fn send(
-        &self,
-        method: Method,
-        url: &str,
-        json: String,
-    ) -> anyhow::Result<Response> {
+    pub(crate) async fn send(&self, method: Method, url: &str, json: String) -> anyhow::Result<Response> {
         self.exchange(method, url, (json, JSON), OPERATOR).await
     }
 
@@ -138,17 +115,11 @@ impl Client {
         form: String,
     ) -> anyhow::Result<Response> {
         let body = (form, "application/x-www-form-urlencoded");
-        self.exchange(Method::POST, url, body, (service, region))
-            .await
+        self.exchange(Method::POST, url, body, (service, region)).await
     }
 
     /// Returns the response before its body has arrived. The timeout applies only to connecting.
-    pub(crate) async fn open(
-        &self,
-        method: Method,
-        url: &str,
-        json: String,
-    ) -> anyhow::Result<::http::Response<Body>> {
+    pub(crate) async fn open(&self, method: Method, url: &str, json: String) -> anyhow::Result<::http::Response<Body>> {
         let timeout = self.timeout(url);
         let http = self.builder()?.connect_timeout(timeout).build()?;
         let request = self.request(&http, method, url, (json, JSON), OPERATOR)?;
@@ -209,22 +180,14 @@ impl Client {
         (body, content_type): (String, &str),
         (service, region): (&str, &str),
     ) -> anyhow::Result<RequestBuilder> {
-        let (url, host, path) =
-            split(url).context("expected a URL such as http://127.0.0.1:9324")?;
-        let mut request = Request::builder()
-            .method(&method)
-            .uri(path)
-            .header(HOST, host);
+        let (url, host, path) = split(url).context("expected a URL such as http://127.0.0.1:9324")?;
+        let mut request = Request::builder().method(&method).uri(path).header(HOST, host);
         if !body.is_empty() {
             request = request.header(CONTENT_TYPE, content_type);
         }
         let mut request = request.body(Bytes::from(body))?;
         if let Some(key) = &self.key {
-            let signature = Signature {
-                key,
-                region,
-                service,
-            };
+            let signature = Signature { key, region, service };
             signature.add_to(&mut request, now());
         }
         // A user and a password in the URL become basic authentication, for a proxy in front of the node. A signature
@@ -237,11 +200,7 @@ impl Client {
 impl Response {
     /// The body of a successful response.
     pub(crate) fn json<T: DeserializeOwned>(&self) -> anyhow::Result<T> {
-        ensure!(
-            self.status.is_success(),
-            "the node responds with {}",
-            self.status
-        );
+        ensure!(self.status.is_success(), "the node responds with {}", self.status);
         Ok(serde_json::from_str(&self.text)?)
     }
 
@@ -253,9 +212,7 @@ impl Response {
 
 /// The client has rejected the certificate of a node.
 #[derive(Debug, thiserror::Error)]
-#[error(
-    "its TLS certificate is not trusted ({0}): check the host name, and name the CA certificate with --ca"
-)]
+#[error("its TLS certificate is not trusted ({0}): check the host name, and name the CA certificate with --ca")]
 pub(crate) struct UntrustedCertificate(rustls::CertificateError);
 
 /// The innermost cause of a failed request. The outer ones only repeat the URL, and name layers of the client.
@@ -289,9 +246,7 @@ pub(crate) fn no_response(target: &str, error: anyhow::Error) -> anyhow::Error {
 
 /// Explains why a node has refused the operator. To a node in a container, its host is another machine.
 pub(crate) fn forbidden(why: &str) -> Failure {
-    Failure::Usage(format!(
-        "{why} If the node runs in a container, you can run this command there."
-    ))
+    Failure::Usage(format!("{why} If the node runs in a container, you can run this command there."))
 }
 
 /// The plain HTTP URL of a path of a node.
@@ -304,8 +259,7 @@ fn split(text: &str) -> Option<(Url, String, String)> {
     // `Url` would repair mistakes, and take the path of `http:/health` for a host.
     let uri: Uri = text.parse().ok()?;
     uri.authority().filter(|it| !it.as_str().ends_with(':'))?;
-    uri.scheme_str()
-        .filter(|it| ["http", "https"].contains(it))?;
+    uri.scheme_str().filter(|it| ["http", "https"].contains(it))?;
     let url = Url::parse(text).ok()?;
     let host = format!("{}:{}", url.host_str()?, url.port_or_known_default()?);
     let query = url.query().map(|query| format!("?{query}"));
@@ -319,9 +273,8 @@ pub(crate) fn trust(endpoints: &[Endpoint], ca: Option<&Path>) -> Result<Trust, 
         return Ok(Trust::default());
     }
     let Some(file) = ca else {
-        return Trust::of_this_machine().map_err(|_| {
-            Failure::usage("this machine has no CA certificates: name a file with --ca")
-        });
+        return Trust::of_this_machine()
+            .map_err(|_| Failure::usage("this machine has no CA certificates: name a file with --ca"));
     };
     let shown = file.display();
     let text = text_file::read_pem(file, text_file::MAX_BYTES).map_err(|error| error.to_string());
@@ -350,14 +303,7 @@ mod tests {
 
     #[test]
     fn malformed_urls_are_rejected_instead_of_repaired() {
-        for url in [
-            "http:/a",
-            "http:///a",
-            "a:9324",
-            "ftp://a/",
-            "http://a:/",
-            "http://a:99999/",
-        ] {
+        for url in ["http:/a", "http:///a", "a:9324", "ftp://a/", "http://a:/", "http://a:99999/"] {
             assert_eq!(split(url), None, "{url}");
         }
     }

@@ -67,9 +67,7 @@ fn run() -> ExitCode {
         _ => server::threads::runtime_of_command(),
     };
     match runtime.context("cannot start threads") {
-        Ok(runtime) => runtime
-            .block_on(run_command(command))
-            .unwrap_or_else(|failure| fail(&failure)),
+        Ok(runtime) => runtime.block_on(run_command(command)).unwrap_or_else(|failure| fail(&failure)),
         Err(error) => fail(&error.into()),
     }
 }
@@ -164,16 +162,10 @@ fn fail(failure: &Failure) -> ExitCode {
 /// Handles arguments that clap rejects: prints help in full, and an error as one sentence.
 fn reject(error: &clap::Error) -> ExitCode {
     match error.kind() {
-        ErrorKind::DisplayHelp
-        | ErrorKind::DisplayVersion
-        | ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand => {
+        ErrorKind::DisplayHelp | ErrorKind::DisplayVersion | ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand => {
             // There is no other way to report this.
             let _ = error.print();
-            if error.use_stderr() {
-                Failure::USAGE.into()
-            } else {
-                ExitCode::SUCCESS
-            }
+            if error.use_stderr() { Failure::USAGE.into() } else { ExitCode::SUCCESS }
         }
         _ => {
             let message = error.to_string();
@@ -232,26 +224,14 @@ mod tests {
         for (words, message) in [
             ("zonemq upp", &["'upp'", "'up'", "`zonemq --help`"][..]),
             ("zonemq fault resum", &["'resume'"]),
-            (
-                "zonemq fault kil n1",
-                &["'kil'", "'kill'", "`zonemq fault --help`"],
-            ),
-            (
-                "zonemq up --prot 1",
-                &["'--prot'", "'--port'", "`zonemq up --help`"],
-            ),
+            ("zonemq fault kil n1", &["'kil'", "'kill'", "`zonemq fault --help`"]),
+            ("zonemq up --prot 1", &["'--prot'", "'--port'", "`zonemq up --help`"]),
             ("zonemq receive", &["`zonemq peek`"]),
             ("zonemq with --chaos reorder -- true", &["--chaos=reorder"]),
-            (
-                "zonemq fault isolate a",
-                &["zone:NAME", "`zonemq fault isolate --help`"],
-            ),
+            ("zonemq fault isolate a", &["zone:NAME", "`zonemq fault isolate --help`"]),
         ] {
             let sentence = refused(words);
-            assert!(
-                message.iter().all(|part| sentence.contains(part)),
-                "{sentence}"
-            );
+            assert!(message.iter().all(|part| sentence.contains(part)), "{sentence}");
             assert!(!sentence.contains('\n'), "{sentence}");
         }
     }
@@ -269,10 +249,7 @@ mod tests {
             ("zonemq node --queues q.toml", "--queue-groups"),
         ] {
             let unfiltered = Cli::try_parse_from(words.split(' ')).expect_err(words);
-            assert!(
-                unfiltered.to_string().contains(irreversible),
-                "{unfiltered}"
-            );
+            assert!(unfiltered.to_string().contains(irreversible), "{unfiltered}");
             assert!(!refused(words).contains(irreversible), "{words}");
         }
     }
@@ -281,20 +258,14 @@ mod tests {
     /// for others.
     fn is_known(command: &str) -> bool {
         use ErrorKind::{
-            DisplayHelp, DisplayHelpOnMissingArgumentOrSubcommand, MissingRequiredArgument,
-            ValueValidation,
+            DisplayHelp, DisplayHelpOnMissingArgumentOrSubcommand, MissingRequiredArgument, ValueValidation,
         };
-        let words = command
-            .split_whitespace()
-            .take_while(|word| *word != ">")
-            .map(|word| word.trim_matches('\''));
+        let words = command.split_whitespace().take_while(|word| *word != ">").map(|word| word.trim_matches('\''));
         let stands_for_another = |word: &str| word.len() > 1 && word == word.to_uppercase();
         match Cli::try_parse_from(words.clone()) {
             Ok(_) => true,
             Err(error) => match error.kind() {
-                DisplayHelp
-                | DisplayHelpOnMissingArgumentOrSubcommand
-                | MissingRequiredArgument => true,
+                DisplayHelp | DisplayHelpOnMissingArgumentOrSubcommand | MissingRequiredArgument => true,
                 ValueValidation => words.into_iter().any(stands_for_another),
                 _ => false,
             },
@@ -311,9 +282,7 @@ mod tests {
         for page in docs.chain([root.join("README.md")]) {
             let text = std::fs::read_to_string(&page).expect("a text");
             // What stands between backticks in a line.
-            let code = text
-                .lines()
-                .flat_map(|line| line.split('`').skip(1).step_by(2));
+            let code = text.lines().flat_map(|line| line.split('`').skip(1).step_by(2));
             for command in code.filter(|code| code.starts_with("zonemq ")) {
                 assert!(is_known(command), "{}: {command}", page.display());
                 named += 1;

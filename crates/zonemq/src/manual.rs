@@ -53,23 +53,11 @@ This page is generated from the help texts. To update it, run the unit tests of 
         };
         if arg.get_action().takes_values() {
             let values = arg.get_possible_values();
-            let values: Vec<_> = values
-                .iter()
-                .filter(|it| !it.is_hide_set())
-                .map(|it| code(it.get_name()))
-                .collect();
+            let values: Vec<_> = values.iter().filter(|it| !it.is_hide_set()).map(|it| code(it.get_name())).collect();
             if !values.is_empty() {
-                help = format!(
-                    "{}. Values: {}",
-                    help.trim_end_matches('.'),
-                    values.join(", ")
-                );
+                help = format!("{}. Values: {}", help.trim_end_matches('.'), values.join(", "));
             }
-            let defaults: Vec<_> = arg
-                .get_default_values()
-                .iter()
-                .map(|it| it.to_string_lossy())
-                .collect();
+            let defaults: Vec<_> = arg.get_default_values().iter().map(|it| it.to_string_lossy()).collect();
             if !defaults.concat().is_empty() {
                 default = code(&defaults.join(","));
             }
@@ -81,18 +69,11 @@ This page is generated from the help texts. To update it, run the unit tests of 
         let names = names.chain(arg.get_env().map(|it| it.to_string_lossy().into_owned()));
         let names: Vec<_> = names.map(|it| code(&it)).collect();
         let cells = [names.join(", "), help];
-        format!(
-            "| {} |\n",
-            cells.map(|cell| cell.replace('|', "\\|")).join(" | ")
-        )
+        format!("| {} |\n", cells.map(|cell| cell.replace('|', "\\|")).join(" | "))
     }
 
     /// `described` has the command for which each row, and each list of shared options, was first written.
-    fn describe(
-        command: &Command,
-        described: &mut BTreeMap<String, String>,
-        page: &mut String,
-    ) -> std::fmt::Result {
+    fn describe(command: &Command, described: &mut BTreeMap<String, String>, page: &mut String) -> std::fmt::Result {
         let name = command.get_bin_name().expect("the command is built");
         let about = command.get_long_about().or(command.get_about());
         let about = about.expect("a description").to_string();
@@ -151,12 +132,7 @@ This page is generated from the help texts. To update it, run the unit tests of 
         for (task, names) in GROUPS {
             write!(page, "\n## Commands {task}\n").unwrap();
             for name in names.split(' ') {
-                describe(
-                    all.find_subcommand(name).expect(name),
-                    &mut described,
-                    &mut page,
-                )
-                .unwrap();
+                describe(all.find_subcommand(name).expect(name), &mut described, &mut page).unwrap();
             }
         }
         let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/commands.md");
@@ -164,9 +140,6 @@ This page is generated from the help texts. To update it, run the unit tests of 
             std::fs::write(&file, &page).expect("the page is writable");
         }
         let is_current = std::fs::read_to_string(file).is_ok_and(|text| text == page);
-        assert!(
-            is_current,
-            "docs/commands.md is outdated: run this test with REWRITE=1"
-        );
+        assert!(is_current, "docs/commands.md is outdated: run this test with REWRITE=1");
     }
 }

@@ -39,10 +39,7 @@ impl ProcessCopy {
                 // streams is the original's to write.
                 unsafe { libc::_exit(code) }
             }
-            id => Ok(ProcessCopy {
-                id,
-                reader: BufReader::new(reader),
-            }),
+            id => Ok(ProcessCopy { id, reader: BufReader::new(reader) }),
         }
     }
 

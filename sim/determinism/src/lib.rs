@@ -36,9 +36,7 @@ static STATE: Mutex<u64> = Mutex::new(0);
 /// From now on, all randomness of this process comes from `seed`, and time stands still at `now`
 /// after 1970 until [`advance`] is called.
 pub fn begin(seed: u64, now: Duration) {
-    *STATE
-        .lock()
-        .unwrap_or_else(std::sync::PoisonError::into_inner) = seed;
+    *STATE.lock().unwrap_or_else(std::sync::PoisonError::into_inner) = seed;
     advance(now);
     IS_SIMULATED.store(true, Ordering::SeqCst);
 }
@@ -52,9 +50,7 @@ pub fn advance(now: Duration) {
 /// Fills the bytes with the next random numbers of the seed, by SplitMix64.
 #[cfg(any(target_os = "linux", target_os = "wasi"))]
 fn fill(bytes: &mut [u8]) {
-    let mut state = STATE
-        .lock()
-        .unwrap_or_else(std::sync::PoisonError::into_inner);
+    let mut state = STATE.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
     for chunk in bytes.chunks_mut(8) {
         *state = state.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let mut mixed = *state;

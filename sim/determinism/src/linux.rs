@@ -8,10 +8,7 @@ use crate::{IS_SIMULATED, NOW_NANOS, fill};
 
 /// Time of the real world since some fixed moment, for measuring the simulator itself.
 pub fn wall_elapsed() -> Duration {
-    let mut time = libc::timespec {
-        tv_sec: 0,
-        tv_nsec: 0,
-    };
+    let mut time = libc::timespec { tv_sec: 0, tv_nsec: 0 };
     // SAFETY: `time` outlives the call, and the system fills it.
     unsafe { system_clock(libc::CLOCK_MONOTONIC, &raw mut time) };
     let seconds = u64::try_from(time.tv_sec).unwrap_or(0);
@@ -54,11 +51,7 @@ pub unsafe extern "C" fn getrandom(buffer: *mut c_void, length: usize, flags: c_
 #[inline(never)]
 pub unsafe extern "C" fn getentropy(buffer: *mut c_void, length: usize) -> c_int {
     // SAFETY: the caller vouches for the buffer.
-    if length <= 256 && unsafe { getrandom(buffer, length, 0) } >= 0 {
-        0
-    } else {
-        -1
-    }
+    if length <= 256 && unsafe { getrandom(buffer, length, 0) } >= 0 { 0 } else { -1 }
 }
 
 /// `clock_gettime(2)`.

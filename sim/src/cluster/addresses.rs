@@ -22,10 +22,7 @@ struct Addresses {
 
 impl Default for AddressBook {
     fn default() -> AddressBook {
-        AddressBook(Arc::new(Mutex::new(Addresses {
-            peer_port: FIRST_PEER_PORT,
-            joined: BTreeMap::new(),
-        })))
+        AddressBook(Arc::new(Mutex::new(Addresses { peer_port: FIRST_PEER_PORT, joined: BTreeMap::new() })))
     }
 }
 
@@ -50,9 +47,7 @@ impl AddressBook {
         config.peers.set_port(addresses.peer_port);
         if addresses.peer_port != FIRST_PEER_PORT {
             let joined = &addresses.joined;
-            config
-                .members
-                .retain(|known| !joined.contains_key(&known.id));
+            config.members.retain(|known| !joined.contains_key(&known.id));
             config.members.extend(joined.values().cloned());
         }
         for member in &mut config.members {

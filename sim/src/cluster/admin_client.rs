@@ -17,11 +17,7 @@ use crate::cluster::signatures::cluster_key;
 use crate::world::{self, EPOCH, SimNetwork};
 
 /// The body of the response. A refusal is the error [`zonemq_operator::Refused`].
-pub(crate) async fn send(
-    network: &SimNetwork,
-    node: SocketAddr,
-    request: &AdminRequest,
-) -> anyhow::Result<String> {
+pub(crate) async fn send(network: &SimNetwork, node: SocketAddr, request: &AdminRequest) -> anyhow::Result<String> {
     let response = exchange(network, node, request, Version::HTTP_11).await?;
     Ok(answer_in(&response)?)
 }
@@ -32,15 +28,8 @@ pub(crate) fn as_answer(sent: anyhow::Result<String>) -> anyhow::Result<Answer> 
 }
 
 /// The bytes of a backup, as far as they arrive.
-pub(crate) async fn download_backup(
-    network: &SimNetwork,
-    node: SocketAddr,
-) -> anyhow::Result<Vec<u8>> {
-    let request = AdminRequest {
-        method: Method::POST,
-        path: BACKUP_PATH.to_owned(),
-        json: None,
-    };
+pub(crate) async fn download_backup(network: &SimNetwork, node: SocketAddr) -> anyhow::Result<Vec<u8>> {
+    let request = AdminRequest { method: Method::POST, path: BACKUP_PATH.to_owned(), json: None };
     // With this version of HTTP, only the file itself shows whether it is complete.
     let response = exchange(network, node, &request, Version::HTTP_10).await?;
     if !response.status().is_success() {
@@ -69,11 +58,7 @@ async fn exchange(
         .header(CONNECTION, "close")
         .body(Bytes::from(request.body()))?;
     let key = cluster_key().root_key();
-    let signature = Signature {
-        key: &key,
-        region: "cluster",
-        service: "zonemq",
-    };
+    let signature = Signature { key: &key, region: "cluster", service: "zonemq" };
     let now = UnixSeconds((EPOCH + world::elapsed()).as_secs());
     signature.add_to(&mut request, now);
     let stream = network.connect(&node.into()).await?;

@@ -58,17 +58,11 @@ impl Cluster {
         };
         let source = Arc::new(Mutex::new(Some(copy.source)));
         for host in &hosts {
-            let configure =
-                |hosts| node_config(host, hosts, self.layout, self.credentials.as_ref());
-            let mut config = NodeConfig {
-                bootstrap: false,
-                ..configure(&hosts)
-            };
+            let configure = |hosts| node_config(host, hosts, self.layout, self.credentials.as_ref());
+            let mut config = NodeConfig { bootstrap: false, ..configure(&hosts) };
             if copy.names_original {
                 let original = configure(&self.hosts).members.into_iter();
-                config
-                    .members
-                    .extend(original.filter(|it| !copy.nodes.contains(&it.id)));
+                config.members.extend(original.filter(|it| !copy.nodes.contains(&it.id)));
             }
             let software = Software {
                 world: host.world.clone(),
@@ -78,11 +72,7 @@ impl Cluster {
                 joining: None,
                 handle: host.handle.clone(),
             };
-            let source = if host.id == restored {
-                source.clone()
-            } else {
-                Arc::default()
-            };
+            let source = if host.id == restored { source.clone() } else { Arc::default() };
             self.sim.host(host.name.as_str(), move || {
                 let (software, source) = (software.clone(), source.lock().take());
                 async move {
@@ -107,20 +97,11 @@ async fn restore(source: Source, world: &SimWorld, config: &NodeConfig) -> anyho
         }
         Source::File(bytes) => {
             disk.create_dir_all("/backup".as_ref()).await?;
-            let file = disk
-                .open("/backup/file".as_ref(), OpenMode::CreateNew)
-                .await?;
+            let file = disk.open("/backup/file".as_ref(), OpenMode::CreateNew).await?;
             file.write_at(0, &bytes).await?;
             let checked = Restore::check(file, Progress::default()).await?;
             checked.key_among(&config.cluster_keys)?;
-            checked
-                .write(
-                    world,
-                    &config.data,
-                    config.segment_bytes,
-                    Progress::default(),
-                )
-                .await?;
+            checked.write(world, &config.data, config.segment_bytes, Progress::default()).await?;
         }
     }
     Ok(())

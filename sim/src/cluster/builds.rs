@@ -20,10 +20,7 @@ pub(crate) struct Installed {
 
 impl Installed {
     fn new(RulesVersion(knows): RulesVersion) -> Installed {
-        Installed {
-            knows: Arc::new(knows.into()),
-            most: Arc::new(knows.into()),
-        }
+        Installed { knows: Arc::new(knows.into()), most: Arc::new(knows.into()) }
     }
 
     /// Installs a build on a new machine.
@@ -66,9 +63,9 @@ impl Builds {
     /// The builds that a scenario asks for.
     pub(crate) fn of(run: RunLength, seed: u64) -> Builds {
         match run.upgrade_from {
-            Some(old) => Builds::Upgraded(
-                RulesVersion(old.get()).clamp(RulesVersion::OLDEST_SERVED, RulesVersion::NEWEST),
-            ),
+            Some(old) => {
+                Builds::Upgraded(RulesVersion(old.get()).clamp(RulesVersion::OLDEST_SERVED, RulesVersion::NEWEST))
+            }
             None if run.surprises => Builds::draw(seed),
             None => Builds::Newest,
         }
@@ -93,9 +90,7 @@ impl Builds {
             Builds::Mixed(old, _) => (old, "a restart may upgrade or downgrade a node"),
             Builds::Upgraded(old) => (old, "a restart upgrades a node"),
         };
-        Some(format!(
-            "The nodes begin with an older release (rules version {old}), and {then}."
-        ))
+        Some(format!("The nodes begin with an older release (rules version {old}), and {then}."))
     }
 
     /// The first build of a host.
@@ -111,17 +106,9 @@ impl Builds {
         let Builds::Mixed(old, random) = self else {
             return installed.upgrade();
         };
-        let share = if installed.knows() == RulesVersion::NEWEST {
-            0.2
-        } else {
-            0.7
-        };
+        let share = if installed.knows() == RulesVersion::NEWEST { 0.2 } else { 0.7 };
         if random.draw(|rng| rng.random_bool(share)) {
-            installed.replace(if installed.knows() == RulesVersion::NEWEST {
-                *old
-            } else {
-                RulesVersion::NEWEST
-            });
+            installed.replace(if installed.knows() == RulesVersion::NEWEST { *old } else { RulesVersion::NEWEST });
         }
     }
 }

@@ -44,20 +44,8 @@ pub(crate) struct Joining {
 }
 
 impl Joining {
-    pub(crate) fn new(
-        zone: String,
-        api: SocketAddr,
-        nodes: Vec<SocketAddr>,
-        request: JoinRequest,
-    ) -> Joining {
-        Joining {
-            zone,
-            api,
-            nodes,
-            request,
-            is_leaving: watch::Sender::new(false),
-            joined: Arc::default(),
-        }
+    pub(crate) fn new(zone: String, api: SocketAddr, nodes: Vec<SocketAddr>, request: JoinRequest) -> Joining {
+        Joining { zone, api, nodes, request, is_leaving: watch::Sender::new(false), joined: Arc::default() }
     }
 
     /// Requests its removal.
@@ -110,15 +98,13 @@ impl Joining {
     /// Sends the operator's requests to the cluster.
     pub(crate) async fn operate(&self, world: &SimWorld) {
         if let JoinRequest::Replace(old) = self.request {
-            self.repeat_request(world, &MemberChange::Replace { node: old })
-                .await;
+            self.repeat_request(world, &MemberChange::Replace { node: old }).await;
         }
         let mut is_leaving = self.is_leaving.subscribe();
         // The sender lives as long as this object.
         let _ = is_leaving.wait_for(|it| *it).await;
         if let Some(own) = self.id() {
-            self.repeat_request(world, &MemberChange::Remove { node: own })
-                .await;
+            self.repeat_request(world, &MemberChange::Remove { node: own }).await;
         }
     }
 
@@ -136,10 +122,7 @@ impl Joining {
     }
 
     fn any_node(&self, world: &SimWorld) -> AnyNode {
-        AnyNode {
-            network: world.network().clone(),
-            nodes: self.nodes.iter().copied().chain([self.api]).collect(),
-        }
+        AnyNode { network: world.network().clone(), nodes: self.nodes.iter().copied().chain([self.api]).collect() }
     }
 }
 

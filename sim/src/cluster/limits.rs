@@ -14,16 +14,8 @@ const SMALL: [(Limit, &str, RangeInclusive<usize>); 5] = [
     (Limit::RequestsInAnEntry, "requests in an entry", 1..=4),
     (Limit::MaintenanceSteps, "steps of upkeep", 5..=50),
     (Limit::MessagesInFlight, "messages in flight", 10..=40),
-    (
-        Limit::DeadLettersInAReceive,
-        "dead letters in a receive",
-        1..=4,
-    ),
-    (
-        Limit::SecondsBetweenDiskTimes,
-        "seconds between disk times",
-        1..=3,
-    ),
+    (Limit::DeadLettersInAReceive, "dead letters in a receive", 1..=4),
+    (Limit::SecondsBetweenDiskTimes, "seconds between disk times", 1..=3),
 ];
 /// From one item to a few.
 const SMALL_DELIVERY_BYTES: RangeInclusive<usize> = 1..=4_000;
@@ -39,22 +31,14 @@ const OPEN_MESSAGES: RangeInclusive<usize> = 0..=3;
 const SMALL_SEGMENT_BYTES: u64 = 16 << 10;
 
 /// Sets the limits of all nodes in a run. Returns descriptions of those that the seed has made small.
-pub(crate) fn set(
-    scenario: &Scenario,
-    seed: u64,
-    store: &mut Store,
-    has_channels: bool,
-) -> Vec<String> {
+pub(crate) fn set(scenario: &Scenario, seed: u64, store: &mut Store, has_channels: bool) -> Vec<String> {
     let (mut limits, mut words) = (BTreeMap::new(), Vec::new());
     let random = SimRandom::new(seed, "limits");
     // Half of the runs have the usual ones.
     if scenario.run.surprises && !random.draw(|rng| rng.random_bool(0.5)) {
         (limits, words) = draw(&random, store, has_channels);
     }
-    let timeout = scenario
-        .raft
-        .election_timeout_millis
-        .and_then(|millis| usize::try_from(millis).ok());
+    let timeout = scenario.raft.election_timeout_millis.and_then(|millis| usize::try_from(millis).ok());
     limits.extend(timeout.map(|millis| (Limit::ElectionTimeoutMillis, millis)));
     // Simulated queues are short, and would never pack a message. Clients cannot notice this limit.
     let open = SimRandom::new(seed, "open messages").draw(|rng| rng.random_range(OPEN_MESSAGES));
@@ -70,15 +54,10 @@ pub(crate) fn set(
     words
 }
 
-fn draw(
-    random: &SimRandom,
-    store: &mut Store,
-    has_channels: bool,
-) -> (BTreeMap<Limit, usize>, Vec<String>) {
+fn draw(random: &SimRandom, store: &mut Store, has_channels: bool) -> (BTreeMap<Limit, usize>, Vec<String>) {
     let (mut small, mut words) = (BTreeMap::new(), Vec::new());
     for (limit, name, range) in SMALL {
-        if let Some(most) = random.draw(|rng| rng.random_bool(0.5).then(|| rng.random_range(range)))
-        {
+        if let Some(most) = random.draw(|rng| rng.random_bool(0.5).then(|| rng.random_range(range))) {
             small.insert(limit, most);
             words.push(format!("{most} {name}"));
         }

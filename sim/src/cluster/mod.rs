@@ -134,11 +134,7 @@ impl Cluster {
         }
         let clients = (0..client_hosts).map(|number| {
             let name = format!("clients-{number}");
-            ClientHost {
-                ip: sim.lookup(name.as_str()),
-                zone: zone_name(number % u64::from(size.zones)),
-                name,
-            }
+            ClientHost { ip: sim.lookup(name.as_str()), zone: zone_name(number % u64::from(size.zones)), name }
         });
         let clients = clients.collect();
         let credentials = signatures::draw(seed);
@@ -217,10 +213,7 @@ impl Cluster {
 
     /// With those of the routers.
     pub(crate) fn client_ips(&self) -> impl Iterator<Item = IpAddr> {
-        self.clients
-            .iter()
-            .map(|client| client.ip)
-            .chain(self.router_ips())
+        self.clients.iter().map(|client| client.ip).chain(self.router_ips())
     }
 
     /// The zone of the host of a node, of clients or of a router.
@@ -285,8 +278,7 @@ impl Cluster {
         }
         let peer_port = SocketAddr::new(host.ip, self.addresses.peer_port());
         self.fabric.set_closed(peer_port, true);
-        host.handle
-            .with(|state| *state = NodeHandleState::default());
+        host.handle.with(|state| *state = NodeHandleState::default());
         self.sim.crash(host.name.as_str());
         if let Crash::Power(loss) = crash {
             host.world.disk().lose_power(loss);
@@ -354,9 +346,7 @@ impl Cluster {
     /// The same for any group.
     pub(crate) fn leader_of(&self, group: GroupId) -> Option<HostIndex> {
         let led_term = |index| self.replica(index, group)?.led_term();
-        let led = self
-            .indexes()
-            .filter_map(|index| Some((led_term(index)?, index)));
+        let led = self.indexes().filter_map(|index| Some((led_term(index)?, index)));
         led.max().map(|(_, index)| index)
     }
 
@@ -373,9 +363,7 @@ impl Cluster {
 
     /// The same for any group.
     pub(crate) fn voters_of(&self, group: GroupId) -> BTreeSet<u64> {
-        let groups = self
-            .indexes()
-            .filter_map(|index| self.replica(index, group));
+        let groups = self.indexes().filter_map(|index| self.replica(index, group));
         let best = groups.max_by_key(|group| group.status().last_log_index);
         best.map_or_else(BTreeSet::new, |group| group.members().all_voters())
     }
@@ -398,11 +386,8 @@ impl Cluster {
     /// The current nodes for resolving targets of faults.
     pub(crate) fn members(&self) -> Members {
         let hosts = self.hosts.iter().filter(|host| host.id != 0);
-        let nodes = hosts.map(|host| zonemq_scenario::Member {
-            id: host.id,
-            zone: host.zone.clone(),
-            runs: host.is_up,
-        });
+        let nodes =
+            hosts.map(|host| zonemq_scenario::Member { id: host.id, zone: host.zone.clone(), runs: host.is_up });
         Members {
             nodes: nodes.collect(),
             leader: self.leader().map(|index| self.host(index).id),
@@ -413,9 +398,7 @@ impl Cluster {
 
     /// The hosts of these nodes.
     pub(crate) fn hosts_of(&self, ids: &[u64]) -> Vec<HostIndex> {
-        self.indexes()
-            .filter(|index| ids.contains(&self.host(*index).id))
-            .collect()
+        self.indexes().filter(|index| ids.contains(&self.host(*index).id)).collect()
     }
 
     /// Describes the position of each node.
@@ -448,9 +431,9 @@ impl Cluster {
             return false;
         };
         self.indexes().all(|index| {
-            let settled = self.status(index).is_some_and(|status| {
-                status.leader == leader.leader && status.applied_index == leader.last_log_index
-            });
+            let settled = self
+                .status(index)
+                .is_some_and(|status| status.leader == leader.leader && status.applied_index == leader.last_log_index);
             settled || excused.contains(&index)
         })
     }

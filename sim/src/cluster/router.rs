@@ -28,9 +28,7 @@ impl Cluster {
         clients: ClientAddress,
         zone: Option<String>,
     ) -> SocketAddr {
-        let name = zone
-            .as_ref()
-            .map_or_else(|| "router".to_owned(), |it| format!("router-{it}"));
+        let name = zone.as_ref().map_or_else(|| "router".to_owned(), |it| format!("router-{it}"));
         let address = SocketAddr::new(self.sim.lookup(name.as_str()), API_PORT);
         let world = SimWorld::new(self.seed, &name, address.ip(), &self.fabric, &self.coverage);
         self.sim.host(name, move || {
@@ -52,11 +50,7 @@ impl Cluster {
                 std::future::pending().await
             }
         });
-        self.routers.push(Router {
-            address,
-            clients,
-            zone,
-        });
+        self.routers.push(Router { address, clients, zone });
         address
     }
 

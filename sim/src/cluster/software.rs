@@ -8,9 +8,9 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 use zonemq_node::{
-    Authentication, Authorities, BodyEncryption, Build, ClientTls, ClockCommand, Cooldown,
-    FolderMark, LinkKey, Marking, Member, MemoryBudget, Node, NodeConfig, NodeFailure, PlainHttp,
-    Progress, RulesVersion, StartError, TopicSignatures,
+    Authentication, Authorities, BodyEncryption, Build, ClientTls, ClockCommand, Cooldown, FolderMark, LinkKey,
+    Marking, Member, MemoryBudget, Node, NodeConfig, NodeFailure, PlainHttp, Progress, RulesVersion, StartError,
+    TopicSignatures,
 };
 use zonemq_raft::{Group, GroupError};
 use zonemq_scenario::Store;
@@ -82,14 +82,7 @@ pub(crate) struct Software {
 impl Software {
     /// Starts the node. This future never completes: the simulator must also stop tasks that are left.
     pub(crate) async fn run(self) -> turmoil::Result {
-        let Software {
-            world,
-            mut config,
-            build,
-            addresses,
-            joining,
-            handle,
-        } = self;
+        let Software { world, mut config, build, addresses, joining, handle } = self;
         config.build.knows = build.knows();
         let Some(joining) = joining else {
             addresses.apply(&mut config);
@@ -102,10 +95,7 @@ impl Software {
             addresses.add(own);
         }
         addresses.apply(&mut config);
-        let (running, ()) = tokio::join!(
-            run_node(world.clone(), config, handle),
-            joining.operate(&world)
-        );
+        let (running, ()) = tokio::join!(run_node(world.clone(), config, handle), joining.operate(&world));
         running
     }
 }
@@ -144,10 +134,7 @@ async fn run_node(world: SimWorld, mut config: NodeConfig, handle: NodeHandle) -
                 },
             }
         }
-        Err(error) => End {
-            cause: cause_of(&error, disk.reads_fail()),
-            reason: format!("does not start: {error}"),
-        },
+        Err(error) => End { cause: cause_of(&error, disk.reads_fail()), reason: format!("does not start: {error}") },
     };
     tracing::warn!(?end, "the node gives up");
     handle.with(|state| state.end = Some(end));
@@ -237,21 +224,14 @@ pub(crate) fn node_config(
     NodeConfig {
         recorder: host.recorder.clone(),
         segment_bytes: store.segment_bytes,
-        marking: if sync_end_mark {
-            Marking::EachWrite
-        } else {
-            Marking::Background
-        },
+        marking: if sync_end_mark { Marking::EachWrite } else { Marking::Background },
         // With queue groups, each node has connections to all others.
         open_files: open_files.unwrap_or(if queue_groups > 0 { 512 } else { 128 }),
         memory_budget: memory_budget(store, host),
         scrub_pause: Duration::from_millis(store.scrub_pause_millis),
         progress: Progress::default(),
         compare_every: 100,
-        build: Build {
-            release: "simulated".to_owned(),
-            knows: RulesVersion::NEWEST,
-        },
+        build: Build { release: "simulated".to_owned(), knows: RulesVersion::NEWEST },
         raise_rules_after: Some(Duration::from_secs(3)),
         snapshot_log_bytes: store.snapshot_log_bytes,
         cluster: "simulated".to_owned(),

@@ -62,18 +62,14 @@ impl Injector {
         };
         let is_zone = target.is_zone();
         let mut inside: Vec<IpAddr> = hosts.iter().map(|i| cluster.host(*i).ip).collect();
-        let mut nodes: Vec<IpAddr> = cluster
-            .node_ips()
-            .filter(|ip| !inside.contains(ip))
-            .collect();
+        let mut nodes: Vec<IpAddr> = cluster.node_ips().filter(|ip| !inside.contains(ip)).collect();
         let mut clients: Vec<IpAddr> = cluster.client_ips().collect();
         let routers: Vec<IpAddr> = cluster.router_ips().collect();
         if is_zone && routers.is_empty() && matches!(kind, Kind::Isolate | Kind::IsolateFromAll) {
             // Clients in the zone remain connected to it. All others are outside.
             let zone = &cluster.host(hosts[0]).zone;
-            let (here, there): (Vec<IpAddr>, Vec<IpAddr>) = clients
-                .iter()
-                .partition(|ip| cluster.zone_of(**ip) == Some(zone));
+            let (here, there): (Vec<IpAddr>, Vec<IpAddr>) =
+                clients.iter().partition(|ip| cluster.zone_of(**ip) == Some(zone));
             inside.extend(here);
             nodes.extend(&there);
             clients = there;
@@ -85,10 +81,7 @@ impl Injector {
         let held = LinkRule::passing(Passage::Held);
         let swallowed = LinkRule::passing(Passage::Swallowed);
         let both = |a: &[IpAddr], b: &[IpAddr], rule: LinkRule| {
-            vec![
-                (a.to_vec(), b.to_vec(), rule),
-                (b.to_vec(), a.to_vec(), rule),
-            ]
+            vec![(a.to_vec(), b.to_vec(), rule), (b.to_vec(), a.to_vec(), rule)]
         };
         match kind {
             Kind::Isolate => both(&inside, &nodes, cut),
@@ -119,11 +112,7 @@ impl Injector {
             Some(cut) => cut == Cut::Drop,
             None => self.random.draw(|rng| rng.random_bool(0.25)),
         };
-        LinkRule::passing(if is_lost {
-            Passage::Swallowed
-        } else {
-            Passage::Held
-        })
+        LinkRule::passing(if is_lost { Passage::Swallowed } else { Passage::Held })
     }
 
     /// The same kinds of faults for individual links.
@@ -138,9 +127,7 @@ impl Injector {
             hosts.map(|index| cluster.host(index).ip).collect()
         };
         let links = fault.target.resolve(members).unwrap_or_default();
-        let ruled = links
-            .into_iter()
-            .map(|(from, to)| (ips(from), ips(to), rule));
+        let ruled = links.into_iter().map(|(from, to)| (ips(from), ips(to), rule));
         ruled.collect()
     }
 }
@@ -153,17 +140,14 @@ pub(super) fn why_no_effect(
     links: &[LinkFault],
 ) -> Option<&'static str> {
     let connects = |(from, to, _): &LinkFault| from.iter().any(|it| to.iter().any(|to| to != it));
-    let is_of_links = kind.applies_to_links()
-        || kind == Kind::Ring
-        || (!links.is_empty() && kind != Kind::SlowNode);
+    let is_of_links = kind.applies_to_links() || kind == Kind::Ring || (!links.is_empty() && kind != Kind::SlowNode);
     let are_down = || hosts.iter().all(|it| !cluster.host(*it).is_up);
     if lasts.is_zero() && kind.needs_duration() {
         Some(NO_DURATION)
     } else if is_of_links && !links.iter().any(connects) {
         Some("there is no such link")
     } else {
-        (matches!(kind, Kind::Kill | Kind::Pause) && are_down())
-            .then_some("its target is not running")
+        (matches!(kind, Kind::Kill | Kind::Pause) && are_down()).then_some("its target is not running")
     }
 }
 
@@ -183,27 +167,11 @@ fn healthy_link(network: &Network, cluster: &Cluster, from: IpAddr, to: IpAddr) 
 pub(super) fn quality(kind: Kind, amount: f64) -> LinkRule {
     let good = LinkRule::default();
     match kind {
-        Kind::Delay => LinkRule {
-            latency_millis: whole(amount),
-            ..good
-        },
-        Kind::SlowNode => LinkRule {
-            latency_millis: whole(amount / 2.0),
-            jitter_millis: whole(amount / 2.0),
-            ..good
-        },
-        Kind::Jitter => LinkRule {
-            jitter_millis: whole(amount),
-            ..good
-        },
-        Kind::Loss => LinkRule {
-            loss: amount.clamp(0.0, 1.0),
-            ..good
-        },
-        Kind::SlowLink => LinkRule {
-            bytes_per_second: Some(whole(amount).max(1)),
-            ..good
-        },
+        Kind::Delay => LinkRule { latency_millis: whole(amount), ..good },
+        Kind::SlowNode => LinkRule { latency_millis: whole(amount / 2.0), jitter_millis: whole(amount / 2.0), ..good },
+        Kind::Jitter => LinkRule { jitter_millis: whole(amount), ..good },
+        Kind::Loss => LinkRule { loss: amount.clamp(0.0, 1.0), ..good },
+        Kind::SlowLink => LinkRule { bytes_per_second: Some(whole(amount).max(1)), ..good },
         _ => good,
     }
 }
@@ -223,43 +191,18 @@ fn between_groups(partitions: &[Vec<Vec<IpAddr>>], cut: LinkRule) -> Vec<LinkFau
 pub(super) fn disk_faults(kind: Kind, amount: f64) -> DiskFaults {
     let healthy = DiskFaults::default();
     match kind {
-        Kind::Pause => DiskFaults {
-            is_stalled: true,
-            ..healthy
-        },
-        Kind::SlowNode | Kind::SlowDisk => DiskFaults {
-            delay: millis(amount),
-            ..healthy
-        },
-        Kind::ThrottledDisk => DiskFaults {
-            bytes_per_second: NonZero::new(whole(amount)),
-            ..healthy
-        },
-        Kind::SyncError => DiskFaults {
-            syncs_fail: true,
-            ..healthy
-        },
-        Kind::WriteError => DiskFaults {
-            writes_fail: true,
-            ..healthy
-        },
-        Kind::ReadError => DiskFaults {
-            reads_fail: true,
-            ..healthy
-        },
-        Kind::DiskFull => DiskFaults {
-            is_full: true,
-            ..healthy
-        },
+        Kind::Pause => DiskFaults { is_stalled: true, ..healthy },
+        Kind::SlowNode | Kind::SlowDisk => DiskFaults { delay: millis(amount), ..healthy },
+        Kind::ThrottledDisk => DiskFaults { bytes_per_second: NonZero::new(whole(amount)), ..healthy },
+        Kind::SyncError => DiskFaults { syncs_fail: true, ..healthy },
+        Kind::WriteError => DiskFaults { writes_fail: true, ..healthy },
+        Kind::ReadError => DiskFaults { reads_fail: true, ..healthy },
+        Kind::DiskFull => DiskFaults { is_full: true, ..healthy },
         _ => healthy,
     }
 }
 
-#[expect(
-    clippy::cast_possible_truncation,
-    clippy::cast_sign_loss,
-    reason = "some millions, and not below nothing"
-)]
+#[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "some millions, and not below nothing")]
 pub(super) fn whole(amount: f64) -> u64 {
     amount.max(0.0) as u64
 }

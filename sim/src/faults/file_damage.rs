@@ -47,19 +47,13 @@ struct Stopping {
 
 impl FileDamages {
     pub(super) fn new(plan: &[Planned]) -> FileDamages {
-        FileDamages {
-            is_planned: plan.iter().any(|it| it.fault.kind.damages_a_file()),
-            ..FileDamages::default()
-        }
+        FileDamages { is_planned: plan.iter().any(|it| it.fault.kind.damages_a_file()), ..FileDamages::default() }
     }
 
     /// The start of the window before a crash that happens now.
     fn window_start(&self, cluster: &Cluster, host: HostIndex) -> Duration {
         let now = cluster.now();
-        let impaired = self
-            .impaired
-            .get(&host)
-            .filter(|it| now < it.end + CATCH_UP);
+        let impaired = self.impaired.get(&host).filter(|it| now < it.end + CATCH_UP);
         // The sync of the mark may have to wait for the previous one.
         let window = WINDOW + 2 * cluster.host(host).world.disk().extra_sync_time();
         impaired.map_or(now, |it| it.start).saturating_sub(window)
@@ -79,20 +73,13 @@ impl Injector {
             cluster.host(host).world.disk().replace();
             self.destroyed.insert(host);
             let name = &cluster.host(host).name;
-            self.note(
-                cluster.now(),
-                format!("the operator empties the disk of {name}"),
-            );
+            self.note(cluster.now(), format!("the operator empties the disk of {name}"));
         }
         is_justified
     }
 
     /// One of these hosts whose damage the cluster must survive.
-    pub(super) fn host_to_damage(
-        &self,
-        cluster: &Cluster,
-        mut hosts: Vec<HostIndex>,
-    ) -> Option<HostIndex> {
+    pub(super) fn host_to_damage(&self, cluster: &Cluster, mut hosts: Vec<HostIndex>) -> Option<HostIndex> {
         if self.active.iter().any(|it| it.kind.damages_a_file()) {
             return None;
         }
@@ -127,11 +114,7 @@ impl Injector {
             }
         };
         active.down = vec![host];
-        self.file_damages.stopping = Some(Stopping {
-            host,
-            kind: active.kind,
-            power_cut_at,
-        });
+        self.file_damages.stopping = Some(Stopping { host, kind: active.kind, power_cut_at });
     }
 
     /// To be called in each step.
@@ -142,8 +125,7 @@ impl Injector {
         let now = cluster.now();
         for host in cluster.indexes() {
             cluster.host(host).world.disk().record_confirmed_writes();
-            let impairs =
-                |it: &Active| it.hosts.contains(&host) && it.disk != DiskFaults::default();
+            let impairs = |it: &Active| it.hosts.contains(&host) && it.disk != DiskFaults::default();
             if cluster.group(host).is_none() || self.active.iter().any(impairs) {
                 let period = self.file_damages.impaired.entry(host).or_insert(now..now);
                 if period.end + CATCH_UP <= now {
@@ -152,9 +134,8 @@ impl Injector {
                 period.end = now;
             }
         }
-        let is_due = |it: Stopping| {
-            it.power_cut_at <= now || cluster.has_shut_down(it.host) || !cluster.host(it.host).is_up
-        };
+        let is_due =
+            |it: Stopping| it.power_cut_at <= now || cluster.has_shut_down(it.host) || !cluster.host(it.host).is_up;
         if self.file_damages.stopping.is_some_and(is_due) {
             self.finish_damage(cluster);
         }
@@ -187,9 +168,7 @@ impl Injector {
         if damage.is_some() {
             self.file_damages.damaged = Some(host);
         }
-        let damage = damage
-            .as_deref()
-            .unwrap_or("no data is old enough to be damaged");
+        let damage = damage.as_deref().unwrap_or("no data is old enough to be damaged");
         let name = &cluster.host(host).name;
         self.note(cluster.now(), format!("after {stop} of {name}, {damage}"));
     }

@@ -145,9 +145,7 @@ impl Injector {
         self.repeat_restarts(cluster, now);
         self.continue_damage(cluster);
         self.kill_leader_in_joint(cluster);
-        let (over, active) = std::mem::take(&mut self.active)
-            .into_iter()
-            .partition(|active| active.until <= now);
+        let (over, active) = std::mem::take(&mut self.active).into_iter().partition(|active| active.until <= now);
         self.active = active;
         let over: Vec<Active> = over;
         for fault in over {
@@ -158,8 +156,7 @@ impl Injector {
 
     /// Restarts nodes like a supervisor.
     pub(super) fn start_later(&mut self, cluster: &Cluster, index: HostIndex) {
-        self.restarts
-            .insert(index, cluster.now() + SUPERVISOR_PAUSE);
+        self.restarts.insert(index, cluster.now() + SUPERVISOR_PAUSE);
     }
 
     pub(crate) fn note(&mut self, at: Duration, what: String) {
@@ -176,9 +173,7 @@ impl Injector {
         if end.cause == Cause::Removed {
             cluster.coverage.add("node: removed", 1);
             if !self.leaving.contains(&index) {
-                self.violations.push(format!(
-                    "members: {name} was removed from the cluster, and nobody wanted that"
-                ));
+                self.violations.push(format!("members: {name} was removed from the cluster, and nobody wanted that"));
             }
             self.dead.insert(index);
             return;
@@ -186,9 +181,8 @@ impl Injector {
         if end.cause == Cause::UnsupportedRules {
             let build = &cluster.host(index).build;
             if !build.is_downgraded() {
-                self.violations.push(format!(
-                    "upgrade: {name} was left behind by rules that its build has never known"
-                ));
+                self.violations
+                    .push(format!("upgrade: {name} was left behind by rules that its build has never known"));
             }
             build.upgrade();
             self.start_later(cluster, index);
@@ -206,10 +200,7 @@ impl Injector {
             } else {
                 "nothing durable was taken from its disk"
             };
-            self.violations.push(format!(
-                "durability: {name} refuses to start, though {though}: {}",
-                end.reason
-            ));
+            self.violations.push(format!("durability: {name} refuses to start, though {though}: {}", end.reason));
         }
     }
 
@@ -218,12 +209,7 @@ impl Injector {
             return self.note_fault_of_workers(cluster, &planned);
         }
         let now = cluster.now();
-        let Planned {
-            number,
-            lasts,
-            fault,
-            ..
-        } = planned;
+        let Planned { number, lasts, fault, .. } = planned;
         let mut members = cluster.members();
         self.random.draw(|rng| members.nodes.shuffle(rng));
         // Empty if no node has this role at the moment.
@@ -291,16 +277,11 @@ impl Injector {
             }
             Kind::DiskReplaced => {
                 self.random.draw(|rng| active.hosts.shuffle(rng));
-                active
-                    .hosts
-                    .truncate(share(active.hosts.len(), fault.amount));
+                active.hosts.truncate(share(active.hosts.len(), fault.amount));
                 take_down(cluster, &mut active, Crash::Process);
                 for index in active.hosts.clone() {
                     cluster.host(index).world.disk().replace();
-                    self.note(
-                        now,
-                        format!("the disk of {} is empty", cluster.host(index).name),
-                    );
+                    self.note(now, format!("the disk of {} is empty", cluster.host(index).name));
                     self.destroyed.insert(index);
                     // The data that it refused to read is gone.
                     self.refused.remove(&index);
@@ -372,10 +353,7 @@ impl Injector {
     }
 
     pub(super) fn end(&mut self, cluster: &mut Cluster, fault: &Active) {
-        self.note(
-            cluster.now(),
-            format!("[{}] {} is over", fault.number, fault.kind),
-        );
+        self.note(cluster.now(), format!("[{}] {} is over", fault.number, fault.kind));
         self.links_are_stale |= !fault.links.is_empty();
         let now = micros(self.scenario_time(cluster.now()));
         let spans = self.faults.iter_mut();
@@ -447,12 +425,7 @@ impl Injector {
         }
     }
 
-    pub(super) fn restart_unless_kept_down(
-        &mut self,
-        cluster: &mut Cluster,
-        index: HostIndex,
-        now: Duration,
-    ) {
+    pub(super) fn restart_unless_kept_down(&mut self, cluster: &mut Cluster, index: HostIndex, now: Duration) {
         let is_kept_down = self.active.iter().any(|it| it.down.contains(&index))
             || self.refused.contains(&index)
             || self.dead.contains(&index)
@@ -467,9 +440,7 @@ impl Injector {
 /// The number of nodes for this share: at least one.
 #[expect(clippy::cast_precision_loss, reason = "a few nodes")]
 fn share(of: usize, share: f64) -> usize {
-    (1..of)
-        .find(|count| *count as f64 >= of as f64 * share)
-        .unwrap_or(of)
+    (1..of).find(|count| *count as f64 >= of as f64 * share).unwrap_or(of)
 }
 
 fn take_down(cluster: &mut Cluster, active: &mut Active, crash: Crash) {

@@ -57,8 +57,7 @@ impl Injector {
     pub(super) fn remove(&mut self, cluster: &Cluster) {
         let mut newest = cluster.indexes().collect::<Vec<_>>().into_iter().rev();
         let newest = newest.find(|index| !self.leaving.contains(index));
-        let Some((index, joining)) =
-            newest.and_then(|index| Some((index, cluster.host(index).joining.as_ref()?)))
+        let Some((index, joining)) = newest.and_then(|index| Some((index, cluster.host(index).joining.as_ref()?)))
         else {
             return;
         };
@@ -87,16 +86,9 @@ impl Injector {
             self.kills_leader_in_joint = false;
             cluster.crash(leader, Crash::Process);
             self.start_later(cluster, leader);
-            cluster
-                .coverage
-                .add("node: leader killed while voters change", 1);
+            cluster.coverage.add("node: leader killed while voters change", 1);
             let words = ("kill", "dies while voters change");
-            self.name_surprise(
-                cluster,
-                words,
-                leader,
-                Some(super::injector::SUPERVISOR_PAUSE),
-            );
+            self.name_surprise(cluster, words, leader, Some(super::injector::SUPERVISOR_PAUSE));
         }
     }
 }

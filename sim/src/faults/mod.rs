@@ -28,7 +28,6 @@ pub(crate) fn plan(scenario: &Scenario, case: &Case) -> Vec<Planned> {
 /// Whether a run without any fault misses its purpose. A case may leave all faults out, and a swarm all kinds. A drawn
 /// application is a test without them too.
 pub(crate) fn are_wanted(scenario: &Scenario, case: &Case, plan: &[Planned]) -> bool {
-    let may_have_none =
-        case.faults.is_some() || scenario.random.as_ref().is_some_and(|it| it.swarm);
+    let may_have_none = case.faults.is_some() || scenario.random.as_ref().is_some_and(|it| it.swarm);
     scenario.has_faults() && !scenario.workload.drawn && !(may_have_none && plan.is_empty())
 }

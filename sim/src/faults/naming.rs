@@ -14,24 +14,13 @@ impl Injector {
         &mut self,
         cluster: &Cluster,
         (number, lasts): (usize, Duration),
-        Fault {
-            kind,
-            target,
-            amount,
-        }: &Fault,
+        Fault { kind, target, amount }: &Fault,
         hosts: &[HostIndex],
     ) {
-        let names: Vec<&str> = hosts
-            .iter()
-            .map(|it| cluster.host(*it).name.as_str())
-            .collect();
+        let names: Vec<&str> = hosts.iter().map(|it| cluster.host(*it).name.as_str()).collect();
         let (names, seconds) = (names.join(" "), lasts.as_secs_f64());
         // Kinds without an amount have zero.
-        let amount = if amount.abs() > 0.0 {
-            format!(", amount {amount:.2}")
-        } else {
-            String::new()
-        };
+        let amount = if amount.abs() > 0.0 { format!(", amount {amount:.2}") } else { String::new() };
         let words = format!("[{number}] {kind} of {target} ({names}) for {seconds:.2} s{amount}");
         let now = cluster.now();
         self.faults.push(zonemq_report::Fault {

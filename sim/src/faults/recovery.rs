@@ -52,8 +52,8 @@ impl Injector {
     /// others to recover.
     fn leave_dead(&mut self, cluster: &mut Cluster) {
         // A new node may need all others to get its copy, and a node that is being removed will leave soon.
-        let changes = cluster.hosts.iter().any(|host| host.id == 0)
-            || self.leaving.iter().any(|it| !self.dead.contains(it));
+        let changes =
+            cluster.hosts.iter().any(|host| host.id == 0) || self.leaving.iter().any(|it| !self.dead.contains(it));
         let Some(voters) = cluster.settled_voters().filter(|_| !changes) else {
             return;
         };
@@ -74,22 +74,17 @@ impl Injector {
         let Some(placement) = cluster.placement() else {
             return;
         };
-        if cluster.unsettled_queue_group(&self.gone()).is_some()
-            && cluster.hosts.len() > members.len()
-        {
+        if cluster.unsettled_queue_group(&self.gone()).is_some() && cluster.hosts.len() > members.len() {
             return;
         }
         for index in whole.into_iter().take(count) {
             let is_harmed = |it: &&HostIndex| {
                 **it == index
                     || self.damaged() == Some(**it)
-                    || [&self.dead, &self.destroyed, &self.refused]
-                        .iter()
-                        .any(|all| all.contains(it))
+                    || [&self.dead, &self.destroyed, &self.refused].iter().any(|all| all.contains(it))
             };
-            let loses_majority = |voters: &Vec<u64>| {
-                2 * cluster.hosts_of(voters).iter().filter(is_harmed).count() >= voters.len()
-            };
+            let loses_majority =
+                |voters: &Vec<u64>| 2 * cluster.hosts_of(voters).iter().filter(is_harmed).count() >= voters.len();
             if placement.iter().any(loses_majority) {
                 continue;
             }

@@ -55,11 +55,7 @@ impl DiskHistories {
             let reported = group.reported_disk_times();
             self.reported.insert(index, reported.clone());
             let disk = cluster.host(index).world.disk().durable();
-            let past = DiskState {
-                at: now,
-                disk,
-                reported,
-            };
+            let past = DiskState { at: now, disk, reported };
             self.of_disks.entry(index).or_default().push(past);
         }
     }
@@ -93,10 +89,7 @@ impl Injector {
             let back = self.disk_histories.as_mut();
             let back = back.and_then(|disk_histories| disk_histories.roll_back(cluster, index, by));
             let what = match back {
-                Some(by) => format!(
-                    "the disk of {name} is as it was {:.2} s ago",
-                    by.as_secs_f64()
-                ),
+                Some(by) => format!("the disk of {name} is as it was {:.2} s ago", by.as_secs_f64()),
                 None => format!("{name} has no former state that all others would notice"),
             };
             self.note(cluster.now(), what);

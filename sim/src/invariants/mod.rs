@@ -77,9 +77,7 @@ impl Membership {
             // A deposed leader can still apply a decision, which its successor has carried out already.
             return false;
         }
-        if before.is_member != now.is_member
-            || (!before.is_certain && before.since.0 != now.since.0)
-        {
+        if before.is_member != now.is_member || (!before.is_certain && before.since.0 != now.since.0) {
             *self = now;
         } else if before.since.1 <= committed_index {
             self.is_certain = true;
@@ -120,13 +118,7 @@ impl Invariants {
     }
 
     /// Durable data survives every restart: the vote, and all entries that count as committed.
-    fn check_durability(
-        &mut self,
-        cluster: &Cluster,
-        index: HostIndex,
-        group: &Arc<Group>,
-        status: GroupStatus,
-    ) {
+    fn check_durability(&mut self, cluster: &Cluster, index: HostIndex, group: &Arc<Group>, status: GroupStatus) {
         let known = self.seen(group.id()).hosts.entry(index).or_default();
         let (voted, durable) = (known.vote_term, known.durable);
         known.vote_term = voted.max(status.vote_term);
@@ -144,10 +136,7 @@ impl Invariants {
             self.report_of(
                 group.id(),
                 Broken::DurableVotes,
-                &format!(
-                    "{name} has voted in term {voted}, and then only knows of term {}",
-                    status.vote_term
-                ),
+                &format!("{name} has voted in term {voted}, and then only knows of term {}", status.vote_term),
             );
         }
         if is_new && status.last_log_index < durable && !knows_its_loss {
@@ -177,9 +166,7 @@ impl Invariants {
 
     fn note_durable(&mut self, cluster: &Cluster, group: &Group, status: GroupStatus) {
         for (node, durable) in group.durable_indexes() {
-            let host = cluster
-                .indexes()
-                .find(|index| cluster.host(*index).id == node);
+            let host = cluster.indexes().find(|index| cluster.host(*index).id == node);
             if let Some(host) = host {
                 // Later entries can still be replaced by another leader.
                 let certain = durable.min(status.committed_index);
@@ -190,13 +177,7 @@ impl Invariants {
     }
 
     /// There is at most one leader in a term, and it has all entries that were committed in earlier terms.
-    fn check_leader(
-        &mut self,
-        cluster: &Cluster,
-        index: HostIndex,
-        replica: &Group,
-        status: GroupStatus,
-    ) {
+    fn check_leader(&mut self, cluster: &Cluster, index: HostIndex, replica: &Group, status: GroupStatus) {
         let (group, term) = (replica.id(), status.term);
         let mut is_new = false;
         let known = *self.seen(group).leaders.entry(term).or_insert_with(|| {
@@ -209,15 +190,10 @@ impl Invariants {
         let name = &cluster.host(index).name;
         if known != index {
             let other = &cluster.host(known).name;
-            self.report_of(
-                group,
-                Broken::ElectionSafety,
-                &format!("{other} and {name} both led in term {term}"),
-            );
+            self.report_of(group, Broken::ElectionSafety, &format!("{other} and {name} both led in term {term}"));
         }
         let earlier = self.seen(group).committed.range(..term);
-        let Some((entry, its_term)) = earlier.map(|(_, last)| *last).max().filter(|_| is_new)
-        else {
+        let Some((entry, its_term)) = earlier.map(|(_, last)| *last).max().filter(|_| is_new) else {
             return;
         };
         // Logs that agree on one entry agree on all earlier ones. A purged entry was applied, which `check_log` covers.
@@ -247,10 +223,7 @@ impl Invariants {
             let other = &cluster.host(first).name;
             self.report(
                 Broken::DuplicateId(host.id),
-                format!(
-                    "{other} and {} were both given the id {}",
-                    host.name, host.id
-                ),
+                format!("{other} and {} were both given the id {}", host.name, host.id),
             );
         }
     }
@@ -272,10 +245,7 @@ impl Invariants {
             if has < status.committed_index / 2 {
                 self.report(
                     Broken::VoterWithoutData,
-                    format!(
-                        "node {voter} votes, and has {has} of {} entries",
-                        status.committed_index
-                    ),
+                    format!("node {voter} votes, and has {has} of {} entries", status.committed_index),
                 );
             }
         }
@@ -285,11 +255,7 @@ impl Invariants {
     fn check_copies(&mut self, cluster: &Cluster, group: &Group) {
         let fewest = group.members().voters.iter().map(BTreeSet::len).min();
         if let Some(fewest) = fewest.filter(|it| *it < cluster.initial_nodes().min(3)) {
-            self.report_of(
-                group.id(),
-                Broken::TooFewVoters(group.id()),
-                &format!("only {fewest} nodes vote"),
-            );
+            self.report_of(group.id(), Broken::TooFewVoters(group.id()), &format!("only {fewest} nodes vote"));
         }
     }
 
@@ -307,48 +273,28 @@ impl Invariants {
                 // It has not joined yet, and may be removed before it does.
                 continue;
             }
-            let now = Membership {
-                is_member,
-                since,
-                is_certain: false,
-            };
+            let now = Membership { is_member, since, is_certain: false };
             let known = self.memberships.entry(node).or_insert(now);
             if known.observe(now, status.committed_index) {
                 let is_decided = group.read(|state| state.members().nodes().contains_key(&node));
                 if is_decided != is_member {
                     let became = if is_member { "is back" } else { "is gone" };
-                    self.report(
-                        Broken::UndecidedMember,
-                        format!("node {node} {became}, and nobody has decided that"),
-                    );
+                    self.report(Broken::UndecidedMember, format!("node {node} {became}, and nobody has decided that"));
                 }
             }
         }
     }
 
     /// All nodes have the same entry at the same index.
-    fn check_log(
-        &mut self,
-        cluster: &Cluster,
-        index: HostIndex,
-        group: GroupId,
-        status: GroupStatus,
-    ) {
+    fn check_log(&mut self, cluster: &Cluster, index: HostIndex, group: GroupId, status: GroupStatus) {
         let (applied, term) = (status.applied_index, status.applied_term);
-        let (known, first) = *self
-            .seen(group)
-            .applied
-            .entry(applied)
-            .or_insert((term, index));
+        let (known, first) = *self.seen(group).applied.entry(applied).or_insert((term, index));
         if known != term {
             let (one, other) = names(cluster, first, index);
             self.report_of(
                 group,
                 Broken::LogMatching,
-                &format!(
-                    "entry {} is of term {known} at {one} and of term {term} at {other}",
-                    self.number(applied)
-                ),
+                &format!("entry {} is of term {known} at {one} and of term {term} at {other}", self.number(applied)),
             );
         }
     }
@@ -359,27 +305,18 @@ impl Invariants {
         for &(index, ref group) in &groups {
             // Interval between hashes of the state, which are more expensive than all other checks.
             let applied = group.applied_index();
-            let there = groups
-                .iter()
-                .filter(|(_, it)| it.id() == group.id() && it.applied_index() == applied);
+            let there = groups.iter().filter(|(_, it)| it.id() == group.id() && it.applied_index() == applied);
             if !self.seen(group.id()).states.contains_key(&applied) && there.count() < 2 {
                 continue;
             }
             let (applied, hash) = group.fingerprint();
-            let (known, first) = *self
-                .seen(group.id())
-                .states
-                .entry(applied)
-                .or_insert((hash, index));
+            let (known, first) = *self.seen(group.id()).states.entry(applied).or_insert((hash, index));
             if known != hash {
                 let (one, other) = names(cluster, first, index);
                 self.report_of(
                     group.id(),
                     Broken::StateMachineSafety,
-                    &format!(
-                        "{one} and {other} have applied entry {} and differ",
-                        self.number(applied)
-                    ),
+                    &format!("{one} and {other} have applied entry {} and differ", self.number(applied)),
                 );
             }
             cluster.coverage.add("states compared", 1);
@@ -393,10 +330,7 @@ impl Invariants {
 
     /// The state of each group after the last entry that any node has applied, so that they fit together. `None` while
     /// a group has no leader, or if no queue is spread.
-    fn latest_states(
-        &self,
-        replicas: &[(HostIndex, Arc<Group>)],
-    ) -> Option<BTreeMap<GroupId, State>> {
+    fn latest_states(&self, replicas: &[(HostIndex, Arc<Group>)]) -> Option<BTreeMap<GroupId, State>> {
         let has_spread = |(_, it): &(HostIndex, Arc<Group>)| it.read(State::spread_count) > 0;
         replicas.iter().any(has_spread).then_some(())?;
         let of_group = |(group, seen): (&GroupId, &Seen)| {
@@ -442,11 +376,7 @@ impl Invariants {
 /// The names of two hosts that disagree. A host can disagree with its own past.
 fn names(cluster: &Cluster, first: HostIndex, second: HostIndex) -> (&str, String) {
     let (one, other) = (&cluster.host(first).name, &cluster.host(second).name);
-    let suffix = if first == second {
-        " after its restart"
-    } else {
-        ""
-    };
+    let suffix = if first == second { " after its restart" } else { "" };
     (one, format!("{other}{suffix}"))
 }
 
@@ -456,11 +386,7 @@ mod tests {
 
     #[test]
     fn view_of_a_deposed_leader_is_no_change_of_members() {
-        let view = |is_member, term| Membership {
-            is_member,
-            since: (term, 10),
-            is_certain: false,
-        };
+        let view = |is_member, term| Membership { is_member, since: (term, 10), is_certain: false };
         let mut known = view(true, 2);
         assert!(!known.observe(view(true, 2), 10));
         assert!(!known.observe(view(false, 1), 10));

@@ -17,13 +17,9 @@ impl Cluster {
     /// Describes a queue group that has not come to rest: its wanted voters, and no other nodes, must have applied
     /// all entries of its leader. A move to an `excused` node never ends.
     pub(crate) fn unsettled_queue_group(&self, excused: &BTreeSet<HostIndex>) -> Option<String> {
-        let is_bootstrapping = self
-            .group(self.leader()?)?
-            .read(|it| it.members().is_bootstrapping());
+        let is_bootstrapping = self.group(self.leader()?)?.read(|it| it.members().is_bootstrapping());
         if is_bootstrapping {
-            return excused
-                .is_empty()
-                .then(|| "the queue groups are not founded".to_owned());
+            return excused.is_empty().then(|| "the queue groups are not founded".to_owned());
         }
         let mut groups = (1..).map(GroupId).zip(self.placement()?);
         groups.find_map(|(group, wanted)| {
@@ -32,12 +28,7 @@ impl Cluster {
         })
     }
 
-    fn problem_of(
-        &self,
-        group: GroupId,
-        wanted: &[u64],
-        excused: &BTreeSet<HostIndex>,
-    ) -> Option<String> {
+    fn problem_of(&self, group: GroupId, wanted: &[u64], excused: &BTreeSet<HostIndex>) -> Option<String> {
         let Some(leader) = self.leader_of(group).and_then(|at| self.replica(at, group)) else {
             return Some("has no leader".to_owned());
         };
@@ -53,12 +44,7 @@ impl Cluster {
             let (host, replica) = (self.host(at), self.replica(at, group));
             let applied = replica.map(|it| it.applied_index());
             let due = wanted.contains(&host.id).then_some(last);
-            (applied != due).then(|| {
-                format!(
-                    "has applied {applied:?} on {} instead of {due:?}",
-                    host.name
-                )
-            })
+            (applied != due).then(|| format!("has applied {applied:?} on {} instead of {due:?}", host.name))
         })
     }
 }

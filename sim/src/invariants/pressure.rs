@@ -58,32 +58,21 @@ fn calls(events: &[Event]) -> Vec<Call> {
     let mut calls = BTreeMap::new();
     for Event { at, kind } in events {
         let (call, end) = match kind {
-            EventKind::Invoke {
-                call, operation, ..
-            } => {
+            EventKind::Invoke { call, operation, .. } => {
                 let kind = match operation {
                     Operation::Send { .. } => CallKind::Send,
                     Operation::Receive { .. } => CallKind::Receive,
                     Operation::Delete { .. } => CallKind::Delete,
                     _ => continue,
                 };
-                calls.insert(
-                    *call,
-                    Call {
-                        kind,
-                        at: *at,
-                        end: End::Unknown,
-                    },
-                );
+                calls.insert(*call, Call { kind, at: *at, end: End::Unknown });
                 continue;
             }
             EventKind::Ok { call, .. } => (call, End::Served(*at)),
             EventKind::Failed { call, code } if is_throttling(code) => (call, End::Throttled),
             EventKind::Failed { call, .. } => (call, End::Failed),
             // A refusal of which a part or an earlier attempt may be stored.
-            EventKind::Unknown { call, why }
-                if why.contains(&CommandError::Overloaded.to_string()) =>
-            {
+            EventKind::Unknown { call, why } if why.contains(&CommandError::Overloaded.to_string()) => {
                 (call, End::Throttled)
             }
             _ => continue,
@@ -96,9 +85,7 @@ fn calls(events: &[Event]) -> Vec<Call> {
 /// Whether one of these faults may affect a call, or the next ones.
 fn is_disturbed(call: &Call, faults: &[&Fault]) -> bool {
     let within = micros(RESPONSE_TIMEOUT);
-    faults
-        .iter()
-        .any(|fault| fault.from < call.at + within && call.at < fault.to + within)
+    faults.iter().any(|fault| fault.from < call.at + within && call.at < fault.to + within)
 }
 
 /// Describes the first call that counts, and after which none of its kind succeeded in time.
@@ -115,47 +102,28 @@ fn unserved(calls: &[Call], counts: impl Fn(&Call) -> bool) -> Option<String> {
         soon.any(|(_, kind)| *kind == call.kind)
     };
     let call = calls.iter().find(|it| counts(it) && !is_served(it))?;
-    Some(call.violation(&format!(
-        "was not served, nor any other within {RESPONSE_TIMEOUT:?}"
-    )))
+    Some(call.violation(&format!("was not served, nor any other within {RESPONSE_TIMEOUT:?}")))
 }
 
 fn split(faults: &[Fault], kind: Kind) -> (Vec<&Fault>, Vec<&Fault>) {
-    faults
-        .iter()
-        .partition(|fault| fault.kind == kind.to_string())
+    faults.iter().partition(|fault| fault.kind == kind.to_string())
 }
 
 /// Receives and deletes must continue while full disks are the only fault, because deletes free space.
 pub(crate) fn with_full_disks(events: &[Event], faults: &[Fault]) -> Option<String> {
     let (small, others) = split(faults, Kind::SmallDisk);
-    let is_full = |at| {
-        small
-            .iter()
-            .any(|it| it.from <= at && at + micros(RESPONSE_TIMEOUT) <= it.to)
-    };
-    let counts =
-        |it: &Call| it.kind != CallKind::Send && is_full(it.at) && !is_disturbed(it, &others);
+    let is_full = |at| small.iter().any(|it| it.from <= at && at + micros(RESPONSE_TIMEOUT) <= it.to);
+    let counts = |it: &Call| it.kind != CallKind::Send && is_full(it.at) && !is_disturbed(it, &others);
     Some(unserved(&calls(events), counts)? + ", while disks were full")
 }
 
 /// While memory or throttled disks are the only limit, each call is served or refused in time, and each kind goes on.
 /// Consumers are never throttled, nor are senders once the disks are fast again. Clients work `until` then.
-pub(crate) fn with_backpressure(
-    events: &[Event],
-    faults: &[Fault],
-    until: Duration,
-) -> Option<String> {
+pub(crate) fn with_backpressure(events: &[Event], faults: &[Fault], until: Duration) -> Option<String> {
     let (calls, (throttled, others)) = (calls(events), split(faults, Kind::ThrottledDisk));
-    let is_adapting = |at| {
-        throttled
-            .iter()
-            .any(|it| it.from.abs_diff(at) < micros(ADAPTATION))
-    };
+    let is_adapting = |at| throttled.iter().any(|it| it.from.abs_diff(at) < micros(ADAPTATION));
     let counts = |it: &Call| {
-        it.at + micros(RESPONSE_TIMEOUT) < micros(until)
-            && !is_adapting(it.at)
-            && !is_disturbed(it, &others)
+        it.at + micros(RESPONSE_TIMEOUT) < micros(until) && !is_adapting(it.at) && !is_disturbed(it, &others)
     };
     let normal_from = throttled.iter().map(|it| it.to + micros(ADAPTATION)).max();
     let wrong = calls.iter().find_map(|it| match it.end {
@@ -178,12 +146,8 @@ pub(crate) fn out_of_memory(cluster: &Cluster) -> Option<String> {
     used.into_iter().find_map(|(host, bytes): (_, u64)| {
         let host = cluster.host(host);
         let budget = memory_budget(cluster.layout.store, host).0;
-        (bytes > budget / 2).then(|| {
-            format!(
-                "memory: the state of {} takes {bytes} bytes, and its budget is {budget}",
-                host.name
-            )
-        })
+        (bytes > budget / 2)
+            .then(|| format!("memory: the state of {} takes {bytes} bytes, and its budget is {budget}", host.name))
     })
 }
 
@@ -210,25 +174,12 @@ mod tests {
     fn deletes(answered_until: u64) -> Vec<Event> {
         let calls = (0..60).flat_map(|second| {
             let at = second * SECOND;
-            let operation = Operation::Delete {
-                queue: "q".to_owned(),
-                handles: vec!["h".to_owned()],
-            };
-            let invoke = EventKind::Invoke {
-                client: "c1".to_owned(),
-                call: second,
-                operation,
-            };
+            let operation = Operation::Delete { queue: "q".to_owned(), handles: vec!["h".to_owned()] };
+            let invoke = EventKind::Invoke { client: "c1".to_owned(), call: second, operation };
             let kind = if second < answered_until {
-                EventKind::Ok {
-                    call: second,
-                    outcome: Outcome::Done,
-                }
+                EventKind::Ok { call: second, outcome: Outcome::Done }
             } else {
-                EventKind::Unknown {
-                    call: second,
-                    why: String::new(),
-                }
+                EventKind::Unknown { call: second, why: String::new() }
             };
             [Event { at, kind: invoke }, Event { at, kind }]
         });
@@ -238,13 +189,9 @@ mod tests {
     #[test]
     fn unanswered_deletes_are_a_violation_when_full_disks_are_the_only_fault() {
         let fills = fault(Kind::SmallDisk, 1, 60);
-        assert_eq!(
-            with_full_disks(&deletes(60), std::slice::from_ref(&fills)),
-            None
-        );
+        assert_eq!(with_full_disks(&deletes(60), std::slice::from_ref(&fills)), None);
         assert_eq!(with_full_disks(&deletes(30), &[]), None);
-        let violation =
-            with_full_disks(&deletes(30), std::slice::from_ref(&fills)).expect("they have ended");
+        let violation = with_full_disks(&deletes(30), std::slice::from_ref(&fills)).expect("they have ended");
         assert!(violation.contains("Delete at 30.00 s"), "{violation}");
         let cut = fault(Kind::Isolate, 25, 45);
         assert_eq!(with_full_disks(&deletes(30), &[fills, cut]), None);

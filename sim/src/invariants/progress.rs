@@ -73,10 +73,7 @@ impl Progress {
             let has_stopped = best == Health::Faulty && changes == self.changes;
             let since = now.saturating_sub(if has_stopped { STEP } else { Duration::ZERO });
             recorder.note_at(since, EventKind::Health { state });
-            cluster.coverage.add(
-                &format!("progress: periods that are {state:?}").to_lowercase(),
-                1,
-            );
+            cluster.coverage.add(&format!("progress: periods that are {state:?}").to_lowercase(), 1);
             self.period = None;
         }
         let is_over = |period: Totals| recorder.scenario_time(now) >= period.at + PERIOD;
@@ -89,9 +86,7 @@ impl Progress {
         let has_settled = if best == Health::Connected {
             let term = |group: &GroupId| {
                 let leader = cluster.replica(cluster.leader_of(*group)?, *group)?;
-                leader
-                    .led_term()
-                    .filter(|_| leader.status().hears_majority == Some(true))
+                leader.led_term().filter(|_| leader.status().hears_majority == Some(true))
             };
             let terms: Vec<u64> = self.groups.iter().filter_map(term).collect();
             let is_stable = terms.len() == self.groups.len() && terms == self.terms;
@@ -99,14 +94,9 @@ impl Progress {
             is_stable
         } else {
             let gone = injector.gone();
-            self.next.is_some()
-                || (cluster.is_settled(&gone) && cluster.unsettled_queue_group(&gone).is_none())
+            self.next.is_some() || (cluster.is_settled(&gone) && cluster.unsettled_queue_group(&gone).is_none())
         };
-        let settling = if self.changes == 0 {
-            FIRST_SETTLING
-        } else {
-            SETTLING
-        };
+        let settling = if self.changes == 0 { FIRST_SETTLING } else { SETTLING };
         let next = self.next.unwrap_or((best, cluster.now() + settling));
         self.next = has_settled.then_some(next);
     }

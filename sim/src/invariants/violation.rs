@@ -46,10 +46,9 @@ impl Broken {
             Broken::LeaderCompleteness => "leader completeness",
             Broken::LogMatching => "log matching",
             Broken::StateMachineSafety => "state machine safety",
-            Broken::DuplicateId(_)
-            | Broken::VoterWithoutData
-            | Broken::TooFewVoters(_)
-            | Broken::UndecidedMember => "members",
+            Broken::DuplicateId(_) | Broken::VoterWithoutData | Broken::TooFewVoters(_) | Broken::UndecidedMember => {
+                "members"
+            }
             Broken::PartitionDiffers { .. } => "partitions",
             Broken::DividedMessageGroup { .. } => "group order",
             Broken::NoLeader => "liveness",

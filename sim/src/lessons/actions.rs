@@ -47,17 +47,14 @@ impl LessonRunner {
             Action::Fault { fault, .. } => self.inject(fault)?,
             Action::Restart { who } => {
                 let hosts = self.resolve(who);
-                self.faults.end(&mut self.cluster, |effect| {
-                    effect.stopped().is_some_and(|host| hosts.contains(&host))
-                });
+                self.faults.end(&mut self.cluster, |effect| effect.stopped().is_some_and(|host| hosts.contains(&host)));
                 self.begin_anew()?;
                 !hosts.is_empty()
             }
             Action::Reconnect { who } => {
                 let hosts = self.resolve(who);
                 self.faults.end(&mut self.cluster, |effect| {
-                    let is_end =
-                        |host: &HostIndex| effect.host == *host || effect.peer == Some(*host);
+                    let is_end = |host: &HostIndex| effect.host == *host || effect.peer == Some(*host);
                     effect.is_of_links() && hosts.iter().any(is_end)
                 });
                 !hosts.is_empty()
@@ -69,8 +66,7 @@ impl LessonRunner {
             }
             Action::Wait { millis } => self.pass(Duration::from_millis(*millis)).map(|()| true)?,
             Action::AddNode => {
-                self.cluster
-                    .join(self.cluster.new_zone(), JoinRequest::Stay);
+                self.cluster.join(self.cluster.new_zone(), JoinRequest::Stay);
                 // An isolated node must not reach the new one either.
                 for (number, _) in self.faults.active(|it| it.kind == Kind::Isolate) {
                     self.faults.suspend(number, &mut self.cluster);
@@ -101,9 +97,7 @@ impl LessonRunner {
             self.faults.resume(number, &mut self.cluster);
         }
         let task = Task::Perform(step.act.clone(), contacts);
-        if let (Action::Send(message), Check::Done, true) =
-            (&step.act, &step.check, self.gates.hold_any())
-        {
+        if let (Action::Send(message), Check::Done, true) = (&step.act, &step.check, self.gates.hold_any()) {
             let (through, _) = match message.through {
                 EntryNode::FormerLeader => contacts.former,
                 EntryNode::Other => contacts.other,
@@ -113,9 +107,7 @@ impl LessonRunner {
         Ok(match self.ask(task)? {
             Ok(()) => Done::Plainly,
             Err(CallError::Failed(why)) => Done::Not(format!("the request failed: {why}")),
-            Err(CallError::Unknown(_)) => {
-                Done::Not(format!("n{} gave no answer.", contacts.other.0))
-            }
+            Err(CallError::Unknown(_)) => Done::Not(format!("n{} gave no answer.", contacts.other.0)),
         })
     }
 
@@ -129,15 +121,9 @@ impl LessonRunner {
     }
 
     /// Asks the leader for a change after which this node leaves.
-    pub(super) fn change_members(
-        &mut self,
-        leaving: u64,
-        change: MemberChange,
-    ) -> anyhow::Result<Done> {
+    pub(super) fn change_members(&mut self, leaving: u64, change: MemberChange) -> anyhow::Result<Done> {
         let Some(leader) = self.cluster.leader() else {
-            return Ok(Done::Not(
-                "only a leader changes the members, and there is none.".to_owned(),
-            ));
+            return Ok(Done::Not("only a leader changes the members, and there is none.".to_owned()));
         };
         if let Err(error) = self.ask(Task::Change(self.cluster.host(leader).api, change))? {
             return Ok(Done::Not(format!("the change was rejected: {error}")));
@@ -152,8 +138,7 @@ impl LessonRunner {
             // These two also exist without a leader, and leave out nodes that a lesson has cut off or removed.
             Target::All => return self.members_since(self.now()),
             Target::List(targets) => {
-                let hosts: BTreeSet<HostIndex> =
-                    targets.iter().flat_map(|it| self.resolve(it)).collect();
+                let hosts: BTreeSet<HostIndex> = targets.iter().flat_map(|it| self.resolve(it)).collect();
                 return hosts.into_iter().collect();
             }
             Target::Follower => self.followers().into_iter().take(1).collect(),
@@ -175,9 +160,7 @@ impl LessonRunner {
         match fault.timing {
             Timing::Now => {}
             Timing::AfterVote => kind = AWAITS_VOTE,
-            Timing::SwapSides => self
-                .faults
-                .end(&mut self.cluster, |it| it.kind == kind && it.peer.is_none()),
+            Timing::SwapSides => self.faults.end(&mut self.cluster, |it| it.kind == kind && it.peer.is_none()),
             Timing::Brief { machines } => {
                 hosts.reverse();
                 hosts.sort_by_key(|host| Some(*host) != self.cluster.leader());
@@ -187,13 +170,7 @@ impl LessonRunner {
         let (is_one_way, cut) = (matches!(fault.target, Links::OneWay(..)), fault.cut);
         let of_host = |host| {
             let others = peers.iter().filter(move |peer| **peer != Some(host));
-            others.map(move |&peer| HostFault {
-                kind,
-                host,
-                peer,
-                is_one_way,
-                cut,
-            })
+            others.map(move |&peer| HostFault { kind, host, peer, is_one_way, cut })
         };
         let effects: Vec<HostFault> = hosts.into_iter().flat_map(of_host).collect();
         for effect in &effects {
@@ -205,8 +182,7 @@ impl LessonRunner {
         }
         if let Timing::Brief { .. } = fault.timing {
             self.pass(WITHOUT_POWER)?;
-            self.faults
-                .end(&mut self.cluster, |effect| effects.contains(&effect));
+            self.faults.end(&mut self.cluster, |effect| effects.contains(&effect));
         }
         // A client notices nothing for a moment.
         self.pass(FAULT_LEAD)?;
@@ -243,8 +219,7 @@ impl LessonRunner {
                 self.pass(FAULT_SHOWN)?;
                 let is_directed = self.gates.hold_any() || are_election_timers_stopped();
                 let is_over = |runner: &LessonRunner| is_directed || runner.is_quiet();
-                self.until(SHORT_WAIT.saturating_sub(FAULT_SHOWN), is_over)
-                    .map(drop)
+                self.until(SHORT_WAIT.saturating_sub(FAULT_SHOWN), is_over).map(drop)
             }
             _ => Ok(()),
         }

@@ -32,19 +32,12 @@ pub(super) enum Task {
 pub(super) type Order = (Task, oneshot::Sender<(ClientNotes, Result<(), CallError>)>);
 
 /// Starts the client. Returns the way to give it tasks, and its history.
-pub(super) fn start(
-    cluster: &mut Cluster,
-) -> anyhow::Result<(mpsc::UnboundedSender<Order>, Recorder)> {
+pub(super) fn start(cluster: &mut Cluster) -> anyhow::Result<(mpsc::UnboundedSender<Order>, Recorder)> {
     let (orders, mut waiting) = mpsc::unbounded_channel::<Order>();
     let host = cluster.clients().first().context("no host for clients")?;
     let (name, network) = (host.name.clone(), SimNetwork::new(&cluster.fabric, host.ip));
     let stopwatch = Stopwatch::new(world::elapsed);
-    let mut client = LessonClient::new(
-        network.clone(),
-        cluster.credentials.clone(),
-        Names::default(),
-        stopwatch,
-    );
+    let mut client = LessonClient::new(network.clone(), cluster.credentials.clone(), Names::default(), stopwatch);
     let history = client.history.clone();
     cluster.sim.client(name, async move {
         while let Some((task, done)) = waiting.recv().await {
@@ -55,8 +48,7 @@ pub(super) fn start(
                 Task::Drain(contacts) => client.drain(contacts).await,
                 Task::Change(at, change) => {
                     let request = AdminRequest::change_members(&change);
-                    let changed =
-                        timeout(CHANGE_WITHIN, admin_client::send(&network, at, &request)).await;
+                    let changed = timeout(CHANGE_WITHIN, admin_client::send(&network, at, &request)).await;
                     changed
                         .unwrap_or_else(|_| Err(anyhow!("the leader does not answer")))
                         .map(drop)
@@ -77,16 +69,9 @@ pub(super) fn requests(before: &ClientNotes, mut now: ClientNotes, start: Durati
     now.sent.drain(..before.sent.len());
     now.asked.drain(..before.asked.len());
     now.changes.drain(..before.changes.len());
-    let times = (now
-        .sent
-        .iter_mut()
-        .flat_map(|it| [&mut it.began, &mut it.ended]))
-    .chain(
-        now.asked
-            .iter_mut()
-            .flat_map(|it| [&mut it.began, &mut it.ended]),
-    )
-    .chain(now.changes.iter_mut().map(|it| &mut it.ended));
+    let times = (now.sent.iter_mut().flat_map(|it| [&mut it.began, &mut it.ended]))
+        .chain(now.asked.iter_mut().flat_map(|it| [&mut it.began, &mut it.ended]))
+        .chain(now.changes.iter_mut().map(|it| &mut it.ended));
     for time in times {
         *time = time.saturating_sub(start);
     }

@@ -52,19 +52,14 @@ impl Timers {
     /// Adds them as faults to a recording that begins at `start`.
     pub(super) fn add_to(&self, recording: &mut Recording, start: Duration) {
         let at = |time: Duration| micros(time.saturating_sub(start));
-        let shown = self
-            .0
-            .iter()
-            .filter(|(_, to)| to.is_none_or(|to| to >= start));
-        recording
-            .faults
-            .extend(shown.map(|(from, to)| RecordedFault {
-                words: "stop timers".to_owned(),
-                cut: Vec::new(),
-                effect: Some(FaultEffect::StopTimers),
-                from: at(*from),
-                to: to.map(at),
-            }));
+        let shown = self.0.iter().filter(|(_, to)| to.is_none_or(|to| to >= start));
+        recording.faults.extend(shown.map(|(from, to)| RecordedFault {
+            words: "stop timers".to_owned(),
+            cut: Vec::new(),
+            effect: Some(FaultEffect::StopTimers),
+            from: at(*from),
+            to: to.map(at),
+        }));
     }
 }
 
@@ -84,10 +79,7 @@ impl LessonRunner {
                 self.timers.set_stopped(false, now);
                 return Ok(Done::Plainly);
             }
-            Control::Hold {
-                links,
-                only_entries,
-            } => {
+            Control::Hold { links, only_entries } => {
                 for (from, to) in self.directions(links) {
                     self.gates.hold(self.link(from, to), *only_entries);
                 }
@@ -112,8 +104,7 @@ impl LessonRunner {
             Control::Repair(links) => {
                 let directions = self.directions(links);
                 self.faults.end(&mut self.cluster, |effect| {
-                    effect.peer.is_some()
-                        && directions.iter().any(|(from, to)| effect.cuts(*from, *to))
+                    effect.peer.is_some() && directions.iter().any(|(from, to)| effect.cuts(*from, *to))
                 });
                 return Ok(Done::Plainly);
             }
@@ -143,28 +134,14 @@ impl LessonRunner {
         (self.cluster.host(from).ip, self.cluster.host(to).ip)
     }
 
-    fn next_messages(
-        &self,
-        links: &Links,
-        take: fn(&Gates, Link) -> Option<RaftMessage>,
-        result: &str,
-    ) -> Done {
+    fn next_messages(&self, links: &Links, take: fn(&Gates, Link) -> Option<RaftMessage>, result: &str) -> Done {
         let name = |host| &self.cluster.host(host).name;
         let told = self.directions(links).into_iter().filter_map(|(from, to)| {
             if self.faults.any(|fault| fault.cuts(from, to)) {
-                return Some(format!(
-                    "the link from {} to {} is cut",
-                    name(from),
-                    name(to)
-                ));
+                return Some(format!("the link from {} to {} is cut", name(from), name(to)));
             }
             let message = take(&self.gates, self.link(from, to))?;
-            Some(format!(
-                "the {} from {} to {} {result}",
-                self.describe(message),
-                name(from),
-                name(to)
-            ))
+            Some(format!("the {} from {} to {} {result}", self.describe(message), name(from), name(to)))
         });
         match told.collect::<Vec<_>>() {
             told if told.is_empty() => Done::Not("no message waits there.".to_owned()),
@@ -184,54 +161,25 @@ impl LessonRunner {
 
     /// The links that hold messages now.
     pub(super) fn held(&self) -> Vec<HeldLink> {
-        let name = |ip| {
-            Some(
-                self.cluster
-                    .hosts
-                    .iter()
-                    .find(|host| host.ip == ip)?
-                    .name
-                    .clone(),
-            )
-        };
-        let held = self
-            .gates
-            .waiting()
-            .into_iter()
-            .filter_map(|((from, to), messages)| {
-                let messages = messages.iter().map(|it| self.describe(*it)).collect();
-                Some(HeldLink {
-                    from: name(from)?,
-                    to: name(to)?,
-                    messages,
-                })
-            });
+        let name = |ip| Some(self.cluster.hosts.iter().find(|host| host.ip == ip)?.name.clone());
+        let held = self.gates.waiting().into_iter().filter_map(|((from, to), messages)| {
+            let messages = messages.iter().map(|it| self.describe(*it)).collect();
+            Some(HeldLink { from: name(from)?, to: name(to)?, messages })
+        });
         held.collect()
     }
 
     fn time_out(&mut self, who: &Target) -> anyhow::Result<Done> {
         let voters = self.cluster.voters();
-        let groups = self
-            .resolve(who)
-            .into_iter()
-            .filter_map(|host| self.cluster.group(host));
-        let followers =
-            groups.filter(|group| group.led_term().is_none() && voters.contains(&group.me()));
+        let groups = self.resolve(who).into_iter().filter_map(|host| self.cluster.group(host));
+        let followers = groups.filter(|group| group.led_term().is_none() && voters.contains(&group.me()));
         let followers: Vec<_> = followers.collect();
         if followers.is_empty() {
-            return Ok(Done::Not(
-                "only a running follower with a vote has an election timer.".to_owned(),
-            ));
+            return Ok(Done::Not("only a running follower with a vote has an election timer.".to_owned()));
         }
-        let statuses = self
-            .cluster
-            .indexes()
-            .filter_map(|host| self.cluster.status(host));
+        let statuses = self.cluster.indexes().filter_map(|host| self.cluster.status(host));
         let latest = statuses.map(|status| status.vote_term).max().unwrap_or(0);
-        let behind: Vec<_> = followers
-            .iter()
-            .filter(|group| group.status().vote_term < latest)
-            .collect();
+        let behind: Vec<_> = followers.iter().filter(|group| group.status().vote_term < latest).collect();
         for group in &followers {
             group.time_out();
         }
@@ -292,62 +240,41 @@ impl LessonRunner {
         };
         let cuts: Vec<_> = self.resolve(who).into_iter().filter_map(cut_of).collect();
         if cuts.is_empty() {
-            let why =
-                "this needs a running node whose log file has grown since the last send began.";
+            let why = "this needs a running node whose log file has grown since the last send began.";
             return Ok(Done::Not(why.to_owned()));
         }
         if !self.survives_damage_of(cuts.iter().map(|(host, ..)| *host)) {
-            let why = "no cluster survives the damage of most of its logs, so a script truncates only those of a minority.";
+            let why =
+                "no cluster survives the damage of most of its logs, so a script truncates only those of a minority.";
             return Ok(Done::Not(why.to_owned()));
         }
         for (host, path, length) in cuts {
-            self.faults
-                .begin(HostFault::new(Kind::FileTruncated, host), &mut self.cluster);
+            self.faults.begin(HostFault::new(Kind::FileTruncated, host), &mut self.cluster);
             self.cluster.host(host).world.disk().truncate(&path, length);
             self.truncated.insert(host);
         }
         self.pass(MOMENT)?;
-        self.faults
-            .end(&mut self.cluster, |it| it.kind == Kind::FileTruncated);
+        self.faults.end(&mut self.cluster, |it| it.kind == Kind::FileTruncated);
         self.pass(FAULT_SHOWN)?;
         Ok(Done::Plainly)
     }
 
     fn remove(&mut self, who: &Target) -> anyhow::Result<Done> {
-        let Some(id) = self
-            .resolve(who)
-            .first()
-            .map(|host| self.cluster.host(*host).id)
-        else {
+        let Some(id) = self.resolve(who).first().map(|host| self.cluster.host(*host).id) else {
             return Ok(Done::no_target());
         };
-        if let refused @ Done::Not(_) =
-            self.change_members(id, MemberChange::Remove { node: id })?
-        {
+        if let refused @ Done::Not(_) = self.change_members(id, MemberChange::Remove { node: id })? {
             return Ok(refused);
         }
         let is_member = |runner: &LessonRunner| {
-            let leader = runner
-                .cluster
-                .leader()
-                .and_then(|host| runner.cluster.group(host));
+            let leader = runner.cluster.leader().and_then(|host| runner.cluster.group(host));
             leader.is_none_or(|group| group.members().all().contains(&id))
         };
         if !self.until(REMOVED_WITHIN, |runner| !is_member(runner))? {
-            return Ok(Done::With(format!(
-                "n{id} will be removed when the other nodes can do without it."
-            )));
+            return Ok(Done::With(format!("n{id} will be removed when the other nodes can do without it.")));
         }
         self.pass(FAULT_SHOWN)?;
-        let voters: Vec<String> = self
-            .cluster
-            .voters()
-            .iter()
-            .map(|id| format!("n{id}"))
-            .collect();
-        Ok(Done::With(format!(
-            "n{id} is removed; {} vote.",
-            voters.join(", ")
-        )))
+        let voters: Vec<String> = self.cluster.voters().iter().map(|id| format!("n{id}")).collect();
+        Ok(Done::With(format!("n{id} is removed; {} vote.", voters.join(", "))))
     }
 }

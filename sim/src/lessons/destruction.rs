@@ -27,11 +27,7 @@ pub(super) struct Beginning {
 impl LessonRunner {
     /// Creates the queues of the lesson.
     pub(super) fn begin_with(&mut self, queues: Vec<Queue>) -> anyhow::Result<()> {
-        self.beginning = Beginning {
-            entries: self.applied_by_leader(),
-            queues: queues.clone(),
-            is_lost: false,
-        };
+        self.beginning = Beginning { entries: self.applied_by_leader(), queues: queues.clone(), is_lost: false };
         Ok(self.ask(Task::Create(queues, self.contacts(None)?.former.1))??)
     }
 
@@ -42,9 +38,7 @@ impl LessonRunner {
         }
         self.invariants.forget(GroupId::CLUSTER);
         self.logs = Logs::default();
-        self.until(QUIET_AFTER, |runner| {
-            runner.applied_by_leader() >= runner.beginning.entries
-        })?;
+        self.until(QUIET_AFTER, |runner| runner.applied_by_leader() >= runner.beginning.entries)?;
         self.begin_with(self.beginning.queues.clone())
     }
 
@@ -72,19 +66,16 @@ impl LessonRunner {
         }
         let is_single = self.cluster.hosts.len() == 1;
         if !is_single && !self.survives_damage_of(hosts.iter().copied()) {
-            let why = "no cluster survives the loss of most of its disks, so a script destroys only those of a minority.";
+            let why =
+                "no cluster survives the loss of most of its disks, so a script destroys only those of a minority.";
             return Ok(Done::Not(why.to_owned()));
         }
         self.beginning.is_lost = is_single;
         let mut told = Vec::new();
         for host in hosts {
             self.truncated.insert(host);
-            self.faults
-                .begin(HostFault::new(Kind::DiskReplaced, host), &mut self.cluster);
-            told.push(format!(
-                "{} has lost its disk",
-                self.cluster.host(host).name
-            ));
+            self.faults.begin(HostFault::new(Kind::DiskReplaced, host), &mut self.cluster);
+            told.push(format!("{} has lost its disk", self.cluster.host(host).name));
         }
         self.pass(FAULT_SHOWN)?;
         Ok(Done::With(told.join("; ") + "."))

@@ -40,20 +40,15 @@ impl Disks {
             let before = last.map_or_else(Stored::default, |(_, stored)| *stored);
             let now = match cluster.group(index) {
                 None => Stored {
-                    is_erased: before.is_erased
-                        || faults.has(HostFault::new(Kind::PowerLoss, index)),
-                    is_destroyed: before.is_destroyed
-                        || faults.has(HostFault::new(Kind::DiskReplaced, index)),
+                    is_erased: before.is_erased || faults.has(HostFault::new(Kind::PowerLoss, index)),
+                    is_destroyed: before.is_destroyed || faults.has(HostFault::new(Kind::DiskReplaced, index)),
                     is_running: false,
                     ..before
                 },
                 Some(group) => {
                     let purged = group.purged_index();
                     // A node that starts syncs its log in any case.
-                    let limit = before
-                        .synced
-                        .filter(|_| before.is_running)
-                        .unwrap_or(u64::MAX);
+                    let limit = before.synced.filter(|_| before.is_running).unwrap_or(u64::MAX);
                     let synced = || group.durable_index().min(limit).max(purged);
                     Stored {
                         synced: self.is_sync_skipped.then(synced),
@@ -65,10 +60,7 @@ impl Disks {
                 }
             };
             if now != before {
-                self.changes
-                    .entry(name.clone())
-                    .or_default()
-                    .push((cluster.now(), now));
+                self.changes.entry(name.clone()).or_default().push((cluster.now(), now));
             }
         }
     }
@@ -78,15 +70,10 @@ impl Disks {
         let (mut corrected, mut snapshots) = (Vec::<Progress>::new(), Vec::<SnapshotMark>::new());
         for (node, named) in recording.nodes.iter().enumerate() {
             let changes = self.changes.get(&named.name).into_iter().flatten();
-            let changes: Vec<(u64, Stored)> = changes
-                .map(|(at, stored)| (micros(at.saturating_sub(start)), *stored))
-                .collect();
-            let mut positions: Vec<Progress> = recording
-                .progress
-                .iter()
-                .filter(|it| it.node == node)
-                .copied()
-                .collect();
+            let changes: Vec<(u64, Stored)> =
+                changes.map(|(at, stored)| (micros(at.saturating_sub(start)), *stored)).collect();
+            let mut positions: Vec<Progress> =
+                recording.progress.iter().filter(|it| it.node == node).copied().collect();
             for &(at, _) in changes.iter().filter(|(at, _)| *at > 0) {
                 let place = positions.partition_point(|it| it.at <= at);
                 if let Some(&before) = place.checked_sub(1).and_then(|place| positions.get(place)) {
@@ -98,21 +85,12 @@ impl Disks {
                 let stored = changes.iter().rfind(|(at, _)| *at <= position.at);
                 let stored = stored.map_or_else(Stored::default, |(_, stored)| *stored);
                 let now = stored.applied_to(position);
-                if corrected.last().is_none_or(|last| {
-                    Progress {
-                        at: now.at,
-                        ..*last
-                    } != now
-                }) {
+                if corrected.last().is_none_or(|last| Progress { at: now.at, ..*last } != now) {
                     corrected.push(now);
                 }
                 if stored.purged != purged {
                     purged = stored.purged;
-                    snapshots.push(SnapshotMark {
-                        at: now.at,
-                        node,
-                        index: purged,
-                    });
+                    snapshots.push(SnapshotMark { at: now.at, node, index: purged });
                 }
             }
         }
@@ -126,22 +104,11 @@ impl Disks {
 impl Stored {
     fn applied_to(self, recorded: Progress) -> Progress {
         if self.is_destroyed {
-            return Progress {
-                at: recorded.at,
-                node: recorded.node,
-                durable: Some(0),
-                ..Progress::default()
-            };
+            return Progress { at: recorded.at, node: recorded.node, durable: Some(0), ..Progress::default() };
         }
         let believed = recorded.durable.unwrap_or(recorded.last);
-        let durable = believed
-            .min(self.synced.unwrap_or(believed))
-            .max(self.purged);
-        let last = if self.is_erased {
-            durable
-        } else {
-            recorded.last.max(self.purged)
-        };
+        let durable = believed.min(self.synced.unwrap_or(believed)).max(self.purged);
+        let last = if self.is_erased { durable } else { recorded.last.max(self.purged) };
         let within_log = |index: u64| index.max(self.purged).min(last);
         Progress {
             last,

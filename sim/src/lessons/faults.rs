@@ -30,22 +30,13 @@ pub(super) struct HostFault {
 
 impl HostFault {
     pub(super) fn new(kind: Kind, host: HostIndex) -> HostFault {
-        HostFault {
-            kind,
-            host,
-            peer: None,
-            is_one_way: false,
-            cut: Cut::Hold,
-        }
+        HostFault { kind, host, peer: None, is_one_way: false, cut: Cut::Hold }
     }
 
     /// The node that does not run.
     pub(super) fn stopped(self) -> Option<HostIndex> {
-        matches!(
-            self.kind,
-            Kind::Kill | Kind::PowerLoss | Kind::FileTruncated | Kind::DiskReplaced
-        )
-        .then_some(self.host)
+        matches!(self.kind, Kind::Kill | Kind::PowerLoss | Kind::FileTruncated | Kind::DiskReplaced)
+            .then_some(self.host)
     }
 
     pub(super) fn is_of_links(self) -> bool {
@@ -78,22 +69,15 @@ impl HostFault {
             Kind::DiskReplaced => (Kind::DiskReplaced, 1.0),
             kind => (kind, 0.0),
         };
-        Fault {
-            kind,
-            target,
-            amount,
-        }
+        Fault { kind, target, amount }
     }
 
     fn as_recorded(self, cluster: &Cluster) -> FaultEffect {
         let (node, holds) = (cluster.host(self.host).name.clone(), self.cut == Cut::Hold);
         match (self.kind, self.peer) {
-            (_, Some(peer)) => FaultEffect::Cut {
-                node,
-                peer: cluster.host(peer).name.clone(),
-                is_one_way: self.is_one_way,
-                holds,
-            },
+            (_, Some(peer)) => {
+                FaultEffect::Cut { node, peer: cluster.host(peer).name.clone(), is_one_way: self.is_one_way, holds }
+            }
             (Kind::Isolate, _) => FaultEffect::Isolate { node, holds },
             (Kind::PowerLoss, _) => FaultEffect::PowerLoss { node },
             (AWAITS_VOTE, _) => FaultEffect::PowerLossAfterVote { node },
@@ -142,11 +126,7 @@ pub(super) struct Faults {
 
 impl Faults {
     pub(super) fn new(seed: u64) -> Faults {
-        Faults {
-            injector: Injector::for_script(seed),
-            all: Vec::new(),
-            doomed: Vec::new(),
-        }
+        Faults { injector: Injector::for_script(seed), all: Vec::new(), doomed: Vec::new() }
     }
 
     /// The active faults that `selects` accepts, with their numbers.
@@ -162,9 +142,7 @@ impl Faults {
 
     /// Whether `selects` accepts any active fault.
     pub(super) fn any(&self, selects: impl Fn(HostFault) -> bool) -> bool {
-        self.all
-            .iter()
-            .any(|fault| fault.to.is_none() && selects(fault.effect))
+        self.all.iter().any(|fault| fault.to.is_none() && selects(fault.effect))
     }
 
     /// Injects a fault, unless it is active.
@@ -175,12 +153,7 @@ impl Faults {
         let term = cluster.status(effect.host).map(|status| status.vote_term);
         let stopped_it = |fault: &&Injected| fault.effect.stopped() == Some(effect.host);
         let earlier = self.all.iter().rfind(stopped_it).map(|fault| fault.term);
-        self.all.push(Injected {
-            effect,
-            from: cluster.now(),
-            to: None,
-            term: term.or(earlier).unwrap_or(0),
-        });
+        self.all.push(Injected { effect, from: cluster.now(), to: None, term: term.or(earlier).unwrap_or(0) });
         // Responses get lost from the next request on, which needs a connection first.
         if effect.kind != Kind::LoseResponses {
             self.resume(self.all.len() - 1, cluster);
@@ -196,8 +169,7 @@ impl Faults {
     pub(super) fn resume(&mut self, number: usize, cluster: &mut Cluster) {
         let effect = self.all[number].effect;
         let fault = effect.in_scenario(cluster);
-        self.injector
-            .inject(cluster, number, (&fault, effect.cut), effect.host);
+        self.injector.inject(cluster, number, (&fault, effect.cut), effect.host);
     }
 
     /// Undoes the active faults that `ends` selects.
@@ -205,8 +177,7 @@ impl Faults {
         let mut numbers = Vec::new();
         for (number, effect) in self.active(ends) {
             self.all[number].to = Some(cluster.now());
-            self.doomed
-                .retain(|(host, _)| effect != HostFault::new(AWAITS_VOTE, *host));
+            self.doomed.retain(|(host, _)| effect != HostFault::new(AWAITS_VOTE, *host));
             numbers.push(number);
         }
         self.injector.undo(cluster, &numbers);
@@ -217,9 +188,7 @@ impl Faults {
         for fault in self.all.iter().filter(|fault| fault.to.is_none()) {
             let HostFault { kind, host, .. } = fault.effect;
             if kind == AWAITS_VOTE
-                && cluster
-                    .status(host)
-                    .is_some_and(|status| status.vote_term > fault.term)
+                && cluster.status(host).is_some_and(|status| status.vote_term > fault.term)
                 && self.doomed.iter().all(|(doomed, _)| *doomed != host)
             {
                 self.doomed.push((host, cluster.now() + VOTE_TRAVELS));
@@ -227,51 +196,30 @@ impl Faults {
         }
         while let Some(&(host, _)) = self.doomed.first().filter(|(_, at)| *at <= cluster.now()) {
             self.begin(HostFault::new(Kind::PowerLoss, host), cluster);
-            self.end(cluster, |effect| {
-                effect == HostFault::new(AWAITS_VOTE, host)
-            });
+            self.end(cluster, |effect| effect == HostFault::new(AWAITS_VOTE, host));
         }
     }
 
     /// Adds all faults to a recording that begins at `start`.
     pub(super) fn add_to(&self, recording: &mut Recording, start: Duration, cluster: &Cluster) {
         let at = |time: Duration| micros(time.saturating_sub(start));
-        let place = |host: HostIndex| {
-            recording
-                .nodes
-                .iter()
-                .position(|node| node.name == cluster.host(host).name)
-        };
-        for fault in self
-            .all
-            .iter()
-            .filter(|fault| fault.to.is_none_or(|to| to >= start))
-        {
-            let links = cluster
-                .indexes()
-                .flat_map(|one| cluster.indexes().map(move |other| (one, other)));
+        let place = |host: HostIndex| recording.nodes.iter().position(|node| node.name == cluster.host(host).name);
+        for fault in self.all.iter().filter(|fault| fault.to.is_none_or(|to| to >= start)) {
+            let links = cluster.indexes().flat_map(|one| cluster.indexes().map(move |other| (one, other)));
             let cut = links.filter(|(one, other)| fault.effect.cuts(*one, *other));
             recording.faults.push(RecordedFault {
                 words: fault.effect.description(cluster),
-                cut: cut
-                    .filter_map(|(one, other)| place(one).zip(place(other)))
-                    .collect(),
+                cut: cut.filter_map(|(one, other)| place(one).zip(place(other))).collect(),
                 effect: Some(fault.effect.as_recorded(cluster)),
                 from: at(fault.from),
                 to: fault.to.map(at),
             });
-            recording.roles.extend(
-                fault
-                    .effect
-                    .stopped()
-                    .and_then(place)
-                    .map(|node| RoleChange {
-                        at: at(fault.from),
-                        node,
-                        role: Role::Down,
-                        term: fault.term,
-                    }),
-            );
+            recording.roles.extend(fault.effect.stopped().and_then(place).map(|node| RoleChange {
+                at: at(fault.from),
+                node,
+                role: Role::Down,
+                term: fault.term,
+            }));
         }
         recording.roles.sort_by_key(|change| change.at);
     }

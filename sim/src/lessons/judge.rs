@@ -31,50 +31,29 @@ impl LessonRunner {
         if !self.judges_progress() || are_election_timers_stopped() || self.gates.hold_any() {
             return false;
         }
-        let voters = self
-            .cluster
-            .hosts_of(&Vec::from_iter(self.cluster.voters()));
+        let voters = self.cluster.hosts_of(&Vec::from_iter(self.cluster.voters()));
         let is_healthy = |host: &&HostIndex| {
             let hits = |fault: HostFault| {
-                fault.kind != Kind::LoseResponses
-                    && (fault.host == **host || fault.peer == Some(**host))
+                fault.kind != Kind::LoseResponses && (fault.host == **host || fault.peer == Some(**host))
             };
             let lacks_entries = self.truncated.contains(host)
-                && self
-                    .cluster
-                    .status(**host)
-                    .is_some_and(|it| it.copy != CopyState::Complete);
+                && self.cluster.status(**host).is_some_and(|it| it.copy != CopyState::Complete);
             !self.faults.any(hits) && !lacks_entries
         };
         let reaches_leader = |host: &HostIndex| {
             let leader = self.cluster.status(*host)?.leader;
             let is_reached = |leader: &HostIndex| {
-                self.cluster
-                    .group(*leader)
-                    .is_some_and(|group| group.led_term().is_some())
+                self.cluster.group(*leader).is_some_and(|group| group.led_term().is_some())
                     && !self.faults.any(|fault| fault.cuts(*leader, *host))
             };
-            Some(
-                self.cluster
-                    .hosts_of(leader.as_slice())
-                    .iter()
-                    .any(is_reached),
-            )
+            Some(self.cluster.hosts_of(leader.as_slice()).iter().any(is_reached))
         };
-        let has_leader: Vec<bool> = voters
-            .iter()
-            .filter(is_healthy)
-            .filter_map(reaches_leader)
-            .collect();
-        2 * has_leader.len() > voters.len()
-            && !has_leader.contains(&true)
-            && !self.is_changing_voters()
+        let has_leader: Vec<bool> = voters.iter().filter(is_healthy).filter_map(reaches_leader).collect();
+        2 * has_leader.len() > voters.len() && !has_leader.contains(&true) && !self.is_changing_voters()
     }
 
     fn is_changing_voters(&self) -> bool {
-        self.cluster
-            .indexes()
-            .any(|host| self.cluster.is_joint(host))
+        self.cluster.indexes().any(|host| self.cluster.is_joint(host))
     }
 
     /// To be called from time to time.
@@ -96,9 +75,7 @@ impl LessonRunner {
 
     /// Whether a node runs and is connected with a majority of the voters, in both directions.
     fn reaches_majority(&self, host: HostIndex) -> bool {
-        let voters = self
-            .cluster
-            .hosts_of(&Vec::from_iter(self.cluster.voters()));
+        let voters = self.cluster.hosts_of(&Vec::from_iter(self.cluster.voters()));
         let is_reached = |other: &&HostIndex| {
             let is_cut = |fault: HostFault| fault.cuts(host, **other) || fault.cuts(**other, host);
             self.cluster.group(**other).is_some() && !self.faults.any(is_cut)
@@ -118,27 +95,21 @@ impl LessonRunner {
         let before = self.stable_leader.filter(|(host, _)| is_reached(host));
         let deposed = before.filter(|(host, term)| led_term(*host) != Some(*term));
         // A leader that was cut off may learn only now that it has been replaced.
-        let statuses = self
-            .cluster
-            .indexes()
-            .filter_map(|host| self.cluster.status(host));
+        let statuses = self.cluster.indexes().filter_map(|host| self.cluster.status(host));
         let latest = statuses.map(|status| status.vote_term).max();
         let leader = self.cluster.leader().filter(is_reached);
         let now = leader.and_then(|host| Some((host, led_term(host)?)));
         self.stable_leader = now.filter(|it| Some(it.1) == latest || before == now);
         if let Some((host, term)) = deposed {
             let name = &self.cluster.host(host).name;
-            let evidence =
-                format!("{name} was deposed in term {term}, although it reached a majority");
+            let evidence = format!("{name} was deposed in term {term}, although it reached a majority");
             self.invariants.report(Broken::LeaderDeposed, evidence);
         }
     }
 
     pub(super) fn note_violations(&mut self, step: Option<usize>) {
         self.invariants.check_states(&self.cluster);
-        let panics = run::panics()
-            .into_iter()
-            .map(|panic| format!("panic: {panic}"));
+        let panics = run::panics().into_iter().map(|panic| format!("panic: {panic}"));
         for text in self.invariants.take_violations().into_iter().chain(panics) {
             let (guarantee, evidence) = text.split_once(": ").unwrap_or((&text, ""));
             self.note_broken(guarantee, evidence.trim_end_matches(" (group 0)"), step);
@@ -147,11 +118,7 @@ impl LessonRunner {
 
     fn note_broken(&mut self, guarantee: &str, evidence: &str, step: Option<usize>) {
         if self.broken.iter().all(|known| known.guarantee != guarantee) {
-            self.broken.push(BrokenGuarantee {
-                guarantee: guarantee.to_owned(),
-                evidence: sentence(evidence),
-                step,
-            });
+            self.broken.push(BrokenGuarantee { guarantee: guarantee.to_owned(), evidence: sentence(evidence), step });
         }
     }
 
@@ -159,9 +126,7 @@ impl LessonRunner {
     pub(super) fn judge(&mut self) -> anyhow::Result<Vec<BrokenGuarantee>> {
         self.has_ended = true;
         // A node that returns could end an election that would never end by itself.
-        self.until(PROGRESS_WITHIN + Duration::from_secs(1), |runner| {
-            !runner.lacks_leader()
-        })?;
+        self.until(PROGRESS_WITHIN + Duration::from_secs(1), |runner| !runner.lacks_leader())?;
         // A written rule that elects nobody would keep the rest of the judging waiting for a leader.
         if self.trial.is_some() && self.lacks_leader() {
             self.note_violations(None);
@@ -182,23 +147,16 @@ impl LessonRunner {
         let history = self.history.history()?;
         if let Verdict::Violated(_, violations) = judge(&history) {
             for violation in violations {
-                self.note_broken(
-                    violation.invariant.as_str(),
-                    &self.in_plain_words(&violation),
-                    None,
-                );
+                self.note_broken(violation.invariant.as_str(), &self.in_plain_words(&violation), None);
             }
         }
         if let Err(error) = drained {
-            let evidence =
-                format!("the queues cannot be drained after all faults were healed: {error}");
+            let evidence = format!("the queues cannot be drained after all faults were healed: {error}");
             self.note_broken("liveness", &evidence, None);
         }
         if self.judges_progress() {
             if let Some(body) = missed_by_a_read(&history) {
-                let evidence = format!(
-                    "a client found the queue empty, although “{body}” was acknowledged before"
-                );
+                let evidence = format!("a client found the queue empty, although “{body}” was acknowledged before");
                 self.note_broken("no stale read", &evidence, None);
             }
             self.check_catching_up()?;
@@ -208,39 +166,22 @@ impl LessonRunner {
     }
 
     fn ranked_violations(&mut self) -> Vec<BrokenGuarantee> {
-        let rank =
-            |broken: &BrokenGuarantee| GUARANTEES.iter().position(|it| *it == broken.guarantee);
-        self.broken
-            .sort_by_key(|broken| rank(broken).unwrap_or(usize::MAX));
+        let rank = |broken: &BrokenGuarantee| GUARANTEES.iter().position(|it| *it == broken.guarantee);
+        self.broken.sort_by_key(|broken| rank(broken).unwrap_or(usize::MAX));
         std::mem::take(&mut self.broken)
     }
 
     /// Every member gets all entries that are committed now.
     fn check_catching_up(&mut self) -> anyhow::Result<()> {
-        let statuses = self
-            .cluster
-            .indexes()
-            .filter_map(|host| self.cluster.status(host));
-        let committed = statuses
-            .map(|status| status.committed_index)
-            .max()
-            .unwrap_or(0);
+        let statuses = self.cluster.indexes().filter_map(|host| self.cluster.status(host));
+        let committed = statuses.map(|status| status.committed_index).max().unwrap_or(0);
         let behind = |runner: &LessonRunner| {
-            let members = runner
-                .cluster
-                .group(runner.cluster.leader()?)?
-                .members()
-                .all();
+            let members = runner.cluster.group(runner.cluster.leader()?)?.members().all();
             runner
                 .cluster
                 .hosts_of(&Vec::from_iter(members))
                 .into_iter()
-                .find(|host| {
-                    runner
-                        .cluster
-                        .status(*host)
-                        .is_some_and(|status| status.last_log_index < committed)
-                })
+                .find(|host| runner.cluster.status(*host).is_some_and(|status| status.last_log_index < committed))
         };
         self.until(PROGRESS_WITHIN, |runner| behind(runner).is_none())?;
         if let Some(host) = behind(self) {
@@ -255,9 +196,7 @@ impl LessonRunner {
     fn in_plain_words(&self, violation: &Violation) -> String {
         let bodies = self.notes.client.sent.iter().map(|sent| &sent.body);
         let named = bodies.filter(|body| violation.story.contains(&format!("message {body}")));
-        let message = named
-            .max_by_key(|body| body.len())
-            .map_or("a message".to_owned(), |body| format!("“{body}”"));
+        let message = named.max_by_key(|body| body.len()).map_or("a message".to_owned(), |body| format!("“{body}”"));
         match violation.invariant {
             Invariant::NoLoss => format!("{message} was acknowledged, but is lost"),
             Invariant::NoPhantom => {
@@ -277,9 +216,7 @@ impl LessonRunner {
 /// Begins with a capital letter, unless it begins with the name of a node, and ends with a full stop.
 fn sentence(words: &str) -> String {
     let mut sentence = format!("{}.", words.trim_end_matches('.'));
-    let is_name = words
-        .strip_prefix('n')
-        .is_some_and(|rest| rest.starts_with(|it: char| it.is_ascii_digit()));
+    let is_name = words.strip_prefix('n').is_some_and(|rest| rest.starts_with(|it: char| it.is_ascii_digit()));
     if let Some(first) = sentence.get_mut(..1).filter(|_| !is_name) {
         first.make_ascii_uppercase();
     }
@@ -292,9 +229,7 @@ fn missed_by_a_read(history: &History) -> Option<&str> {
     let standard = Queue::Standard.name();
     let receives: Vec<(&Call, _)> = (history.calls().iter())
         .filter_map(|call| match (&call.operation, &call.end) {
-            (Operation::Receive { queue, .. }, End::Ok(Outcome::Received { messages }))
-                if queue == standard =>
-            {
+            (Operation::Receive { queue, .. }, End::Ok(Outcome::Received { messages })) if queue == standard => {
                 Some((call, messages))
             }
             _ => None,
@@ -302,9 +237,7 @@ fn missed_by_a_read(history: &History) -> Option<&str> {
         .collect();
     let acknowledged_at = |body: &str| {
         let is_its_send = |call: &&Call| match (&call.operation, &call.end) {
-            (Operation::Send { messages, .. }, End::Ok(_)) => {
-                messages.iter().any(|it| it.body == body)
-            }
+            (Operation::Send { messages, .. }, End::Ok(_)) => messages.iter().any(|it| it.body == body),
             _ => false,
         };
         Some(history.calls().iter().find(is_its_send)?.ended_at)
@@ -317,11 +250,7 @@ fn missed_by_a_read(history: &History) -> Option<&str> {
                     && acknowledged_at(body).is_some_and(|at| at <= empty.invoked_at)
             })
         };
-        let first = deliveries
-            .iter()
-            .filter(|delivery| delivery.receive_count == 1);
-        first
-            .map(|delivery| delivery.body.as_str())
-            .find(|body| is_missed(body))
+        let first = deliveries.iter().filter(|delivery| delivery.receive_count == 1);
+        first.map(|delivery| delivery.body.as_str()).find(|body| is_missed(body))
     })
 }

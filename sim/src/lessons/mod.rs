@@ -46,13 +46,11 @@ pub(crate) fn record(args: &LectureArgs) -> anyhow::Result<ExitCode> {
             .collect::<anyhow::Result<_>>()?,
     };
     let has_failed = AtomicBool::new(false);
-    parallel::for_each(None, lessons.iter(), |lesson| {
-        match record_one(args, lesson) {
-            Ok(()) => println!("{}: shows what it says", lesson.name),
-            Err(error) => {
-                println!("{}: {error:#}", lesson.name);
-                has_failed.store(true, Ordering::Relaxed);
-            }
+    parallel::for_each(None, lessons.iter(), |lesson| match record_one(args, lesson) {
+        Ok(()) => println!("{}: shows what it says", lesson.name),
+        Err(error) => {
+            println!("{}: {error:#}", lesson.name);
+            has_failed.store(true, Ordering::Relaxed);
         }
     });
     Ok(ExitCode::from(u8::from(has_failed.into_inner())))
@@ -60,15 +58,10 @@ pub(crate) fn record(args: &LectureArgs) -> anyhow::Result<ExitCode> {
 
 fn record_one(args: &LectureArgs, lesson: &Lesson) -> anyhow::Result<()> {
     let write = |name: &str, json: String| {
-        let Some(path) = args
-            .out
-            .as_ref()
-            .map(|folder| folder.join(format!("{name}.json")))
-        else {
+        let Some(path) = args.out.as_ref().map(|folder| folder.join(format!("{name}.json"))) else {
             return Ok(());
         };
-        std::fs::write(&path, json + "\n")
-            .with_context(|| format!("{} cannot be written", path.display()))
+        std::fs::write(&path, json + "\n").with_context(|| format!("{} cannot be written", path.display()))
     };
     let story = played(lesson, None)?;
     if let Some((number, seen)) = story.first_miss() {
@@ -89,10 +82,7 @@ fn record_one(args: &LectureArgs, lesson: &Lesson) -> anyhow::Result<()> {
             story.broken.iter().any(|it| it.guarantee == expected),
             "without its rule, it does not break {expected:?}"
         );
-        write(
-            &format!("{}-without", lesson.name),
-            serde_json::to_string(&story)?,
-        )?;
+        write(&format!("{}-without", lesson.name), serde_json::to_string(&story)?)?;
     }
     Ok(())
 }
@@ -104,34 +94,20 @@ fn guarantee_of(rule: Rule) -> &'static str {
         Rule::VaryTimeouts | Rule::SendSnapshots => "liveness",
         Rule::ConfirmLeadership => "no stale read",
         Rule::PreVote => "stable leader",
-        Rule::WaitForCommit | Rule::SyncBeforeAnswering | Rule::CompareLogs | Rule::CheckLogEnd => {
-            "no loss"
-        }
+        Rule::WaitForCommit | Rule::SyncBeforeAnswering | Rule::CompareLogs | Rule::CheckLogEnd => "no loss",
     }
 }
 
 /// Runs a lesson in its own process, because a process can run only one simulation.
 fn played(lesson: &Lesson, without: Option<Rule>) -> anyhow::Result<Story<Recording>> {
-    let option = without.map_or("--check-recording".to_owned(), |rule| {
-        format!("--without={}", rule.name())
-    });
+    let option = without.map_or("--check-recording".to_owned(), |rule| format!("--without={}", rule.name()));
     play_in_new_process(lesson.name.as_ref(), &option)
 }
 
 /// Runs `play` on a file or a bundled lesson, with one option.
 fn play_in_new_process(script: &OsStr, option: &str) -> anyhow::Result<Story<Recording>> {
     let program = std::env::current_exe().context("this program's own file is not known")?;
-    let output = Command::new(program)
-        .arg("play")
-        .arg(script)
-        .args(["--json", option])
-        .output()?;
+    let output = Command::new(program).arg("play").arg(script).args(["--json", option]).output()?;
     let story = serde_json::from_slice(&output.stdout);
-    story.with_context(|| {
-        BadScript(
-            String::from_utf8_lossy(&output.stderr)
-                .trim_end()
-                .to_owned(),
-        )
-    })
+    story.with_context(|| BadScript(String::from_utf8_lossy(&output.stderr).trim_end().to_owned()))
 }

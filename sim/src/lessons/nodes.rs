@@ -10,8 +10,7 @@ use anyhow::{bail, ensure};
 use zonemq_lessons::SnapshotMark;
 use zonemq_raft::{MAX_RECENT_ENTRIES, timing};
 use zonemq_recording::{
-    ClockOffset, Entry, EntryCommand, Node, NodeBuffer, Progress, Recording, Role, RoleChange, Rpc,
-    merge, micros,
+    ClockOffset, Entry, EntryCommand, Node, NodeBuffer, Progress, Recording, Role, RoleChange, Rpc, merge, micros,
 };
 
 use super::runner::LessonRunner;
@@ -45,32 +44,17 @@ impl Logs {
         }
         for (node, Node { name, .. }) in recording.nodes.iter().enumerate() {
             if let Some(known) = self.ends.get(name) {
-                recording
-                    .entries
-                    .retain(|entry| entry.node != node || entry.at > 0);
-                recording.entries.splice(
-                    0..0,
-                    known.iter().map(|entry| Entry {
-                        at: 0,
-                        node,
-                        ..entry.clone()
-                    }),
-                );
+                recording.entries.retain(|entry| entry.node != node || entry.at > 0);
+                recording.entries.splice(0..0, known.iter().map(|entry| Entry { at: 0, node, ..entry.clone() }));
             }
             let mut log: Vec<Entry> = Vec::new();
             for entry in recording.entries.iter().filter(|entry| entry.node == node) {
                 log.retain(|earlier| earlier.index < entry.index);
                 log.push(entry.clone());
             }
-            let last = recording
-                .progress
-                .iter()
-                .rfind(|position| position.node == node);
+            let last = recording.progress.iter().rfind(|position| position.node == node);
             log.retain(|entry| last.is_some_and(|position| entry.index <= position.last));
-            self.ends.insert(
-                name.clone(),
-                log.split_off(log.len().saturating_sub(OLD_ENTRIES)),
-            );
+            self.ends.insert(name.clone(), log.split_off(log.len().saturating_sub(OLD_ENTRIES)));
         }
     }
 }
@@ -91,10 +75,7 @@ pub(super) fn recorded(
         let host = runner.cluster.host(index);
         buffers.push(NodeBuffer {
             id: host.id,
-            node: Node {
-                name: host.name.clone(),
-                zone: host.zone.clone(),
-            },
+            node: Node { name: host.name.clone(), zone: host.zone.clone() },
             recorded: Some(host.recorder.last(now.saturating_sub(start))),
             offset: ClockOffset::default(),
             commands,
@@ -116,9 +97,7 @@ pub(super) fn show_from(recording: &mut Recording, from: u64) {
     // A replay tells only what comes after its start.
     recording.complete_from.fill(Some(from.saturating_sub(1)));
     let recent = from.saturating_sub(recording.election_timeout);
-    recording.rpcs.retain(|rpc| {
-        rpc.sent >= recent || rpc.kind.contains("vote") || rpc.kind.contains("append")
-    });
+    recording.rpcs.retain(|rpc| rpc.sent >= recent || rpc.kind.contains("vote") || rpc.kind.contains("append"));
 }
 
 /// The last entries in the log of a node; none while it is down.
@@ -126,18 +105,13 @@ fn commands(runner: &mut LessonRunner, index: HostIndex) -> anyhow::Result<Vec<E
     let Some(group) = runner.cluster.group(index) else {
         return Ok(Vec::new());
     };
-    let entries = wait_for(runner, async move {
-        group.last_entries(MAX_RECENT_ENTRIES).await
-    })?;
+    let entries = wait_for(runner, async move { group.last_entries(MAX_RECENT_ENTRIES).await })?;
     // Without a rule of Raft, a node can end at any time.
     Ok(entries.iter().flatten().map(EntryCommand::from).collect())
 }
 
 /// Polls a future of a node from outside of its host.
-pub(super) fn wait_for<T>(
-    runner: &mut LessonRunner,
-    future: impl Future<Output = T>,
-) -> anyhow::Result<T> {
+pub(super) fn wait_for<T>(runner: &mut LessonRunner, future: impl Future<Output = T>) -> anyhow::Result<T> {
     let mut future = pin!(future);
     loop {
         let mut waiting = Waiting::from_waker(Waker::noop());
@@ -164,9 +138,7 @@ pub(super) fn compare(recording: &Recording, seen: &mut Seen) -> anyhow::Result<
 fn compare_roles(recording: &Recording, seen: &Seen, node: usize) -> anyhow::Result<()> {
     let of_node = |roles: &[RoleChange]| {
         // Before the first election, there is nothing to compare.
-        let roles = roles
-            .iter()
-            .filter(|change| change.node == node && change.term > 0);
+        let roles = roles.iter().filter(|change| change.node == node && change.term > 0);
         let mut roles: Vec<_> = roles.map(|change| (change.role, change.term)).collect();
         roles.dedup();
         roles
@@ -207,21 +179,14 @@ fn compare_messages(recorded: &[Rpc], traced: &[Rpc]) -> anyhow::Result<()> {
     let ordered = |rpcs: &[Rpc]| {
         let rpcs = rpcs.iter().filter(|rpc| whole.contains(&rpc.sent));
         // The trace has only the words.
-        let in_words = |rpc: &Rpc| Rpc {
-            says: None,
-            answers: None,
-            ..rpc.clone()
-        };
+        let in_words = |rpc: &Rpc| Rpc { says: None, answers: None, ..rpc.clone() };
         let mut rpcs: Vec<Rpc> = rpcs.map(in_words).collect();
         // At the same moment, any order is right.
         rpcs.sort_by_key(|rpc| (rpc.sent, rpc.from, rpc.to, rpc.kind.clone()));
         rpcs
     };
     let (recorded, traced) = (ordered(recorded), ordered(traced));
-    let differs = recorded
-        .iter()
-        .zip(&traced)
-        .find(|(one, other)| one != other);
+    let differs = recorded.iter().zip(&traced).find(|(one, other)| one != other);
     ensure!(
         differs.is_none() && recorded.len() == traced.len(),
         "the nodes have recorded {} messages, and the simulator has traced {}; the first difference: {differs:?}",

@@ -9,8 +9,7 @@ use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::SubscriberInitExt;
 use zonemq_bug_injection::Bug;
 use zonemq_lessons::{
-    BrokenGuarantee, Decision, EXERCISES, Elections, Exercise, Grade, Lesson, Rule, RuleVerdict,
-    Story, WrittenRule,
+    BrokenGuarantee, Decision, EXERCISES, Elections, Exercise, Grade, Lesson, Rule, RuleVerdict, Story, WrittenRule,
 };
 use zonemq_recording::Recording;
 
@@ -104,17 +103,9 @@ fn prepared(rule: &WrittenRule, number: usize) -> anyhow::Result<Script> {
 
 /// Tries a rule in the student's own script, whose number is 0, or in a prepared one. The story has a verdict if it shows
 /// harm, or if this is the last prepared script: the caller has then tried the earlier ones.
-fn try_once(
-    own: Script,
-    rule: &WrittenRule,
-    number: usize,
-) -> anyhow::Result<(Script, Story<Recording>)> {
+fn try_once(own: Script, rule: &WrittenRule, number: usize) -> anyhow::Result<(Script, Story<Recording>)> {
     let without_harm = written_rule::verdict_without_harm(rule)?;
-    let script = if number == 0 {
-        own
-    } else {
-        prepared(rule, number)?
-    };
+    let script = if number == 0 { own } else { prepared(rule, number)? };
     let mut story = run(&script.lesson, false)?;
     if number == written_rule::scripts(rule.decision).len() {
         story.rule.get_or_insert(without_harm);
@@ -123,11 +114,7 @@ fn try_once(
 }
 
 /// Tries a rule in one script after the other, each in a new process. Returns the one that has led to the verdict.
-fn try_all(
-    own: Script,
-    rule: &WrittenRule,
-    shows_progress: bool,
-) -> anyhow::Result<(Script, Story<Recording>)> {
+fn try_all(own: Script, rule: &WrittenRule, shows_progress: bool) -> anyhow::Result<(Script, Story<Recording>)> {
     written_rule::verdict_without_harm(rule)?;
     // The original may be a pipe.
     let file = tempfile::NamedTempFile::new()?;
@@ -161,14 +148,10 @@ fn try_all(
 
 /// The name and the text of a bundled file, or else of the one with this path.
 fn bundled_or_file(bundled: &[(&str, &str)], file: &str) -> Result<(String, String), BadScript> {
-    let name = Path::new(file)
-        .file_stem()
-        .unwrap_or_default()
-        .to_string_lossy();
+    let name = Path::new(file).file_stem().unwrap_or_default().to_string_lossy();
     let text = match bundled.iter().find(|(known, _)| *known == file) {
         Some((_, text)) => (*text).to_owned(),
-        None => case::read(file)
-            .map_err(|error| BadScript(format!("{file} cannot be read: {error}")))?,
+        None => case::read(file).map_err(|error| BadScript(format!("{file} cannot be read: {error}")))?,
     };
     Ok((name.into_owned(), text))
 }
@@ -176,10 +159,7 @@ fn bundled_or_file(bundled: &[(&str, &str)], file: &str) -> Result<(String, Stri
 fn read_exercise(file: &str) -> Result<Exercise, BadScript> {
     let (name, text) = bundled_or_file(EXERCISES, file).map_err(|error| {
         let names: Vec<&str> = EXERCISES.iter().map(|(name, _)| *name).collect();
-        BadScript(format!(
-            "the exercise {error}; the bundled ones are {}",
-            names.join(", ")
-        ))
+        BadScript(format!("the exercise {error}; the bundled ones are {}", names.join(", ")))
     })?;
     Exercise::parse(&name, &text).map_err(|error| BadScript(format!("{file}: {error}")))
 }
@@ -187,15 +167,12 @@ fn read_exercise(file: &str) -> Result<Exercise, BadScript> {
 fn read(args: &PlayArgs) -> Result<Script, BadScript> {
     let file = &args.script;
     let (name, text) = bundled_or_file(zonemq_lessons::BUNDLED, file)?;
-    let mut lesson = zonemq_lessons::parse(&name, &text)
-        .map_err(|error| BadScript(format!("{file}: {error}")))?;
+    let mut lesson = zonemq_lessons::parse(&name, &text).map_err(|error| BadScript(format!("{file}: {error}")))?;
     if let Some(name) = &args.without {
         lesson.without = Rule::named(name);
         if lesson.without.is_none() && name != "nothing" {
             let known = Rule::ALL.map(Rule::name).join(", ");
-            return Err(BadScript(format!(
-                "there is no rule {name}: use {known} or nothing"
-            )));
+            return Err(BadScript(format!("there is no rule {name}: use {known} or nothing")));
         }
     }
     if let (Some(_), Some(rule)) = (lesson.without, &lesson.written_rule) {
@@ -223,9 +200,7 @@ fn bug_of(rule: Rule) -> Bug {
 
 fn run(lesson: &Lesson, check_recording: bool) -> anyhow::Result<Story<Recording>> {
     let observer = check_recording.then(Observer::default);
-    tracing_subscriber::registry()
-        .with(observer.as_ref().map(Observer::layer))
-        .init();
+    tracing_subscriber::registry().with(observer.as_ref().map(Observer::layer)).init();
     let mut runner = LessonRunner::enter(lesson, observer)?;
     // Only now, so that both runs of a contrast begin with the same cluster, whose queues are durable.
     if lesson.elections == Elections::Paper {
@@ -240,22 +215,14 @@ fn run(lesson: &Lesson, check_recording: bool) -> anyhow::Result<Story<Recording
     }
     let mut steps = Vec::new();
     for (step, number) in lesson.steps.iter().zip(1..) {
-        steps.push(
-            runner
-                .take(step, number)
-                .map_err(|error| match error.downcast() {
-                    Ok(BadScript(problem)) => BadScript(format!("step {number}: {problem}")).into(),
-                    Err(error) if error.is::<BadRule>() => error,
-                    Err(error) => error.context(format!("step {number}")),
-                })?,
-        );
+        steps.push(runner.take(step, number).map_err(|error| match error.downcast() {
+            Ok(BadScript(problem)) => BadScript(format!("step {number}: {problem}")).into(),
+            Err(error) if error.is::<BadRule>() => error,
+            Err(error) => error.context(format!("step {number}")),
+        })?);
     }
     runner.check_recording()?;
-    let mut story = Story {
-        steps,
-        broken: runner.judge()?,
-        rule: None,
-    };
+    let mut story = Story { steps, broken: runner.judge()?, rule: None };
     let counterexample = (runner.trial).and_then(|trial| trial.counterexample(lesson, &story));
     story.rule = counterexample.map(RuleVerdict::Broken);
     Ok(story)
@@ -280,36 +247,21 @@ fn print_verdict_on_rule(rule: &WrittenRule, verdict: &RuleVerdict, story: &Stor
 
 fn print_steps(story: &Story<Recording>) {
     for (step, number) in story.steps.iter().zip(1..) {
-        let remark = if step.missed {
-            " This is not what the step expects."
-        } else {
-            ""
-        };
+        let remark = if step.missed { " This is not what the step expects." } else { "" };
         println!("{number:>3}  {}{remark}", step.seen);
     }
 }
 
 fn print(lesson: &Lesson, story: &Story<Recording>) {
     print_steps(story);
-    let rules = lesson.without.map_or("with all rules".to_owned(), |rule| {
-        format!("without {}", rule.name())
-    });
-    let verdict = if story.broken.is_empty() {
-        "pass"
-    } else {
-        "violation"
-    };
+    let rules = lesson.without.map_or("with all rules".to_owned(), |rule| format!("without {}", rule.name()));
+    let verdict = if story.broken.is_empty() { "pass" } else { "violation" };
     let elections = match lesson.elections {
         Elections::Zonemq => "",
         Elections::Paper => ", in the elections of the paper",
     };
     println!("{verdict}: {} steps {rules}{elections}", story.steps.len());
-    for BrokenGuarantee {
-        guarantee,
-        evidence,
-        ..
-    } in &story.broken
-    {
+    for BrokenGuarantee { guarantee, evidence, .. } in &story.broken {
         println!("  {guarantee}: {evidence}");
     }
 }

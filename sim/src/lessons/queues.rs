@@ -52,11 +52,7 @@ impl Queues {
             let changes = self.0.get(&named.name).map_or(&[][..], |it| &it.messages);
             let (before, during) = changes.split_at(changes.partition_point(|it| it.0 <= start));
             let first = before.last().map(|(_, messages)| messages.clone());
-            marks.push(QueueMark {
-                at: 0,
-                node,
-                messages: first.unwrap_or_default(),
-            });
+            marks.push(QueueMark { at: 0, node, messages: first.unwrap_or_default() });
             marks.extend(during.iter().map(|(at, messages)| QueueMark {
                 at: micros(at.saturating_sub(start)),
                 node,

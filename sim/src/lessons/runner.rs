@@ -8,8 +8,8 @@ use anyhow::{Context, anyhow, bail};
 use tokio::sync::{mpsc, oneshot};
 use zonemq_bug_injection::Limit;
 use zonemq_lessons::{
-    Action, Answer, BrokenGuarantee, Check, ClientNotes, Elections, Lesson, NodeView, Notes, Queue,
-    RecordedStep, Rule, Sent, Step,
+    Action, Answer, BrokenGuarantee, Check, ClientNotes, Elections, Lesson, NodeView, Notes, Queue, RecordedStep, Rule,
+    Sent, Step,
 };
 use zonemq_recording::{KEPT, Recording, micros};
 use zonemq_scenario::{Kind, Size, Store};
@@ -52,7 +52,8 @@ const MARGIN: Duration = Duration::from_millis(50);
 const PAUSE: Duration = Duration::from_millis(100);
 /// While messages are held, a recording begins this much earlier, so that it has the sending of those that arrive.
 const LEAD_IN: Duration = Duration::from_millis(2500);
-const WHEN_NEW_NODES_VOTE: &str = " A new node gets a vote after five seconds if it replaces a voter, or if there are five nodes for the first time.";
+const WHEN_NEW_NODES_VOTE: &str =
+    " A new node gets a vote after five seconds if it replaces a voter, or if there are five nodes for the first time.";
 const MILLIS_BETWEEN_ELECTION_CHECKS: u128 = 100;
 
 /// Where the client reports its notes and the result of a task.
@@ -120,19 +121,11 @@ impl Scripted for LessonRunner {
         if let Some(trial) = &mut self.trial {
             trial.look(&self.cluster, self.has_ended)?;
         }
-        if self
-            .now()
-            .as_millis()
-            .is_multiple_of(MILLIS_BETWEEN_ELECTION_CHECKS)
-        {
+        if self.now().as_millis().is_multiple_of(MILLIS_BETWEEN_ELECTION_CHECKS) {
             self.check_elections();
             self.check_leader_stays();
         }
-        if let Some((notes, _)) = self
-            .waiting
-            .as_mut()
-            .and_then(|(_, report)| report.try_recv().ok())
-        {
+        if let Some((notes, _)) = self.waiting.as_mut().and_then(|(_, report)| report.try_recv().ok()) {
             (self.notes.client, self.waiting) = (notes, None);
         }
         for (index, end) in ended {
@@ -140,12 +133,8 @@ impl Scripted for LessonRunner {
                 self.removed.push((index, self.cluster.now()));
             } else {
                 let name = &self.cluster.host(index).name;
-                self.invariants.report(
-                    Broken::NodeStopped,
-                    format!("{name} has stopped: {}", end.reason),
-                );
-                self.faults
-                    .begin(HostFault::new(Kind::Kill, index), &mut self.cluster);
+                self.invariants.report(Broken::NodeStopped, format!("{name} has stopped: {}", end.reason));
+                self.faults.begin(HostFault::new(Kind::Kill, index), &mut self.cluster);
             }
         }
         Ok(())
@@ -154,29 +143,18 @@ impl Scripted for LessonRunner {
 
 impl LessonRunner {
     /// Starts a cluster, and creates the queues of the lesson.
-    pub(super) fn enter(
-        lesson: &Lesson,
-        observer: Option<Observer>,
-    ) -> anyhow::Result<LessonRunner> {
+    pub(super) fn enter(lesson: &Lesson, observer: Option<Observer>) -> anyhow::Result<LessonRunner> {
         run::watch_panics();
-        let most = lesson
-            .entries_per_message
-            .map(|most| (Limit::EntriesInAnAppend, most.get().into()));
+        let most = lesson.entries_per_message.map(|most| (Limit::EntriesInAnAppend, most.get().into()));
         zonemq_bug_injection::make_small(most.into_iter().collect());
         // Without jitter, a browser shows the same run as the program.
         let sim = run::simulation_with_jitter(lesson.seed, Duration::ZERO);
-        let size = Size {
-            zones: lesson.voters,
-            ..Size::default()
-        };
+        let size = Size { zones: lesson.voters, ..Size::default() };
         let mut cluster = Cluster::start(
             sim,
             lesson.seed,
             size,
-            Layout {
-                takes_detours: lesson.takes_detours,
-                ..Store::default().into()
-            },
+            Layout { takes_detours: lesson.takes_detours, ..Store::default().into() },
             1,
             Builds::Newest,
             world::recorder,
@@ -211,17 +189,10 @@ impl LessonRunner {
             observer,
         };
         runner.pass(QUIET_AFTER)?;
-        runner
-            .evaluate(&Check::Converged)?
-            .map_err(|seen| anyhow!("the cluster does not start: {seen}"))?;
+        runner.evaluate(&Check::Converged)?.map_err(|seen| anyhow!("the cluster does not start: {seen}"))?;
         runner.notes.note_leader(&runner.views());
         // Always the standard queue too: a new step of a script must not change the earlier ones.
-        let queues: BTreeSet<Queue> = lesson
-            .queues
-            .iter()
-            .copied()
-            .chain([Queue::Standard])
-            .collect();
+        let queues: BTreeSet<Queue> = lesson.queues.iter().copied().chain([Queue::Standard]).collect();
         runner.begin_with(queues.into_iter().collect())?;
         runner.pass(PAUSE)?;
         let now = runner.now();
@@ -236,11 +207,7 @@ impl LessonRunner {
     }
 
     /// Carries out a step, and returns its recording.
-    pub(super) fn take(
-        &mut self,
-        step: &Step,
-        number: usize,
-    ) -> anyhow::Result<RecordedStep<Recording>> {
+    pub(super) fn take(&mut self, step: &Step, number: usize) -> anyhow::Result<RecordedStep<Recording>> {
         if self.now() > QUIET_AFTER + MAX_SCRIPT {
             bail!(BadScript(format!(
                 "a script takes at most {} simulated minutes: remove some steps",
@@ -252,9 +219,7 @@ impl LessonRunner {
             self.note_log_ends();
         }
         let is_held = self.gates.hold_any();
-        let start = self
-            .now()
-            .saturating_sub(if is_held { LEAD_IN } else { MARGIN });
+        let start = self.now().saturating_sub(if is_held { LEAD_IN } else { MARGIN });
         let (shown_from, before) = (self.shown_until, self.notes.client.clone());
         let was_waiting = self.waiting.is_some();
         let done = self.perform(step)?;
@@ -271,12 +236,9 @@ impl LessonRunner {
         }
         self.note_violations(Some(number));
         let mut after = self.notes.client.clone();
-        let is_answered =
-            was_waiting && after.sent.len() > before.sent.len() && step.act.messages().is_empty();
+        let is_answered = was_waiting && after.sent.len() > before.sent.len() && step.act.messages().is_empty();
         let answer = is_answered.then(|| after.describe_last_send());
-        after
-            .sent
-            .extend(self.waiting.iter().map(|(sent, _)| sent.clone()));
+        after.sent.extend(self.waiting.iter().map(|(sent, _)| sent.clone()));
         let restarts = self.overwriting.take_words();
         let requests = client::requests(&before, after, start);
         Ok(RecordedStep {
@@ -293,8 +255,7 @@ impl LessonRunner {
             held,
             snapshots,
             queues: self.queues.marks(&recording, start),
-            written_commits: (self.trial.as_ref())
-                .map_or_else(Vec::new, |trial| trial.commits(&recording, start)),
+            written_commits: (self.trial.as_ref()).map_or_else(Vec::new, |trial| trial.commits(&recording, start)),
             recording,
         })
     }
@@ -329,9 +290,7 @@ impl LessonRunner {
     fn order(&mut self, task: Task) -> anyhow::Result<Report> {
         self.until(TIMEOUT, |runner| runner.waiting.is_none())?;
         let (done, report) = oneshot::channel();
-        self.orders
-            .send((task, done))
-            .map_err(|_| anyhow!("the client has ended"))?;
+        self.orders.send((task, done)).map_err(|_| anyhow!("the client has ended"))?;
         Ok(report)
     }
 
@@ -374,11 +333,7 @@ impl LessonRunner {
     }
 
     pub(super) fn expected_within(&self) -> Duration {
-        if self.without.is_none() && self.trial.is_none() {
-            EXPECTED_WITHIN
-        } else {
-            SHORT_WAIT
-        }
+        if self.without.is_none() && self.trial.is_none() { EXPECTED_WITHIN } else { SHORT_WAIT }
     }
 
     /// Waits until the check is fulfilled. The inner result says what was seen, in both cases.
@@ -388,9 +343,7 @@ impl LessonRunner {
             let is_over = self.cluster.now() > end;
             // The leader of a new term writes some entries. What is said must be what is shown.
             let is_early = matches!(check, Check::Converged) && !self.is_quiet() && !is_over;
-            if !is_early
-                && let Some(seen) = self.notes.evaluate(check, &self.views()).settle(is_over)
-            {
+            if !is_early && let Some(seen) = self.notes.evaluate(check, &self.views()).settle(is_over) {
                 return Ok(seen);
             }
             self.step()?;
@@ -399,8 +352,7 @@ impl LessonRunner {
 
     /// Whether all nodes follow one leader, and none has an entry that is not applied everywhere.
     pub(super) fn is_quiet(&self) -> bool {
-        self.cluster
-            .is_settled(&self.removed.iter().map(|(host, _)| *host).collect())
+        self.cluster.is_settled(&self.removed.iter().map(|(host, _)| *host).collect())
     }
 
     /// All nodes as they describe themselves, without those that the cluster has removed.
@@ -429,15 +381,13 @@ impl LessonRunner {
     /// Whether a node is cut off from all others.
     fn is_away(&self, id: u64) -> bool {
         let hosts = self.cluster.hosts_of(&[id]);
-        self.faults
-            .any(|fault| hosts.iter().any(|host| fault.isolates(*host)))
+        self.faults.any(|fault| hosts.iter().any(|host| fault.isolates(*host)))
     }
 
     /// The followers that vote and are not cut off, the last one first.
     pub(super) fn followers(&self) -> Vec<u64> {
         let views = self.views().into_iter().rev();
-        let followers =
-            views.filter(|node| node.role == "follower" && node.votes && !self.is_away(node.id));
+        let followers = views.filter(|node| node.role == "follower" && node.votes && !self.is_away(node.id));
         followers.map(|node| node.id).collect()
     }
 
@@ -446,13 +396,7 @@ impl LessonRunner {
         let former = via.unwrap_or(self.notes.former);
         let mut others = self.views();
         others.retain(|node| via.is_none() && !self.is_away(node.id));
-        let address = |id| {
-            Some(
-                self.cluster
-                    .host(*self.cluster.hosts_of(&[id]).first()?)
-                    .api,
-            )
-        };
+        let address = |id| Some(self.cluster.host(*self.cluster.hosts_of(&[id]).first()?).api);
         Contacts::choose(former, &others, address)
             .with_context(|| BadScript(format!("n{former} has not joined the cluster yet")))
     }
@@ -478,9 +422,6 @@ impl LessonRunner {
             let mut removed = self.removed.iter();
             removed.any(|(removed, at)| removed == index && *at < start)
         };
-        self.cluster
-            .indexes()
-            .filter(|index| !is_gone(index))
-            .collect()
+        self.cluster.indexes().filter(|index| !is_gone(index)).collect()
     }
 }

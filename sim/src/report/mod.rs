@@ -52,12 +52,7 @@ pub(crate) fn print_summary(args: &RunArgs, timeline: &Timeline) {
     }
 }
 
-pub(crate) fn print(
-    args: &RunArgs,
-    case: &Case,
-    finished: &Finished,
-    expectations: &[Expectation],
-) {
+pub(crate) fn print(args: &RunArgs, case: &Case, finished: &Finished, expectations: &[Expectation]) {
     if args.verbose {
         for happened in &finished.happened {
             println!("{:>9.3} s  {}", happened.at.as_secs_f64(), happened.what);
@@ -66,14 +61,8 @@ pub(crate) fn print(
             println!("{count:>12}  {what}");
         }
         println!("{}", finished.summary);
-        let (simulated, wall) = (
-            finished.simulated.as_secs_f64(),
-            finished.wall.as_secs_f64(),
-        );
-        println!(
-            "{simulated:.1} simulated seconds in {wall:.2} s: {:.0} times as fast",
-            simulated / wall
-        );
+        let (simulated, wall) = (finished.simulated.as_secs_f64(), finished.wall.as_secs_f64());
+        println!("{simulated:.1} simulated seconds in {wall:.2} s: {:.0} times as fast", simulated / wall);
     }
     for line in &finished.features {
         println!("{line}");

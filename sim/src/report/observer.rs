@@ -62,9 +62,7 @@ impl Observer {
     }
 
     /// A `tracing` layer that only records warnings of nodes.
-    pub(crate) fn layer_of_warnings<S: Subscriber + for<'s> LookupSpan<'s>>(
-        &self,
-    ) -> impl Layer<S> + use<S> {
+    pub(crate) fn layer_of_warnings<S: Subscriber + for<'s> LookupSpan<'s>>(&self) -> impl Layer<S> + use<S> {
         Listener(self.clone()).with_filter(
             Targets::new()
                 .with_default(LevelFilter::WARN)
@@ -88,9 +86,7 @@ impl Observer {
                 .iter()
                 .filter(|(host, it)| host.0 == node && it.id().0 > 0)
                 .map(|(_, it)| (it.id().0, it.status()));
-            let led = own
-                .filter(|(_, it)| it.hears_majority == Some(true))
-                .map(|(group, it)| (group, it.term));
+            let led = own.filter(|(_, it)| it.hears_majority == Some(true)).map(|(group, it)| (group, it.term));
             seen.group_leaders.note(at, node, &led.collect());
             let status = cluster.status(HostIndex(node));
             let known = seen.last_roles.get(&node).copied();
@@ -100,12 +96,7 @@ impl Observer {
             };
             if known != Some((role, term)) {
                 seen.last_roles.insert(node, (role, term));
-                seen.roles.push(RoleChange {
-                    at,
-                    node,
-                    role,
-                    term,
-                });
+                seen.roles.push(RoleChange { at, node, role, term });
             }
             let Some(status) = status else { continue };
             let progress = Progress {
@@ -138,8 +129,7 @@ impl Seen {
         };
         if let Some(about) = &event.about {
             let description = (about.clone(), None);
-            self.messages
-                .describe((node, peer), service, event.is_reply, description);
+            self.messages.describe((node, peer), service, event.is_reply, description);
             return;
         }
         let step = match event.step.as_deref() {
@@ -152,14 +142,7 @@ impl Seen {
         if step.is_sent() && self.messages.len() >= MAX_RPCS {
             return;
         }
-        let transfer = Transfer {
-            node,
-            peer,
-            step,
-            service,
-            exchange: event.exchange.unwrap_or(0),
-            part: event.part,
-        };
+        let transfer = Transfer { node, peer, step, service, exchange: event.exchange.unwrap_or(0), part: event.part };
         self.messages.add(at, transfer, 0);
     }
 }
@@ -176,10 +159,7 @@ impl<S: Subscriber + for<'s> LookupSpan<'s>> Layer<S> for Listener {
         }
         let mut fields = Fields::default();
         attributes.record(&mut fields);
-        let number = fields
-            .name
-            .as_deref()
-            .and_then(|name| name.strip_prefix('n'));
+        let number = fields.name.as_deref().and_then(|name| name.strip_prefix('n'));
         if let Some(number) = number.and_then(|number| number.parse::<usize>().ok())
             && let Some(span) = context.span(id)
         {

@@ -27,12 +27,7 @@ impl ProgressLine {
     /// `None` if standard error is not a terminal.
     pub(crate) fn on_terminal(length: Duration) -> Option<ProgressLine> {
         let began = wall_elapsed();
-        io::stderr().is_terminal().then(|| ProgressLine {
-            length,
-            began,
-            next_redraw: began + QUIET,
-            width: 0,
-        })
+        io::stderr().is_terminal().then(|| ProgressLine { length, began, next_redraw: began + QUIET, width: 0 })
     }
 
     /// Shows this time of the scenario, if a redraw is due.
@@ -40,11 +35,7 @@ impl ProgressLine {
         let now = wall_elapsed();
         if now >= self.next_redraw {
             self.next_redraw = now + REDRAW_INTERVAL;
-            self.draw(&text(
-                simulated,
-                self.length,
-                now.saturating_sub(self.began),
-            ));
+            self.draw(&text(simulated, self.length, now.saturating_sub(self.began)));
         }
     }
 

@@ -15,12 +15,7 @@ const MAX_CALLS: usize = 30_000;
 const MAX_PROGRESS: usize = 60_000;
 
 /// Creates all data of the page.
-pub(crate) fn timeline(
-    case: &Case,
-    scenario: &Scenario,
-    finished: &Finished,
-    mut seen: Seen,
-) -> Timeline {
+pub(crate) fn timeline(case: &Case, scenario: &Scenario, finished: &Finished, mut seen: Seen) -> Timeline {
     let mut left_out = Vec::new();
     let mut calls = calls(&finished.events, &finished.client_zones);
     let origin = micros(finished.origin);
@@ -36,21 +31,13 @@ pub(crate) fn timeline(
     }
     let measurements = finished.measurements(&seen.roles);
     limit(&mut calls, MAX_CALLS, "calls of clients", &mut left_out);
-    limit(
-        &mut seen.progress,
-        MAX_PROGRESS,
-        "positions of logs",
-        &mut left_out,
-    );
+    limit(&mut seen.progress, MAX_PROGRESS, "positions of logs", &mut left_out);
     let healed = finished.events.iter().find_map(|event| match event.kind {
         EventKind::Healed => Some(event.at),
         _ => None,
     });
     let teaches = if case.calls.is_some() {
-        format!(
-            "A run of {}, shrunk to the faults and requests that it needs to fail.",
-            case.scenario
-        )
+        format!("A run of {}, shrunk to the faults and requests that it needs to fail.", case.scenario)
     } else {
         scenario.teaches.trim().to_owned()
     };
@@ -59,10 +46,11 @@ pub(crate) fn timeline(
         teaches,
         question: scenario.question.clone(),
         settings: None,
-        planted_bug: case.bug().ok().flatten().map(|bug| PlantedBug {
-            name: bug.as_str().to_owned(),
-            explanation: bug.explanation().trim().to_owned(),
-        }),
+        planted_bug: case
+            .bug()
+            .ok()
+            .flatten()
+            .map(|bug| PlantedBug { name: bug.as_str().to_owned(), explanation: bug.explanation().trim().to_owned() }),
         conditions: finished.conditions.clone(),
         seed: Some(case.seed),
         replay: Some(case.command_line("replay")),
@@ -93,10 +81,8 @@ pub(crate) fn timeline(
 
 /// The faults of the plan and the surprises, ordered by their start.
 fn all_faults(finished: &Finished) -> Vec<Fault> {
-    let surprises = finished.surprises.iter().map(|it| Fault {
-        to: it.to.min(micros(finished.simulated)),
-        ..it.clone()
-    });
+    let surprises =
+        finished.surprises.iter().map(|it| Fault { to: it.to.min(micros(finished.simulated)), ..it.clone() });
     let mut all: Vec<Fault> = finished.faults.iter().cloned().chain(surprises).collect();
     all.sort_by_key(|it| it.from);
     all

@@ -42,8 +42,7 @@ impl Trace {
     pub(crate) fn begin(file: Option<&Path>) -> anyhow::Result<Trace> {
         let trace = Trace::default();
         if let Some(path) = file {
-            let created = File::create(path)
-                .with_context(|| format!("{} cannot be written", path.display()))?;
+            let created = File::create(path).with_context(|| format!("{} cannot be written", path.display()))?;
             trace.0.lock().file = Some(BufWriter::new(created));
         }
         Ok(trace)

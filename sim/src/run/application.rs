@@ -22,13 +22,8 @@ pub(crate) const QUIET: Duration = Duration::from_secs(3);
 
 /// The application of a seed. Policies need signatures.
 pub(crate) fn draw(seed: u64, has_queue_groups: bool, is_signed: bool) -> Application {
-    let of_cluster = [
-        (Feature::Groups, has_queue_groups),
-        (Feature::Policies, is_signed),
-    ];
-    let of_cluster = of_cluster
-        .into_iter()
-        .filter_map(|(it, has)| has.then_some(it));
+    let of_cluster = [(Feature::Groups, has_queue_groups), (Feature::Policies, is_signed)];
+    let of_cluster = of_cluster.into_iter().filter_map(|(it, has)| has.then_some(it));
     let of_cluster: BTreeSet<Feature> = of_cluster.collect();
     Application::draw(&of_cluster, &mut SimRandom::new(seed, "application"))
 }
@@ -42,10 +37,7 @@ pub(crate) fn tasks(
     busy: Duration,
 ) -> (Vec<Task>, Vec<Task>) {
     let guest = cluster.credentials.clone().map(|root| Credentials {
-        key: AccessKey {
-            id: "AKIAGUEST00000000000".to_owned(),
-            secret: Secret::new("the guest's secret".to_owned()),
-        },
+        key: AccessKey { id: "AKIAGUEST00000000000".to_owned(), secret: Secret::new("the guest's secret".to_owned()) },
         ..root
     });
     let (key_created, has_key) = watch::channel(false);
@@ -54,8 +46,7 @@ pub(crate) fn tasks(
         let mut config = workload::config(cluster, number, seed, calls);
         if let Job::ReceiveAsGuest(_) = job {
             config.credentials.clone_from(&guest);
-            let (pool, application, mut has_key) =
-                (pool.clone(), application.clone(), has_key.clone());
+            let (pool, application, mut has_key) = (pool.clone(), application.clone(), has_key.clone());
             return Box::pin(async move {
                 // Until its creation is acknowledged, the key may be refused like one without permission.
                 if has_key.wait_for(|it| *it).await.is_ok() {
@@ -70,13 +61,8 @@ pub(crate) fn tasks(
     for queue in queues.filter(|it| it.has(Feature::Spread)) {
         let random = SimRandom::new(seed, &format!("spread {}", queue.name));
         // A queue that is spread before its first message has no hand-over.
-        let latest = if random.draw(|rng| rand::RngExt::random_bool(rng, 0.4)) {
-            busy / 2
-        } else {
-            Duration::ZERO
-        };
-        let spreading =
-            spread::at_a_random_moment(cluster, &pool.recorder, &queue.name, &random, latest);
+        let latest = if random.draw(|rng| rand::RngExt::random_bool(rng, 0.4)) { busy / 2 } else { Duration::ZERO };
+        let spreading = spread::at_a_random_moment(cluster, &pool.recorder, &queue.name, &random, latest);
         operators.push(workload::at_most(busy, spreading));
     }
     if let Some(Credentials { key, .. }) = guest {

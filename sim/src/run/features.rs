@@ -22,21 +22,13 @@ pub(crate) fn lines(application: &Application, history: &History) -> Vec<String>
 }
 
 /// The deliveries from a queue, with their receives.
-fn deliveries<'h>(
-    history: &'h History,
-    from: &'h str,
-) -> impl Iterator<Item = (&'h Call, &'h Delivery)> {
-    let each = history
-        .calls()
-        .iter()
-        .filter_map(move |call| match (&call.operation, &call.end) {
-            (Operation::Receive { queue, .. }, End::Ok(Outcome::Received { messages }))
-                if queue == from =>
-            {
-                Some(messages.iter().map(move |it| (call, it)))
-            }
-            _ => None,
-        });
+fn deliveries<'h>(history: &'h History, from: &'h str) -> impl Iterator<Item = (&'h Call, &'h Delivery)> {
+    let each = history.calls().iter().filter_map(move |call| match (&call.operation, &call.end) {
+        (Operation::Receive { queue, .. }, End::Ok(Outcome::Received { messages })) if queue == from => {
+            Some(messages.iter().map(move |it| (call, it)))
+        }
+        _ => None,
+    });
     each.flatten()
 }
 
@@ -45,9 +37,7 @@ fn has_happened(feature: Feature, queue: &DrawnQueue, history: &History) -> bool
     let name = queue.name.as_str();
     let succeeded = || (history.calls().iter()).filter(|call| matches!(call.end, End::Ok(_)));
     // Messages must follow it.
-    let last_delivery = deliveries(history, name)
-        .last()
-        .map_or(0, |(call, _)| call.invoked_at);
+    let last_delivery = deliveries(history, name).last().map_or(0, |(call, _)| call.invoked_at);
     let was_done = |is_it: &dyn Fn(&Operation) -> bool| {
         succeeded().any(|call| is_it(&call.operation) && call.ended_at < last_delivery)
     };
@@ -58,25 +48,19 @@ fn has_happened(feature: Feature, queue: &DrawnQueue, history: &History) -> bool
         })
     };
     let was_changed = |changed: &str| {
-        was_done(
-            &|it| matches!(it, Operation::Change { queue, setting, .. } if queue == name && setting == changed),
-        )
+        was_done(&|it| matches!(it, Operation::Change { queue, setting, .. } if queue == name && setting == changed))
     };
-    let has_dead_letters =
-        |queue: &str| deliveries(history, queue).any(|(_, it)| it.dead_letter_source.is_some());
+    let has_dead_letters = |queue: &str| deliveries(history, queue).any(|(_, it)| it.dead_letter_source.is_some());
     // A moved message is delivered with a new id.
     let has_moved = |to: &str| {
         let mut ids = std::collections::BTreeMap::new();
         deliveries(history, to).any(|(_, it)| *ids.entry(&it.body).or_insert(&it.message_id) != &it.message_id)
-            && succeeded().any(|it| matches!(&it.operation, Operation::StartMove { destination: Some(queue), .. } if queue == to))
+            && succeeded()
+                .any(|it| matches!(&it.operation, Operation::StartMove { destination: Some(queue), .. } if queue == to))
     };
     match feature {
-        Feature::Fifo | Feature::HighThroughput | Feature::Delay | Feature::Groups => {
-            last_delivery > 0
-        }
-        Feature::DeadLettersOut => {
-            (queue.settings.dead_letters.iter()).any(|it| has_dead_letters(&it.queue))
-        }
+        Feature::Fifo | Feature::HighThroughput | Feature::Delay | Feature::Groups => last_delivery > 0,
+        Feature::DeadLettersOut => (queue.settings.dead_letters.iter()).any(|it| has_dead_letters(&it.queue)),
         Feature::DeadLettersIn => has_dead_letters(name),
         Feature::Direct => was_sent(1, false),
         Feature::Published => was_sent(1, true),
@@ -85,16 +69,12 @@ fn has_happened(feature: Feature, queue: &DrawnQueue, history: &History) -> bool
             let mut handles = BTreeSet::new();
             deliveries(history, name).any(|(_, it)| !handles.insert(&it.handle))
         }
-        Feature::Purges => {
-            was_done(&|it| matches!(it, Operation::Purge { queue } if queue == name))
-        }
+        Feature::Purges => was_done(&|it| matches!(it, Operation::Purge { queue } if queue == name)),
         Feature::MovesOut => queue.moves_to.as_deref().is_some_and(has_moved),
         Feature::MovesIn => has_moved(name),
         Feature::Settings => was_changed(SIZE_LIMIT),
         Feature::Policies => was_changed(PERMISSION),
-        Feature::Spread => {
-            was_done(&|it| matches!(it, Operation::Spread { queue } if queue == name))
-        }
+        Feature::Spread => was_done(&|it| matches!(it, Operation::Spread { queue } if queue == name)),
         Feature::TimeJumps => was_done(&|it| matches!(it, Operation::AdvanceClock { .. })),
     }
 }
@@ -109,9 +89,7 @@ impl Pairs {
         for line in output.lines().filter_map(|it| it.strip_prefix(PREFIX)) {
             let has = |(_, name): &(Feature, &str)| line.split(' ').any(|it| it == *name);
             let features = Feature::ALL.into_iter().filter(has).map(|(it, _)| it);
-            let pairs = features
-                .clone()
-                .flat_map(|one| features.clone().map(move |other| (one, other)));
+            let pairs = features.clone().flat_map(|one| features.clone().map(move |other| (one, other)));
             self.0.get_or_insert_default().extend(pairs);
         }
     }
@@ -119,14 +97,10 @@ impl Pairs {
     /// How many pairs have met, and which have not.
     pub(crate) fn report(&self) -> Option<String> {
         let (met, all) = (self.0.as_ref()?, Feature::ALL);
-        let pairs =
-            (0..all.len()).flat_map(|at| all[at + 1..].iter().map(move |other| (all[at], *other)));
-        let missing = pairs
-            .clone()
-            .filter(|(one, other)| !met.contains(&(one.0, other.0)));
-        let missing: Vec<String> = missing
-            .map(|(one, other)| format!("\n  never met: {} and {}", one.1, other.1))
-            .collect();
+        let pairs = (0..all.len()).flat_map(|at| all[at + 1..].iter().map(move |other| (all[at], *other)));
+        let missing = pairs.clone().filter(|(one, other)| !met.contains(&(one.0, other.0)));
+        let missing: Vec<String> =
+            missing.map(|(one, other)| format!("\n  never met: {} and {}", one.1, other.1)).collect();
         let count = pairs.count();
         Some(format!(
             "{} of {count} pairs of features have met on one queue{}",

@@ -53,11 +53,7 @@ impl Finished {
 
 /// Sentences about the builds of a run, and about the limits that its seed has made small.
 pub(super) fn conditions(builds: &Builds, small_limits: &[String]) -> Vec<String> {
-    let limits = (!small_limits.is_empty()).then(|| {
-        format!(
-            "The seed has made limits of the nodes small: {}.",
-            small_limits.join("; ")
-        )
-    });
+    let limits = (!small_limits.is_empty())
+        .then(|| format!("The seed has made limits of the nodes small: {}.", small_limits.join("; ")));
     builds.describe().into_iter().chain(limits).collect()
 }

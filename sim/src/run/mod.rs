@@ -85,19 +85,12 @@ pub(crate) fn simulation_with_jitter(seed: u64, jitter: Duration) -> Sim<'static
 }
 
 /// Runs one simulation. This is only possible once per process. The observer records all of it.
-pub(crate) fn run(
-    scenario: &Scenario,
-    case: &Case,
-    observer: Option<&Observer>,
-) -> anyhow::Result<Finished> {
+pub(crate) fn run(scenario: &Scenario, case: &Case, observer: Option<&Observer>) -> anyhow::Result<Finished> {
     let seed = case.random_seed();
     watch_panics();
     let wall_start = determinism::wall_elapsed();
     let sim = simulation(seed);
-    let load = &Load {
-        high_throughput: scenario.workload.high_throughput || case.spread,
-        ..scenario.workload.clone()
-    };
+    let load = &Load { high_throughput: scenario.workload.high_throughput || case.spread, ..scenario.workload.clone() };
     let (size, mut store) = (scenario.cluster, scenario.store);
     let queue_groups = case.queue_groups.or(size.queue_groups).unwrap_or(0);
     let small_limits = limits::set(scenario, case.seed, &mut store, queue_groups > 0);
@@ -192,18 +185,12 @@ pub(crate) fn run(
 }
 
 fn quiet_time(load: &Load, pool: &ClientPool) -> Duration {
-    if load.drawn {
-        application::QUIET
-    } else {
-        pool.quiet_time()
-    }
+    if load.drawn { application::QUIET } else { pool.quiet_time() }
 }
 
 fn length_of_work(scenario: &Scenario, case: &Case) -> anyhow::Result<Duration> {
     let chosen = case.seconds.map(Duration::try_from_secs_f64).transpose();
-    Ok(chosen
-        .context("the length of the work")?
-        .unwrap_or(scenario.run.seconds))
+    Ok(chosen.context("the length of the work")?.unwrap_or(scenario.run.seconds))
 }
 
 /// If zones are apart, each gets a router, which pays the distances for its clients. A drawn application measures no
@@ -234,10 +221,7 @@ fn start_clients(
     } else {
         let spreading = || spread::all_queues(cluster, &pool.recorder, load, seed, busy);
         let operators = case.spread.then(spreading).unwrap_or_default();
-        (
-            workload::workers(cluster, pool, load, (seed, calls)),
-            operators,
-        )
+        (workload::workers(cluster, pool, load, (seed, calls)), operators)
     };
     let zones = workload::homes(cluster, clients.len());
     // Nodes listen from their first step on. A refused connection would show in the history.
@@ -259,20 +243,13 @@ fn start_clients(
 }
 
 fn node(host: &Host) -> Node {
-    Node {
-        name: host.name.clone(),
-        zone: host.zone.clone(),
-    }
+    Node { name: host.name.clone(), zone: host.zone.clone() }
 }
 
 /// A violation as text: the guarantee's name, a colon, and the evidence.
 fn violation(text: &str) -> Violation {
     let (promise, story) = text.split_once(": ").unwrap_or((text, ""));
-    Violation {
-        promise: promise.to_owned(),
-        story: story.to_owned(),
-        ..Violation::default()
-    }
+    Violation { promise: promise.to_owned(), story: story.to_owned(), ..Violation::default() }
 }
 
 struct Run {
@@ -307,8 +284,7 @@ impl Run {
         self.injector.step(&mut self.cluster, ended);
         self.steps += 1;
         self.invariants.damaged = self.injector.damaged();
-        self.invariants
-            .check(&self.cluster, self.injector.destroyed());
+        self.invariants.check(&self.cluster, self.injector.destroyed());
         for (group, term, leader) in self.invariants.elected.drain(..) {
             let name = &self.cluster.host(leader).name;
             let what = match group {
@@ -323,10 +299,7 @@ impl Run {
         if self.steps.is_multiple_of(STEPS_BETWEEN_STATE_CHECKS) {
             self.invariants.check_states(&self.cluster);
             self.record_rules();
-            self.out_of_memory = self
-                .out_of_memory
-                .take()
-                .or_else(|| pressure::out_of_memory(&self.cluster));
+            self.out_of_memory = self.out_of_memory.take().or_else(|| pressure::out_of_memory(&self.cluster));
             if let Some((line, origin)) = self.progress_line.as_mut().zip(self.injector.origin) {
                 line.update(self.cluster.now().saturating_sub(origin));
             }
@@ -369,13 +342,8 @@ impl Run {
 
     /// Records new rules versions in the history. If one node has applied them, all will.
     fn record_rules(&mut self) {
-        let groups = self
-            .cluster
-            .indexes()
-            .filter_map(|at| self.cluster.group(at));
-        let rules = groups
-            .map(|group| group.read(|state| state.cluster().rules))
-            .max();
+        let groups = self.cluster.indexes().filter_map(|at| self.cluster.group(at));
+        let rules = groups.map(|group| group.read(|state| state.cluster().rules)).max();
         if let Some(rules) = rules.filter(|rules| *rules > self.rules) {
             self.rules = rules;
             let number = rules.0;
@@ -395,11 +363,7 @@ impl Run {
         Ok(self.pool.start.is_set_up())
     }
 
-    fn drive(
-        &mut self,
-        until: Duration,
-        surprises: bool,
-    ) -> anyhow::Result<(Verdict, String, u64)> {
+    fn drive(&mut self, until: Duration, surprises: bool) -> anyhow::Result<(Verdict, String, u64)> {
         while self.cluster.now() < until {
             self.step()?;
         }
@@ -409,15 +373,16 @@ impl Run {
         let lost = self.injector.refused().len();
         // A node that refuses undamaged data is a violation itself.
         if lost * 2 >= self.cluster.hosts.len() && self.injector.violations.is_empty() {
-            let reason =
-                format!("{lost} nodes refuse their damaged data: there is no majority left");
+            let reason = format!("{lost} nodes refuse their damaged data: there is no majority left");
             return Ok((Verdict::unknown(reason), String::new(), 0));
         }
         let mut violations: Vec<String> = Vec::new();
         if !self.wait_until_settled()? {
             violations.push(format!(
                 "liveness: the nodes did not agree within {SETTLE_TIMEOUT:?} after everything was healed: {}",
-                self.cluster.unsettled_queue_group(&self.injector.gone()).unwrap_or_else(|| self.cluster.describe_positions())
+                self.cluster
+                    .unsettled_queue_group(&self.injector.gone())
+                    .unwrap_or_else(|| self.cluster.describe_positions())
             ));
         } else if !self.wait_until_drained()? {
             violations.push(format!(
@@ -433,20 +398,11 @@ impl Run {
         }
         let events = self.pool.recorder.events();
         violations.extend(workload::missed_queue(&events));
-        violations.extend(
-            self.progress
-                .take()
-                .into_iter()
-                .flat_map(|it| it.violations),
-        );
+        violations.extend(self.progress.take().into_iter().flat_map(|it| it.violations));
         violations.extend(pressure::with_full_disks(&events, &self.injector.faults));
         violations.extend(self.out_of_memory.take());
         if let Some(until) = self.backpressure_until {
-            violations.extend(pressure::with_backpressure(
-                &events,
-                &self.injector.faults,
-                until,
-            ));
+            violations.extend(pressure::with_backpressure(&events, &self.injector.faults, until));
         }
         self.invariants.check_states(&self.cluster);
         violations.splice(0..0, panics().iter().map(|panic| format!("panic: {panic}")));
@@ -461,10 +417,7 @@ impl Run {
         let until = self.cluster.now() + SETTLE_TIMEOUT;
         self.pool.begin_drain(self.quiet);
         while !self.cluster.is_settled(&self.injector.gone())
-            || self
-                .cluster
-                .unsettled_queue_group(&self.injector.gone())
-                .is_some()
+            || self.cluster.unsettled_queue_group(&self.injector.gone()).is_some()
         {
             if self.cluster.now() > until {
                 return Ok(false);

@@ -47,13 +47,7 @@ pub(crate) fn at_a_random_moment(
 
 /// Spreads each queue of the load at some moment in the first half of the time for which clients are `busy`, and changes
 /// its tags from then on.
-pub(crate) fn all_queues(
-    cluster: &Cluster,
-    recorder: &Recorder,
-    load: &Load,
-    seed: u64,
-    busy: Duration,
-) -> Vec<Task> {
+pub(crate) fn all_queues(cluster: &Cluster, recorder: &Recorder, load: &Load, seed: u64, busy: Duration) -> Vec<Task> {
     let network = SimNetwork::new(&cluster.fabric, cluster.clients()[0].ip);
     let queues = load.workloads.iter().flat_map(|it| load.queues_of(*it));
     let queues: BTreeSet<String> = queues.map(|(name, _)| name).collect();
@@ -82,9 +76,7 @@ pub(crate) fn violations(states: &BTreeMap<GroupId, State>) -> Vec<Violation> {
     let mut violations = Vec::new();
     for queue in queues {
         // A group that has served no request does not know the directory yet.
-        let home = states
-            .iter()
-            .find(|(_, it)| it.directory().is_in_force() && it.is_home_of(queue));
+        let home = states.iter().find(|(_, it)| it.directory().is_in_force() && it.is_home_of(queue));
         if let Some((&home, _)) = home {
             violations.extend(different_settings(states, home, queue));
             violations.extend(divided_message_groups(states, home, queue));
@@ -94,11 +86,7 @@ pub(crate) fn violations(states: &BTreeMap<GroupId, State>) -> Vec<Violation> {
 }
 
 /// Once the copies of a home have arrived, each queue group has its settings, or no partition if the queue is not spread.
-fn different_settings(
-    states: &BTreeMap<GroupId, State>,
-    home: GroupId,
-    queue: &QueueKey,
-) -> Vec<Violation> {
+fn different_settings(states: &BTreeMap<GroupId, State>, home: GroupId, queue: &QueueKey) -> Vec<Violation> {
     if states[&home].has_pending_copies(queue) {
         return Vec::new();
     }
@@ -108,34 +96,22 @@ fn different_settings(
         .filter(|(group, it)| **group != GroupId::CLUSTER && it.settings_of(queue) != wanted)
         .map(|(&partition, _)| Violation {
             kind: Broken::PartitionDiffers { home, partition },
-            evidence: format!(
-                "group {} differs from the home of {name}, and no copy is on its way",
-                partition.0
-            ),
+            evidence: format!("group {} differs from the home of {name}, and no copy is on its way", partition.0),
         })
         .collect()
 }
 
 /// A message group of a FIFO queue has messages in at most one partition.
-fn divided_message_groups(
-    states: &BTreeMap<GroupId, State>,
-    home: GroupId,
-    queue: &QueueKey,
-) -> Vec<Violation> {
+fn divided_message_groups(states: &BTreeMap<GroupId, State>, home: GroupId, queue: &QueueKey) -> Vec<Violation> {
     let (mut partitions, mut violations) = (BTreeMap::new(), Vec::<Violation>::new());
     for (&partition, state) in states.iter().filter(|_| queue.is_fifo()) {
         let messages = state.peek(queue, None, usize::MAX).into_iter().flatten();
         for group in messages.filter_map(|message| message.message_group) {
             let first = *partitions.entry(group.clone()).or_insert(partition);
-            let kind = Broken::DividedMessageGroup {
-                home,
-                partitions: [first, partition],
-            };
+            let kind = Broken::DividedMessageGroup { home, partitions: [first, partition] };
             if first != partition && violations.iter().all(|it| it.kind != kind) {
-                let evidence = format!(
-                    "message group {group} of {} is in groups {} and {}",
-                    queue.name, first.0, partition.0
-                );
+                let evidence =
+                    format!("message group {group} of {} is in groups {} and {}", queue.name, first.0, partition.0);
                 violations.push(Violation { kind, evidence });
             }
         }

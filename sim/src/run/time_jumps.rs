@@ -34,12 +34,7 @@ pub(crate) struct TimeJumps {
 
 impl TimeJumps {
     pub(crate) fn of(group: GroupId) -> TimeJumps {
-        TimeJumps {
-            group,
-            lead_millis: None,
-            term: 0,
-            may_jump: false,
-        }
+        TimeJumps { group, lead_millis: None, term: 0, may_jump: false }
     }
 
     /// Records a jump of queue time, if it is permitted now.
@@ -55,8 +50,7 @@ impl TimeJumps {
             2 * started.filter(|id| voters.contains(id)).count() > voters.len()
         };
         self.may_jump |= nobody_may_know;
-        let Some((term, lead)) =
-            queue_time_error_millis(cluster, self.group).filter(|(term, _)| *term >= self.term)
+        let Some((term, lead)) = queue_time_error_millis(cluster, self.group).filter(|(term, _)| *term >= self.term)
         else {
             return;
         };
@@ -64,11 +58,7 @@ impl TimeJumps {
         let jump = self.lead_millis.map_or(0, |before| lead - before);
         if let Ok(millis @ 1..) = u64::try_from(jump)
             && self.may_jump
-            && (millis <= MAX_JUMP_MILLIS
-                || cluster
-                    .hosts
-                    .iter()
-                    .any(|host| host.world.clock().was_changed()))
+            && (millis <= MAX_JUMP_MILLIS || cluster.hosts.iter().any(|host| host.world.clock().was_changed()))
         {
             cluster.coverage.add("clock: jumps of the queues' time", 1);
             let call = recorder.invoke(WALL_CLOCKS, Operation::AdvanceClock { millis });

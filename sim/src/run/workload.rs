@@ -39,9 +39,7 @@ fn place(cluster: &Cluster, number: usize) -> (String, &ClientHost) {
 /// The zone of each of this many clients.
 pub(crate) fn homes(cluster: &Cluster, clients: usize) -> BTreeMap<String, String> {
     let places = (0..clients).map(|number| place(cluster, number));
-    places
-        .map(|(name, host)| (name, host.zone.clone()))
-        .collect()
+    places.map(|(name, host)| (name, host.zone.clone())).collect()
 }
 
 /// The configuration of the client that [`start`] gets at this position.
@@ -109,11 +107,7 @@ pub(crate) fn at_most(time: Duration, work: impl Future<Output = ()> + Send + 's
 }
 
 /// Repeats a request of an operator at any node until one accepts it.
-pub(crate) fn operate(
-    cluster: &Cluster,
-    request: AdminRequest,
-    random: SimRandom,
-) -> impl Future<Output = ()> + use<> {
+pub(crate) fn operate(cluster: &Cluster, request: AdminRequest, random: SimRandom) -> impl Future<Output = ()> + use<> {
     let network = SimNetwork::new(&cluster.fabric, cluster.clients()[0].ip);
     let nodes: Vec<_> = cluster.hosts.iter().map(|host| host.api).collect();
     async move {
@@ -132,9 +126,7 @@ pub(crate) fn count_ends(events: &[Event], coverage: &Coverage) {
     for event in events {
         let end = match event.kind {
             EventKind::Ok { .. } => "client: calls answered",
-            EventKind::Failed { ref code, .. } if pressure::is_throttling(code) => {
-                "client: calls throttled"
-            }
+            EventKind::Failed { ref code, .. } if pressure::is_throttling(code) => "client: calls throttled",
             EventKind::Failed { .. } => "client: calls failed",
             EventKind::Unknown { .. } => "client: calls without a known result",
             EventKind::Invoke { .. }
@@ -155,10 +147,9 @@ pub(crate) fn count_ends(events: &[Event], coverage: &Coverage) {
 /// Describes a call that did not find its queue, although no client deletes one: it was routed to the wrong group.
 pub(crate) fn missed_queue(events: &[Event]) -> Option<String> {
     events.iter().find_map(|event| match &event.kind {
-        EventKind::Failed { call, code } if code.contains("QueueDoesNotExist") => Some(format!(
-            "one service: call {call} did not find its queue, {} µs after the start",
-            event.at
-        )),
+        EventKind::Failed { call, code } if code.contains("QueueDoesNotExist") => {
+            Some(format!("one service: call {call} did not find its queue, {} µs after the start", event.at))
+        }
         _ => None,
     })
 }

@@ -24,10 +24,7 @@ const SECOND: Duration = Duration::from_secs(1);
 /// Returns the violations.
 pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
     let mut operator = Operator::in_three_zones(seed, 2, 2)?;
-    let fifo = Fifo {
-        queue: operator.name_in(HOME)? + ".fifo",
-        group: operator.message_group_of(HOME)?,
-    };
+    let fifo = Fifo { queue: operator.name_in(HOME)? + ".fifo", group: operator.message_group_of(HOME)? };
     let result = deleted(&mut operator, &fifo)
         .context("deleted")
         .and_then(|()| abandoned(&mut operator, &fifo).context("abandoned"));
@@ -69,9 +66,7 @@ fn abandoned(operator: &mut Operator, fifo: &Fifo) -> anyhow::Result<()> {
     // The cluster's own group has lost its majority too, and continues first.
     operator.recovery_plan(operator.contact, &request)?;
     operator.pass(6 * SECOND)?;
-    operator.sns(&format!(
-        "{publish}&MessageDeduplicationId=2&Message=waiting"
-    ))?;
+    operator.sns(&format!("{publish}&MessageDeduplicationId=2&Message=waiting"))?;
     (request.abandon_groups, request.execute) = ([HOME.0].into(), false);
     let plan = operator.recovery_plan(operator.contact, &request)?;
     let node = plan.continued.first().context("the plan is empty")?.node;
@@ -80,15 +75,10 @@ fn abandoned(operator: &mut Operator, fifo: &Fifo) -> anyhow::Result<()> {
     request.execute = true;
     operator.recovery_plan(operator.contact, &request)?;
     operator.pass(10 * SECOND)?;
-    ensure!(
-        operator.views_of(&fifo.queue).iter().all(Option::is_some),
-        "the queue is not restored"
-    );
+    ensure!(operator.views_of(&fifo.queue).iter().all(Option::is_some), "the queue is not restored");
     expect(operator, &fifo.queue, "waiting")?;
     operator.set_link(link, LinkRule::default());
-    operator.wait_for("the home has its voters again", |it| {
-        it.hosts_of(HOME).len() == 3 && it.is_settled()
-    })?;
+    operator.wait_for("the home has its voters again", |it| it.hosts_of(HOME).len() == 3 && it.is_settled())?;
     // A recovery gives up committed entries and voters, so the invariants begin anew when it has ended.
     operator.invariants = Invariants::default();
     operator.pass(SECOND)
@@ -106,14 +96,10 @@ fn subscribe(operator: &mut Operator, fifo: &Fifo) -> anyhow::Result<String> {
 
 /// Cuts and returns the link between a host and the cluster's leader. The contact reaches both.
 fn cut_off(operator: &mut Operator, host: HostIndex) -> anyhow::Result<[HostIndex; 2]> {
-    let link = [
-        host,
-        operator.cluster.leader().context("there is no leader")?,
-    ];
+    let link = [host, operator.cluster.leader().context("there is no leader")?];
     ensure!(link[0] != link[1], "one node leads both groups");
-    operator.contact = (operator.hosts_of(OF_TOPIC).into_iter())
-        .find(|it| !link.contains(it))
-        .context("there is no third node")?;
+    operator.contact =
+        (operator.hosts_of(OF_TOPIC).into_iter()).find(|it| !link.contains(it)).context("there is no third node")?;
     operator.set_link(link, LinkRule::passing(Passage::Held));
     // Until requests take the detour.
     operator.pass(3 * SECOND)?;
@@ -123,9 +109,6 @@ fn cut_off(operator: &mut Operator, host: HostIndex) -> anyhow::Result<[HostInde
 fn expect(operator: &mut Operator, queue: &str, body: &str) -> anyhow::Result<()> {
     let input = json!({"WaitTimeSeconds": 20});
     let response = operator.sqs("ReceiveMessage", queue, input)?;
-    ensure!(
-        response["Messages"][0]["Body"] == body,
-        "the message {body:?} has not arrived"
-    );
+    ensure!(response["Messages"][0]["Body"] == body, "the message {body:?} has not arrived");
     Ok(())
 }

@@ -26,22 +26,13 @@ pub(super) const KEY: &str = "USERKEY";
 pub(super) fn check_deleted(seed: u64) -> anyhow::Result<Vec<String>> {
     let mut operator = Operator::in_three_zones(with_signatures(seed)?, 2, 2)?;
     let (hosts, queue) = (operator.hosts_of(GROUP), operator.name_in(GROUP)?);
-    let away = operator
-        .cluster
-        .leader_of(GROUP)
-        .context("the group has no leader")?;
-    operator.contact = *hosts
-        .iter()
-        .find(|it| **it != away)
-        .context("it has one voter")?;
+    let away = operator.cluster.leader_of(GROUP).context("the group has no leader")?;
+    operator.contact = *hosts.iter().find(|it| **it != away).context("it has one voter")?;
     operator.sqs("CreateQueue", &queue, json!({}))?;
 
     let root = operator.credentials.clone().context("clients sign")?;
     let user = create_key(&mut operator)?;
-    ensure!(
-        is_accepted(&mut operator, &user, away, &queue)?,
-        "the key does not work"
-    );
+    ensure!(is_accepted(&mut operator, &user, away, &queue)?, "the key does not work");
     operator.pass(Duration::from_secs(2))?;
 
     operator.cluster.crash(away, Crash::Process);
@@ -63,9 +54,7 @@ pub(super) fn check_deleted(seed: u64) -> anyhow::Result<Vec<String>> {
                 violations.push(format!("access keys: {name} has accepted a deleted key"));
             }
             if round == 11 && !is_accepted(&mut operator, &root, *host, &queue)? {
-                violations.push(format!(
-                    "availability: {name} does not serve a group with a majority"
-                ));
+                violations.push(format!("availability: {name} does not serve a group with a majority"));
             }
         }
     }
@@ -75,11 +64,7 @@ pub(super) fn check_deleted(seed: u64) -> anyhow::Result<Vec<String>> {
 
 /// The leader of a queue group keeps its majority, but gets no entries of the cluster's own group.
 pub(super) fn check_cut_link(seed: u64) -> anyhow::Result<Vec<String>> {
-    let layout = Layout {
-        queue_groups: 3,
-        takes_detours: true,
-        ..Store::default().into()
-    };
+    let layout = Layout { queue_groups: 3, takes_detours: true, ..Store::default().into() };
     let mut violations = Vec::new();
     for script in [create, enable, delete, create_with_full_disk] {
         let mut operator = Operator::start(with_signatures(seed)?, Size::default(), layout)?;
@@ -92,10 +77,7 @@ pub(super) fn check_cut_link(seed: u64) -> anyhow::Result<Vec<String>> {
 fn create(operator: &mut Operator) -> anyhow::Result<()> {
     let (group, _) = cut_between_leaders(operator)?;
     let user = create_key(operator)?;
-    ensure!(
-        accepted_by(operator, &user, group)? == 3,
-        "a new key is refused"
-    );
+    ensure!(accepted_by(operator, &user, group)? == 3, "a new key is refused");
     Ok(())
 }
 
@@ -104,10 +86,7 @@ fn enable(operator: &mut Operator) -> anyhow::Result<()> {
     change_key(operator, &KeyChange::Disable { id: KEY.to_owned() })?;
     let (group, _) = cut_between_leaders(operator)?;
     change_key(operator, &KeyChange::Enable { id: KEY.to_owned() })?;
-    ensure!(
-        accepted_by(operator, &user, group)? == 3,
-        "an enabled key is refused"
-    );
+    ensure!(accepted_by(operator, &user, group)? == 3, "an enabled key is refused");
     Ok(())
 }
 
@@ -115,10 +94,7 @@ fn delete(operator: &mut Operator) -> anyhow::Result<()> {
     let user = create_key(operator)?;
     let (group, _) = cut_between_leaders(operator)?;
     change_key(operator, &KeyChange::Delete { id: KEY.to_owned() })?;
-    ensure!(
-        accepted_by(operator, &user, group)? == 0,
-        "a deleted key is accepted"
-    );
+    ensure!(accepted_by(operator, &user, group)? == 0, "a deleted key is accepted");
     Ok(())
 }
 
@@ -126,19 +102,12 @@ fn delete(operator: &mut Operator) -> anyhow::Result<()> {
 fn create_with_full_disk(operator: &mut Operator) -> anyhow::Result<()> {
     let (group, outdated) = cut_between_leaders(operator)?;
     let mut others = operator.cluster.others(outdated).into_iter();
-    let third = others
-        .find(|it| *it != operator.contact)
-        .context("there are two nodes")?;
-    operator
-        .disk(third)
-        .set_faults(|faults| faults.is_full = true);
+    let third = others.find(|it| *it != operator.contact).context("there are two nodes")?;
+    operator.disk(third).set_faults(|faults| faults.is_full = true);
     operator.pass(Duration::from_secs(5))?;
     create_key(operator)?;
     let leads = |it: &Operator| it.cluster.leader_of(group) == Some(outdated);
-    ensure!(
-        !operator.until(Duration::from_secs(10), leads)?,
-        "the node with the old keys leads"
-    );
+    ensure!(!operator.until(Duration::from_secs(10), leads)?, "the node with the old keys leads");
     Ok(())
 }
 
@@ -160,16 +129,11 @@ fn cut_between_leaders(operator: &mut Operator) -> anyhow::Result<(GroupId, Host
 
 /// A seed whose cluster requires signatures.
 pub(super) fn with_signatures(seed: u64) -> anyhow::Result<u64> {
-    (seed.saturating_mul(64)..u64::MAX)
-        .find(|seed| signatures::draw(*seed).is_some())
-        .context("no seed has signatures")
+    (seed.saturating_mul(64)..u64::MAX).find(|seed| signatures::draw(*seed).is_some()).context("no seed has signatures")
 }
 
 pub(super) fn create_key(operator: &mut Operator) -> anyhow::Result<Credentials> {
-    let key = AccessKey {
-        id: KEY.to_owned(),
-        secret: Secret::new("secret".to_owned()),
-    };
+    let key = AccessKey { id: KEY.to_owned(), secret: Secret::new("secret".to_owned()) };
     let sealed = Sealer::of_cluster(&cluster_key()).seal(KEY, b"secret", [0; 12]);
     let create = AdminRequest::change_key(&KeyChange::Create {
         id: KEY.to_owned(),
@@ -192,17 +156,10 @@ pub(super) fn change_key(operator: &mut Operator, change: &KeyChange) -> anyhow:
 fn accepted_by(operator: &mut Operator, by: &Credentials, group: GroupId) -> anyhow::Result<usize> {
     let queue = operator.name_in(group)?;
     let hosts = operator.cluster.indexes();
-    hosts
-        .map(|host| is_accepted(operator, by, host, &queue).map(usize::from))
-        .sum()
+    hosts.map(|host| is_accepted(operator, by, host, &queue).map(usize::from)).sum()
 }
 
-fn is_accepted(
-    operator: &mut Operator,
-    by: &Credentials,
-    host: HostIndex,
-    queue: &str,
-) -> anyhow::Result<bool> {
+fn is_accepted(operator: &mut Operator, by: &Credentials, host: HostIndex, queue: &str) -> anyhow::Result<bool> {
     let own = operator.credentials.replace(by.clone());
     let response = operator.ask(host, sqs("SendMessage", queue, json!({"MessageBody": "m"})));
     operator.credentials = own;

@@ -52,20 +52,12 @@ pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
     let hosts: Vec<HostIndex> = operator.cluster.indexes().collect();
     // Through the leader and its followers, with the wait time of the request and that of the queue.
     let inputs = [json!({"WaitTimeSeconds": WAIT_SECONDS}), json!({})];
-    let rounds = hosts
-        .iter()
-        .flat_map(|host| [(*host, true), (*host, false)]);
+    let rounds = hosts.iter().flat_map(|host| [(*host, true), (*host, false)]);
     for (round, (host, is_fed)) in rounds.enumerate() {
         let input = inputs[(round + round / 2) % 2].clone();
-        let Poll {
-            message,
-            took,
-            entries,
-        } = poll(&mut operator, (host, &queue), input, is_fed)?;
+        let Poll { message, took, entries } = poll(&mut operator, (host, &queue), input, is_fed)?;
         if took > wait + AT_ONCE || entries > MOST_ENTRIES {
-            violations.push(format!(
-                "endless poll: it took {took:?} and {entries} entries"
-            ));
+            violations.push(format!("endless poll: it took {took:?} and {entries} entries"));
         }
         if is_fed && message["Body"] != "next" {
             violations.push("hidden message: a poll did not get the next message".to_owned());
@@ -73,9 +65,7 @@ pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
         }
         let due = if is_fed { NEXT_MESSAGE_AFTER } else { wait };
         if !(due..due + AT_ONCE).contains(&took) || entries > USUAL_ENTRIES {
-            violations.push(format!(
-                "untimely poll: it took {took:?} instead of {due:?}, and {entries} entries"
-            ));
+            violations.push(format!("untimely poll: it took {took:?} instead of {due:?}, and {entries} entries"));
         }
         if is_fed {
             let handle = json!({"ReceiptHandle": message["ReceiptHandle"]});
@@ -88,9 +78,7 @@ pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
     }
     let (left, moved) = move_during_read_errors(&mut operator, &queue, &dead)?;
     if left.get("Messages").is_some() || moved != ["poison"] {
-        violations.push(format!(
-            "dead letters: after read errors, their source has {left}, and their queue {moved:?}"
-        ));
+        violations.push(format!("dead letters: after read errors, their source has {left}, and their queue {moved:?}"));
     }
     let began = operator.now();
     let pending = operator.begin(hosts[0], sqs("ReceiveMessage", &queue, json!({})));
@@ -99,20 +87,14 @@ pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
     let has_failed = operator.finish(pending)?.is_err();
     let took = operator.now().saturating_sub(began);
     if took > wait + REQUEST_TIMEOUT + AT_ONCE || !has_failed {
-        violations.push(format!(
-            "endless poll: without a majority, it took {took:?}"
-        ));
+        violations.push(format!("endless poll: without a majority, it took {took:?}"));
     }
     violations.extend(operator.invariants.take_violations());
     Ok(violations)
 }
 
 /// No node can read a letter for a moment, just when it leaves. Returns what both queues deliver afterwards.
-fn move_during_read_errors(
-    operator: &mut Operator,
-    queue: &str,
-    dead: &str,
-) -> anyhow::Result<(Value, Vec<String>)> {
+fn move_during_read_errors(operator: &mut Operator, queue: &str, dead: &str) -> anyhow::Result<(Value, Vec<String>)> {
     let hosts: Vec<HostIndex> = operator.cluster.indexes().collect();
     let set_reads_fail = |operator: &Operator, fail| {
         for host in &hosts {
@@ -136,18 +118,11 @@ fn move_during_read_errors(
 }
 
 /// Polls while a message in flight becomes a dead letter. If `is_fed`, another message is sent afterwards.
-fn poll(
-    operator: &mut Operator,
-    (host, queue): (HostIndex, &str),
-    input: Value,
-    is_fed: bool,
-) -> anyhow::Result<Poll> {
+fn poll(operator: &mut Operator, (host, queue): (HostIndex, &str), input: Value, is_fed: bool) -> anyhow::Result<Poll> {
     let last_index = |it: &Operator| {
         let leader = it.cluster.leader_of(SOURCE);
         let leader = leader.and_then(|leader| it.cluster.replica(leader, SOURCE));
-        leader
-            .map(|it| it.applied_index())
-            .context("there is no leader")
+        leader.map(|it| it.applied_index()).context("there is no leader")
     };
     operator.sqs("SendMessage", queue, json!({"MessageBody": "poison"}))?;
     operator.sqs("ReceiveMessage", queue, json!({}))?;
@@ -159,9 +134,7 @@ fn poll(
     }
     let mut response = operator.finish(pending)?.unwrap_or_default();
     Ok(Poll {
-        message: response
-            .pointer_mut("/Messages/0")
-            .map_or_default(Value::take),
+        message: response.pointer_mut("/Messages/0").map_or_default(Value::take),
         took: operator.now().saturating_sub(began),
         entries: last_index(operator)? - before,
     })

@@ -40,14 +40,10 @@ fn violations_of(
     let mut violations = operator.invariants.take_violations();
     let is_stale = |it: &Value| it["Attributes"]["ApproximateNumberOfMessages"] != "1";
     if counts.iter().flatten().any(is_stale) {
-        violations.push(format!(
-            "stale read: after an acknowledged send, the counts are {counts:?}"
-        ));
+        violations.push(format!("stale read: after an acknowledged send, the counts are {counts:?}"));
     }
     if (received.as_ref()).is_ok_and(|it| !it["Messages"][0].is_object()) {
-        violations.push(
-            "stale read: a deposed leader says that a queue with a message is empty".to_owned(),
-        );
+        violations.push("stale read: a deposed leader says that a queue with a message is empty".to_owned());
     }
     violations
 }
@@ -66,10 +62,7 @@ fn behind_a_firewall(seed: u64) -> anyhow::Result<Vec<String>> {
     operator.contact = operator.cluster.others(old)[0];
     operator.sqs("SendMessage", "empty", json!({"MessageBody": "m"}))?;
     let took = operator.now().saturating_sub(began);
-    ensure!(
-        took < LEADER_LEASE.get(),
-        "a leader that refuses connections was replaced only after {took:?}"
-    );
+    ensure!(took < LEADER_LEASE.get(), "a leader that refuses connections was replaced only after {took:?}");
     let (counting, receiving) = (operator.begin(old, count()), operator.begin(old, receive()));
     let (counts, received) = ([operator.finish(counting)?], operator.finish(receiving)?);
     Ok(violations_of(&mut operator, &counts, &received))
@@ -89,9 +82,7 @@ fn after_late_replies(seed: u64) -> anyhow::Result<Vec<String>> {
     let followers = operator.cluster.others(old);
     let set_replies = |operator: &Operator, from, passage| {
         let cluster = &operator.cluster;
-        cluster
-            .fabric
-            .set_replies(cluster.host(from).ip, cluster.host(old).ip, passage);
+        cluster.fabric.set_replies(cluster.host(from).ip, cluster.host(old).ip, passage);
     };
 
     let busy_send = || sqs("SendMessage", "busy", json!({"MessageBody": "m"}));
@@ -103,10 +94,7 @@ fn after_late_replies(seed: u64) -> anyhow::Result<Vec<String>> {
     operator.ask(old, receive())??;
     operator.ask(old, count())??;
     let took = operator.now().saturating_sub(began);
-    ensure!(
-        took < SLOW_SYNC / 20,
-        "beside a slow send, an empty receive and a read took {took:?}"
-    );
+    ensure!(took < SLOW_SYNC / 20, "beside a slow send, an empty receive and a read took {took:?}");
     operator.set_sync_delay(&followers, Duration::ZERO);
     operator.finish(sending)??;
     operator.pass(SLOW_SYNC)?;
@@ -119,10 +107,7 @@ fn after_late_replies(seed: u64) -> anyhow::Result<Vec<String>> {
     operator.set_links(&[old], LinkRule::passing(Passage::Held));
     operator.contact = followers[0];
     operator.sqs("SendMessage", "empty", json!({"MessageBody": "m"}))?;
-    let (at_old, at_other) = (
-        operator.begin(old, count()),
-        operator.begin(followers[1], count()),
-    );
+    let (at_old, at_other) = (operator.begin(old, count()), operator.begin(followers[1], count()));
     for follower in &followers {
         set_replies(&operator, *follower, Passage::Open);
         operator.pass(pause())?;

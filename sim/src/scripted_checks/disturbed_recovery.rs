@@ -83,11 +83,7 @@ fn silence_a_node(operator: &mut Operator, loss: &Loss) -> anyhow::Result<()> {
     });
     let recovered = recovered.map_err(|error| anyhow!("{error}"))?;
     ensure!(missed >= MISSED_SURVEYS, "the silence was not noticed");
-    ensure!(
-        recovered.removed == loss.request.destroyed,
-        "only {:?} are removed",
-        recovered.removed
-    );
+    ensure!(recovered.removed == loss.request.destroyed, "only {:?} are removed", recovered.removed);
     operator.gone.extend(&loss.declared);
     Ok(())
 }
@@ -110,10 +106,7 @@ fn empty_the_survivor(operator: &mut Operator, loss: &Loss) -> anyhow::Result<()
     let is_down = recovered.diagnosis.outages().any(|it| it.group == GROUP.0);
     ensure!(is_down, "the group serves without the declared nodes");
     let removed = recovered.removed;
-    ensure!(
-        planned == loss.request.destroyed,
-        "the first plan removes {planned:?}"
-    );
+    ensure!(planned == loss.request.destroyed, "the first plan removes {planned:?}");
     ensure!(
         removed.is_empty(),
         "it deletes the folders of the nodes {removed:?}, which have the last copies of a queue group"
@@ -141,27 +134,14 @@ impl Loss {
         operator.kill(&declared);
         operator.pass(NOTICED_WITHIN)?;
         let destroyed = declared.iter().map(|it| operator.cluster.host(*it).id);
-        let request = RecoveryRequest {
-            destroyed: destroyed.collect(),
-            ..RecoveryRequest::default()
-        };
-        Ok(Loss {
-            queue,
-            survivor,
-            declared,
-            bystander,
-            request,
-        })
+        let request = RecoveryRequest { destroyed: destroyed.collect(), ..RecoveryRequest::default() };
+        Ok(Loss { queue, survivor, declared, bystander, request })
     }
 
     fn expect_message(&self, operator: &mut Operator) -> anyhow::Result<()> {
         let input = json!({"WaitTimeSeconds": 20});
-        let response =
-            operator.until_served(|| sqs("ReceiveMessage", &self.queue, input.clone()))?;
-        ensure!(
-            response["Messages"][0]["Body"] == BODY,
-            "no loss: the message has not arrived"
-        );
+        let response = operator.until_served(|| sqs("ReceiveMessage", &self.queue, input.clone()))?;
+        ensure!(response["Messages"][0]["Body"] == BODY, "no loss: the message has not arrived");
         Ok(())
     }
 }

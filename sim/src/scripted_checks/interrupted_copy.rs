@@ -22,23 +22,13 @@ pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
     let queue = operator.name_in(GroupId::CLUSTER)?;
     operator.sqs("CreateQueue", &queue, json!({}))?;
     for _ in 0..MESSAGES {
-        operator.sqs(
-            "SendMessage",
-            &queue,
-            json!({"MessageBody": "x".repeat(BODY_BYTES)}),
-        )?;
+        operator.sqs("SendMessage", &queue, json!({"MessageBody": "x".repeat(BODY_BYTES)}))?;
     }
     operator.pass(Duration::from_secs(3))?;
     let whole = operator.stored_bytes(HostIndex(0));
 
     let new = operator.add_node("d")?;
-    operator.set_links(
-        &[new],
-        LinkRule {
-            bytes_per_second: Some(BYTES_PER_SECOND),
-            ..LinkRule::default()
-        },
-    );
+    operator.set_links(&[new], LinkRule { bytes_per_second: Some(BYTES_PER_SECOND), ..LinkRule::default() });
     let mut most = 0;
     for _ in 0..10 {
         let goal = operator.stored_bytes(new) + whole / 5;
@@ -55,9 +45,7 @@ pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
 
     let mut violations = operator.invariants.take_violations();
     if 2 * most > 3 * whole {
-        violations.push(format!(
-            "size of a copy: it took {most} bytes, and the original {whole}"
-        ));
+        violations.push(format!("size of a copy: it took {most} bytes, and the original {whole}"));
     }
     Ok(violations)
 }

@@ -37,33 +37,14 @@ use crate::{case, run};
 /// Runs one check, with one seed or many.
 pub(crate) fn check(args: &GroupCheckArgs) -> anyhow::Result<ExitCode> {
     if let Some(seeds) = args.seeds.clone() {
-        let name = args
-            .check
-            .to_possible_value()
-            .map_or_default(|it| it.get_name().to_owned());
-        let groups = GroupsArgs {
-            queue_groups: None,
-            spread: false,
-        };
-        let all = ExploreArgs {
-            scenario: name,
-            seeds,
-            keep_going: true,
-            twice: false,
-            groups,
-            jobs: None,
-        };
+        let name = args.check.to_possible_value().map_or_default(|it| it.get_name().to_owned());
+        let groups = GroupsArgs { queue_groups: None, spread: false };
+        let all = ExploreArgs { scenario: name, seeds, keep_going: true, twice: false, groups, jobs: None };
         return explore::explore("groups", &all);
     }
     args.trace.as_deref().map(case::check_output).transpose()?;
-    let trace = args
-        .trace
-        .as_deref()
-        .map(|path| Trace::begin(Some(path)))
-        .transpose()?;
-    tracing_subscriber::registry()
-        .with(trace.as_ref().map(Trace::layer))
-        .init();
+    let trace = args.trace.as_deref().map(|path| Trace::begin(Some(path))).transpose()?;
+    tracing_subscriber::registry().with(trace.as_ref().map(Trace::layer)).init();
     if let Some(bug) = args.plant {
         zonemq_bug_injection::inject(bug);
     }

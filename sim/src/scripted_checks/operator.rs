@@ -93,23 +93,9 @@ impl Scripted for Operator {
 
 impl Operator {
     /// Starts a cluster in three zones, and waits for its queue groups.
-    pub(super) fn in_three_zones(
-        seed: u64,
-        nodes_per_zone: u8,
-        queue_groups: u32,
-    ) -> anyhow::Result<Operator> {
+    pub(super) fn in_three_zones(seed: u64, nodes_per_zone: u8, queue_groups: u32) -> anyhow::Result<Operator> {
         let store = Store::default();
-        Operator::start(
-            seed,
-            Size {
-                nodes_per_zone,
-                ..Size::default()
-            },
-            Layout {
-                queue_groups,
-                ..store.into()
-            },
-        )
+        Operator::start(seed, Size { nodes_per_zone, ..Size::default() }, Layout { queue_groups, ..store.into() })
     }
 
     /// The same for any cluster.
@@ -144,8 +130,7 @@ impl Operator {
 
     /// The hosts of a group's voters.
     pub(super) fn hosts_of(&self, group: GroupId) -> Vec<HostIndex> {
-        self.cluster
-            .hosts_of(&Vec::from_iter(self.cluster.voters_of(group)))
+        self.cluster.hosts_of(&Vec::from_iter(self.cluster.voters_of(group)))
     }
 
     pub(super) fn disk(&self, host: HostIndex) -> &SimDisk {
@@ -171,20 +156,13 @@ impl Operator {
 
     /// The groups that hold queues.
     pub(super) fn groups(&self) -> Vec<GroupId> {
-        self.directory
-            .groups()
-            .map(|group| GroupId(group.0))
-            .collect()
+        self.directory.groups().map(|group| GroupId(group.0)).collect()
     }
 
     /// Whether all replicas of all groups are where they belong, and up to date.
     pub(super) fn is_settled(&self) -> bool {
         let Operator { cluster, gone, .. } = self;
-        let is_placed = || {
-            cluster
-                .placement()
-                .is_some_and(|it| it.is_empty() != self.directory.is_in_force())
-        };
+        let is_placed = || cluster.placement().is_some_and(|it| it.is_empty() != self.directory.is_in_force());
         cluster.is_settled(gone) && is_placed() && cluster.unsettled_queue_group(gone).is_none()
     }
 
@@ -193,16 +171,9 @@ impl Operator {
     }
 
     /// Waits for a condition that is expensive to check.
-    pub(super) fn wait_for(
-        &mut self,
-        what: &str,
-        is_so: impl Fn(&Operator) -> bool,
-    ) -> anyhow::Result<()> {
+    pub(super) fn wait_for(&mut self, what: &str, is_so: impl Fn(&Operator) -> bool) -> anyhow::Result<()> {
         let is_due = |it: &Operator| it.now().as_millis().is_multiple_of(STEPS_BETWEEN_CHECKS);
-        ensure!(
-            self.until(TIMEOUT, |it| is_due(it) && is_so(it))?,
-            "not within {TIMEOUT:?}: {what}"
-        );
+        ensure!(self.until(TIMEOUT, |it| is_due(it) && is_so(it))?, "not within {TIMEOUT:?}: {what}");
         Ok(())
     }
 
@@ -263,12 +234,7 @@ impl Operator {
         let (reply, pending) = oneshot::channel();
         let credentials = self.credentials.clone();
         // If the client has ended, waiting for the response fails.
-        let _ = self.orders.send(Order {
-            node,
-            request,
-            credentials,
-            reply,
-        });
+        let _ = self.orders.send(Order { node, request, credentials, reply });
         pending
     }
 
@@ -282,23 +248,13 @@ impl Operator {
         response.context("there is no response")
     }
 
-    pub(super) fn ask(
-        &mut self,
-        node: HostIndex,
-        request: Request,
-    ) -> anyhow::Result<anyhow::Result<Value>> {
+    pub(super) fn ask(&mut self, node: HostIndex, request: Request) -> anyhow::Result<anyhow::Result<Value>> {
         self.finish(self.begin(node, request))
     }
 
     /// Calls an operation of SQS with this queue. It must succeed.
-    pub(super) fn sqs(
-        &mut self,
-        action: &'static str,
-        queue: &str,
-        input: Value,
-    ) -> anyhow::Result<Value> {
-        self.ask(self.contact, sqs(action, queue, input))?
-            .context(action)
+    pub(super) fn sqs(&mut self, action: &'static str, queue: &str, input: Value) -> anyhow::Result<Value> {
+        self.ask(self.contact, sqs(action, queue, input))?.context(action)
     }
 
     /// Creates a queue with these attributes. It must succeed.
@@ -312,9 +268,7 @@ impl Operator {
         let end = self.now() + TIMEOUT;
         loop {
             match self.ask(self.contact, request())? {
-                Err(error)
-                    if self.now() < end
-                        && matches!(error.downcast_ref(), Some(CallError::Unknown(_))) => {}
+                Err(error) if self.now() < end && matches!(error.downcast_ref(), Some(CallError::Unknown(_))) => {}
                 response => return response,
             }
         }
@@ -322,10 +276,7 @@ impl Operator {
 
     /// Gives a queue a partition in each group. It must succeed.
     pub(super) fn spread(&mut self, queue: &str) -> anyhow::Result<()> {
-        let response = self.ask(
-            self.contact,
-            Request::Admin(AdminRequest::spread(queue, None, None)),
-        )?;
+        let response = self.ask(self.contact, Request::Admin(AdminRequest::spread(queue, None, None)))?;
         response.map(drop).context("spread")
     }
 
@@ -333,23 +284,16 @@ impl Operator {
     pub(super) fn views_of(&self, queue: &str) -> Vec<Option<Spread>> {
         let key = QueueKey::of_arn(&arn("sqs", queue));
         let view = |group| {
-            let leader = self
-                .cluster
-                .replica(self.cluster.leader_of(group)?, group)?;
+            let leader = self.cluster.replica(self.cluster.leader_of(group)?, group)?;
             leader.read(|state| state.spread_of(key.as_ref()?))
         };
-        self.directory
-            .all_groups()
-            .map(|group| view(GroupId(group.0)))
-            .collect()
+        self.directory.all_groups().map(|group| view(GroupId(group.0))).collect()
     }
 
     /// A message group that this queue group owns.
     pub(super) fn message_group_of(&self, owner: GroupId) -> anyhow::Result<String> {
         let mut names = (0..1_000).map(|number| format!("g{number}"));
-        names
-            .find(|name| self.directory.owner_of(name).0 == owner.0)
-            .context("the group owns no message group")
+        names.find(|name| self.directory.owner_of(name).0 == owner.0).context("the group owns no message group")
     }
 
     /// Calls an operation of SNS. It must succeed.
@@ -372,11 +316,7 @@ impl Operator {
     }
 
     /// Repeats a request of the operator until the node accepts it.
-    pub(super) fn retry_until_ok(
-        &mut self,
-        node: HostIndex,
-        request: &AdminRequest,
-    ) -> anyhow::Result<()> {
+    pub(super) fn retry_until_ok(&mut self, node: HostIndex, request: &AdminRequest) -> anyhow::Result<()> {
         let end = self.cluster.now() + TIMEOUT;
         while let Err(refusal) = self.ask(node, Request::Admin(request.clone()))? {
             ensure!(self.cluster.now() < end, "{}: {refusal}", request.path);
@@ -386,27 +326,17 @@ impl Operator {
     }
 
     /// The plan of a recovery, of which the node also takes one step if the request says so.
-    pub(super) fn recovery_plan(
-        &mut self,
-        node: HostIndex,
-        request: &RecoveryRequest,
-    ) -> anyhow::Result<RecoveryPlan> {
+    pub(super) fn recovery_plan(&mut self, node: HostIndex, request: &RecoveryRequest) -> anyhow::Result<RecoveryPlan> {
         let response = self.ask(node, Request::Admin(AdminRequest::recovery(request)))??;
-        Ok(serde_json::from_str(
-            response.as_str().context("a response is text")?,
-        )?)
+        Ok(serde_json::from_str(response.as_str().context("a response is text")?)?)
     }
 
     /// Receives all messages of a queue, and returns their bodies in alphabetical order.
     pub(super) fn receive_all(&mut self, queue: &str) -> anyhow::Result<Vec<String>> {
         let input = json!({"MaxNumberOfMessages": 10, "VisibilityTimeout": 3_600});
         let mut bodies = Vec::new();
-        let is_empty = |it: &Operator| {
-            it.cluster
-                .replicas()
-                .iter()
-                .all(|(_, it)| it.read(State::messages_in_channels) == 0)
-        };
+        let is_empty =
+            |it: &Operator| it.cluster.replicas().iter().all(|(_, it)| it.read(State::messages_in_channels) == 0);
         self.wait_for("the channels are empty", is_empty)?;
         loop {
             let response = self.sqs("ReceiveMessage", queue, input.clone())?;
@@ -414,12 +344,7 @@ impl Operator {
                 bodies.sort();
                 return Ok(bodies);
             };
-            bodies.extend(
-                messages
-                    .iter()
-                    .filter_map(|it| it["Body"].as_str())
-                    .map(str::to_owned),
-            );
+            bodies.extend(messages.iter().filter_map(|it| it["Body"].as_str()).map(str::to_owned));
         }
     }
 }
@@ -440,17 +365,8 @@ pub(super) fn arn(service: &str, name: &str) -> String {
 }
 
 async fn serve(network: SimNetwork, mut orders: mpsc::UnboundedReceiver<Order>) -> turmoil::Result {
-    while let Some(Order {
-        node,
-        request,
-        credentials,
-        mut reply,
-    }) = orders.recv().await
-    {
-        let (network, is_receive) = (
-            network.clone(),
-            matches!(request, Request::Sqs("ReceiveMessage", _)),
-        );
+    while let Some(Order { node, request, credentials, mut reply }) = orders.recv().await {
+        let (network, is_receive) = (network.clone(), matches!(request, Request::Sqs("ReceiveMessage", _)));
         let response = async move {
             let mut client = Client::new(network.clone(), vec![node], 0, credentials);
             Ok(match request {

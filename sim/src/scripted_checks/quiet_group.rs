@@ -22,23 +22,15 @@ const MAX_SEGMENTS: usize = 24;
 
 /// Returns the violations.
 pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
-    let store = Store {
-        segment_bytes: SEGMENT_BYTES as u64,
-        ..Store::default()
-    };
-    let layout = Layout {
-        queue_groups: 3,
-        ..store.into()
-    };
+    let store = Store { segment_bytes: SEGMENT_BYTES as u64, ..Store::default() };
+    let layout = Layout { queue_groups: 3, ..store.into() };
     let mut operator = Operator::start(seed, Size::default(), layout)?;
     let random = SimRandom::new(seed, "quiet group");
     let (busy, quiet) = (operator.name_in(GroupId(1))?, operator.name_in(GroupId(2))?);
     for queue in [&busy, &quiet] {
         operator.sqs("CreateQueue", queue, json!({}))?;
     }
-    let sent: Vec<String> = (0..WRITTEN_SEGMENTS)
-        .map(|number| format!("{number:03}"))
-        .collect();
+    let sent: Vec<String> = (0..WRITTEN_SEGMENTS).map(|number| format!("{number:03}")).collect();
     for body in &sent {
         operator.sqs("SendMessage", &quiet, json!({"MessageBody": body}))?;
         for _ in 0..2 {
@@ -46,9 +38,7 @@ pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
             operator.sqs("SendMessage", &busy, json!({"MessageBody": body}))?;
         }
         operator.sqs("PurgeQueue", &busy, json!({}))?;
-        operator.pass(Duration::from_millis(
-            random.draw(|rng| rng.random_range(200..600)),
-        ))?;
+        operator.pass(Duration::from_millis(random.draw(|rng| rng.random_range(200..600))))?;
     }
 
     let mut violations = Vec::new();
@@ -70,10 +60,7 @@ pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
     let received = operator.receive_all(&quiet)?;
     violations.extend(operator.invariants.take_violations());
     if received != sent {
-        violations.push(format!(
-            "durability: of {} messages, the quiet queue has {received:?}",
-            sent.len()
-        ));
+        violations.push(format!("durability: of {} messages, the quiet queue has {received:?}", sent.len()));
     }
     Ok(violations)
 }

@@ -68,9 +68,7 @@ pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
     published.sort();
     violations.extend(operator.invariants.take_violations());
     if received != published {
-        violations.push(format!(
-            "recovery: {published:?} were published, and {received:?} have arrived"
-        ));
+        violations.push(format!("recovery: {published:?} were published, and {received:?} have arrived"));
     }
     Ok(violations)
 }

@@ -6,9 +6,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, anyhow};
 use zonemq_admin::diagnosis::RecoveryRequest;
-use zonemq_operator::{
-    AdminRequest, Answer, Progress, Recovered, RecoveryError, Session, Transport,
-};
+use zonemq_operator::{AdminRequest, Answer, Progress, Recovered, RecoveryError, Session, Transport};
 
 use super::operator::{Operator, Request};
 use crate::cluster::HostIndex;
@@ -22,18 +20,12 @@ pub(super) fn recover<S: AsRef<Operator> + AsMut<Operator>>(
     request: &RecoveryRequest,
     watch: impl FnMut(&mut S, Progress<'_>) -> anyhow::Result<()>,
 ) -> Result<Recovered, RecoveryError<anyhow::Error>> {
-    let mut session = ScriptedSession {
-        script,
-        node,
-        watch,
-    };
+    let mut session = ScriptedSession { script, node, watch };
     let recovery = pin!(zonemq_operator::recover(&mut session, request));
     // The session runs the simulation instead of waiting for it, so one poll is enough.
     match recovery.poll(&mut Context::from_waker(Waker::noop())) {
         Poll::Ready(result) => result,
-        Poll::Pending => Err(RecoveryError::Session(anyhow!(
-            "the recovery waits outside of the simulation"
-        ))),
+        Poll::Pending => Err(RecoveryError::Session(anyhow!("the recovery waits outside of the simulation"))),
     }
 }
 

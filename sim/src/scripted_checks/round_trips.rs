@@ -24,10 +24,7 @@ pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
     let random = SimRandom::new(seed, "round trips");
     operator.sqs("CreateQueue", QUEUE, json!({}))?;
     operator.spread(QUEUE)?;
-    let rule = LinkRule {
-        latency_millis: u64::try_from(ROUND_TRIP.as_millis() / 2)?,
-        ..LinkRule::default()
-    };
+    let rule = LinkRule { latency_millis: u64::try_from(ROUND_TRIP.as_millis() / 2)?, ..LinkRule::default() };
     let hosts: Vec<HostIndex> = operator.cluster.indexes().collect();
     for host in &hosts {
         operator.set_links(&[*host], rule);
@@ -53,11 +50,7 @@ pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
 }
 
 /// A read at the leader waits neither for the rounds of earlier reads, nor for a regular heartbeat.
-fn overlapping_reads(
-    operator: &mut Operator,
-    rule: LinkRule,
-    pause: Duration,
-) -> anyhow::Result<()> {
+fn overlapping_reads(operator: &mut Operator, rule: LinkRule, pause: Duration) -> anyhow::Result<()> {
     operator.sqs("CreateQueue", QUEUE, json!({}))?;
     for host in operator.cluster.indexes() {
         operator.set_links(&[host], rule);
@@ -95,18 +88,12 @@ fn delivery(operator: &mut Operator) -> anyhow::Result<()> {
     let send = sqs("SendMessage", QUEUE, json!({"MessageBody": "wanted"}));
     let _sender = operator.begin(operator.contact, send);
     let response = operator.finish(receiver)??;
-    ensure!(
-        response["Messages"][0]["Body"] == "wanted",
-        "the receiver got {response}"
-    );
+    ensure!(response["Messages"][0]["Body"] == "wanted", "the receiver got {response}");
     within_one_commit(operator, began)
 }
 
 fn within_one_commit(operator: &Operator, began: Duration) -> anyhow::Result<()> {
     let took = operator.now().saturating_sub(began);
-    ensure!(
-        took <= ONE_COMMIT,
-        "it took {took:?}, with a round trip of {ROUND_TRIP:?}"
-    );
+    ensure!(took <= ONE_COMMIT, "it took {took:?}, with a round trip of {ROUND_TRIP:?}");
     Ok(())
 }

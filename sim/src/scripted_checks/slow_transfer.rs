@@ -31,10 +31,7 @@ fn transfer(operator: &mut Operator, delay: Duration) -> anyhow::Result<()> {
     operator.pass(Duration::from_secs(6))?;
     operator.set_sync_delay(&all, Duration::ZERO);
     let (_, after) = leader_and_term(operator).context("there is no successor")?;
-    ensure!(
-        after == before + 1,
-        "the transfer from term {before} has ended in term {after}"
-    );
+    ensure!(after == before + 1, "the transfer from term {before} has ended in term {after}");
     operator.restart(&[old], Duration::ZERO)?;
     operator.settle()
 }

@@ -37,30 +37,14 @@ pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
         2 => (size(5, 1), 1),
         _ => (size(3, 2), 2),
     };
-    let layout = Layout {
-        queue_groups,
-        leaves_slow_zones: true,
-        ..Store::default().into()
-    };
+    let layout = Layout { queue_groups, leaves_slow_zones: true, ..Store::default().into() };
     let mut operator = Operator::start(seed, size, layout)?;
     let latency_millis = random.draw(|rng| rng.random_range(0..=10));
-    let near = LinkRule {
-        latency_millis,
-        ..LinkRule::default()
-    };
-    let jittery = LinkRule {
-        jitter_millis: random.draw(|rng| rng.random_range(1..=80)),
-        ..near
-    };
+    let near = LinkRule { latency_millis, ..LinkRule::default() };
+    let jittery = LinkRule { jitter_millis: random.draw(|rng| rng.random_range(1..=80)), ..near };
     let slow = match random.draw(|rng| rng.random_range(40..=160)) {
-        _ if seed % 3 == 2 => LinkRule {
-            bytes_per_second: Some(100_000),
-            ..near
-        },
-        ..=120 => LinkRule {
-            latency_millis: random.draw(|rng| rng.random_range(40..=120)),
-            ..near
-        },
+        _ if seed % 3 == 2 => LinkRule { bytes_per_second: Some(100_000), ..near },
+        ..=120 => LinkRule { latency_millis: random.draw(|rng| rng.random_range(40..=120)), ..near },
         _ => LinkRule { loss: 0.2, ..near },
     };
     let result = equal_links(&mut operator, jittery)
@@ -71,11 +55,7 @@ pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
 }
 
 fn size(zones: u8, nodes_per_zone: u8) -> Size {
-    Size {
-        zones,
-        nodes_per_zone,
-        ..Size::default()
-    }
+    Size { zones, nodes_per_zone, ..Size::default() }
 }
 
 fn equal_links(operator: &mut Operator, rule: LinkRule) -> anyhow::Result<()> {
@@ -88,12 +68,8 @@ fn equal_links(operator: &mut Operator, rule: LinkRule) -> anyhow::Result<()> {
 fn slow_zone(operator: &mut Operator, near: LinkRule, slow: LinkRule) -> anyhow::Result<()> {
     let wanted = leaders(operator);
     let cluster = &operator.cluster;
-    let zone = &cluster
-        .host(cluster.leader().context("there is no leader")?)
-        .zone;
-    let (inside, outside): (Vec<_>, Vec<_>) = cluster
-        .indexes()
-        .partition(|it| cluster.host(*it).zone == *zone);
+    let zone = &cluster.host(cluster.leader().context("there is no leader")?).zone;
+    let (inside, outside): (Vec<_>, Vec<_>) = cluster.indexes().partition(|it| cluster.host(*it).zone == *zone);
     operator.contact = outside[0];
     set_all_links(operator, near);
     operator.set_links(&inside, slow);
@@ -123,35 +99,22 @@ fn slow_zone(operator: &mut Operator, near: LinkRule, slow: LinkRule) -> anyhow:
 fn hub(operator: &mut Operator) -> anyhow::Result<()> {
     let group = GroupId(1);
     let (hosts, wanted) = (operator.hosts_of(group), operator.cluster.leader_of(group));
-    let Some(&hub) = hosts
-        .iter()
-        .find(|it| Some(**it) != wanted)
-        .filter(|_| hosts.len() == 5)
-    else {
+    let Some(&hub) = hosts.iter().find(|it| Some(**it) != wanted).filter(|_| hosts.len() == 5) else {
         return Ok(());
     };
-    let far = LinkRule {
-        latency_millis: 50,
-        ..LinkRule::default()
-    };
+    let far = LinkRule { latency_millis: 50, ..LinkRule::default() };
     set_all_links(operator, far);
     operator.set_links(&[hub], LinkRule::default());
     send_for(operator, MOVE_LIMIT)?;
     let moved = leaders(operator);
-    ensure!(
-        moved.values().all(|(host, _)| *host == hub),
-        "the leaders are {moved:?}"
-    );
+    ensure!(moved.values().all(|(host, _)| *host == hub), "the leaders are {moved:?}");
     stays_for(operator, WATCHED, &moved)
 }
 
 fn stays_for(operator: &mut Operator, time: Duration, before: &Leaders) -> anyhow::Result<()> {
     send_for(operator, time)?;
     let after = leaders(operator);
-    ensure!(
-        after == *before,
-        "leaders have moved from {before:?} to {after:?}"
-    );
+    ensure!(after == *before, "leaders have moved from {before:?} to {after:?}");
     Ok(())
 }
 

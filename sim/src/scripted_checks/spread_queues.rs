@@ -24,20 +24,14 @@ pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
     let mut operator = Operator::in_three_zones(seed, 2, 2)?;
     operator.contact = operator.hosts_of(HOME)[0];
     let standard = operator.name_in(HOME)?;
-    let fifo = Fifo {
-        queue: format!("{standard}.fifo"),
-        group: operator.message_group_of(OTHER)?,
-    };
+    let fifo = Fifo { queue: format!("{standard}.fifo"), group: operator.message_group_of(OTHER)? };
     let result = waiting_receivers(&mut operator, &standard)
         .context("long poll")
         .and_then(|()| group_stalled(&mut operator, &standard).context("group stalled"))
         .and_then(|()| late_partition(&mut operator).context("late partition"))
         .and_then(|()| fifo.hand_over(&mut operator).context("hand-over"))
         .and_then(|()| fifo.slow_home(&mut operator).context("slow home"))
-        .and_then(|()| {
-            fifo.name_used_again(&mut operator)
-                .context("name used again")
-        })
+        .and_then(|()| fifo.name_used_again(&mut operator).context("name used again"))
         .and_then(|()| group_lost(&mut operator, &standard).context("group lost"));
     Ok(operator.violations(result))
 }
@@ -46,20 +40,13 @@ pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
 fn waiting_receivers(operator: &mut Operator, queue: &str) -> anyhow::Result<()> {
     operator.sqs("CreateQueue", queue, json!({}))?;
     let input = json!({"WaitTimeSeconds": 20, "VisibilityTimeout": 43_200});
-    let receive = |at: usize| {
-        operator.begin(
-            HostIndex(4 + at % 2),
-            sqs("ReceiveMessage", queue, input.clone()),
-        )
-    };
+    let receive = |at: usize| operator.begin(HostIndex(4 + at % 2), sqs("ReceiveMessage", queue, input.clone()));
     let mut receivers: Vec<Pending> = (0..12).map(receive).collect();
     operator.pass(SECOND)?;
     operator.spread(queue)?;
     while !receivers.is_empty() {
         // A node sends to the partition that it leads.
-        let leader = operator
-            .cluster
-            .leader_of([OTHER, HOME][receivers.len() % 2]);
+        let leader = operator.cluster.leader_of([OTHER, HOME][receivers.len() % 2]);
         let send = sqs("SendMessage", queue, json!({"MessageBody": "wanted"}));
         operator.ask(leader.context("there is no leader")?, send)??;
         let mut response = None;
@@ -68,12 +55,8 @@ fn waiting_receivers(operator: &mut Operator, queue: &str) -> anyhow::Result<()>
             response = all.find_map(|(at, it)| Some((at, it.try_recv().ok()?)));
             response.is_some()
         })?;
-        let (at, response) =
-            response.context("a message was available for a second, and no receiver got it")?;
-        ensure!(
-            response?["Messages"][0]["Body"] == "wanted",
-            "a receiver got nothing"
-        );
+        let (at, response) = response.context("a message was available for a second, and no receiver got it")?;
+        ensure!(response?["Messages"][0]["Body"] == "wanted", "a receiver got nothing");
         receivers.remove(at);
         operator.pass(SECOND / 4)?;
     }
@@ -82,12 +65,7 @@ fn waiting_receivers(operator: &mut Operator, queue: &str) -> anyhow::Result<()>
 
 /// Sends to a partition that cannot commit keep at most one waiting receiver from the messages of the other partition.
 fn group_stalled(operator: &mut Operator, queue: &str) -> anyhow::Result<()> {
-    let leader_of = |group| {
-        operator
-            .cluster
-            .leader_of(group)
-            .context("there is no leader")
-    };
+    let leader_of = |group| operator.cluster.leader_of(group).context("there is no leader");
     let (stalled, healthy) = (leader_of(HOME)?, leader_of(OTHER)?);
     let input = json!({"WaitTimeSeconds": 20, "VisibilityTimeout": 43_200});
     let receive = |host| operator.begin(host, sqs("ReceiveMessage", queue, input.clone()));
@@ -102,26 +80,17 @@ fn group_stalled(operator: &mut Operator, queue: &str) -> anyhow::Result<()> {
     }
     operator.pass(SECOND / 2)?;
     receivers.retain_mut(|it| it.try_recv().is_err());
-    ensure!(
-        receivers.len() == 1,
-        "{} of three receivers wait beside two messages",
-        receivers.len()
-    );
+    ensure!(receivers.len() == 1, "{} of three receivers wait beside two messages", receivers.len());
     delay_disks_of_home(operator, Duration::ZERO);
     let last = operator.finish(receivers.remove(0))??;
-    ensure!(
-        last["Messages"][0].is_object(),
-        "the last receiver got nothing"
-    );
+    ensure!(last["Messages"][0].is_object(), "the last receiver got nothing");
     operator.pass(2 * SECOND)
 }
 
 /// While a slow group has not created its partition, receives get the messages of the home, and empty ones end in time.
 fn late_partition(operator: &mut Operator) -> anyhow::Result<()> {
     let mut names = (0..1_000).map(|number| format!("late-{number}"));
-    let queue = names
-        .find(|it| operator.is_home(HOME, it))
-        .context("no name belongs to the home")?;
+    let queue = names.find(|it| operator.is_home(HOME, it)).context("no name belongs to the home")?;
     operator.sqs("CreateQueue", &queue, json!({}))?;
     for _ in 0..6 {
         operator.sqs("SendMessage", &queue, json!({"MessageBody": "m"}))?;
@@ -141,14 +110,8 @@ fn late_partition(operator: &mut Operator) -> anyhow::Result<()> {
             "of six messages, receive {number} got {response}"
         );
     }
-    ensure!(
-        operator.now() < start + 3 * SECOND,
-        "receives have waited for the missing partition"
-    );
-    ensure!(
-        matches!(operator.views_of(&queue)[..], [_, Some(_), None]),
-        "the partition was not late"
-    );
+    ensure!(operator.now() < start + 3 * SECOND, "receives have waited for the missing partition");
+    ensure!(matches!(operator.views_of(&queue)[..], [_, Some(_), None]), "the partition was not late");
     operator.set_sync_delay(&slow, Duration::ZERO);
     operator.pass(10 * SECOND)?;
     operator.settle()
@@ -163,43 +126,25 @@ fn group_lost(operator: &mut Operator, queue: &str) -> anyhow::Result<()> {
     // In the zone of the home's leader, no send would go to the other partition.
     let leader = operator.cluster.leader_of(HOME);
     let mut followers = operator.hosts_of(HOME).into_iter();
-    operator.contact = followers
-        .find(|it| Some(*it) != leader)
-        .context("the home has no follower")?;
+    operator.contact = followers.find(|it| Some(*it) != leader).context("the home has no follower")?;
     let down = &operator.hosts_of(OTHER)[..2];
     operator.kill(down);
     let end = operator.now() + 5 * SECOND;
-    let send = |operator: &mut Operator, body| {
-        operator.sqs("SendMessage", queue, json!({"MessageBody": body}))
-    };
+    let send = |operator: &mut Operator, body| operator.sqs("SendMessage", queue, json!({"MessageBody": body}));
     for _ in 0..4 {
         // Some of these are for the group that is down, until that is known.
         send(operator, "early").or_else(|_| send(operator, "early"))?;
     }
-    ensure!(
-        operator.now() < end,
-        "sends have failed for more than five seconds"
-    );
+    ensure!(operator.now() < end, "sends have failed for more than five seconds");
     for _ in 0..4 {
         send(operator, "later")?;
     }
     let received = operator.receive_all(queue)?;
-    ensure!(
-        received.len() == 8,
-        "of eight messages, {received:?} were received"
-    );
-    let describe = |operator: &mut Operator, name| {
-        operator.sqs(
-            "GetQueueAttributes",
-            queue,
-            json!({"AttributeNames": [name]}),
-        )
-    };
+    ensure!(received.len() == 8, "of eight messages, {received:?} were received");
+    let describe =
+        |operator: &mut Operator, name| operator.sqs("GetQueueAttributes", queue, json!({"AttributeNames": [name]}));
     describe(operator, "QueueArn")?;
-    ensure!(
-        describe(operator, "All").is_err(),
-        "the counts lack a partition"
-    );
+    ensure!(describe(operator, "All").is_err(), "the counts lack a partition");
 
     ensure!(
         operator.sqs("DeleteQueue", queue, json!({})).is_err(),
@@ -212,9 +157,7 @@ fn group_lost(operator: &mut Operator, queue: &str) -> anyhow::Result<()> {
     );
     operator.restart(down, Duration::ZERO)?;
     operator.settle()?;
-    operator.wait_for("the deletion arrives", |it| {
-        it.views_of(queue).iter().all(Option::is_none)
-    })?;
+    operator.wait_for("the deletion arrives", |it| it.views_of(queue).iter().all(Option::is_none))?;
     operator.pass(SECOND)?;
     operator.sqs("CreateQueue", queue, json!({})).map(drop)
 }
@@ -239,23 +182,14 @@ impl Fifo {
         advance_clock(operator, 31)?;
         self.expect(operator, &["first", "second", "third"])?;
 
-        ensure!(
-            self.send(operator, "third")? == third,
-            "deduplication: a duplicate was accepted"
-        );
+        ensure!(self.send(operator, "third")? == third, "deduplication: a duplicate was accepted");
         let number = |sent: &Value| sent["SequenceNumber"].as_str().map(str::to_owned);
         let fourth = self.send(operator, "fourth")?;
         let (earlier, later) = (number(&third), number(&fourth));
-        ensure!(
-            later > earlier,
-            "sequence numbers: {later:?} follows {earlier:?}"
-        );
+        ensure!(later > earlier, "sequence numbers: {later:?} follows {earlier:?}");
         advance_clock(operator, 301)?;
-        let has_ended = |it: &Operator| {
-            it.views_of(&self.queue)
-                .iter()
-                .all(|it| it.is_some_and(|it| !it.is_handing_over))
-        };
+        let has_ended =
+            |it: &Operator| it.views_of(&self.queue).iter().all(|it| it.is_some_and(|it| !it.is_handing_over));
         operator.wait_for("the hand-over ends", has_ended)?;
         self.send(operator, "fifth")?;
         advance_clock(operator, 31)?;
@@ -269,10 +203,7 @@ impl Fifo {
         let near_owner = operator.hosts_of(OTHER)[0];
         let contact = std::mem::replace(&mut operator.contact, near_owner);
         delay_disks_of_home(operator, 2 * SECOND);
-        operator.sns(&format!(
-            "{publish}&MessageGroupId={}&MessageDeduplicationId=p&Message=published",
-            self.group
-        ))?;
+        operator.sns(&format!("{publish}&MessageGroupId={}&MessageDeduplicationId=p&Message=published", self.group))?;
         self.send(operator, "sent")?;
         delay_disks_of_home(operator, Duration::ZERO);
         operator.contact = contact;
@@ -283,20 +214,14 @@ impl Fifo {
 
     /// A node that knows only the deleted queue, whose hand-over has ended, must not bypass that of the new one.
     fn name_used_again(&self, operator: &mut Operator) -> anyhow::Result<()> {
-        let leader =
-            |it: &Operator, group| it.cluster.leader_of(group).context("a group has no leader");
+        let leader = |it: &Operator, group| it.cluster.leader_of(group).context("a group has no leader");
         while leader(operator, GroupId::CLUSTER)? == leader(operator, HOME)? {
             operator.restart(&[leader(operator, HOME)?], 2 * SECOND)?;
             operator.pass(10 * SECOND)?;
             operator.settle()?;
         }
-        let (mut others, of_other) = (
-            operator.hosts_of(OTHER).into_iter(),
-            leader(operator, OTHER)?,
-        );
-        let stale = others
-            .find(|it| *it != of_other)
-            .context("the group has no follower")?;
+        let (mut others, of_other) = (operator.hosts_of(OTHER).into_iter(), leader(operator, OTHER)?);
+        let stale = others.find(|it| *it != of_other).context("the group has no follower")?;
         let link = [stale, leader(operator, GroupId::CLUSTER)?];
         operator.set_link(link, LinkRule::passing(Passage::Held));
         operator.sqs("DeleteQueue", &self.queue, json!({}))?;
@@ -324,30 +249,17 @@ impl Fifo {
     }
 
     fn send(&self, operator: &mut Operator, body: &str) -> anyhow::Result<Value> {
-        operator.sqs(
-            "SendMessage",
-            &self.queue,
-            json!({"MessageBody": body, "MessageGroupId": self.group}),
-        )
+        operator.sqs("SendMessage", &self.queue, json!({"MessageBody": body, "MessageGroupId": self.group}))
     }
 
     /// Receives and deletes all messages, which must be these.
     fn expect(&self, operator: &mut Operator, bodies: &[&str]) -> anyhow::Result<()> {
         let mut received = Vec::new();
-        while let Some(message) =
-            operator.sqs("ReceiveMessage", &self.queue, json!({}))?["Messages"].get(0)
-        {
+        while let Some(message) = operator.sqs("ReceiveMessage", &self.queue, json!({}))?["Messages"].get(0) {
             received.push(message["Body"].clone());
-            operator.sqs(
-                "DeleteMessage",
-                &self.queue,
-                json!({"ReceiptHandle": message["ReceiptHandle"]}),
-            )?;
+            operator.sqs("DeleteMessage", &self.queue, json!({"ReceiptHandle": message["ReceiptHandle"]}))?;
         }
-        ensure!(
-            received == bodies,
-            "group order: {received:?} were received instead of {bodies:?}"
-        );
+        ensure!(received == bodies, "group order: {received:?} were received instead of {bodies:?}");
         Ok(())
     }
 }

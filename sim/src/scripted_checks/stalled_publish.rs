@@ -20,8 +20,7 @@ pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
     let topic = operator.name_in(SENDER)? + ".fifo";
     let queue = operator.name_in(RECEIVER)? + ".fifo";
     operator.create_queue(&queue, &json!({"FifoQueue": "true"}))?;
-    let publish = operator.subscribe(&topic, &queue)?
-        + "&MessageGroupId=g&MessageDeduplicationId=same&Message=";
+    let publish = operator.subscribe(&topic, &queue)? + "&MessageGroupId=g&MessageDeduplicationId=same&Message=";
 
     let down = &operator.hosts_of(RECEIVER)[..2];
     operator.kill(down);
@@ -35,9 +34,7 @@ pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
     let received = operator.receive_all(&queue)?;
     let mut violations = operator.invariants.take_violations();
     if received != ["first", "second"] {
-        violations.push(format!(
-            "deduplication: of two published messages, the queue has {received:?}"
-        ));
+        violations.push(format!("deduplication: of two published messages, the queue has {received:?}"));
     }
     Ok(violations)
 }

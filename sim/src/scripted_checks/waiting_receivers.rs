@@ -44,22 +44,11 @@ pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
         operator.settle()?;
         // Nodes that were gone connect again.
         operator.pass(Duration::from_secs(2))?;
-        let leader = operator
-            .cluster
-            .leader_of(group)
-            .context("there is no leader")?;
-        let failure = [
-            Failure::None,
-            Failure::LeaderCrashes,
-            Failure::LeaderIsCutOff,
-            Failure::ReceiverIsCutOff,
-        ][below(4)];
+        let leader = operator.cluster.leader_of(group).context("there is no leader")?;
+        let failure =
+            [Failure::None, Failure::LeaderCrashes, Failure::LeaderIsCutOff, Failure::ReceiverIsCutOff][below(4)];
         let others = operator.cluster.others(leader);
-        let victim = if failure == Failure::ReceiverIsCutOff {
-            others[below(others.len())]
-        } else {
-            leader
-        };
+        let victim = if failure == Failure::ReceiverIsCutOff { others[below(others.len())] } else { leader };
         let is_safe = |host: &HostIndex| failure == Failure::None || *host != victim;
         let hosts: Vec<HostIndex> = operator.cluster.indexes().filter(is_safe).collect();
         let any_host = || hosts[below(hosts.len())];
@@ -67,9 +56,7 @@ pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
         let receive = || sqs("ReceiveMessage", &queue, json!({"WaitTimeSeconds": 20}));
         let cut_off = (victim != leader).then(|| operator.begin(victim, receive()));
         operator.pass(Duration::from_millis(200))?;
-        let mut receivers: Vec<Pending> = (0..6)
-            .map(|_| operator.begin(any_host(), receive()))
-            .collect();
+        let mut receivers: Vec<Pending> = (0..6).map(|_| operator.begin(any_host(), receive())).collect();
         operator.pass(Duration::from_millis(200))?;
         for _ in 0..below(5) {
             receivers.swap_remove(below(receivers.len()));
@@ -81,9 +68,7 @@ pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
             drop(cut_off);
         }
 
-        let bodies: BTreeSet<String> = (0..receivers.len())
-            .map(|it| format!("{round}-{it}"))
-            .collect();
+        let bodies: BTreeSet<String> = (0..receivers.len()).map(|it| format!("{round}-{it}")).collect();
         let sends = bodies.iter().map(|body| {
             let request = match below(2) {
                 0 => sqs("SendMessage", &queue, json!({"MessageBody": body})),
@@ -99,12 +84,8 @@ pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
             operator.finish(send)?.context("a send has failed")?;
         }
         let replica = operator.cluster.replica(leader, group);
-        if failure == Failure::None
-            && replica.is_some_and(|it| it.read(|state| state.visible_messages(&key)) > 0)
-        {
-            violations.push(
-                "second commit: a send is acknowledged, and its receiver still waits".to_owned(),
-            );
+        if failure == Failure::None && replica.is_some_and(|it| it.read(|state| state.visible_messages(&key)) > 0) {
+            violations.push("second commit: a send is acknowledged, and its receiver still waits".to_owned());
         }
         let mut received = BTreeSet::new();
         for receiver in receivers {
@@ -112,9 +93,7 @@ pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
             received.extend(response["Messages"][0]["Body"].as_str().map(str::to_owned));
         }
         if received != bodies {
-            violations.push(format!(
-                "hidden message: the receivers got {received:?} of {bodies:?} ({failure:?})"
-            ));
+            violations.push(format!("hidden message: the receivers got {received:?} of {bodies:?} ({failure:?})"));
         }
         operator.set_links(&[victim], LinkRule::default());
         violations.extend(operator.invariants.take_violations());
@@ -134,11 +113,7 @@ fn fail_leader(
 ) -> anyhow::Result<()> {
     if matches!(failure, Failure::LeaderCrashes | Failure::LeaderIsCutOff) {
         // While the entry is in the log of a follower, and not yet answered.
-        let last_index = |it: &Operator| {
-            it.cluster
-                .replica(leader, group)
-                .map(|it| it.status().last_log_index)
-        };
+        let last_index = |it: &Operator| it.cluster.replica(leader, group).map(|it| it.status().last_log_index);
         let before = last_index(operator);
         operator.until(Duration::from_secs(1), |it| last_index(it) != before)?;
         operator.pass(delay)?;

@@ -39,26 +39,16 @@ enum Trial {
 
 /// Searches for all selected bugs. Fails if one is not found.
 pub(crate) fn find_bugs(args: &BugsArgs) -> anyhow::Result<ExitCode> {
-    let bugs = if args.bugs.is_empty() {
-        Bug::ALL.to_vec()
-    } else {
-        args.bugs.clone()
-    };
+    let bugs = if args.bugs.is_empty() { Bug::ALL.to_vec() } else { args.bugs.clone() };
     let program = std::env::current_exe().context("this program's own file is not known")?;
     let bar = parallel::progress(bugs.len() as u64, "bugs")?;
 
     let detections: Mutex<Vec<Detection>> = Mutex::default();
     parallel::for_each(args.jobs, bugs.iter(), |&bug| {
-        let detection = detect(bug, args.seeds, |seed, trial| {
-            run(&program, &arguments(bug, seed, trial))
-        });
+        let detection = detect(bug, args.seeds, |seed, trial| run(&program, &arguments(bug, seed, trial)));
         // A whole search takes long, and may be interrupted.
         if bar.is_hidden() {
-            let result = if detection.caught.is_some() {
-                "found"
-            } else {
-                "not found"
-            };
+            let result = if detection.caught.is_some() { "found" } else { "not found" };
             eprintln!("{}: {result}", bug.as_str());
         }
         bar.inc(1);
@@ -84,11 +74,7 @@ fn detect(bug: Bug, seeds: u64, run: impl Fn(u64, Trial) -> Option<Outcome>) -> 
         failed_controls.push(seed);
         None
     });
-    Detection {
-        bug,
-        caught,
-        failed_controls,
-    }
+    Detection { bug, caught, failed_controls }
 }
 
 fn is_lesson(bug: Bug) -> bool {
@@ -121,54 +107,34 @@ fn arguments(bug: Bug, seed: u64, trial: Trial) -> String {
 }
 
 fn run(program: &Path, arguments: &str) -> Option<Outcome> {
-    let output = Command::new(program)
-        .args(arguments.split(' '))
-        .output()
-        .ok()?;
+    let output = Command::new(program).args(arguments.split(' ')).output().ok()?;
     let stdout = String::from_utf8_lossy(&output.stdout);
     let mut lines = stdout.lines();
     // The first line contains the run, or the bit.
     lines.find(|line| line.starts_with("violation: ") || line.starts_with("bit "));
-    Some(Outcome {
-        code: output.status.code(),
-        violation: lines.next().unwrap_or_default().trim().to_owned(),
-    })
+    Some(Outcome { code: output.status.code(), violation: lines.next().unwrap_or_default().trim().to_owned() })
 }
 
 fn print_results(detections: &[Detection]) -> ExitCode {
     println!("{:<32} {:<24} {:>6}  caught by", "bug", "scenario", "seeds");
-    for Detection {
-        bug,
-        caught,
-        failed_controls,
-    } in detections
-    {
+    for Detection { bug, caught, failed_controls } in detections {
         let (name, scenario) = (bug.as_str(), scenario_for(*bug));
         match caught {
             Some((seed, violation)) => println!("{name:<32} {scenario:<24} {seed:>6}  {violation}"),
             None => println!("{name:<32} {scenario:<24}      -  it got away"),
         }
         if !failed_controls.is_empty() {
-            println!(
-                "  control run failed: the seeds {failed_controls:?} do not pass without the bug either"
-            );
+            println!("  control run failed: the seeds {failed_controls:?} do not pass without the bug either");
         }
     }
-    let caught = detections
-        .iter()
-        .filter(|detection| detection.caught.is_some())
-        .count();
+    let caught = detections.iter().filter(|detection| detection.caught.is_some()).count();
     println!("{caught} of {} bugs caught", detections.len());
     println!(
         "`cargo sim run SCENARIO --plant BUG --seed N` shows how, where N is the number of seeds. \
          Except in `applications`, bugs of queue groups need `--queue-groups 3` as well, and those of partitions also \
          `--spread`"
     );
-    if caught == detections.len() {
-        ExitCode::SUCCESS
-    } else {
-        ExitCode::FAILURE
-    }
+    if caught == detections.len() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
 /// Not a scenario, but a command of the simulator, like those that begin with `groups`.
@@ -188,10 +154,7 @@ fn needs_queue_groups(bug: Bug) -> bool {
 }
 
 fn needs_spread_queues(bug: Bug) -> bool {
-    matches!(
-        bug,
-        Bug::RetryInAnotherPartition | Bug::RefusedAfterAnAttempt | Bug::CopySkipped
-    )
+    matches!(bug, Bug::RetryInAnotherPartition | Bug::RefusedAfterAnAttempt | Bug::CopySkipped)
 }
 
 /// The scenario that can reveal a bug.
@@ -207,9 +170,7 @@ fn scenario_for(bug: Bug) -> &'static str {
         Bug::WindowTakenForCapacity => "groups bursts",
         Bug::RefusedAfterAnAttempt => "overload-in-groups",
         Bug::LateRequestExecuted => "groups bad-link",
-        Bug::LeaseIgnored | Bug::ResumedUnderANewId | Bug::ResumedOvertakesAttempt => {
-            "groups resumed-receives"
-        }
+        Bug::LeaseIgnored | Bug::ResumedUnderANewId | Bug::ResumedOvertakesAttempt => "groups resumed-receives",
         Bug::RepeatedUnderANewId
         | Bug::RepeatSkipsTheHome
         | Bug::LateAttemptLeavesTheHome
@@ -239,9 +200,7 @@ fn scenario_for(bug: Bug) -> &'static str {
         Bug::ReplayLosesTime | Bug::RestartIgnoresLag | Bug::SkippedTimeAges => "groups queue-time",
         Bug::CopyStartsOver => "groups interrupted-copy",
         Bug::DeduplicatedByArrival => "groups stalled-publish",
-        Bug::LateReplyConfirmsLeader | Bug::ReadNotConfirmed | Bug::ReadFromLease => {
-            "groups deposed-leader"
-        }
+        Bug::LateReplyConfirmsLeader | Bug::ReadNotConfirmed | Bug::ReadFromLease => "groups deposed-leader",
         Bug::GoneReceiverWaitsOn | Bug::LongPollUnderANewId => "groups waiting-receivers",
         Bug::EmptyReplyRepeated | Bug::UnreadableLetterReturns => "groups dead-letter-poll",
         Bug::PollWithoutEnd
@@ -315,10 +274,7 @@ mod tests {
                 (4, Trial::Control) => return None,
                 _ => BROKEN,
             };
-            Some(Outcome {
-                code: Some(code),
-                violation: "lost".to_owned(),
-            })
+            Some(Outcome { code: Some(code), violation: "lost".to_owned() })
         };
         assert_eq!(detect(Bug::SyncSkipped, 4, run).caught, None);
         let detection = detect(Bug::SyncSkipped, 9, run);

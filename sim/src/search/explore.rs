@@ -23,23 +23,10 @@ pub(crate) fn explore(command: &str, args: &ExploreArgs) -> anyhow::Result<ExitC
     let stops = AtomicBool::new(false);
     let codes: Mutex<BTreeMap<u8, u64>> = Mutex::default();
     let pairs: Mutex<Pairs> = Mutex::default();
-    let seeds = args
-        .seeds
-        .clone()
-        .take_while(|_| !stops.load(Ordering::Relaxed));
+    let seeds = args.seeds.clone().take_while(|_| !stops.load(Ordering::Relaxed));
     parallel::for_each(args.jobs, seeds, |seed| {
-        let run = Run {
-            program: &program,
-            command,
-            scenario: &args.scenario,
-            seed,
-            groups: args.groups,
-        };
-        let (code, text) = if args.twice {
-            run.twice()
-        } else {
-            run.once(&[])
-        };
+        let run = Run { program: &program, command, scenario: &args.scenario, seed, groups: args.groups };
+        let (code, text) = if args.twice { run.twice() } else { run.once(&[]) };
         pairs.lock().add(&text);
         if code != 0 {
             bar.suspend(|| println!("{}", text.trim_end()));
@@ -71,9 +58,7 @@ pub(crate) fn explore(command: &str, args: &ExploreArgs) -> anyhow::Result<ExitC
         println!("{missed} more kept all guarantees, but missed an expectation");
     }
     // Priority of results: a broken guarantee, a failure of the simulator, an unknown verdict, an expectation.
-    let worst = [1, HARNESS_FAILED, 2, EXPECTATION_MISSED]
-        .into_iter()
-        .find(|code| count(*code) > 0);
+    let worst = [1, HARNESS_FAILED, 2, EXPECTATION_MISSED].into_iter().find(|code| count(*code) > 0);
     Ok(ExitCode::from(worst.unwrap_or(0)))
 }
 
@@ -89,16 +74,8 @@ struct Run<'r> {
 impl Run<'_> {
     /// The exit code and the output.
     fn once(&self, more: &[&str]) -> (u8, String) {
-        let Run {
-            program,
-            command,
-            scenario,
-            seed,
-            groups,
-        } = self;
-        let count = groups
-            .queue_groups
-            .map(|count| format!("--queue-groups={count}"));
+        let Run { program, command, scenario, seed, groups } = self;
+        let count = groups.queue_groups.map(|count| format!("--queue-groups={count}"));
         let output = Command::new(program)
             .args([*command, scenario, "--seed", &seed.to_string()])
             .args((*command == "run").then_some("--brief"))
@@ -128,10 +105,7 @@ impl Run<'_> {
         if one == other {
             return one;
         }
-        let text = format!(
-            "two runs of {} with seed {} differ:\n{}{}",
-            self.scenario, self.seed, one.1, other.1
-        );
+        let text = format!("two runs of {} with seed {} differ:\n{}{}", self.scenario, self.seed, one.1, other.1);
         (HARNESS_FAILED, text)
     }
 }

@@ -31,10 +31,7 @@ fn effect_in(output: &Output, kind: Kind) -> Option<(&'static str, u64)> {
 pub(crate) fn check_kinds(seed: u64) -> anyhow::Result<ExitCode> {
     let program = std::env::current_exe().context("this program's own file is not known")?;
     let mut shown = 0;
-    let kinds: Vec<Kind> = Kind::ALL
-        .into_iter()
-        .filter(|it| *it != Kind::FailService)
-        .collect();
+    let kinds: Vec<Kind> = Kind::ALL.into_iter().filter(|it| *it != Kind::FailService).collect();
     for &kind in &kinds {
         let mut output = run(&program, kind, seed, &["--seconds", ENOUGH_SECONDS])?;
         let mut counted = effect_in(&output, kind);
@@ -49,27 +46,15 @@ pub(crate) fn check_kinds(seed: u64) -> anyhow::Result<ExitCode> {
             _ => "the simulator failed",
         };
         match counted {
-            Some((effect, count)) => println!(
-                "{:<20} {count:>8}  {effect:<40} {verdict}",
-                kind.to_string()
-            ),
-            None => println!(
-                "{:<20} {:>8}  {:<40} {verdict}",
-                kind.to_string(),
-                0,
-                "had no effect"
-            ),
+            Some((effect, count)) => println!("{:<20} {count:>8}  {effect:<40} {verdict}", kind.to_string()),
+            None => println!("{:<20} {:>8}  {:<40} {verdict}", kind.to_string(), 0, "had no effect"),
         }
         let code = output.status.code();
         shown += usize::from(counted.is_some() && matches!(code, Some(0 | 2)));
     }
     println!("{shown} of {} kinds took effect", kinds.len());
     let all_shown = shown == kinds.len();
-    Ok(if all_shown {
-        ExitCode::SUCCESS
-    } else {
-        ExitCode::from(HARNESS_FAILED)
-    })
+    Ok(if all_shown { ExitCode::SUCCESS } else { ExitCode::from(HARNESS_FAILED) })
 }
 
 /// The count of an effect in the output of a run; `None` if it did not happen.

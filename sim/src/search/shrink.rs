@@ -42,8 +42,7 @@ pub(crate) fn shrink(args: &ShrinkArgs) -> anyhow::Result<ExitCode> {
     }
     let folder = tempfile::tempdir().context("no folder for the tries")?;
     let bar = ProgressBar::new_spinner().with_style(
-        ProgressStyle::with_template("{spinner} {elapsed} {msg}")
-            .context("the template of the progress bar")?,
+        ProgressStyle::with_template("{spinner} {elapsed} {msg}").context("the template of the progress bar")?,
     );
     let mut shrinker = Shrinker {
         program: std::env::current_exe().context("this program's own file is not known")?,
@@ -56,10 +55,7 @@ pub(crate) fn shrink(args: &ShrinkArgs) -> anyhow::Result<ExitCode> {
         bar,
     };
     let first = shrinker.attempt(&case)?;
-    let wanted = args
-        .guarantee
-        .as_ref()
-        .or(first.violations.first().map(|it| &it.promise));
+    let wanted = args.guarantee.as_ref().or(first.violations.first().map(|it| &it.promise));
     let Some(guarantee) = wanted.filter(|it| first.violation_of(it).is_some()) else {
         let broken: BTreeSet<&str> = first.violations.iter().map(|it| &*it.promise).collect();
         match Vec::from_iter(broken).join(", ") {
@@ -73,9 +69,7 @@ pub(crate) fn shrink(args: &ShrinkArgs) -> anyhow::Result<ExitCode> {
     let is_cut_short = !shrinker.is_small_enough(&small)? && Instant::now() >= shrinker.ends;
     let last = shrinker.attempt(&small)?;
     let after = size(&small, &last.calls)?;
-    let violation = last
-        .violation_of(guarantee)
-        .context("the shrunk run does not repeat its failure")?;
+    let violation = last.violation_of(guarantee).context("the shrunk run does not repeat its failure")?;
     let story = story::of(&small, &last.events, violation)?;
     small.write(Path::new(&out), &story)?;
     small.file = Some(out.clone());
@@ -154,16 +148,10 @@ struct Shrinker {
 
 impl Shrinker {
     fn run(&self, mut case: Case) -> anyhow::Result<Case> {
-        let length = case
-            .seconds
-            .unwrap_or(case.scenario()?.run.seconds.as_secs_f64());
+        let length = case.seconds.unwrap_or(case.scenario()?.run.seconds.as_secs_f64());
         // Most failures need a fault, so the lengths that end before the first one are tried last.
-        let first_fault = planned_faults(&case)?
-            .first()
-            .map_or(0.0, |it| it.at.as_secs_f64());
-        self.shorten(&mut case, |seconds| {
-            first_fault < seconds && seconds < length
-        })?;
+        let first_fault = planned_faults(&case)?.first().map_or(0.0, |it| it.at.as_secs_f64());
+        self.shorten(&mut case, |seconds| first_fault < seconds && seconds < length)?;
         let faults = fault_numbers(&case)?;
         let faults = self.fewest(&mut case, faults, |case, faults| {
             case.faults = Some(faults.to_vec());
@@ -174,10 +162,9 @@ impl Shrinker {
         // With other faults, clients make other calls.
         let calls = match &case.calls {
             None => self.attempt(&case)?.calls,
-            Some(kept) => kept
-                .iter()
-                .flat_map(|(client, calls)| calls.iter().map(|(n, at)| (client.clone(), *n, *at)))
-                .collect(),
+            Some(kept) => {
+                kept.iter().flat_map(|(client, calls)| calls.iter().map(|(n, at)| (client.clone(), *n, *at))).collect()
+            }
         };
         let clients: BTreeSet<String> = calls.iter().map(|(client, ..)| client.clone()).collect();
         let of = |clients: &[String]| -> Vec<CallName> {
@@ -208,10 +195,7 @@ impl Shrinker {
     /// Takes the shortest of these lengths that still fails, if any does.
     fn shorten(&self, case: &mut Case, is_tried: impl Fn(f64) -> bool) -> anyhow::Result<()> {
         let lengths = LENGTHS.into_iter().filter(|it| is_tried(*it));
-        let cases = lengths.map(|seconds| Case {
-            seconds: Some(seconds),
-            ..case.clone()
-        });
+        let cases = lengths.map(|seconds| Case { seconds: Some(seconds), ..case.clone() });
         for some in cases.collect::<Vec<_>>().chunks(self.jobs) {
             if let Some((_, shorter)) = self.first_that_fails(some, MIN_TIMINGS)? {
                 *case = shorter;
@@ -277,11 +261,7 @@ impl Shrinker {
 
     /// Tries all cases with their current timing, then with the next one, and so on, because leaving out items shifts
     /// all later ones. Returns the index of the first case that fails, with its result.
-    fn first_that_fails(
-        &self,
-        cases: &[Case],
-        timings: usize,
-    ) -> anyhow::Result<Option<(usize, Case)>> {
+    fn first_that_fails(&self, cases: &[Case], timings: usize) -> anyhow::Result<Option<(usize, Case)>> {
         let tries: Vec<(usize, Case)> = (0..timings as u64)
             .flat_map(|later| cases.iter().enumerate().map(move |case| (later, case)))
             // Without calls, there are no guarantees to break.
@@ -300,14 +280,9 @@ impl Shrinker {
                 break;
             }
             let attempts: Vec<anyhow::Result<Attempt>> = std::thread::scope(|scope| {
-                let threads: Vec<_> = some
-                    .iter()
-                    .map(|(_, case)| scope.spawn(|| self.attempt(case)))
-                    .collect();
+                let threads: Vec<_> = some.iter().map(|(_, case)| scope.spawn(|| self.attempt(case))).collect();
                 let joined = threads.into_iter().map(std::thread::ScopedJoinHandle::join);
-                joined
-                    .map(|tried| tried.unwrap_or_else(|_| bail!("a try panicked")))
-                    .collect()
+                joined.map(|tried| tried.unwrap_or_else(|_| bail!("a try panicked"))).collect()
             });
             for (tried, attempt) in some.iter().zip(attempts) {
                 if attempt?.violation_of(&self.guarantee).is_some() {
@@ -321,18 +296,13 @@ impl Shrinker {
     /// Runs a case in its own process.
     fn attempt(&self, case: &Case) -> anyhow::Result<Attempt> {
         let number = self.tries.fetch_add(1, Ordering::Relaxed);
-        let [file, history, verdict] = ["failure.toml", "jsonl", "json"]
-            .map(|end| self.folder.join(format!("{number}.{end}")));
+        let [file, history, verdict] =
+            ["failure.toml", "jsonl", "json"].map(|end| self.folder.join(format!("{number}.{end}")));
         case.write(&file, &[])?;
         Command::new(&self.program)
             .args(["replay", "--brief"])
             .arg(&file)
-            .args([
-                Path::new("--history"),
-                &history,
-                Path::new("--verdict"),
-                &verdict,
-            ])
+            .args([Path::new("--history"), &history, Path::new("--verdict"), &verdict])
             .output()
             .context("a try was not run")?;
         // A try in which the simulator itself fails leaves no files, and breaks nothing.
@@ -371,9 +341,7 @@ fn calls_in(events: &[Event]) -> Vec<CallName> {
         if *kind == EventKind::Healed {
             break;
         }
-        if let EventKind::Invoke {
-            client, operation, ..
-        } = kind
+        if let EventKind::Invoke { client, operation, .. } = kind
             && !matches!(operation, Operation::CreateQueue { .. })
         {
             let number = numbers.entry(client.clone()).or_default();

@@ -30,9 +30,8 @@ impl FailingSync {
     /// Lets this call fail.
     pub(crate) fn arm(&self, cluster: &Cluster) -> anyhow::Result<()> {
         let mut hosts = cluster.hosts.iter();
-        let host = hosts
-            .find(|host| host.name == self.node)
-            .with_context(|| format!("there is no node {}", self.node))?;
+        let host =
+            hosts.find(|host| host.name == self.node).with_context(|| format!("there is no node {}", self.node))?;
         host.world.disk().fail_sync(self.number);
         Ok(())
     }
@@ -152,14 +151,7 @@ impl Counts {
 impl fmt::Display for Counts {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let total = self.passed + self.not_passed();
-        let Counts {
-            passed,
-            violations,
-            unknown,
-            failures,
-            of_log,
-            stopped,
-        } = self;
+        let Counts { passed, violations, unknown, failures, of_log, stopped } = self;
         write!(
             f,
             "{total} sync calls failed once each: {passed} passed, {violations} violations, \
@@ -217,10 +209,7 @@ impl Runs<'_> {
         let counted = nodes.map_while(|node| Some((count(&stdout, &counter(&node))?, node)));
         for (count, node) in counted {
             if only.is_none_or(|only| only == node) {
-                calls.extend((1..=count).map(|number| FailingSync {
-                    node: node.clone(),
-                    number,
-                }));
+                calls.extend((1..=count).map(|number| FailingSync { node: node.clone(), number }));
             }
         }
         if calls.is_empty() {
@@ -244,17 +233,11 @@ impl Runs<'_> {
             Err(error) => return failed(format!("{error}\n")),
         };
         let stdout = String::from_utf8_lossy(&output.stdout);
-        let code = output
-            .status
-            .code()
-            .and_then(|code| u8::try_from(code).ok());
+        let code = output.status.code().and_then(|code| u8::try_from(code).ok());
         let code = code.filter(|code| *code < HARNESS_FAILED);
         // All runs are the same until the call. If no call failed, the run proves nothing.
         let (Some(code), Some(1)) = (code, count(&stdout, "disk: syncs failed")) else {
-            return failed(format!(
-                "{stdout}{}",
-                String::from_utf8_lossy(&output.stderr)
-            ));
+            return failed(format!("{stdout}{}", String::from_utf8_lossy(&output.stderr)));
         };
         let of_log = count(&stdout, "disk: syncs of the log failed");
         RunResult {

@@ -28,33 +28,21 @@ struct Errors {
 
 impl SimClock {
     pub(crate) fn new(uptime: Duration, coverage: &Coverage) -> SimClock {
-        SimClock {
-            uptime,
-            errors: Arc::default(),
-            coverage: coverage.clone(),
-        }
+        SimClock { uptime, errors: Arc::default(), coverage: coverage.clone() }
     }
 
     /// Sets the difference to the correct time.
     pub(crate) fn jump(&self, millis: i64) {
-        self.errors
-            .was_changed
-            .fetch_or(millis != 0, Ordering::SeqCst);
+        self.errors.was_changed.fetch_or(millis != 0, Ordering::SeqCst);
         self.errors.offset_millis.store(millis, Ordering::SeqCst);
     }
 
     /// Sets the drift in microseconds per second.
     pub(crate) fn drift(&self, now: Duration, per_million: i64) {
-        self.errors
-            .was_changed
-            .fetch_or(per_million != 0, Ordering::SeqCst);
+        self.errors.was_changed.fetch_or(per_million != 0, Ordering::SeqCst);
         let now = millis(now);
-        self.errors
-            .offset_millis
-            .fetch_add(self.drifted(now), Ordering::SeqCst);
-        self.errors
-            .drift_per_million
-            .store(per_million, Ordering::SeqCst);
+        self.errors.offset_millis.fetch_add(self.drifted(now), Ordering::SeqCst);
+        self.errors.drift_per_million.store(per_million, Ordering::SeqCst);
         self.errors.drifts_since_millis.store(now, Ordering::SeqCst);
     }
 

@@ -50,10 +50,7 @@ pub(super) struct FabricState {
 
 impl FabricState {
     pub(super) fn rule(&self, from: IpAddr, to: IpAddr) -> LinkRule {
-        let mut rule = self
-            .links
-            .get(&(from, to))
-            .map_or_else(LinkRule::default, |link| link.rule);
+        let mut rule = self.links.get(&(from, to)).map_or_else(LinkRule::default, |link| link.rule);
         if self.dark.contains(&from) || self.dark.contains(&to) {
             rule.passage = Passage::Held;
         }
@@ -76,11 +73,7 @@ impl FabricState {
 
 impl Fabric {
     pub(crate) fn new(seed: u64, coverage: &Coverage) -> Fabric {
-        Fabric {
-            state: Arc::default(),
-            random: SimRandom::new(seed, "network"),
-            coverage: coverage.clone(),
-        }
+        Fabric { state: Arc::default(), random: SimRandom::new(seed, "network"), coverage: coverage.clone() }
     }
 
     /// Gives all further connections between nodes a gate. If such a connection has lost packets, it is reset as soon as
@@ -91,10 +84,7 @@ impl Fabric {
 
     /// Lets a host read its further connections slowly, so that their writers must wait, as for the window of TCP.
     pub(crate) fn add_slow_reader(&self, host: IpAddr, bytes_per_second: usize) {
-        self.state
-            .lock()
-            .slow_readers
-            .insert(host, bytes_per_second);
+        self.state.lock().slow_readers.insert(host, bytes_per_second);
     }
 
     /// Sets the rule for all packets from `from` to `to`.

@@ -63,9 +63,7 @@ impl State {
         let (end, first) = frames.pop_front()?;
         let stream = first.stream;
         let mut taken = vec![first];
-        let is_same = |(its, frame): &(u64, TappedFrame)| {
-            *its == end && stream.is_some() && frame.stream == stream
-        };
+        let is_same = |(its, frame): &(u64, TappedFrame)| *its == end && stream.is_some() && frame.stream == stream;
         while let Some(at) = frames.iter().position(is_same)
             && frames[at].1.message.is_none()
         {
@@ -88,12 +86,7 @@ impl Gates {
         state.opened += 1;
         let end = state.opened;
         state.ends.insert(end, End::default());
-        Gate {
-            gates: self.clone(),
-            link,
-            end,
-            tap: Tap::default(),
-        }
+        Gate { gates: self.clone(), link, end, tap: Tap::default() }
     }
 
     /// Lets the entries up to this one always pass.
@@ -139,18 +132,8 @@ impl Gates {
 
     /// The links that hold messages, each with those that wait.
     pub(crate) fn waiting(&self) -> Vec<(Link, Vec<RaftMessage>)> {
-        let messages = |held: &Held| {
-            held.frames
-                .iter()
-                .filter_map(|(_, frame)| frame.message)
-                .collect()
-        };
-        self.0
-            .lock()
-            .held
-            .iter()
-            .map(|(link, held)| (*link, messages(held)))
-            .collect()
+        let messages = |held: &Held| held.frames.iter().filter_map(|(_, frame)| frame.message).collect();
+        self.0.lock().held.iter().map(|(link, held)| (*link, messages(held))).collect()
     }
 
     /// Whether any link holds messages back.
@@ -180,8 +163,7 @@ impl Gate {
 
     /// Takes bytes that have arrived. Returns those that pass, and their additional latency.
     pub(super) fn arrived(&mut self, bytes: &[u8]) -> (Bytes, Duration) {
-        let (mut state, mut passed, mut latency) =
-            (self.gates.0.lock(), Vec::new(), Duration::ZERO);
+        let (mut state, mut passed, mut latency) = (self.gates.0.lock(), Vec::new(), Duration::ZERO);
         for mut frame in self.tap.arrived(bytes) {
             match frame.message {
                 Some(RaftMessage::Entries { last, .. }) if last <= state.setup_until => {
@@ -192,20 +174,15 @@ impl Gate {
                 }
                 _ => {}
             }
-            let is_of_its_stream = |end, other: &TappedFrame| {
-                end == self.end && frame.stream.is_some() && other.stream == frame.stream
-            };
+            let is_of_its_stream =
+                |end, other: &TappedFrame| end == self.end && frame.stream.is_some() && other.stream == frame.stream;
             if frame.cancels {
                 state.discard(self.link, is_of_its_stream);
             }
             let held = state.held.get_mut(&self.link).filter(|held| {
-                let is_selected =
-                    |message: RaftMessage| message.has_entries() || !held.only_entries;
+                let is_selected = |message: RaftMessage| message.has_entries() || !held.only_entries;
                 frame.message.is_some_and(is_selected)
-                    || held
-                        .frames
-                        .iter()
-                        .any(|(end, other)| is_of_its_stream(*end, other))
+                    || held.frames.iter().any(|(end, other)| is_of_its_stream(*end, other))
             });
             match held {
                 Some(held) => held.frames.push_back((self.end, frame)),

@@ -53,13 +53,7 @@ pub(crate) struct SimWorld {
 }
 
 impl SimWorld {
-    pub(crate) fn new(
-        seed: u64,
-        name: &str,
-        address: IpAddr,
-        fabric: &Fabric,
-        coverage: &Coverage,
-    ) -> SimWorld {
+    pub(crate) fn new(seed: u64, name: &str, address: IpAddr, fabric: &Fabric, coverage: &Coverage) -> SimWorld {
         let uptime = SimRandom::new(seed, &format!("uptime of {name}")).next_u64();
         SimWorld {
             clock: SimClock::new(Duration::from_secs(uptime % MAX_UPTIME_SECONDS), coverage),

@@ -38,27 +38,15 @@ pub(crate) struct SimNetwork {
 
 impl SimNetwork {
     pub(crate) fn new(fabric: &Fabric, me: IpAddr) -> SimNetwork {
-        SimNetwork {
-            fabric: fabric.clone(),
-            me,
-        }
+        SimNetwork { fabric: fabric.clone(), me }
     }
 
     /// `port` is that of the listener.
     fn stream(&self, inner: turmoil::net::TcpStream, peer: IpAddr, port: u16) -> SimStream {
-        let gates = self
-            .fabric
-            .state
-            .lock()
-            .gates
-            .clone()
-            .filter(|_| port == FIRST_PEER_PORT);
+        let gates = self.fabric.state.lock().gates.clone().filter(|_| port == FIRST_PEER_PORT);
         let rate = self.fabric.state.lock().slow_readers.get(&peer).copied();
         SimStream {
-            window: rate.map(|bytes_per_second| Window {
-                bytes_per_second,
-                opens: Box::pin(sleep(Duration::ZERO)),
-            }),
+            window: rate.map(|bytes_per_second| Window { bytes_per_second, opens: Box::pin(sleep(Duration::ZERO)) }),
             remote: inner.peer_addr().ok(),
             reset_on_drop: None,
             inner,
@@ -86,10 +74,7 @@ impl Network for SimNetwork {
     async fn bind(&self, address: SocketAddr) -> io::Result<SimListener> {
         // turmoil only binds to the host's own address, and expects an unspecified one.
         let any = SocketAddr::new(Ipv4Addr::UNSPECIFIED.into(), address.port());
-        Ok(SimListener {
-            inner: turmoil::net::TcpListener::bind(any).await?,
-            network: self.clone(),
-        })
+        Ok(SimListener { inner: turmoil::net::TcpListener::bind(any).await?, network: self.clone() })
     }
 
     async fn connect(&self, address: &Address) -> io::Result<SimStream> {
@@ -114,19 +99,13 @@ impl Network for SimNetwork {
         }
         let stream = turmoil::net::TcpStream::connect(address).await?;
         self.fabric.state.lock().reset.remove(&stream.local_addr()?);
-        Ok(SimStream {
-            is_opener: true,
-            ..self.stream(stream, address.ip(), address.port())
-        })
+        Ok(SimStream { is_opener: true, ..self.stream(stream, address.ip(), address.port()) })
     }
 
     async fn connect_abortive(&self, address: &Address) -> io::Result<SimStream> {
         let mut stream = self.connect(address).await?;
-        stream.reset_on_drop = Some(Reset {
-            fabric: self.fabric.clone(),
-            from: stream.inner.local_addr()?,
-            to: stream.peer,
-        });
+        stream.reset_on_drop =
+            Some(Reset { fabric: self.fabric.clone(), from: stream.inner.local_addr()?, to: stream.peer });
         Ok(stream)
     }
 }
@@ -209,24 +188,14 @@ pub(crate) struct SimStream {
 impl SimStream {
     /// Takes data that turmoil has delivered.
     fn take_arrivals(&mut self, context: &mut Context<'_>) {
-        match self
-            .gate
-            .as_ref()
-            .map(|gate| gate.delivered(context.waker()))
-        {
-            Some(Some(parts)) => parts
-                .into_iter()
-                .for_each(|it| self.arrive(Arrival::Bytes(it), Duration::ZERO)),
-            Some(None) => self.arrive(
-                Arrival::End(Err(io::ErrorKind::ConnectionReset.into())),
-                Duration::ZERO,
-            ),
+        match self.gate.as_ref().map(|gate| gate.delivered(context.waker())) {
+            Some(Some(parts)) => parts.into_iter().for_each(|it| self.arrive(Arrival::Bytes(it), Duration::ZERO)),
+            Some(None) => self.arrive(Arrival::End(Err(io::ErrorKind::ConnectionReset.into())), Duration::ZERO),
             None => {}
         }
         while !self.has_ended && self.inbox_bytes < INBOX_BYTES {
             let is_lost = self.gate.is_some()
-                && (self.is_dumb
-                    || self.fabric.rule(self.peer, self.me).passage == Passage::Swallowed);
+                && (self.is_dumb || self.fabric.rule(self.peer, self.me).passage == Passage::Swallowed);
             let (mut buffer, mut latency) = (ReadBuf::new(&mut self.space), Duration::ZERO);
             let arrival = match Pin::new(&mut self.inner).poll_read(context, &mut buffer) {
                 Poll::Pending => return,
@@ -273,9 +242,7 @@ impl SimStream {
         due = due.max(self.last_due);
         if rule.bytes_per_second.is_some() {
             due += rule.transmission(length);
-            self.fabric
-                .coverage
-                .add("network: bytes throttled", length as u64);
+            self.fabric.coverage.add("network: bytes throttled", length as u64);
         }
         self.last_due = due;
         self.inbox_bytes += length;
@@ -303,11 +270,7 @@ impl SimStream {
             return Poll::Pending;
         };
         let mut state = self.fabric.state.lock();
-        let of_replies = state
-            .replies
-            .get(&(self.peer, self.me))
-            .filter(|_| self.is_opener)
-            .copied();
+        let of_replies = state.replies.get(&(self.peer, self.me)).filter(|_| self.is_opener).copied();
         if of_replies.unwrap_or_else(|| state.rule(self.peer, self.me).passage) != Passage::Open {
             state.wait(self.peer, self.me, context.waker());
             return Poll::Pending;
@@ -334,10 +297,7 @@ impl AsyncRead for SimStream {
     ) -> Poll<io::Result<()>> {
         let this = &mut *self;
         this.take_arrivals(context);
-        if this
-            .remote
-            .is_some_and(|it| this.fabric.state.lock().reset.remove(&it))
-        {
+        if this.remote.is_some_and(|it| this.fabric.state.lock().reset.remove(&it)) {
             // Nothing is retransmitted, not even the reset. This end learns of it when it writes.
             (this.inbox, this.inbox_bytes, this.is_dumb) = (VecDeque::new(), 0, true);
         }
@@ -365,11 +325,7 @@ impl AsyncRead for SimStream {
 }
 
 impl AsyncWrite for SimStream {
-    fn poll_write(
-        mut self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-        mut bytes: &[u8],
-    ) -> Poll<io::Result<usize>> {
+    fn poll_write(mut self: Pin<&mut Self>, context: &mut Context<'_>, mut bytes: &[u8]) -> Poll<io::Result<usize>> {
         if let Some(window) = &mut self.window {
             ready!(window.opens.as_mut().poll(context));
             bytes = &bytes[..bytes.len().min(WINDOW_BYTES)];
@@ -382,9 +338,7 @@ impl AsyncWrite for SimStream {
         }
         match written {
             // The peer's reset was lost, so the data is lost without an error.
-            Err(_) if self.fabric.rule(self.peer, self.me).passage != Passage::Open => {
-                Poll::Ready(Ok(bytes.len()))
-            }
+            Err(_) if self.fabric.rule(self.peer, self.me).passage != Passage::Open => Poll::Ready(Ok(bytes.len())),
             written => Poll::Ready(written),
         }
     }

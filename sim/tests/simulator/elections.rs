@@ -23,10 +23,7 @@ fn elections_with(scenario: &str, seconds: u32, options: &[&str], words: &str) -
 fn leader_without_a_quorum_does_not_prevent_a_new_election() {
     let elected_at = elections("partial-partition", 12);
     let during_the_cut = 3.0..6.0;
-    assert!(
-        elected_at.iter().any(|at| during_the_cut.contains(at)),
-        "{elected_at:?}"
-    );
+    assert!(elected_at.iter().any(|at| during_the_cut.contains(at)), "{elected_at:?}");
 }
 
 #[test]
@@ -35,10 +32,7 @@ fn killed_leader_is_replaced_before_the_election_timeout() {
     for killed_at in [2.0, 6.0] {
         // The election timeout is at least 0.32 s.
         let soon = killed_at..killed_at + 0.3;
-        assert!(
-            elected_at.iter().any(|at| soon.contains(at)),
-            "{elected_at:?}"
-        );
+        assert!(elected_at.iter().any(|at| soon.contains(at)), "{elected_at:?}");
     }
 }
 
@@ -46,10 +40,7 @@ fn killed_leader_is_replaced_before_the_election_timeout() {
 fn leader_is_elected_although_votes_take_longer_than_the_election_timeout() {
     let elected_at = elections("slow-election", 14);
     let soon = 3.0..8.0;
-    assert!(
-        elected_at.iter().any(|at| soon.contains(at)),
-        "{elected_at:?}"
-    );
+    assert!(elected_at.iter().any(|at| soon.contains(at)), "{elected_at:?}");
 }
 
 #[test]
@@ -59,10 +50,7 @@ fn leader_elected_on_slow_disks_stays_leader() {
     let after_the_restart = elected_at.iter().filter(|at| **at > 9.0);
     assert_eq!(after_the_restart.count(), 1, "{elected_at:?}");
     let while_disks_are_slow = |at: &f64| *at < 16.0;
-    assert!(
-        elected_at.iter().all(while_disks_are_slow),
-        "{elected_at:?}"
-    );
+    assert!(elected_at.iter().all(while_disks_are_slow), "{elected_at:?}");
 }
 
 #[test]
@@ -102,10 +90,7 @@ fn one_heartbeat_per_node_prevents_elections_in_all_its_raft_groups() {
 
 #[test]
 fn followers_wait_for_an_idle_leader_unless_its_process_has_ended() {
-    let scenario = concat!(
-        env!("CARGO_MANIFEST_DIR"),
-        "/tests/scenarios/idle-leader.toml"
-    );
+    let scenario = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/scenarios/idle-leader.toml");
     let elected_at = elections_with(scenario, 26, &["--queue-groups", "3"], " leads in term ");
     let [_, after_the_kill, after_the_cut] = elected_at[..] else {
         panic!("{elected_at:?}");
@@ -117,10 +102,7 @@ fn followers_wait_for_an_idle_leader_unless_its_process_has_ended() {
 
 #[test]
 fn lone_survivor_is_elected_soon_after_a_second_node_returns() {
-    let file = concat!(
-        env!("CARGO_MANIFEST_DIR"),
-        "/tests/scenarios/two-zones-down.toml"
-    );
+    let file = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/scenarios/two-zones-down.toml");
     let gaps = (1..=8).map(|seed| {
         let text = simulate(0, &["run", file, "--seed", &seed.to_string()]);
         let (_, rest) = text.split_once("longest gap ").expect("a figure");

@@ -69,16 +69,9 @@ fn slow_disks_of_all_nodes_cause_no_election() {
 #[test]
 fn a_missed_expectation_is_named_beside_the_verdict_and_has_its_own_exit_code() {
     let text = expecting(4, "zone-loss", "elections.max = 0\nlost_messages.max = 0");
-    for line in [
-        "pass: ",
-        "expectation missed: elections is ",
-        "expectation met: lost_messages is 0",
-    ] {
+    for line in ["pass: ", "expectation missed: elections is ", "expectation met: lost_messages is 0"] {
         assert!(text.contains(line), "{text}");
     }
     let text = expecting(3, "zone-loss", "election.max = 0");
-    assert!(
-        text.starts_with("expect.election is not a figure"),
-        "{text}"
-    );
+    assert!(text.starts_with("expect.election is not a figure"), "{text}");
 }

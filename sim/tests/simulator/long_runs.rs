@@ -17,10 +17,7 @@ fn every_kind_of_fault_takes_effect() {
 
 #[test]
 fn repeated_damage_to_one_disk_loses_nothing() {
-    let scenario = concat!(
-        env!("CARGO_MANIFEST_DIR"),
-        "/tests/scenarios/repeated-damage.toml"
-    );
+    let scenario = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/scenarios/repeated-damage.toml");
     simulate(0, &["explore", scenario, "--seeds", "0..6"]);
 }
 
@@ -28,17 +25,7 @@ fn repeated_damage_to_one_disk_loses_nothing() {
 fn one_damaged_file_loses_nothing_while_another_node_is_behind() {
     for scenario in ["disk-damaged", "disk-damaged-synced"] {
         simulate(0, &["explore", scenario, "--seeds", "2..10"]);
-        simulate(
-            0,
-            &[
-                "explore",
-                scenario,
-                "--seeds",
-                "10..14",
-                "--queue-groups",
-                "3",
-            ],
-        );
+        simulate(0, &["explore", scenario, "--seeds", "10..14", "--queue-groups", "3"]);
     }
 }
 
@@ -46,10 +33,7 @@ fn one_damaged_file_loses_nothing_while_another_node_is_behind() {
 fn failure_of_any_fsync_loses_no_acknowledged_message() {
     let short = ["syncs", "--stride", "45", "--jobs", "1"];
     simulate(0, &short);
-    let text = simulate(
-        1,
-        &[&short[..2], &["150", "--plant", "sync-error-ignored"]].concat(),
-    );
+    let text = simulate(1, &[&short[..2], &["150", "--plant", "sync-error-ignored"]].concat());
     assert!(text.contains("--failing-sync n"), "{text}");
 }
 

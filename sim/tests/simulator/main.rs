@@ -16,14 +16,8 @@ use std::sync::Mutex;
 
 /// Runs the simulator, asserts its exit code, and returns its output.
 fn simulate(code: i32, arguments: &[&str]) -> String {
-    let Output {
-        status,
-        stdout,
-        stderr,
-    } = Command::new(env!("CARGO_BIN_EXE_zonemq-sim"))
-        .args(arguments)
-        .output()
-        .expect("the simulator runs");
+    let Output { status, stdout, stderr } =
+        Command::new(env!("CARGO_BIN_EXE_zonemq-sim")).args(arguments).output().expect("the simulator runs");
     let text = String::from_utf8_lossy(&stdout).into_owned() + &String::from_utf8_lossy(&stderr);
     assert_eq!(status.code(), Some(code), "{arguments:?}: {text}");
     text
@@ -34,9 +28,7 @@ const SHORT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/scenarios/short.
 
 fn scenarios() -> Vec<String> {
     let text = simulate(0, &["list"]);
-    let names = text
-        .lines()
-        .filter_map(|line| line.split_whitespace().next());
+    let names = text.lines().filter_map(|line| line.split_whitespace().next());
     names.map(str::to_owned).collect()
 }
 
@@ -122,10 +114,7 @@ fn queues_are_spread_at_random_moments_without_violations() {
 
 #[test]
 fn moving_raft_groups_between_failing_nodes_causes_no_violations() {
-    let scenario = concat!(
-        env!("CARGO_MANIFEST_DIR"),
-        "/tests/scenarios/moving-groups.toml"
-    );
+    let scenario = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/scenarios/moving-groups.toml");
     let options = ["--queue-groups", "3", "--seconds", "19"];
     simulate(0, &[&["run", scenario], &options[..]].concat());
 }
@@ -172,20 +161,14 @@ fn request_that_outlasts_its_node_takes_effect_once_on_http_and_on_a_link() {
 #[test]
 fn poll_ends_in_time_and_with_few_entries_although_it_gets_the_same_empty_reply_for_ever() {
     let check = ["groups", "dead-letter-poll"];
-    let text = simulate(
-        1,
-        &[&check[..], &["--plant", "empty-reply-repeated"]].concat(),
-    );
+    let text = simulate(1, &[&check[..], &["--plant", "empty-reply-repeated"]].concat());
     assert!(text.contains("hidden message"), "{text}");
     assert!(!text.contains("endless poll"), "{text}");
 }
 
 #[test]
 fn closed_connection_still_delivers_a_request_that_was_given_up() {
-    let text = simulate(
-        1,
-        &["groups", "bad-link", "--plant", "late-request-executed"],
-    );
+    let text = simulate(1, &["groups", "bad-link", "--plant", "late-request-executed"]);
     assert!(text.contains("has removed a later message"), "{text}");
 }
 
@@ -200,12 +183,7 @@ fn no_output_replaces_a_scenario() {
     let folder = tempfile::tempdir().expect("a folder");
     let file = folder.path().join("mine.toml").display().to_string();
     std::fs::copy(SHORT, &file).expect("writable");
-    for (command, option) in [
-        ("run", "--report"),
-        ("run", "--history"),
-        ("run", "--trace"),
-        ("shrink", "--out"),
-    ] {
+    for (command, option) in [("run", "--report"), ("run", "--history"), ("run", "--trace"), ("shrink", "--out")] {
         let text = simulate(3, &[command, &file, option, &file]);
         assert!(text.contains("would replace"), "{text}");
     }
@@ -285,17 +263,8 @@ fn failing_run_is_shrunk_to_a_file_that_replays_it() {
 fn failing_run_prints_a_replay_command_and_saves_a_history_with_the_violation() {
     let folder = tempfile::tempdir().expect("a folder");
     let history = folder.path().join("history.jsonl");
-    let text = simulate(
-        1,
-        &[
-            "run",
-            "everything",
-            "--plant",
-            "dead-letter-lost",
-            "--history",
-            &history.display().to_string(),
-        ],
-    );
+    let text =
+        simulate(1, &["run", "everything", "--plant", "dead-letter-lost", "--history", &history.display().to_string()]);
     assert!(text.contains("replay: cargo sim replay everything"));
     assert!(text.contains("shrink: cargo sim shrink everything --seed 1 --plant dead-letter-lost"));
     let lines = std::fs::read_to_string(&history).expect("a history");

@@ -15,22 +15,14 @@ impl Report {
     pub fn begin(title: &str) -> Report {
         println!("{title}");
         line("check", "figure", "seen", "");
-        Report {
-            figures: 0,
-            missed: Vec::new(),
-        }
+        Report { figures: 0, missed: Vec::new() }
     }
 
     /// Adds a result with its target, and whether it meets the target.
     pub fn figure(&mut self, check: &str, figure: impl Display, seen: impl Display, holds: bool) {
         self.figures += 1;
         let seen = seen.to_string();
-        line(
-            check,
-            &figure.to_string(),
-            &seen,
-            if holds { "ok" } else { "MISSED" },
-        );
+        line(check, &figure.to_string(), &seen, if holds { "ok" } else { "MISSED" });
         if !holds {
             self.missed.push(format!("{check}: {figure}, seen {seen}"));
         }

@@ -68,10 +68,7 @@ async fn failed_calls_stay_out_of_the_table_of_chaos_and_are_summed_up() {
     let failed = after_mistakes(&file, "--chaos", "false").await;
     assert!(!errors(&failed).contains("KeyError"), "{failed:?}");
     let sum = "1 call of the function mail failed: KeyError";
-    assert!(
-        String::from_utf8_lossy(&failed.stdout).contains(sum),
-        "{failed:?}"
-    );
+    assert!(String::from_utf8_lossy(&failed.stdout).contains(sum), "{failed:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -81,18 +78,8 @@ async fn trace_tells_of_each_subscriber_and_of_each_failed_call_once() {
     let cluster = TestCluster::start_with(&["--queue-groups", "3", "--queues", &file]);
     for (topic, parts) in [
         ("lonely", &["had no confirmed subscription"][..]),
-        (
-            "placed",
-            &["no subscriber took it", "attribute type is missing"],
-        ),
-        (
-            "paid",
-            &[
-                "delivered to biling",
-                "function mail: KeyError",
-                "moved to dead",
-            ],
-        ),
+        ("placed", &["no subscriber took it", "attribute type is missing"]),
+        ("paid", &["delivered to biling", "function mail: KeyError", "moved to dead"]),
     ] {
         let id = cluster.stdout(&["publish", topic, "shoes"]);
         let trace = async || cluster.stdout(&["trace", id.trim()]);
@@ -101,10 +88,7 @@ async fn trace_tells_of_each_subscriber_and_of_each_failed_call_once() {
     }
     for node in 1..=3 {
         let state = async || cluster.get_json(node, "/admin/functions").await;
-        wait::until_seen("the state", state, |it| {
-            it["functions"][0]["failing"].is_string()
-        })
-        .await;
+        wait::until_seen("the state", state, |it| it["functions"][0]["failing"].is_string()).await;
         for public in ["/metrics", "/admin/status"] {
             assert!(!cluster.get(node, public).await.1.contains("KeyError"));
         }
@@ -114,10 +98,7 @@ async fn trace_tells_of_each_subscriber_and_of_each_failed_call_once() {
 #[test]
 fn function_that_is_down_is_named_with_its_queue() {
     let port = Port::new();
-    let function = format!(
-        "functions.mail = {{ url = '{}', queue = 'orders' }}",
-        port.url
-    );
+    let function = format!("functions.mail = {{ url = '{}', queue = 'orders' }}", port.url);
     let (_folder, file) = queue_file(&function);
     let script = "$0 send orders m; false";
     let mut with = binary::command();

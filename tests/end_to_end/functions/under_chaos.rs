@@ -8,32 +8,20 @@ use super::{Port, queue_file};
 #[tokio::test(flavor = "multi_thread")]
 async fn requests_for_functions_are_not_taken_for_those_of_the_command() {
     let port = Port::new();
-    let (_folder, file) = queue_file(&format!(
-        "functions.charge = {{ url = '{}', queue = 'orders' }}",
-        port.url
-    ));
+    let (_folder, file) = queue_file(&format!("functions.charge = {{ url = '{}', queue = 'orders' }}", port.url));
     let _function = port.serve();
     let with = |option: &str| binary::run(&["with", "--queues", &file, option, "--", "true"]);
     let output = with("--chaos");
-    assert!(
-        errors(&output).contains("no request of the command"),
-        "{output:?}"
-    );
+    assert!(errors(&output).contains("no request of the command"), "{output:?}");
     let output = with("--scenario=leader-kill");
     let printed = String::from_utf8_lossy(&output.stdout);
-    assert!(
-        printed.contains("the command made no request"),
-        "{output:?}"
-    );
+    assert!(printed.contains("the command made no request"), "{output:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn deletion_of_listed_failures_is_reported_once_for_all_runs() {
     let port = Port::new();
-    let (folder, file) = queue_file(&format!(
-        "functions.charge = {{ url = '{}', queue = 'orders' }}",
-        port.url
-    ));
+    let (folder, file) = queue_file(&format!("functions.charge = {{ url = '{}', queue = 'orders' }}", port.url));
     let (mut function, called) = (port.serve(), folder.path().join("called"));
     let script = format!(
         r#"rm -f {0}; curl -sf "$AWS_ENDPOINT_URL_SQS/000000000000/orders" -d 'Action=SendMessage&MessageBody=shoes' &&

@@ -12,13 +12,8 @@ use super::until_status_says;
 async fn advice(cluster: &TestCluster) -> (Vec<u64>, String) {
     // While a replica is behind, it may say that no node can be spared.
     let printed = until_status_says(cluster, "A backup of n").await;
-    let line = printed
-        .lines()
-        .find(|line| line.starts_with("A backup of n"))
-        .expect("just seen");
-    let nodes = line
-        .split([' ', ','])
-        .filter_map(|word| word.strip_prefix('n')?.parse().ok());
+    let line = printed.lines().find(|line| line.starts_with("A backup of n")).expect("just seen");
+    let nodes = line.split([' ', ',']).filter_map(|word| word.strip_prefix('n')?.parse().ok());
     (nodes.collect(), line.to_owned())
 }
 
@@ -27,10 +22,7 @@ async fn nodes_that_share_groups_are_backed_up_one_at_a_time() {
     let cluster = TestCluster::start_with(&["--queue-groups", "6", "--zones", "a,b,c,d"]);
     cluster.groups_placed().await;
     let (nodes, line) = advice(&cluster).await;
-    assert!(
-        nodes.len() > 1 && line.contains("only one at a time"),
-        "{line}"
-    );
+    assert!(nodes.len() > 1 && line.contains("only one at a time"), "{line}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -48,11 +40,7 @@ async fn backup_that_is_made_during_a_move_stops_no_group_and_restores_the_clust
     let (nodes, _) = advice(&cluster).await;
     let backups = tempfile::tempdir().expect("a folder");
     let folders = |node: &u64| {
-        [
-            cluster.node_folder(*node),
-            backups.path().join(node.to_string()),
-        ]
-        .map(|it| it.display().to_string())
+        [cluster.node_folder(*node), backups.path().join(node.to_string())].map(|it| it.display().to_string())
     };
     let folders: Vec<[String; 2]> = nodes.iter().map(folders).collect();
     for node in &nodes {
@@ -61,15 +49,8 @@ async fn backup_that_is_made_during_a_move_stops_no_group_and_restores_the_clust
     for [own, backup] in &folders {
         assert!(binary::run(&["backup", own, backup]).status.success());
     }
-    let other = (1..=6)
-        .find(|node| !nodes.contains(node))
-        .expect("most nodes run");
-    cluster
-        .client(other)
-        .list_queues()
-        .send()
-        .await
-        .expect("all groups serve");
+    let other = (1..=6).find(|node| !nodes.contains(node)).expect("most nodes run");
+    cluster.client(other).list_queues().send().await.expect("all groups serve");
     cluster.fault_nodes("restart", &nodes);
     cluster.groups_placed().await;
 

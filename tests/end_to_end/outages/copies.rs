@@ -12,15 +12,7 @@ fn bytes_in(folder: &Path) -> u64 {
     // Files come and go meanwhile.
     let entries = fs::read_dir(folder).into_iter().flatten().flatten();
     let sizes = entries.filter_map(|entry| Some((entry.path(), entry.metadata().ok()?)));
-    sizes
-        .map(|(path, it)| {
-            if it.is_dir() {
-                bytes_in(&path)
-            } else {
-                it.len()
-            }
-        })
-        .sum()
+    sizes.map(|(path, it)| if it.is_dir() { bytes_in(&path) } else { it.len() }).sum()
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -31,13 +23,10 @@ async fn copy_of_76_mib_survives_ten_changes_of_leader_in_little_more_space() {
         queue.send(&"x".repeat(256 << 10)).await;
     }
     for node in 1..=3 {
-        until("there is a snapshot", async || {
-            metric(&cluster, node, "zonemq_raft_snapshot_index").await > Some(0.0)
-        })
-        .await;
+        until("there is a snapshot", async || metric(&cluster, node, "zonemq_raft_snapshot_index").await > Some(0.0))
+            .await;
     }
-    let has_copy =
-        |node: usize| move |status: &Status| status.nodes[node - 1].applied_index > Some(304);
+    let has_copy = |node: usize| move |status: &Status| status.nodes[node - 1].applied_index > Some(304);
     cluster.stdout(&["member", "add", "--zone", "d"]);
     cluster.wait_until("n4 has its copy", has_copy(4)).await;
     let undisturbed = bytes_in(&cluster.node_folder(4));
@@ -46,23 +35,12 @@ async fn copy_of_76_mib_survives_ten_changes_of_leader_in_little_more_space() {
     cluster.stdout(&["fault", "slow-disk", "n5", "--fsync", "150ms", "--no-watch"]);
     let (mut most, mut interrupted) = (0, 0);
     for _ in 0..10 {
-        let written = async || {
-            metric(&cluster, 5, "zonemq_log_written_bytes_total")
-                .await
-                .unwrap_or(0.0)
-        };
+        let written = async || metric(&cluster, 5, "zonemq_log_written_bytes_total").await.unwrap_or(0.0);
         let (leader, before) = (cluster.leader().await, written().await);
-        until("the copy goes on", async || {
-            written().await > before + 4e6 || has_copy(5)(&cluster.status())
-        })
-        .await;
+        until("the copy goes on", async || written().await > before + 4e6 || has_copy(5)(&cluster.status())).await;
         interrupted += u32::from(!has_copy(5)(&cluster.status()));
         cluster.fault("pause", &format!("n{leader}"));
-        cluster
-            .wait_until("another node leads", |status| {
-                status.leader().is_some_and(|it| it.id != leader)
-            })
-            .await;
+        cluster.wait_until("another node leads", |status| status.leader().is_some_and(|it| it.id != leader)).await;
         cluster.fault("resume", &format!("n{leader}"));
         most = most.max(bytes_in(&cluster.node_folder(5)));
     }
@@ -70,8 +48,5 @@ async fn copy_of_76_mib_survives_ten_changes_of_leader_in_little_more_space() {
     most = most.max(bytes_in(&cluster.node_folder(5)));
     println!("{most} bytes with {interrupted} interruptions, {undisturbed} without");
     assert!(interrupted >= 3, "the copy was too fast for this test");
-    assert!(
-        2 * most <= 3 * undisturbed,
-        "{most} bytes instead of {undisturbed}"
-    );
+    assert!(2 * most <= 3 * undisturbed, "{most} bytes instead of {undisturbed}");
 }

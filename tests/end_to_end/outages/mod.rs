@@ -22,15 +22,10 @@ async fn grow_to_six(cluster: &TestCluster) {
         cluster.stdout(&["member", "add", "--zone", zone]);
     }
     let is_grown = |status: &Status| {
-        let on_new_nodes = status
-            .queue_groups
-            .iter()
-            .filter(|it| it.voters == [4, 5, 6].into());
+        let on_new_nodes = status.queue_groups.iter().filter(|it| it.voters == [4, 5, 6].into());
         status.are_groups_placed() && on_new_nodes.count() == 3
     };
-    cluster
-        .wait_until("three groups have moved", is_grown)
-        .await;
+    cluster.wait_until("three groups have moved", is_grown).await;
 }
 
 /// One queue in each of six groups, in their order, with names that end like this.
@@ -43,16 +38,12 @@ async fn queue_in_each_group(cluster: &TestCluster, ending: &str) -> Vec<Queue> 
             _ => Queue::create(&client, &name, &[]).await,
         };
         let group = cluster.get_json(1, &format!("/admin/queues/{name}")).await["group"].as_u64();
-        queues[usize::try_from(group.expect("a number")).expect("a group") - 1]
-            .get_or_insert(queue);
+        queues[usize::try_from(group.expect("a number")).expect("a group") - 1].get_or_insert(queue);
         if queues.iter().all(Option::is_some) {
             break;
         }
     }
-    queues
-        .into_iter()
-        .map(|queue| queue.expect("a name in each group"))
-        .collect()
+    queues.into_iter().map(|queue| queue.expect("a name in each group")).collect()
 }
 
 fn name(queue: &Queue) -> &str {

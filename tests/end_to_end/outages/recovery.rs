@@ -9,9 +9,7 @@ use zonemq_tests::queue::{Queue, bodies};
 use zonemq_tests::raw_http::Api;
 use zonemq_tests::wait::{until, until_seen};
 
-use super::{
-    copy_folder, destroy, grow_to_six, metric, name, queue_in_each_group, until_status_says,
-};
+use super::{copy_folder, destroy, grow_to_six, metric, name, queue_in_each_group, until_status_says};
 
 /// Six nodes, with one message in each group.
 async fn six_nodes() -> (TestCluster, Vec<Queue>) {
@@ -68,9 +66,7 @@ async fn advice_of_status_makes_six_nodes_whole_within_five_commands_after_two_a
     fs::rename(&data, &saved).expect("the folder can be moved");
     let mut pairs = vec![[1, 4], [1, 2], [5, 6], [3, 4]];
     if std::env::var_os("ZONEMQ_ALL_PAIRS").is_some() {
-        pairs = (1..=6)
-            .flat_map(|one| (one + 1..=6).map(move |other| [one, other]))
-            .collect();
+        pairs = (1..=6).flat_map(|one| (one + 1..=6).map(move |other| [one, other])).collect();
     }
     for pair in pairs {
         copy_folder(&saved, &data);
@@ -78,22 +74,16 @@ async fn advice_of_status_makes_six_nodes_whole_within_five_commands_after_two_a
         cluster.groups_placed().await;
         destroy(&cluster, &pair);
         // Until then, a node may claim a majority that is gone.
-        let has_noticed = |group: &Value| {
-            group["state"] != "degraded"
-                || group["current"].as_array().is_some_and(|it| it.len() == 2)
-        };
+        let has_noticed =
+            |group: &Value| group["state"] != "degraded" || group["current"].as_array().is_some_and(|it| it.len() == 2);
         until("all have noticed", async || {
-            diagnosis(&cluster)["groups"]
-                .as_array()
-                .is_some_and(|it| it.iter().all(has_noticed))
+            diagnosis(&cluster)["groups"].as_array().is_some_and(|it| it.iter().all(has_noticed))
         })
         .await;
         let commands = follow_advice(&cluster).await;
         println!("{pair:?}: {commands:?}");
         assert!(commands.len() <= 5, "{pair:?}: {commands:?}");
-        let node = (1..=6)
-            .find(|node| !pair.contains(node))
-            .expect("four are left");
+        let node = (1..=6).find(|node| !pair.contains(node)).expect("four are left");
         assert_messages_are_kept(&cluster, node, &queues).await;
         cluster.down();
         fs::remove_dir_all(&data).expect("the folder can be removed");
@@ -117,10 +107,7 @@ async fn group_without_a_majority_is_not_placed_anew_and_is_recovered_only_on_co
     })
     .await;
     let public = cluster.get(4, "/admin/status").await.1 + &cluster.get(4, "/health").await.1;
-    assert!(
-        !public.contains("queue_names") && !public.contains(name(&queues[0])),
-        "{public}"
-    );
+    assert!(!public.contains("queue_names") && !public.contains(name(&queues[0])), "{public}");
     // The diagnosis asks the nodes, and so knows sooner than the planner, which relies on reports.
     for node in 1..=3 {
         until("the last report of group 1 has expired", async || {
@@ -134,34 +121,19 @@ async fn group_without_a_majority_is_not_placed_anew_and_is_recovered_only_on_co
     }
     let advice = "zonemq recover --destroyed n5,n6";
     for (line, says) in [
-        (
-            "member replace n5",
-            "members cannot be changed while queue group 1 is without a majority",
-        ),
+        ("member replace n5", "members cannot be changed while queue group 1 is without a majority"),
         ("recover n4", advice),
         ("recover --destroyed n5 --yes", advice),
         ("recover --destroyed n4,n5,n6 --yes", "n4 responds"),
-        (
-            "recover --destroyed n5,n6 --abandon-group 1 --yes",
-            "queue group 1 is not lost",
-        ),
-        (
-            "recover --destroyed n5,n6",
-            "nothing was changed: add --yes",
-        ),
+        ("recover --destroyed n5,n6 --abandon-group 1 --yes", "queue group 1 is not lost"),
+        ("recover --destroyed n5,n6", "nothing was changed: add --yes"),
     ] {
         assert_usage_error(&cluster.zonemq(&words(line)), says);
     }
-    assert_eq!(
-        cluster.status().queue_groups[0].wanted.iter().sum::<u64>(),
-        4 + 5 + 6
-    );
+    assert_eq!(cluster.status().queue_groups[0].wanted.iter().sum::<u64>(), 4 + 5 + 6);
 
     let printed = cluster.stdout(&["recover", "--destroyed", "n5,n6", "--yes"]);
-    assert!(
-        printed.contains("Queue group 1 continues with the data of n4"),
-        "{printed}"
-    );
+    assert!(printed.contains("Queue group 1 continues with the data of n4"), "{printed}");
     assert_messages_are_kept(&cluster, 1, &queues).await;
     cluster.groups_placed().await;
 }
@@ -198,42 +170,21 @@ async fn nodes_without_a_vote_continue_alone_and_lost_groups_are_abandoned() {
     topics.publish(&topic, "waits in a channel").await;
     until("the metrics show it", async || {
         metric(&cluster, 4, "zonemq_channel_messages{group=\"1\"}").await == Some(1.0)
-            && metric(
-                &cluster,
-                4,
-                "zonemq_channel_oldest_message_seconds{group=\"1\"}",
-            )
-            .await
-                >= Some(1.0)
+            && metric(&cluster, 4, "zonemq_channel_oldest_message_seconds{group=\"1\"}").await >= Some(1.0)
     })
     .await;
-    until_status_says(
-        &cluster,
-        "`zonemq recover --destroyed n1,n2,n3 --abandon-group 4,5,6`",
-    )
-    .await;
+    until_status_says(&cluster, "`zonemq recover --destroyed n1,n2,n3 --abandon-group 4,5,6`").await;
 
     let recover = ["recover", "--destroyed", "n1,n2,n3", "--yes"];
     let partly = cluster.zonemq(&recover);
     assert_eq!(partly.status.code(), Some(1), "{partly:?}");
-    assert_eq!(
-        cluster.status().nodes.len(),
-        6,
-        "their backups could still be restored"
-    );
+    assert_eq!(cluster.status().nodes.len(), 6, "their backups could still be restored");
     cluster.stdout(&[&recover[..], &["--abandon-group", "4,5,6"]].concat());
 
     assert_messages_are_kept(&cluster, 4, &queues[..3]).await;
     let client = cluster.client(5);
-    client
-        .list_queues()
-        .send()
-        .await
-        .expect("all groups answer");
-    Queue::create(&client, name(&queues[4]), &[])
-        .await
-        .send("new")
-        .await;
+    client.list_queues().send().await.expect("all groups answer");
+    Queue::create(&client, name(&queues[4]), &[]).await.send("new").await;
     until("the channel is empty", async || {
         metric(&cluster, 4, "zonemq_channel_messages{group=\"1\"}").await == Some(0.0)
     })

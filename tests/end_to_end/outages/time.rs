@@ -18,10 +18,7 @@ async fn hidden_message_does_not_return_early_after_restarts_moves_and_a_kill_of
         cluster.fault_nodes("restart", &[node]);
         cluster.groups_placed().await;
         for queue in &queues {
-            queue
-                .through(&cluster.client(node))
-                .send_to("g", "m", &round.to_string())
-                .await;
+            queue.through(&cluster.client(node)).send_to("g", "m", &round.to_string()).await;
         }
     }
     grow_to_six(&cluster).await;
@@ -36,20 +33,10 @@ async fn hidden_message_does_not_return_early_after_restarts_moves_and_a_kill_of
     cluster.kill_and_restart_all().await;
     let returned = receivers.into_iter().map(|(queue, hidden_at)| {
         tokio::spawn(async move {
-            let has_message = async || {
-                queue
-                    .receiver()
-                    .wait_time_seconds(20)
-                    .send()
-                    .await
-                    .is_ok_and(|it| !it.messages().is_empty())
-            };
+            let has_message =
+                async || queue.receiver().wait_time_seconds(20).send().await.is_ok_and(|it| !it.messages().is_empty());
             while !has_message().await {
-                assert!(
-                    hidden_at.elapsed() < 3 * HIDDEN,
-                    "{} stays hidden",
-                    queue.url
-                );
+                assert!(hidden_at.elapsed() < 3 * HIDDEN, "{} stays hidden", queue.url);
             }
             hidden_at.elapsed()
         })
@@ -67,41 +54,21 @@ async fn fifo_publish_is_not_dropped_because_an_earlier_one_has_waited_in_a_chan
     let queues = queue_in_each_group(&cluster, ".fifo").await;
     grow_to_six(&cluster).await;
     let (queue, topics) = (&queues[0], Api::of(&cluster, 1));
-    let topic = topics
-        .create_topic(name(&queues[5]), &[("FifoTopic", "true")])
-        .await;
+    let topic = topics.create_topic(name(&queues[5]), &[("FifoTopic", "true")]).await;
     topics.subscribe_raw(&topic, &queue.arn().await).await;
     let publish = async |body| {
         let ids = [("MessageGroupId", "g"), ("MessageDeduplicationId", "same")];
-        topics
-            .sns(
-                "Publish",
-                &[&[("TopicArn", topic.as_str()), ("Message", body)], &ids[..]].concat(),
-            )
-            .await
-            .ok();
+        topics.sns("Publish", &[&[("TopicArn", topic.as_str()), ("Message", body)], &ids[..]].concat()).await.ok();
     };
 
     cluster.fault_nodes("kill", &[5, 6]);
     publish("first").await;
     let published_at = Instant::now();
-    let waits = async || {
-        metric(
-            &cluster,
-            1,
-            "zonemq_channel_oldest_message_seconds{group=\"6\"}",
-        )
-        .await
-    };
-    until("it has waited", async || {
-        published_at.elapsed() > Duration::from_secs(5) && waits().await != Some(0.0)
-    })
-    .await;
+    let waits = async || metric(&cluster, 1, "zonemq_channel_oldest_message_seconds{group=\"6\"}").await;
+    until("it has waited", async || published_at.elapsed() > Duration::from_secs(5) && waits().await != Some(0.0))
+        .await;
     cluster.fault_nodes("restart", &[5, 6]);
-    until("it arrives", async || {
-        queue.try_counts().await.is_some_and(|it| it.visible == 1)
-    })
-    .await;
+    until("it arrives", async || queue.try_counts().await.is_some_and(|it| it.visible == 1)).await;
     let rest = Duration::from_secs(301).saturating_sub(published_at.elapsed());
     cluster.advance_clock(1, rest).await;
     publish("second").await;

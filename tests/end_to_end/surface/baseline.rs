@@ -7,12 +7,9 @@ use std::path::Path;
 /// Fails if a line of the list is gone, or if there is a new one. With `REWRITE=1`, new lines are added to the list.
 /// Only a person deletes a line.
 pub(crate) fn check(list: &str, there: &BTreeSet<String>) {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR"))
-        .join("../../tests/surface")
-        .join(list);
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/surface").join(list);
     let text = fs::read_to_string(&path).unwrap_or_default();
-    let (head, listed): (Vec<&str>, Vec<&str>) =
-        text.lines().partition(|line| line.starts_with('#'));
+    let (head, listed): (Vec<&str>, Vec<&str>) = text.lines().partition(|line| line.starts_with('#'));
     let listed: BTreeSet<String> = listed.into_iter().map(str::to_owned).collect();
     let new: Vec<&str> = there.difference(&listed).map(String::as_str).collect();
     let gone: Vec<&str> = listed.difference(there).map(String::as_str).collect();

@@ -20,43 +20,28 @@ const COMMANDS: &[(&str, &str)] = &[
     ("peek --json", "peek --json"),
     ("peek QUEUE --json", "peek QUEUE --json"),
     ("trace MESSAGE --json", "trace MESSAGE --json"),
-    (
-        "trace --correlation --json",
-        "trace --correlation STORY --json",
-    ),
+    ("trace --correlation --json", "trace --correlation STORY --json"),
     ("events", "events"),
 ];
 /// The same for a benchmark, which pushes other requests out of the log, and for faults. All fault commands print the
 /// same keys.
 const FAULTS: &[(&str, &str)] = &[
-    (
-        "bench --json",
-        "bench mixed --fifo --clients 2 --duration 2s --json",
-    ),
+    ("bench --json", "bench mixed --fifo --clients 2 --duration 2s --json"),
     (INJECT, "fault partition leader rest --dry-run --json"),
     (INJECT, "fault isolate leader --dry-run --json"),
     (INJECT, "fault cut leader --dry-run --json"),
     (INJECT, "fault slow leader --latency 1ms --dry-run --json"),
     (INJECT, "fault half-open leader --dry-run --json"),
     (INJECT, "fault refuse leader --dry-run --json"),
-    (
-        INJECT,
-        "fault slow-disk leader --fsync 1ms --dry-run --json",
-    ),
-    (
-        INJECT,
-        "fault throttle-disk leader --bytes-per-second 1000000 --dry-run --json",
-    ),
+    (INJECT, "fault slow-disk leader --fsync 1ms --dry-run --json"),
+    (INJECT, "fault throttle-disk leader --bytes-per-second 1000000 --dry-run --json"),
     (INJECT, "fault chaos duplicate --dry-run --json"),
     (INJECT, "fault fail-service s3 --dry-run --json"),
     (INJECT, "fault full-disk leader --dry-run --json"),
     (INJECT, "fault clients-only leader --dry-run --json"),
     (INJECT, "fault disk-full leader --dry-run --json"),
     (INJECT, "fault cut-clients leader --dry-run --json"),
-    (
-        INJECT,
-        "fault throttled-disk leader --bytes-per-second 1000000 --dry-run --json",
-    ),
+    (INJECT, "fault throttled-disk leader --bytes-per-second 1000000 --dry-run --json"),
     (INJECT, "fault lose-responses leader --dry-run --json"),
     (INJECT, "fault pause leader --dry-run --json"),
     (INJECT, "fault resume leader --dry-run --json"),
@@ -70,10 +55,7 @@ const INJECT: &str = "fault ACTION --json";
 /// Commands that start a cluster, print its address, and stop when standard input closes.
 const STARTS: &[(&str, &str)] = &[
     ("up --json", "up --port 0 --zones a --temporary --json"),
-    (
-        "test --json",
-        "test --port 0 --local --stop-with-input --json",
-    ),
+    ("test --json", "test --port 0 --local --stop-with-input --json"),
 ];
 /// These use no running cluster, and other tests check their keys.
 const TESTED_SEPARATELY: [&str; 3] = ["run --json", "check --json", "with --json"];
@@ -82,9 +64,7 @@ const TESTED_SEPARATELY: [&str; 3] = ["run --json", "check --json", "with --json
 pub(super) fn of_commands(cluster: &TestCluster, content: &Content) -> BTreeSet<String> {
     assert_complete();
     // They take a second each, and need nothing from this cluster.
-    let starting = STARTS
-        .iter()
-        .map(|(name, words)| (name, thread::spawn(|| started(words))));
+    let starting = STARTS.iter().map(|(name, words)| (name, thread::spawn(|| started(words))));
     let starting: Vec<_> = starting.collect();
     let mut shapes: BTreeMap<&str, Shape> = BTreeMap::new();
     for &(name, words) in COMMANDS {
@@ -131,8 +111,7 @@ fn assert_complete() {
 
 fn printed(cluster: &TestCluster, words: &str) -> Value {
     let output = cluster.zonemq(&words.split(' ').collect::<Vec<_>>());
-    serde_json::from_slice(&output.stdout)
-        .unwrap_or_else(|error| panic!("{words} prints no JSON: {error}: {output:?}"))
+    serde_json::from_slice(&output.stdout).unwrap_or_else(|error| panic!("{words} prints no JSON: {error}: {output:?}"))
 }
 
 /// The first line that a temporary cluster prints, before it is stopped.

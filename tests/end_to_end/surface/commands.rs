@@ -27,9 +27,7 @@ pub(super) fn describe(command: &str, lines: &mut BTreeSet<String>) {
 }
 
 fn subcommands(help: &str) -> Vec<&str> {
-    let list = help
-        .lines()
-        .skip_while(|line| !line.starts_with("Commands"));
+    let list = help.lines().skip_while(|line| !line.starts_with("Commands"));
     let list = list.take_while(|line| !line.ends_with(':') || line.starts_with("Commands"));
     // Commands are indented by two spaces, and descriptions by more.
     let commands = list.filter(|line| line.starts_with("  ") && !line.starts_with("   "));
@@ -46,16 +44,12 @@ fn flags_and_variables(help: &str) -> impl Iterator<Item = &str> {
     });
     // The name may be on the next line.
     let variables = help.split("[env:").skip(1);
-    flags.chain(
-        variables.filter_map(|rest| rest.trim_start().split(|it| !is_part_of_name(it)).next()),
-    )
+    flags.chain(variables.filter_map(|rest| rest.trim_start().split(|it| !is_part_of_name(it)).next()))
 }
 
 /// The numbers in `Exit codes: 0 if …, 1 if …`, or at the beginnings of the lines that follow.
 fn exit_codes(help: &str) -> impl Iterator<Item = u8> {
     let actual = help.split_once("Exit codes:").map(|(_, actual)| actual);
-    let codes = actual
-        .into_iter()
-        .flat_map(|actual| actual.split([',', '\n']));
+    let codes = actual.into_iter().flat_map(|actual| actual.split([',', '\n']));
     codes.filter_map(|code| code.split_whitespace().next()?.parse().ok())
 }

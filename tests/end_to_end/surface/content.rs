@@ -72,11 +72,7 @@ impl Content {
         let step = step.expect("sent");
 
         let topics = Api::at(cluster.api(1));
-        let tag = [
-            ("ResourceArn", TOPIC),
-            ("Tags.member.1.Key", "our-tag"),
-            ("Tags.member.1.Value", "x"),
-        ];
+        let tag = [("ResourceArn", TOPIC), ("Tags.member.1.Key", "our-tag"), ("Tags.member.1.Value", "x")];
         topics.sns("TagResource", &tag).await.ok();
         let event = json!({"id": STORY, "source": "tests", "type": "our-type", "kind": "paid",
             "correlationid": STORY, "causationid": STORY});
@@ -89,19 +85,13 @@ impl Content {
         let ids = of_queues.into_iter().chain([Some(published)]);
         wait_for_history(cluster).await;
         cluster.caught_up().await;
-        Content {
-            messages: ids.flatten().collect(),
-        }
+        Content { messages: ids.flatten().collect() }
     }
 
     /// Paths or commands in which `QUEUE`, `MESSAGE` and `STORY` are replaced by all examples.
     pub(super) fn examples(&self, asked: &str) -> Vec<String> {
         let queues = ["our-orders", "our-failed", "our-steps.fifo"].map(str::to_owned);
-        let examples = [
-            ("QUEUE", &queues[..]),
-            ("MESSAGE", &self.messages),
-            ("STORY", &[STORY.to_owned()]),
-        ];
+        let examples = [("QUEUE", &queues[..]), ("MESSAGE", &self.messages), ("STORY", &[STORY.to_owned()])];
         let named = examples.iter().find(|(name, _)| asked.contains(name));
         named.map_or(vec![asked.to_owned()], |(name, examples)| {
             let examples = examples.iter().map(|example| asked.replace(name, example));
@@ -116,9 +106,7 @@ async fn wait_for_history(cluster: &TestCluster) {
     let mut polls = tokio::time::interval(Duration::from_millis(100));
     for _ in 0..600 {
         polls.tick().await;
-        let history = cluster
-            .get_json(leader, "/admin/queues/our-orders/history")
-            .await;
+        let history = cluster.get_json(leader, "/admin/queues/our-orders/history").await;
         let samples = history["visible"].as_array().expect("a list");
         if samples.iter().any(Value::is_number) {
             return;

@@ -13,11 +13,7 @@ const UNKNOWN: &str = "our-key";
 /// is valid, and nothing is started.
 const END: &str = "zz-end = 0";
 /// Ways to put a key into another one: into a table, into each table of a list, and into tables with any names.
-const NESTED: [(&str, &str, &str); 3] = [
-    (".", "{ ", " }"),
-    ("[].", "[{ ", " }]"),
-    (".*.", "{ our-name = { ", " } }"),
-];
+const NESTED: [(&str, &str, &str); 3] = [(".", "{ ", " }"), ("[].", "[{ ", " }]"), (".*.", "{ our-name = { ", " } }")];
 /// The keys of a queue in a file for `ElasticMQ`. There, unknown keys are ignored, so each is tried with a value that it
 /// cannot have.
 const ELASTICMQ_KEYS: [&str; 10] = [
@@ -100,10 +96,6 @@ fn describe(at: &str, refusal: &dyn Fn(&str) -> String, lines: &mut BTreeSet<Str
 /// What an error expects instead of the unknown word: `` unknown field `our-key`, expected one of `a`, `b` ``.
 fn expected(error: &str, kind: &str) -> Vec<String> {
     let actual = error.split_once(&format!("unknown {kind} `{UNKNOWN}`, expected "));
-    let words = actual
-        .map_or("", |(_, actual)| actual)
-        .split('`')
-        .skip(1)
-        .step_by(2);
+    let words = actual.map_or("", |(_, actual)| actual).split('`').skip(1).step_by(2);
     words.map(str::to_owned).collect()
 }

@@ -31,11 +31,7 @@ const REQUESTS: &[(&str, &str, &str)] = &[
     ("GET", "/admin/router", ""),
     ("GET", "/admin/router/certificate", ""),
     ("GET", "/admin/keys", ""),
-    (
-        "POST",
-        "/admin/keys",
-        r#"{"action": "enable", "id": "none"}"#,
-    ),
+    ("POST", "/admin/keys", r#"{"action": "enable", "id": "none"}"#),
     (
         "POST",
         "/admin/policy",
@@ -78,11 +74,7 @@ const REQUESTS: &[(&str, &str, &str)] = &[
     ("GET", "/console/lessons", ""),
     ("GET", "/console/groups", ""),
     ("GET", "/console/groups/0", ""),
-    (
-        "POST",
-        "/console/nodes/1",
-        r#"{"operation": "ListQueues", "input": {}}"#,
-    ),
+    ("POST", "/console/nodes/1", r#"{"operation": "ListQueues", "input": {}}"#),
     (
         "POST",
         "/console/outlook",
@@ -106,11 +98,7 @@ const REQUESTS: &[(&str, &str, &str)] = &[
     ("GET", "/admin/recording", ""),
     ("GET", "/console/recording", ""),
     ("POST", "/admin/reset", ""),
-    (
-        "POST",
-        "/admin/members",
-        r#"{"action": "drain", "node": 3}"#,
-    ),
+    ("POST", "/admin/members", r#"{"action": "drain", "node": 3}"#),
 ];
 /// A fault without any effect.
 const FAULT: &str = r#"{"words": "our-fault", "left_millis": 600000, "effects": [
@@ -152,10 +140,7 @@ pub(super) async fn answers(cluster: &TestCluster, content: &Content) -> BTreeSe
                 let answer = operator.ask(node, method, &path, body).await;
                 match read(answer).await {
                     Answer::Json(value) => {
-                        shapes
-                            .entry(question.clone())
-                            .or_default()
-                            .add(&value, &CLOSED);
+                        shapes.entry(question.clone()).or_default().add(&value, &CLOSED);
                     }
                     Answer::Other(kind) => {
                         lines.insert(format!("{question}: {kind}"));
@@ -177,15 +162,11 @@ async fn assert_complete(operator: &Operator, node: SocketAddr) {
         (*method, path)
     });
     let asked: BTreeSet<(&str, &str)> = asked.collect();
-    let what_to_do =
-        "is new: add a request for it to REQUESTS in tests/end_to_end/surface/requests.rs";
+    let what_to_do = "is new: add a request for it to REQUESTS in tests/end_to_end/surface/requests.rs";
     let documented = path_access::rows().flat_map(|(_, names, _)| names);
     for path in documented.filter(|name| name.starts_with('/')) {
         let is_asked = asked.iter().any(|(_, asked)| is_example(asked, path));
-        assert!(
-            is_asked || TESTED_SEPARATELY.contains(&path),
-            "{path} {what_to_do}"
-        );
+        assert!(is_asked || TESTED_SEPARATELY.contains(&path), "{path} {what_to_do}");
     }
     for (_, path) in &asked {
         // No path has this method, and the refusal names those that it has.
@@ -204,8 +185,7 @@ fn is_example(path: &str, documented: &str) -> bool {
     let parts: Vec<&str> = path.split('/').collect();
     let documented: Vec<&str> = documented.split('/').collect();
     let mut pairs = parts.iter().zip(&documented);
-    parts.len() == documented.len()
-        && pairs.all(|(part, documented)| part == documented || documented.starts_with('{'))
+    parts.len() == documented.len() && pairs.all(|(part, documented)| part == documented || documented.starts_with('{'))
 }
 
 /// Sends requests as the operator does.
@@ -218,10 +198,7 @@ impl Operator {
     fn of(cluster: &TestCluster) -> Operator {
         let key = std::fs::read_to_string(cluster.data().join("cluster.key"));
         let key = ClusterKey::parse(&key.expect("a key")).expect("a key");
-        Operator {
-            http: web::client(),
-            key: key.root_key(),
-        }
+        Operator { http: web::client(), key: key.root_key() }
     }
 
     async fn ask(&self, node: SocketAddr, method: &str, path: &str, body: &str) -> Response {
@@ -233,11 +210,7 @@ impl Operator {
             .body(Bytes::from(body.to_owned()))
             .expect("a request");
         let now = SystemTime::UNIX_EPOCH.elapsed().expect("after 1970");
-        let signature = Signature {
-            key: &self.key,
-            region: "cluster",
-            service: "zonemq",
-        };
+        let signature = Signature { key: &self.key, region: "cluster", service: "zonemq" };
         signature.add_to(&mut request, UnixSeconds(now.as_secs()));
         let request = request.try_into().expect("a request");
         self.http.execute(request).await.expect("an answer")
@@ -260,10 +233,7 @@ async fn read(mut response: Response) -> Answer {
     }
     let text = response.text().await.expect("text");
     // There is nothing to recover, and no other node for the vote of the drained one.
-    assert!(
-        status.is_success() || status == 409,
-        "{url}: {status} {text}"
-    );
+    assert!(status.is_success() || status == 409, "{url}: {status} {text}");
     if kind.ends_with("json") {
         Answer::Json(serde_json::from_str(&text).expect("JSON"))
     } else if status.is_success() {

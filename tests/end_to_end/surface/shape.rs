@@ -56,13 +56,9 @@ impl Shape {
         let says_more = |path: &str, name: &str| {
             self.types.iter().any(|(other, of_other)| match name {
                 "null" => other == path && *of_other != "null",
-                "array" => other
-                    .strip_prefix(path)
-                    .is_some_and(|it| it.starts_with("[]")),
+                "array" => other.strip_prefix(path).is_some_and(|it| it.starts_with("[]")),
                 "object" if path.is_empty() => !other.is_empty(),
-                "object" => other
-                    .strip_prefix(path)
-                    .is_some_and(|it| it.starts_with('.')),
+                "object" => other.strip_prefix(path).is_some_and(|it| it.starts_with('.')),
                 _ => false,
             })
         };

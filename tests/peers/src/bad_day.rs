@@ -82,9 +82,7 @@ pub(crate) async fn run(
     let filled_mib = memory_at_rest(&broker).await?;
     // Each failover has two sends. A repeated one can only add messages.
     let acknowledged = messages + 2 * u64::from(kills);
-    let restart_seconds = restart(&mut broker, &body, acknowledged)
-        .await?
-        .as_secs_f64();
+    let restart_seconds = restart(&mut broker, &body, acknowledged).await?.as_secs_f64();
     Ok(BadDay {
         name,
         pause_seconds,
@@ -110,11 +108,7 @@ async fn failover(broker: &mut impl Broker, body: &Bytes) -> anyhow::Result<Dura
     Ok(pause)
 }
 
-async fn restart(
-    broker: &mut impl Broker,
-    body: &Bytes,
-    messages: u64,
-) -> anyhow::Result<Duration> {
+async fn restart(broker: &mut impl Broker, body: &Bytes, messages: u64) -> anyhow::Result<Duration> {
     for node in 0..NODES {
         broker.kill(node);
     }
@@ -122,10 +116,7 @@ async fn restart(
     broker.restart()?;
     let shows_all = async || {
         let waiting = broker.waiting().await?;
-        ensure!(
-            waiting >= messages,
-            "{waiting} of {messages} messages are left"
-        );
+        ensure!(waiting >= messages, "{waiting} of {messages} messages are left");
         Ok(())
     };
     retry(CONNECT_TIMEOUT, shows_all).await?;
@@ -141,10 +132,7 @@ async fn memory_at_rest(broker: &impl Broker) -> anyhow::Result<f64> {
 }
 
 /// Repeats an attempt until it succeeds within this time.
-async fn retry<T>(
-    limit: Duration,
-    mut attempt: impl AsyncFnMut() -> anyhow::Result<T>,
-) -> anyhow::Result<T> {
+async fn retry<T>(limit: Duration, mut attempt: impl AsyncFnMut() -> anyhow::Result<T>) -> anyhow::Result<T> {
     let deadline = Instant::now() + RECOVERED_WITHIN;
     loop {
         let result = timeout(limit, attempt()).await;
@@ -157,8 +145,7 @@ async fn retry<T>(
 
 /// A table with a row for each broker.
 pub(crate) fn render(days: &[BadDay]) -> String {
-    const HEADER: &str =
-        "|pause s|least to most|messages|MiB empty|MiB filled|restart s|MiB restarted";
+    const HEADER: &str = "|pause s|least to most|messages|MiB empty|MiB filled|restart s|MiB restarted";
     let rows = days.iter().map(|day| {
         vec![
             day.name.clone(),

@@ -32,11 +32,7 @@ pub(crate) struct Load {
 impl Load {
     /// Clients with lower numbers send, and the others receive.
     pub(crate) fn senders(&self) -> usize {
-        if self.receive {
-            self.in_flight / 2
-        } else {
-            self.in_flight
-        }
+        if self.receive { self.in_flight / 2 } else { self.in_flight }
     }
 
     /// The name of a client's queue.
@@ -68,11 +64,7 @@ pub(crate) struct Measured {
 
 pub(crate) trait Sender: Send + 'static {
     /// Sends this many messages, and waits for their acknowledgements.
-    fn send(
-        &mut self,
-        body: Bytes,
-        batch: usize,
-    ) -> impl Future<Output = anyhow::Result<()>> + Send;
+    fn send(&mut self, body: Bytes, batch: usize) -> impl Future<Output = anyhow::Result<()>> + Send;
 }
 
 pub(crate) trait Receiver: Send + 'static {
@@ -91,10 +83,7 @@ impl Arrival {
     /// A body begins with its planned time in microseconds.
     pub(crate) fn of(body: &[u8]) -> Arrival {
         let micros = body.first_chunk().copied().map_or(0, u64::from_le_bytes);
-        Arrival {
-            at: Instant::now(),
-            planned: Duration::from_micros(micros),
-        }
+        Arrival { at: Instant::now(), planned: Duration::from_micros(micros) }
     }
 }
 
@@ -117,9 +106,7 @@ impl Tally {
 
     fn count(&mut self, took: anyhow::Result<Duration>, messages: usize) {
         match took {
-            Ok(took) => self
-                .latency_micros
-                .saturating_record_n(micros(took), messages as u64),
+            Ok(took) => self.latency_micros.saturating_record_n(micros(took), messages as u64),
             Err(error) => {
                 self.errors += 1;
                 self.first_error.get_or_insert(format!("{error:#}"));
@@ -142,14 +129,7 @@ pub(crate) async fn run(
     let schedule = load.rate.map(|rate| Schedule::new(rate, load.batch));
     let epoch = Instant::now();
     for sender in senders {
-        clients.spawn(send(
-            sender,
-            body.to_vec(),
-            load.batch,
-            schedule.clone(),
-            epoch,
-            tally.clone(),
-        ));
+        clients.spawn(send(sender, body.to_vec(), load.batch, schedule.clone(), epoch, tally.clone()));
     }
     for receiver in receivers {
         clients.spawn(receive(receiver, epoch, receipts.clone()));
@@ -170,11 +150,7 @@ pub(crate) async fn run(
     let tally = std::mem::replace(&mut *locked(&tally), Tally::new()?);
     let receipts = std::mem::replace(&mut *locked(&receipts), Tally::new()?);
     let counted = if load.receive { &receipts } else { &tally };
-    let timed = if load.rate.is_some() {
-        &receipts
-    } else {
-        &tally
-    };
+    let timed = if load.rate.is_some() { &receipts } else { &tally };
     let percentile = |quantile| float(timed.latency_micros.value_at_quantile(quantile)) / 1000.0;
     let servers_after = cpu_seconds(server_pids).context("a server is gone")?;
     let load_after = cpu_seconds(&this).context("this is Linux")?;
@@ -302,14 +278,7 @@ mod tests {
             duration: Duration::from_millis(200),
         };
         let senders = (0..load.senders()).map(|_| SlowClient(Duration::from_millis(20)));
-        let measured = run(
-            senders.collect(),
-            Vec::<SlowClient>::new(),
-            &load,
-            &[0; 8],
-            &[std::process::id()],
-        )
-        .await;
+        let measured = run(senders.collect(), Vec::<SlowClient>::new(), &load, &[0; 8], &[std::process::id()]).await;
         let measured = measured.expect("measured");
         // Ten turns of eight clients, fewer on a busy machine, plus one turn that began during the warm-up.
         assert!((8..=88).contains(&measured.messages), "{measured:?}");

@@ -135,9 +135,7 @@ fn run(cli: &Cli) -> anyhow::Result<ExitCode> {
     // Fails early if the program is missing.
     binary::path();
     // The clients of other brokers get one thread, like those of zonemq.
-    let runtime = tokio::runtime::Builder::new_current_thread()
-        .enable_all()
-        .build()?;
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     runtime.block_on(async {
         let mut terminate = signal(SignalKind::terminate())?;
         let mut hang_up = signal(SignalKind::hangup())?;
@@ -163,22 +161,12 @@ async fn measure(cli: &Cli) -> anyhow::Result<bool> {
     let tools = std::path::absolute(&cli.tools)?;
     let machine = Machine::this(folder.path());
     let scale = cli.scale();
-    let nats = cli
-        .nats
-        .clone()
-        .unwrap_or_else(|| tools.join("usr/sbin/nats-server"));
+    let nats = cli.nats.clone().unwrap_or_else(|| tools.join("usr/sbin/nats-server"));
     let rabbitmq = match &cli.rabbitmq {
         Some(prefix) => Installation::of_conda(&std::path::absolute(prefix)?),
         None => Installation::of_debian(&tools)?,
     };
-    let brokers = Brokers::start(
-        &scale,
-        &rabbitmq,
-        &nats,
-        &cli.output.revision,
-        folder.path(),
-    )
-    .await?;
+    let brokers = Brokers::start(&scale, &rabbitmq, &nats, &cli.output.revision, folder.path()).await?;
     if cli.bad_day {
         let messages = if cli.quick { 10_000 } else { 1_000_000 };
         let days = brokers.bad_days(scale.rounds, messages).await?;

@@ -61,12 +61,7 @@ impl Nats {
         }
     }
 
-    async fn start_servers(
-        program: &Path,
-        settings: &str,
-        folder: &Path,
-        connections: usize,
-    ) -> anyhow::Result<Nats> {
+    async fn start_servers(program: &Path, settings: &str, folder: &Path, connections: usize) -> anyhow::Result<Nats> {
         let mut ports = Vec::new();
         let mut routes = Vec::new();
         for _ in 0..NODES {
@@ -79,21 +74,14 @@ impl Nats {
             let store = home.join("store");
             fs::create_dir_all(&store)?;
             let file = home.join("nats.conf");
-            fs::write(
-                &file,
-                configuration(number, &ports, &routes, &store, settings),
-            )?;
+            fs::write(&file, configuration(number, &ports, &routes, &store, settings))?;
             let mut command = Command::new(program);
             command.arg("--config").arg(&file);
             let mut node = Server::start(command, &home.join("node.log"))?;
             node.prints("Server is ready").await?;
             nodes.push(node);
         }
-        Ok(Nats {
-            nodes,
-            ports,
-            connections,
-        })
+        Ok(Nats { nodes, ports, connections })
     }
 
     /// Runs the load on new streams, at the leader of the last one.
@@ -110,31 +98,16 @@ impl Nats {
         for (client, jetstream) in (0..load.in_flight).zip(connections.iter().cycle()) {
             let stream = load.queue_of(client);
             if client < load.senders() {
-                publishers.push(Publisher {
-                    jetstream: jetstream.clone(),
-                    subject: stream.into(),
-                });
+                publishers.push(Publisher { jetstream: jetstream.clone(), subject: stream.into() });
             } else {
-                let config = pull::Config {
-                    durable_name: Some("workers".to_owned()),
-                    ..pull::Config::default()
-                };
+                let config = pull::Config { durable_name: Some("workers".to_owned()), ..pull::Config::default() };
                 let consumer = jetstream.create_consumer_on_stream(config, stream).await?;
-                receivers.push(
-                    consumer
-                        .stream()
-                        .max_messages_per_batch(1)
-                        .messages()
-                        .await?,
-                );
+                receivers.push(consumer.stream().max_messages_per_batch(1).messages().await?);
             }
         }
         let measured = load::run(publishers, receivers, load, body, &self.pids()).await;
         for queue in 0..load.queues {
-            self.connect(leader)
-                .await?
-                .delete_stream(load.queue_of(queue))
-                .await?;
+            self.connect(leader).await?.delete_stream(load.queue_of(queue)).await?;
         }
         measured
     }
@@ -159,10 +132,7 @@ impl Nats {
                 ..Config::default()
             };
             let stream = jetstream.get_or_create_stream(config).await;
-            let cluster = stream
-                .as_ref()
-                .ok()
-                .and_then(|it| it.cached_info().cluster.as_ref());
+            let cluster = stream.as_ref().ok().and_then(|it| it.cached_info().cluster.as_ref());
             if let Some(cluster) = cluster
                 && let Some(leader) = &cluster.leader
                 && cluster.replicas.len() == NODES - 1
@@ -187,10 +157,7 @@ impl Broker for Nats {
     }
 
     async fn sender(&self, node: usize) -> anyhow::Result<impl Sender + use<>> {
-        Ok(Publisher {
-            jetstream: self.connect(node).await?,
-            subject: QUEUE.into(),
-        })
+        Ok(Publisher { jetstream: self.connect(node).await?, subject: QUEUE.into() })
     }
 
     async fn waiting(&self) -> anyhow::Result<u64> {
@@ -220,11 +187,7 @@ impl Sender for Publisher {
     async fn send(&mut self, body: Bytes, batch: usize) -> anyhow::Result<()> {
         let mut acknowledgements = Vec::new();
         for _ in 0..batch {
-            acknowledgements.push(
-                self.jetstream
-                    .publish(self.subject.clone(), body.clone())
-                    .await?,
-            );
+            acknowledgements.push(self.jetstream.publish(self.subject.clone(), body.clone()).await?);
         }
         for acknowledgement in acknowledgements {
             acknowledgement.await?;
@@ -238,10 +201,7 @@ impl Receiver for pull::Stream {
         let message = self.next().await.context("the consumer has ended")??;
         let arrival = Arrival::of(&message.payload);
         // Waits for the confirmation, as a client of SQS waits for that of a delete.
-        message
-            .double_ack()
-            .await
-            .map_err(anyhow::Error::from_boxed)?;
+        message.double_ack().await.map_err(anyhow::Error::from_boxed)?;
         Ok(arrival)
     }
 }
@@ -250,17 +210,8 @@ fn server_name(number: usize) -> String {
     format!("nats{number}")
 }
 
-fn configuration(
-    number: usize,
-    ports: &[u16],
-    routes: &[u16],
-    store: &Path,
-    settings: &str,
-) -> String {
-    let urls: Vec<String> = routes
-        .iter()
-        .map(|port| format!("nats://127.0.0.1:{port}"))
-        .collect();
+fn configuration(number: usize, ports: &[u16], routes: &[u16], store: &Path, settings: &str) -> String {
+    let urls: Vec<String> = routes.iter().map(|port| format!("nats://127.0.0.1:{port}")).collect();
     format!(
         "server_name: {}\n\
          listen: 127.0.0.1:{}\n\

@@ -12,8 +12,8 @@ use anyhow::{Context, ensure};
 use bytes::Bytes;
 use futures_util::StreamExt;
 use lapin::options::{
-    BasicAckOptions, BasicConsumeOptions, BasicPublishOptions, BasicQosOptions,
-    ConfirmSelectOptions, QueueDeclareOptions, QueueDeleteOptions,
+    BasicAckOptions, BasicConsumeOptions, BasicPublishOptions, BasicQosOptions, ConfirmSelectOptions,
+    QueueDeclareOptions, QueueDeleteOptions,
 };
 use lapin::types::{AMQPValue, FieldTable, ShortString};
 use lapin::{BasicProperties, Channel, Connection, ConnectionProperties, Consumer};
@@ -74,16 +74,8 @@ impl RabbitMq {
         for node in &mut nodes {
             node.prints("Server startup complete").await?;
         }
-        let rabbitmq = RabbitMq {
-            nodes,
-            _epmd: epmd,
-            erlang,
-            ports,
-            connections,
-        };
-        rabbitmq
-            .erlang
-            .ctl(&["await_online_nodes", &NODES.to_string()])?;
+        let rabbitmq = RabbitMq { nodes, _epmd: epmd, erlang, ports, connections };
+        rabbitmq.erlang.ctl(&["await_online_nodes", &NODES.to_string()])?;
         // Shows that replication is really measured.
         rabbitmq.leader().await?;
         Ok(rabbitmq)
@@ -107,27 +99,17 @@ impl RabbitMq {
         for (client, (connection, channel)) in (0..load.in_flight).zip(connections.iter().cycle()) {
             let queue = load.queue_of(client).into();
             if client < load.senders() {
-                publishers.push(Publisher {
-                    _connection: connection.clone(),
-                    channel: channel.clone(),
-                    queue,
-                });
+                publishers.push(Publisher { _connection: connection.clone(), channel: channel.clone(), queue });
             } else {
                 let options = BasicConsumeOptions::default();
-                receivers.push(
-                    channel
-                        .basic_consume(queue, "".into(), options, FieldTable::default())
-                        .await?,
-                );
+                receivers.push(channel.basic_consume(queue, "".into(), options, FieldTable::default()).await?);
             }
         }
         let measured = load::run(publishers, receivers, load, body, &self.pids()).await;
         // They close in the background, with their channels.
         drop(connections);
         for queue in 0..load.queues {
-            channel
-                .queue_delete(load.queue_of(queue).into(), QueueDeleteOptions::default())
-                .await?;
+            channel.queue_delete(load.queue_of(queue).into(), QueueDeleteOptions::default()).await?;
         }
         measured
     }
@@ -141,9 +123,7 @@ impl RabbitMq {
     async fn confirming_channel(&self, node: usize) -> anyhow::Result<(Arc<Connection>, Channel)> {
         let connection = self.connect(node).await?;
         let channel = connection.create_channel().await?;
-        channel
-            .confirm_select(ConfirmSelectOptions::default())
-            .await?;
+        channel.confirm_select(ConfirmSelectOptions::default()).await?;
         Ok((Arc::new(connection), channel))
     }
 }
@@ -151,24 +131,16 @@ impl RabbitMq {
 impl Broker for RabbitMq {
     async fn leader(&self) -> anyhow::Result<usize> {
         self.waiting().await?;
-        let listed = self
-            .erlang
-            .ctl(&["list_queues", "--silent", "type", "leader", "online"])?;
+        let listed = self.erlang.ctl(&["list_queues", "--silent", "type", "leader", "online"])?;
         let leads = |node: &usize| listed.starts_with(&format!("quorum\t{}", node_name(node + 1)));
         let is_whole = listed.matches("rabbit").count() == 1 + NODES;
         let leader = (0..NODES).find(leads).filter(|_| is_whole);
-        leader.with_context(|| {
-            format!("the queue of RabbitMQ does not have {NODES} members: {listed}")
-        })
+        leader.with_context(|| format!("the queue of RabbitMQ does not have {NODES} members: {listed}"))
     }
 
     async fn sender(&self, node: usize) -> anyhow::Result<impl Sender + use<>> {
         let (connection, channel) = self.confirming_channel(node).await?;
-        Ok(Publisher {
-            _connection: connection,
-            channel,
-            queue: QUEUE.into(),
-        })
+        Ok(Publisher { _connection: connection, channel, queue: QUEUE.into() })
     }
 
     async fn waiting(&self) -> anyhow::Result<u64> {
@@ -202,23 +174,12 @@ impl Sender for Publisher {
         let publishes = (0..batch).map(|_| async move {
             let properties = BasicProperties::default().with_delivery_mode(PERSISTENT);
             let options = BasicPublishOptions::default();
-            let publish = this.channel.basic_publish(
-                "".into(),
-                this.queue.clone(),
-                options,
-                body,
-                properties,
-            );
-            ensure!(
-                publish.await?.await?.is_ack(),
-                "a publish was not confirmed"
-            );
+            let publish = this.channel.basic_publish("".into(), this.queue.clone(), options, body, properties);
+            ensure!(publish.await?.await?.is_ack(), "a publish was not confirmed");
             Ok(())
         });
         let publishes: Vec<_> = publishes.collect();
-        futures_util::future::try_join_all(publishes)
-            .await
-            .map(drop)
+        futures_util::future::try_join_all(publishes).await.map(drop)
     }
 }
 
@@ -234,15 +195,9 @@ impl Receiver for Consumer {
 /// Creates a queue unless it exists, and returns the number of its messages.
 async fn declare(channel: &Channel, queue: &str) -> anyhow::Result<u64> {
     let mut arguments = FieldTable::default();
-    arguments.insert(
-        "x-queue-type".into(),
-        AMQPValue::LongString("quorum".into()),
-    );
+    arguments.insert("x-queue-type".into(), AMQPValue::LongString("quorum".into()));
     let size = i32::try_from(NODES)?;
-    arguments.insert(
-        "x-quorum-initial-group-size".into(),
-        AMQPValue::LongInt(size),
-    );
+    arguments.insert("x-quorum-initial-group-size".into(), AMQPValue::LongInt(size));
     let durable = QueueDeclareOptions::durable();
     let queue = channel.queue_declare(queue.into(), durable, arguments);
     Ok(queue.await?.message_count().into())
@@ -283,8 +238,7 @@ impl Erlang {
         fs::write(&file, cookie.trim())?;
         fs::set_permissions(&file, Permissions::from_mode(0o400))?;
         let own_path = std::env::var_os("PATH").unwrap_or_default();
-        let path =
-            std::iter::once(installation.erlang.clone()).chain(std::env::split_paths(&own_path));
+        let path = std::iter::once(installation.erlang.clone()).chain(std::env::split_paths(&own_path));
         Ok(Erlang {
             scripts: installation.rabbitmq.join("sbin"),
             path: std::env::join_paths(path)?,
@@ -335,10 +289,7 @@ impl Installation {
 
     /// An environment with the package `rabbitmq-server` of conda-forge.
     pub(crate) fn of_conda(prefix: &Path) -> Installation {
-        Installation {
-            rabbitmq: prefix.join("lib/rabbitmq"),
-            erlang: prefix.join("lib/erlang/bin"),
-        }
+        Installation { rabbitmq: prefix.join("lib/rabbitmq"), erlang: prefix.join("lib/erlang/bin") }
     }
 
     /// The version, which is in the name of the core plugin.

@@ -56,15 +56,11 @@ pub(crate) fn rows(subjects: usize, scale: &Scale, runs: &[Run]) -> Vec<Row> {
 fn row(in_flight: usize, subject: usize, scale: &Scale, runs: &[Run]) -> Row {
     let measured = |subject: usize, round: u32| {
         let mut runs = runs.iter();
-        let run =
-            runs.find(|run| (run.in_flight, run.subject, run.round) == (in_flight, subject, round));
+        let run = runs.find(|run| (run.in_flight, run.subject, run.round) == (in_flight, subject, round));
         run.map(|run| &run.measured).filter(|it| it.errors == 0)
     };
-    let of = |value: fn(&Measured) -> f64| {
-        median(&per_round(scale.rounds, |round| {
-            measured(subject, round).map(value)
-        }))
-    };
+    let of =
+        |value: fn(&Measured) -> f64| median(&per_round(scale.rounds, |round| measured(subject, round).map(value)));
     let ratio = |round| {
         let (ours, theirs) = (measured(0, round)?, measured(subject, round)?);
         Some(match scale.rate {
@@ -109,11 +105,7 @@ pub(crate) mod tests {
 
     /// Zonemq, a peer that syncs and one that does not, at these rates in each round.
     pub(crate) fn record(rounds: &[[f64; 3]]) -> Record {
-        let subject = |name: &str, durability| Subject {
-            name: name.to_owned(),
-            durability,
-            clients: String::new(),
-        };
+        let subject = |name: &str, durability| Subject { name: name.to_owned(), durability, clients: String::new() };
         let subjects = vec![
             subject("zonemq", Durability::OnDisk),
             subject("careful", Durability::OnDisk),

@@ -102,17 +102,9 @@ impl Brokers {
         revision: &str,
         folder: &Path,
     ) -> anyhow::Result<Brokers> {
-        let mut brokers = Brokers {
-            subjects: Vec::new(),
-            clusters: Vec::new(),
-            body: vec![b'x'; scale.body_bytes],
-        };
+        let mut brokers = Brokers { subjects: Vec::new(), clusters: Vec::new(), body: vec![b'x'; scale.body_bytes] };
         let zonemq = Zonemq::start(&folder.join("zonemq"), scale.at_leader);
-        let address = if scale.at_leader {
-            "the leader"
-        } else {
-            "the regional address"
-        };
+        let address = if scale.at_leader { "the leader" } else { "the regional address" };
         brokers.add(
             Cluster::Zonemq(zonemq),
             format!("zonemq {revision}"),
@@ -149,11 +141,7 @@ impl Brokers {
 
     fn add(&mut self, cluster: Cluster, name: String, durability: Durability, clients: String) {
         self.clusters.push(cluster);
-        self.subjects.push(Subject {
-            name,
-            durability,
-            clients,
-        });
+        self.subjects.push(Subject { name, durability, clients });
     }
 
     /// Measures all loads, and prints the progress to standard error.
@@ -176,12 +164,7 @@ impl Brokers {
                     let measured = self.measure(subject, &load).await?;
                     let case = self.subjects[subject].case(*in_flight);
                     print_progress(round, &case, measured.messages_per_second, measured.errors);
-                    runs.push(Run {
-                        round,
-                        in_flight: *in_flight,
-                        subject,
-                        measured,
-                    });
+                    runs.push(Run { round, in_flight: *in_flight, subject, measured });
                 }
             }
         }

@@ -29,11 +29,7 @@ impl Server {
     /// Starts the server in its own process group, so that Ctrl-C reaches only this program. Its output goes to the
     /// log.
     pub(crate) fn start(mut command: Command, log: &Path) -> anyhow::Result<Server> {
-        Ok(Server {
-            process: spawn(&mut command, log)?,
-            command,
-            log: log.to_owned(),
-        })
+        Ok(Server { process: spawn(&mut command, log)?, command, log: log.to_owned() })
     }
 
     /// Starts it again if it has exited, with a new log.
@@ -151,12 +147,7 @@ fn descendants(of: u32) -> Vec<u32> {
     let mut found = vec![of];
     let mut next = 0;
     while let Some(&above) = found.get(next) {
-        found.extend(
-            parents
-                .iter()
-                .filter(|(_, parent)| *parent == above)
-                .map(|(pid, _)| pid),
-        );
+        found.extend(parents.iter().filter(|(_, parent)| *parent == above).map(|(pid, _)| pid));
         next += 1;
     }
     found.split_off(1)

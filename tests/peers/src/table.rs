@@ -7,9 +7,9 @@ use crate::rounds::{Durability, Scale};
 
 /// The goal for the ratio. The required minimum is 1.
 const TARGET_RATIO: f64 = 3.0;
-const HEADER: &str = "|messages/s|p50 ms|p99 ms|p99.9 ms|zonemq/|least to most|CPU µs|load µs|RSS MiB|acknowledged when";
-const LEGEND: &str =
-    "CPU: of all three servers for a message; load: of the clients, who share the machine.";
+const HEADER: &str =
+    "|messages/s|p50 ms|p99 ms|p99.9 ms|zonemq/|least to most|CPU µs|load µs|RSS MiB|acknowledged when";
+const LEGEND: &str = "CPU: of all three servers for a message; load: of the clients, who share the machine.";
 
 /// One table for each load, the settings of the clients, and the verdict.
 pub(crate) fn render(record: &Record) -> String {
@@ -103,10 +103,7 @@ mod tests {
         };
         let careful = lines("careful ");
         assert!(careful[0].contains(" 2.00 "), "{table}");
-        assert!(
-            careful[0].ends_with("on disk (fsync) on a majority"),
-            "{table}"
-        );
+        assert!(careful[0].ends_with("on disk (fsync) on a majority"), "{table}");
         assert!(careful[1].ends_with("is   2.00  ok"), "{table}");
         let hasty = lines("hasty ");
         assert_eq!(hasty.len(), 1, "{table}");

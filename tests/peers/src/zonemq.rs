@@ -32,11 +32,7 @@ impl Zonemq {
     pub(crate) fn start(folder: &Path, is_at_leader: bool) -> Zonemq {
         let cluster = TestCluster::start_in(folder, &[]);
         let clients = cluster.clients_except(0);
-        Zonemq {
-            cluster,
-            is_at_leader,
-            clients,
-        }
+        Zonemq { cluster, is_at_leader, clients }
     }
 
     /// Runs the load twice on new queues: as a warm-up, and measured.
@@ -45,11 +41,7 @@ impl Zonemq {
         let mut case = Case {
             name: "sends",
             subject: Subject::Leader,
-            workload: if load.receive {
-                Workload::Mixed { standing: None }
-            } else {
-                Workload::Send
-            },
+            workload: if load.receive { Workload::Mixed { standing: None } } else { Workload::Send },
             clients: load.in_flight,
             batch: load.batch,
             receive_up_to: 1,
@@ -61,10 +53,7 @@ impl Zonemq {
         let results = bench(load, self.options(&before, &case, 1)?).await?;
         let leader = |status: &Status| status.leader().map(|node| node.id);
         let after = self.cluster.caught_up().await;
-        ensure!(
-            leader(&before) == leader(&after),
-            "another node leads than before"
-        );
+        ensure!(leader(&before) == leader(&after), "another node leads than before");
         results.try_into()
     }
 

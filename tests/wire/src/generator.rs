@@ -5,10 +5,7 @@
 use std::any::type_name;
 
 use serde::de::value::U32Deserializer;
-use serde::de::{
-    DeserializeSeed, Deserializer, EnumAccess, Error as _, MapAccess, SeqAccess, VariantAccess,
-    Visitor,
-};
+use serde::de::{DeserializeSeed, Deserializer, EnumAccess, Error as _, MapAccess, SeqAccess, VariantAccess, Visitor};
 use serde_json::{Error, Value};
 
 type Names = &'static [&'static str];
@@ -37,10 +34,7 @@ impl Generator<'_> {
     }
 
     fn given<T>(&mut self) -> Option<Value> {
-        let (_, value) = self
-            .given
-            .iter()
-            .find(|(name, _)| type_name::<T>().ends_with(name))?;
+        let (_, value) = self.given.iter().find(|(name, _)| type_name::<T>().ends_with(name))?;
         self.write("given");
         Some(value.clone())
     }
@@ -56,11 +50,7 @@ impl Generator<'_> {
             return value.deserialize_any(visitor);
         }
         self.write(open);
-        let value = visitor.visit_seq(Elements {
-            generator: self,
-            names,
-            next: 0,
-        });
+        let value = visitor.visit_seq(Elements { generator: self, names, next: 0 });
         self.write(close);
         value
     }
@@ -99,9 +89,7 @@ impl<'de> Deserializer<'de> for &mut Generator<'_> {
 
     fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
         let missing = || Error::custom(format!("{} needs a given value", type_name::<V::Value>()));
-        self.given::<V::Value>()
-            .ok_or_else(missing)?
-            .deserialize_any(visitor)
+        self.given::<V::Value>().ok_or_else(missing)?.deserialize_any(visitor)
     }
 
     fn deserialize_bool<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
@@ -119,19 +107,11 @@ impl<'de> Deserializer<'de> for &mut Generator<'_> {
         visitor.visit_unit()
     }
 
-    fn deserialize_unit_struct<V: Visitor<'de>>(
-        self,
-        _: &str,
-        visitor: V,
-    ) -> Result<V::Value, Error> {
+    fn deserialize_unit_struct<V: Visitor<'de>>(self, _: &str, visitor: V) -> Result<V::Value, Error> {
         self.deserialize_unit(visitor)
     }
 
-    fn deserialize_newtype_struct<V: Visitor<'de>>(
-        self,
-        name: &'static str,
-        visitor: V,
-    ) -> Result<V::Value, Error> {
+    fn deserialize_newtype_struct<V: Visitor<'de>>(self, name: &'static str, visitor: V) -> Result<V::Value, Error> {
         // On the wire, a `RawValue` is the same as a `Value`.
         if name.ends_with("::RawValue")
             && let Some(value) = self.given::<Value>()
@@ -151,11 +131,7 @@ impl<'de> Deserializer<'de> for &mut Generator<'_> {
         self.deserialize_tuple(length, visitor)
     }
 
-    fn deserialize_tuple<V: Visitor<'de>>(
-        self,
-        length: usize,
-        visitor: V,
-    ) -> Result<V::Value, Error> {
+    fn deserialize_tuple<V: Visitor<'de>>(self, length: usize, visitor: V) -> Result<V::Value, Error> {
         self.elements(["(", ")"], &vec![""; length], visitor)
     }
 
@@ -163,12 +139,7 @@ impl<'de> Deserializer<'de> for &mut Generator<'_> {
         self.elements(["[", "]"], &[""], visitor)
     }
 
-    fn deserialize_struct<V: Visitor<'de>>(
-        self,
-        _: &str,
-        fields: Names,
-        visitor: V,
-    ) -> Result<V::Value, Error> {
+    fn deserialize_struct<V: Visitor<'de>>(self, _: &str, fields: Names, visitor: V) -> Result<V::Value, Error> {
         self.elements(["{", "}"], fields, visitor)
     }
 
@@ -178,21 +149,12 @@ impl<'de> Deserializer<'de> for &mut Generator<'_> {
             return self.deserialize_any(visitor);
         }
         self.write("{");
-        let value = visitor.visit_map(Elements {
-            generator: self,
-            names: &[""],
-            next: 0,
-        });
+        let value = visitor.visit_map(Elements { generator: self, names: &[""], next: 0 });
         self.write("}");
         value
     }
 
-    fn deserialize_enum<V: Visitor<'de>>(
-        self,
-        _: &str,
-        variants: Names,
-        visitor: V,
-    ) -> Result<V::Value, Error> {
+    fn deserialize_enum<V: Visitor<'de>>(self, _: &str, variants: Names, visitor: V) -> Result<V::Value, Error> {
         let index = self.choices.get(self.enums.len()).copied().unwrap_or(0);
         self.enums.push((type_name::<V::Value>(), variants));
         self.write(variants[index as usize]);
@@ -209,10 +171,7 @@ struct Elements<'g, 'a> {
 impl<'de> SeqAccess<'de> for Elements<'_, '_> {
     type Error = Error;
 
-    fn next_element_seed<S: DeserializeSeed<'de>>(
-        &mut self,
-        seed: S,
-    ) -> Result<Option<S::Value>, Error> {
+    fn next_element_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<Option<S::Value>, Error> {
         let Some(name) = self.names.get(self.next) else {
             return Ok(None);
         };
@@ -230,10 +189,7 @@ impl<'de> SeqAccess<'de> for Elements<'_, '_> {
 impl<'de> MapAccess<'de> for Elements<'_, '_> {
     type Error = Error;
 
-    fn next_key_seed<S: DeserializeSeed<'de>>(
-        &mut self,
-        seed: S,
-    ) -> Result<Option<S::Value>, Error> {
+    fn next_key_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<Option<S::Value>, Error> {
         self.next_element_seed(seed)
     }
 
@@ -250,10 +206,7 @@ impl<'de> EnumAccess<'de> for Variant<'_, '_> {
     type Variant = Self;
 
     fn variant_seed<S: DeserializeSeed<'de>>(self, seed: S) -> Result<(S::Value, Self), Error> {
-        Ok((
-            seed.deserialize(U32Deserializer::<Error>::new(self.1))?,
-            self,
-        ))
+        Ok((seed.deserialize(U32Deserializer::<Error>::new(self.1))?, self))
     }
 }
 

@@ -18,8 +18,7 @@ use serde_json::{Value, json};
 
 use generator::Generator;
 
-const HEADER: &str =
-    "# Samples of what nodes send to each other. See \"Message samples\" in crates/formats.md.\n";
+const HEADER: &str = "# Samples of what nodes send to each other. See \"Message samples\" in crates/formats.md.\n";
 
 /// A type that nodes send and receive.
 pub trait Message: Serialize + DeserializeOwned {}
@@ -144,26 +143,14 @@ impl<F: Format> Samples<F> {
 
     /// The value with these choices of variants, followed by its alternatives for each enum that is not covered yet.
     fn explore<T: Message>(&mut self, choices: &[u32]) -> Vec<(T, String)> {
-        let mut generator = Generator {
-            given: &self.given,
-            choices,
-            ..Generator::default()
-        };
+        let mut generator = Generator { given: &self.given, choices, ..Generator::default() };
         let value = T::deserialize(&mut generator);
-        let Generator {
-            enums, description, ..
-        } = generator;
-        let value = value.unwrap_or_else(|error| {
-            panic!(
-                "no sample of {}: {error}, after {description}",
-                type_name::<T>()
-            )
-        });
+        let Generator { enums, description, .. } = generator;
+        let value =
+            value.unwrap_or_else(|error| panic!("no sample of {}: {error}, after {description}", type_name::<T>()));
         let mut found = vec![(value, description)];
         let enums = enums.into_iter().enumerate();
-        let new: Vec<_> = enums
-            .filter(|(_, (name, _))| self.covered.insert(name))
-            .collect();
+        let new: Vec<_> = enums.filter(|(_, (name, _))| self.covered.insert(name)).collect();
         for (position, (_, variants)) in new.into_iter().rev() {
             for (variant, _) in (0..).zip(variants).skip(1) {
                 let mut choices = choices.to_vec();
@@ -199,12 +186,7 @@ mod tests {
     fn every_variant_of_nested_and_recursive_enums_gets_a_sample() {
         let found = Samples::<Json>::default().explore::<Tree>(&[]);
         let descriptions: Vec<String> = found.into_iter().map(|it| it.1).collect();
-        let expected = [
-            "Leaf",
-            "Pair{left: Leaf, size: ?1u16}",
-            "List([Ok(true)])",
-            r#"List([Err("1")])"#,
-        ];
+        let expected = ["Leaf", "Pair{left: Leaf, size: ?1u16}", "List([Ok(true)])", r#"List([Err("1")])"#];
         assert_eq!(descriptions, expected);
     }
 }

@@ -23,35 +23,18 @@ pub struct Backup {
 impl Backup {
     pub(super) fn of(groups: &[GroupDiagnosis]) -> Option<Backup> {
         let can_stop = |nodes: &BTreeSet<u64>| {
-            let is_left = |group: &GroupDiagnosis, node| {
-                group.current.contains(&node) && !nodes.contains(&node)
-            };
-            groups
-                .iter()
-                .all(|group| group.members.is_majority(|node| is_left(group, node)))
+            let is_left = |group: &GroupDiagnosis, node| group.current.contains(&node) && !nodes.contains(&node);
+            groups.iter().all(|group| group.members.is_majority(|node| is_left(group, node)))
         };
         // Every node has the cluster's own group, with or without a vote.
-        let wanted = if groups.len() > 1 {
-            &groups[1..]
-        } else {
-            groups
-        };
+        let wanted = if groups.len() > 1 { &groups[1..] } else { groups };
         let together = cover(wanted, &BTreeSet::new(), &can_stop, &mut { MAX_ATTEMPTS });
         if let Some(nodes) = together {
-            return Some(Backup {
-                nodes,
-                at_once: true,
-            });
+            return Some(Backup { nodes, at_once: true });
         }
-        let can_stop_each =
-            |nodes: &BTreeSet<u64>| nodes.iter().all(|node| can_stop(&BTreeSet::from([*node])));
-        let nodes = cover(wanted, &BTreeSet::new(), &can_stop_each, &mut {
-            MAX_ATTEMPTS
-        })?;
-        Some(Backup {
-            nodes,
-            at_once: false,
-        })
+        let can_stop_each = |nodes: &BTreeSet<u64>| nodes.iter().all(|node| can_stop(&BTreeSet::from([*node])));
+        let nodes = cover(wanted, &BTreeSet::new(), &can_stop_each, &mut { MAX_ATTEMPTS })?;
+        Some(Backup { nodes, at_once: false })
     }
 }
 
@@ -62,20 +45,12 @@ fn cover(
     is_allowed: &impl Fn(&BTreeSet<u64>) -> bool,
     attempts: &mut u32,
 ) -> Option<BTreeSet<u64>> {
-    let missing: Vec<&GroupDiagnosis> = groups
-        .iter()
-        .filter(|it| it.current.is_disjoint(chosen))
-        .collect();
+    let missing: Vec<&GroupDiagnosis> = groups.iter().filter(|it| it.current.is_disjoint(chosen)).collect();
     let Some(first) = missing.first() else {
         return Some(chosen.clone());
     };
     let mut candidates: Vec<u64> = first.current.iter().copied().collect();
-    candidates.sort_by_key(|node| {
-        missing
-            .iter()
-            .filter(|it| !it.current.contains(node))
-            .count()
-    });
+    candidates.sort_by_key(|node| missing.iter().filter(|it| !it.current.contains(node)).count());
     candidates.into_iter().find_map(|node| {
         *attempts = attempts.checked_sub(1)?;
         let mut more = chosen.clone();
@@ -86,11 +61,7 @@ fn cover(
 
 impl fmt::Display for Backup {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(
-            f,
-            "A backup of {} has all queue groups, up to date.",
-            names(&self.nodes)
-        )?;
+        write!(f, "A backup of {} has all queue groups, up to date.", names(&self.nodes))?;
         match (self.nodes.len(), self.at_once) {
             (1, _) => Ok(()),
             (_, true) => f.write_str(" Stop them at the same time: each group keeps its majority."),

@@ -38,25 +38,14 @@ pub fn diagnose(statuses: &[Status]) -> Diagnosis {
 
 impl Diagnosis {
     pub(super) fn of(reports: &Reports<'_>) -> Diagnosis {
-        let mut groups: Vec<GroupDiagnosis> = reports
-            .groups()
-            .map(|group| diagnose_group(reports, group))
-            .collect();
+        let mut groups: Vec<GroupDiagnosis> = reports.groups().map(|group| diagnose_group(reports, group)).collect();
         let silent = reports.silent();
-        let next_steps: Vec<NextStep> = next_steps(reports, &groups, &silent)
-            .into_iter()
-            .chain(restore_key(reports))
-            .collect();
-        for group in groups
-            .iter_mut()
-            .filter(|it| it.state != GroupState::Available)
-        {
-            let concerns = |step: &&NextStep| matches!(step, NextStep::Replace { node, .. } if group.members.is_voter(*node));
-            group.next_step = next_steps
-                .iter()
-                .find(concerns)
-                .or(next_steps.first())
-                .cloned();
+        let next_steps: Vec<NextStep> =
+            next_steps(reports, &groups, &silent).into_iter().chain(restore_key(reports)).collect();
+        for group in groups.iter_mut().filter(|it| it.state != GroupState::Available) {
+            let concerns =
+                |step: &&NextStep| matches!(step, NextStep::Replace { node, .. } if group.members.is_voter(*node));
+            group.next_step = next_steps.iter().find(concerns).or(next_steps.first()).cloned();
         }
         Diagnosis {
             backup: Backup::of(&groups),
@@ -75,40 +64,24 @@ impl Diagnosis {
 
     /// Whether a group stays down unless silent nodes return, or an operator recovers it.
     pub fn needs_recovery(&self) -> bool {
-        self.next_steps
-            .iter()
-            .any(|step| matches!(step, NextStep::Recover { .. } | NextStep::Restore))
+        self.next_steps.iter().any(|step| matches!(step, NextStep::Recover { .. } | NextStep::Restore))
     }
 }
 
-fn next_steps(
-    reports: &Reports<'_>,
-    groups: &[GroupDiagnosis],
-    silent: &BTreeSet<u64>,
-) -> Vec<NextStep> {
+fn next_steps(reports: &Reports<'_>, groups: &[GroupDiagnosis], silent: &BTreeSet<u64>) -> Vec<NextStep> {
     if let Some([restored, original]) = reports.restored_and_others.clone() {
         return vec![NextStep::Separate { restored, original }];
     }
     if !reports.strangers.is_empty() {
-        return vec![NextStep::Stop {
-            nodes: reports.strangers.clone(),
-        }];
+        return vec![NextStep::Stop { nodes: reports.strangers.clone() }];
     }
-    let needing = |need| {
-        groups
-            .iter()
-            .filter(move |it| it.need == need)
-            .map(|it| it.group)
-    };
+    let needing = |need| groups.iter().filter(move |it| it.need == need).map(|it| it.group);
     let without_data: BTreeSet<u32> = needing(Need::Data).collect();
     if without_data.contains(&0) {
         return vec![NextStep::Restore];
     }
     if needing(Need::Recovery).count() + without_data.len() > 0 {
-        return vec![NextStep::Recover {
-            silent: silent.clone(),
-            without_data,
-        }];
+        return vec![NextStep::Recover { silent: silent.clone(), without_data }];
     }
     if needing(Need::Time).count() > 0 {
         return vec![NextStep::Wait];
@@ -116,23 +89,11 @@ fn next_steps(
     // A recovery was interrupted, or a change of voters was. No other change is accepted in this state.
     let wanted = reports.wanted(0);
     if wanted.intersection(silent).count() * 2 >= wanted.len() && !silent.is_empty() {
-        return vec![NextStep::Recover {
-            silent: silent.clone(),
-            without_data,
-        }];
+        return vec![NextStep::Recover { silent: silent.clone(), without_data }];
     }
-    let away = reports
-        .members()
-        .iter()
-        .filter(|it| silent.contains(&it.id) && !is_drained(it));
-    let mut steps: Vec<NextStep> = away
-        .map(|member| replace(reports, groups, member))
-        .collect();
-    if reports
-        .statuses
-        .values()
-        .any(|status| status.disk.is_some_and(|disk| disk.is_full))
-    {
+    let away = reports.members().iter().filter(|it| silent.contains(&it.id) && !is_drained(it));
+    let mut steps: Vec<NextStep> = away.map(|member| replace(reports, groups, member)).collect();
+    if reports.statuses.values().any(|status| status.disk.is_some_and(|disk| disk.is_full)) {
         steps.push(NextStep::FreeSpace);
     }
     steps.extend(add_nodes(reports));
@@ -151,24 +112,15 @@ fn add_nodes(reports: &Reports<'_>) -> Option<NextStep> {
     let voters = usable().filter(|it| should_vote(it));
     let zones_of_voters: Vec<&str> = voters.map(|it| it.zone.as_str()).collect();
     let distinct = |zones: &[&str]| zones.iter().collect::<BTreeSet<_>>().len();
-    let is_single_zone = [&zones, &zones_of_voters]
-        .iter()
-        .any(|it| it.len() >= SAFE_COPIES && distinct(it) == 1);
+    let is_single_zone = [&zones, &zones_of_voters].iter().any(|it| it.len() >= SAFE_COPIES && distinct(it) == 1);
     let count = SAFE_COPIES.saturating_sub(distinct(&zones));
-    (reports.was_replicated() && !is_single_zone && count > 0)
-        .then_some(NextStep::AddNodes { count })
+    (reports.was_replicated() && !is_single_zone && count > 0).then_some(NextStep::AddNodes { count })
 }
 
 fn restore_key(reports: &Reports<'_>) -> Option<NextStep> {
-    let missing = reports
-        .statuses
-        .values()
-        .filter_map(|it| it.missing_key.as_ref());
+    let missing = reports.statuses.values().filter_map(|it| it.missing_key.as_ref());
     let key = missing.max_by_key(|it| it.fingerprint.is_some())?.clone();
-    Some(NextStep::UseKey {
-        nodes: reports.without_key(),
-        key,
-    })
+    Some(NextStep::UseKey { nodes: reports.without_key(), key })
 }
 
 /// A drained node may be stopped.
@@ -185,8 +137,5 @@ fn replace(reports: &Reports<'_>, groups: &[GroupDiagnosis], away: &StatusMember
             && !(should_vote(away) && should_vote(other))
     };
     let needs_new_node = is_needed && !reports.members().iter().any(can_take_over);
-    NextStep::Replace {
-        node: away.id,
-        add_in_zone: needs_new_node.then(|| away.zone.clone()),
-    }
+    NextStep::Replace { node: away.id, add_in_zone: needs_new_node.then(|| away.zone.clone()) }
 }

@@ -25,11 +25,7 @@ impl Diagnosis {
     /// Puts it into words.
     pub fn describe(&self) -> Description {
         let outage = |group: &GroupDiagnosis| {
-            format!(
-                "{}.{}",
-                capitalized(&group.to_string()),
-                consequence(group, self.groups.len() > 1)
-            )
+            format!("{}.{}", capitalized(&group.to_string()), consequence(group, self.groups.len() > 1))
         };
         let partitions = self.unavailable_partitions.iter().map(ToString::to_string);
         Description {
@@ -41,10 +37,7 @@ impl Diagnosis {
     }
 
     fn summary(&self) -> String {
-        let unknown = self
-            .outages()
-            .filter(|it| it.group > 0 && it.state == GroupState::Unknown)
-            .count();
+        let unknown = self.outages().filter(|it| it.group > 0 && it.state == GroupState::Unknown).count();
         let down = self.outages().filter(|it| it.group > 0).count() - unknown;
         let all = self.groups.len().saturating_sub(1);
         let are = if down == 1 { "is" } else { "are" };
@@ -52,26 +45,11 @@ impl Diagnosis {
             (None, ..) if !self.pending_changes.is_empty() => {
                 "Available, but a change has not reached all queue groups".to_owned()
             }
-            (None, ..)
-                if self
-                    .groups
-                    .iter()
-                    .all(|it| it.state == GroupState::Available) =>
-            {
-                "Available".to_owned()
-            }
+            (None, ..) if self.groups.iter().all(|it| it.state == GroupState::Available) => "Available".to_owned(),
             (None, ..) => "Available, but degraded".to_owned(),
             (Some(own), 0, 0) => {
-                let subject = if all == 0 {
-                    "The cluster".to_owned()
-                } else {
-                    capitalized(&group_name(0))
-                };
-                let is = if own.state == GroupState::Unknown {
-                    "may be"
-                } else {
-                    "is"
-                };
+                let subject = if all == 0 { "The cluster".to_owned() } else { capitalized(&group_name(0)) };
+                let is = if own.state == GroupState::Unknown { "may be" } else { "is" };
                 format!("{subject} {is} unavailable")
             }
             (_, 0, _) => format!("{unknown} of {all} queue groups may be unavailable"),
@@ -84,12 +62,7 @@ impl Diagnosis {
 /// The text with a capital at its beginning.
 pub fn capitalized(text: &str) -> String {
     let mut letters = text.chars();
-    letters
-        .next()
-        .map(|first| first.to_ascii_uppercase())
-        .into_iter()
-        .chain(letters)
-        .collect()
+    letters.next().map(|first| first.to_ascii_uppercase()).into_iter().chain(letters).collect()
 }
 
 fn consequence(group: &GroupDiagnosis, has_queue_groups: bool) -> String {

@@ -25,10 +25,7 @@ pub struct GivenUp {
 
 impl GivenUp {
     /// The cost of continuing after the entry `kept`, given the replicas by node. `None` if no log is damaged.
-    pub fn of<'r>(
-        replicas: impl Iterator<Item = (u64, &'r Replica)>,
-        kept: u64,
-    ) -> Option<GivenUp> {
+    pub fn of<'r>(replicas: impl Iterator<Item = (u64, &'r Replica)>, kept: u64) -> Option<GivenUp> {
         let of_each = replicas.filter_map(|(node, replica)| {
             let damage = replica.damage?;
             // The entry after its usable log is damaged, and all other kept ones may be intact.
@@ -57,10 +54,7 @@ impl fmt::Display for GivenUp {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (nodes, count) = (names(&self.damaged), self.entries);
         let entries = if count == 1 { "entry" } else { "entries" };
-        write!(
-            f,
-            "The log is damaged on {nodes}: this gives up {count} {entries}"
-        )?;
+        write!(f, "The log is damaged on {nodes}: this gives up {count} {entries}")?;
         if self.intact_entries > 0 {
             write!(f, " (intact: at least {})", self.intact_entries)?;
         }
@@ -74,8 +68,6 @@ impl fmt::Display for GivenUp {
                 self.missing_bodies
             )?;
         }
-        f.write_str(
-            ". An entry can hold many messages. The old files are kept in store/before-recovery-*.",
-        )
+        f.write_str(". An entry can hold many messages. The old files are kept in store/before-recovery-*.")
     }
 }

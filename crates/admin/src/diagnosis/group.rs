@@ -116,26 +116,21 @@ impl fmt::Display for GroupDiagnosis {
             format!("is {}", self.state)
         };
         write!(f, "{} {is}", group_name(self.group))?;
-        self.reason
-            .iter()
-            .try_for_each(|reason| write!(f, ": {reason}"))
+        self.reason.iter().try_for_each(|reason| write!(f, ": {reason}"))
     }
 }
 
 pub(super) fn diagnose_group(reports: &Reports<'_>, group: u32) -> GroupDiagnosis {
-    let leaders = reports
-        .replicas(group)
-        .filter(|(node, it)| it.leader == Some(*node) && it.copy == ReplicaCopy::Whole);
+    let leaders =
+        reports.replicas(group).filter(|(node, it)| it.leader == Some(*node) && it.copy == ReplicaCopy::Whole);
     let leader = leaders.max_by_key(|(_, it)| it.term);
     let best = leader.or_else(|| reports.longest_log(group));
     let members = best.map_or_default(|(_, it)| it.members.clone());
     let mut current = BTreeSet::new();
     let (state, need, reason) = match leader {
-        _ if group > 0 && reports.is_bootstrapping() => (
-            GroupState::Unknown,
-            Need::Time,
-            Some("it is being created".to_owned()),
-        ),
+        _ if group > 0 && reports.is_bootstrapping() => {
+            (GroupState::Unknown, Need::Time, Some("it is being created".to_owned()))
+        }
         Some((node, replica)) if replica.waits_for_cluster => {
             let reason = format!("its leader n{node} needs {} first", group_name(0));
             (GroupState::WithoutMajority, Need::Time, Some(reason))
@@ -188,12 +183,7 @@ struct Voters {
 }
 
 impl Voters {
-    fn sorted(
-        reports: &Reports<'_>,
-        group: u32,
-        members: &GroupMembers,
-        is_behind: impl Fn(u64) -> bool,
-    ) -> Voters {
+    fn sorted(reports: &Reports<'_>, group: u32, members: &GroupMembers, is_behind: impl Fn(u64) -> bool) -> Voters {
         let mut voters = Voters::default();
         for node in members.all_voters() {
             let replica = reports.replica(group, node);
@@ -219,43 +209,29 @@ impl Voters {
         let report = queue_group(status, group);
         let is_behind = |node| match report {
             Some(report) => report.behind.contains(&node),
-            None => status
-                .members
-                .iter()
-                .any(|it| it.id == node && it.answers == Some(false)),
+            None => status.members.iter().any(|it| it.id == node && it.answers == Some(false)),
         };
         let mut voters = Voters::sorted(reports, group, members, is_behind);
         for node in status.memory.iter().flat_map(|it| &it.paused_nodes) {
             // A node can be paused in only some queue groups of this leader.
-            if voters.behind.contains(node)
-                || (status.queue_groups.is_empty() && voters.current.remove(node))
-            {
+            if voters.behind.contains(node) || (status.queue_groups.is_empty() && voters.current.remove(node)) {
                 voters.behind.retain(|it| it != node);
                 voters.paused.push(*node);
             }
         }
         let (has, wanted) = (members.all_voters().len(), reports.wanted(group).len());
         if has < wanted {
-            voters
-                .others
-                .push(format!("it has {has} of {wanted} voters"));
+            voters.others.push(format!("it has {has} of {wanted} voters"));
         } else if has < SAFE_COPIES && reports.was_replicated() {
-            voters
-                .others
-                .push(format!("it has {has} of {SAFE_COPIES} copies"));
+            voters.others.push(format!("it has {has} of {SAFE_COPIES} copies"));
         }
         let mut without_key = reports.without_key();
         without_key.retain(|node| members.is_voter(*node));
         if !without_key.is_empty() {
-            voters.others.push(format!(
-                "{} cannot decrypt its messages",
-                names(&without_key)
-            ));
+            voters.others.push(format!("{} cannot decrypt its messages", names(&without_key)));
         }
         if report.map_or(status.refuses_sends == Some(true), |it| it.refuses_sends) {
-            voters
-                .others
-                .push("it refuses sends, because disks are full".to_owned());
+            voters.others.push("it refuses sends, because disks are full".to_owned());
         }
         voters
     }
@@ -264,79 +240,37 @@ impl Voters {
     fn problems(&self) -> Option<String> {
         let kinds = [
             (&self.silent, "does not respond", "do not respond"),
-            (
-                &self.paused,
-                "has too little memory",
-                "have too little memory",
-            ),
+            (&self.paused, "has too little memory", "have too little memory"),
             (&self.without_data, "lacks data", "lack data"),
-            (
-                &self.damaged,
-                "lacks data, because its log is damaged",
-                "lack data, because their logs are damaged",
-            ),
-            (
-                &self.behind,
-                "is behind, or cut off from the leader",
-                "are behind, or cut off from the leader",
-            ),
+            (&self.damaged, "lacks data, because its log is damaged", "lack data, because their logs are damaged"),
+            (&self.behind, "is behind, or cut off from the leader", "are behind, or cut off from the leader"),
         ];
         let kinds = kinds.iter().filter(|(nodes, ..)| !nodes.is_empty());
-        let said = kinds.map(|(nodes, one, many)| {
-            format!(
-                "{} {}",
-                names(*nodes),
-                if nodes.len() == 1 { one } else { many }
-            )
-        });
+        let said =
+            kinds.map(|(nodes, one, many)| format!("{} {}", names(*nodes), if nodes.len() == 1 { one } else { many }));
         let said: Vec<String> = said.chain(self.others.clone()).collect();
         (!said.is_empty()).then(|| said.join("; "))
     }
 }
 
-fn without_leader(
-    reports: &Reports<'_>,
-    group: u32,
-    members: &GroupMembers,
-) -> (GroupState, Need, String) {
+fn without_leader(reports: &Reports<'_>, group: u32, members: &GroupMembers) -> (GroupState, Need, String) {
     let followed = reports.replicas(group).map(|(_, it)| it.leader);
-    let mut leaders = followed
-        .chain(reports.heard(group).map(|it| it.leader))
-        .flatten();
+    let mut leaders = followed.chain(reports.heard(group).map(|it| it.leader)).flatten();
     if let Some(leader) = leaders.find(|leader| !reports.responds(*leader)) {
-        let reason =
-            format!("n{leader} does not respond, but other nodes have just heard it as the leader");
+        let reason = format!("n{leader} does not respond, but other nodes have just heard it as the leader");
         return (GroupState::Unknown, Need::Time, reason);
     }
-    if let Some((node, _)) = reports
-        .replicas(group)
-        .find(|(_, it)| it.copy == ReplicaCopy::Opening)
-    {
-        return (
-            GroupState::Unknown,
-            Need::Time,
-            format!("n{node} is reading its data"),
-        );
+    if let Some((node, _)) = reports.replicas(group).find(|(_, it)| it.copy == ReplicaCopy::Opening) {
+        return (GroupState::Unknown, Need::Time, format!("n{node} is reading its data"));
     }
     if reports.longest_log(group).is_none() {
         return if reports.silent().is_empty() && !reports.statuses.is_empty() {
-            (
-                GroupState::Lost,
-                Need::Data,
-                "no node has its data".to_owned(),
-            )
+            (GroupState::Lost, Need::Data, "no node has its data".to_owned())
         } else {
-            (
-                GroupState::Unknown,
-                Need::Data,
-                "no node that responds has its data".to_owned(),
-            )
+            (GroupState::Unknown, Need::Data, "no node that responds has its data".to_owned())
         };
     }
-    if reports
-        .with_data(group)
-        .any(|(node, it)| can_be_elected(reports, node, it))
-    {
+    if reports.with_data(group).any(|(node, it)| can_be_elected(reports, node, it)) {
         let reason = "enough voters respond, but they have not elected a leader";
         return (GroupState::WithoutMajority, Need::Time, reason.to_owned());
     }
@@ -363,7 +297,5 @@ fn can_be_elected(reports: &Reports<'_>, node: u64, candidate: &Replica) -> bool
     };
     candidate.copy == ReplicaCopy::Whole
         && candidate.may_lead
-        && candidate
-            .members
-            .is_majority(|voter| voter == node || would_vote(voter))
+        && candidate.members.is_majority(|voter| voter == node || would_vote(voter))
 }

@@ -67,11 +67,7 @@ fn list<T: fmt::Display>(prefix: &str, all: &BTreeSet<T>) -> String {
 /// How a node gets its data back. Unlike a removal, this also works where ids are fixed.
 const AS_BEFORE: &str = "with an empty data folder, its old id and no --bootstrap";
 
-fn write_recovery(
-    f: &mut fmt::Formatter<'_>,
-    silent: &BTreeSet<u64>,
-    without_data: &BTreeSet<u32>,
-) -> fmt::Result {
+fn write_recovery(f: &mut fmt::Formatter<'_>, silent: &BTreeSet<u64>, without_data: &BTreeSet<u32>) -> fmt::Result {
     let (them, their, never, ids, each) = match silent.len() {
         1 => ("it", "its", "it never returns", "its id", "it"),
         _ => ("them", "their", "they never return", "their ids", "each"),
@@ -118,8 +114,11 @@ impl fmt::Display for NextStep {
             NextStep::Replace { node, add_in_zone } => {
                 write!(f, "Start n{node}. If its data is lost, start it {AS_BEFORE}. Only if it never returns, ")?;
                 if let Some(zone) = add_in_zone {
-                    write!(f, "add a node with `zonemq node --join` and --zone {zone} (in a local cluster: \
-                               `zonemq member add --zone {zone}`), then ")?;
+                    write!(
+                        f,
+                        "add a node with `zonemq node --join` and --zone {zone} (in a local cluster: \
+                               `zonemq member add --zone {zone}`), then "
+                    )?;
                 }
                 write!(f, "run `zonemq member replace n{node}`, which bars its id for good.")
             }
@@ -139,11 +138,9 @@ impl fmt::Display for NextStep {
                 restored = names(restored),
                 original = names(original)
             ),
-            NextStep::UseKey { nodes, key } => write!(
-                f,
-                "Stored messages cannot be received: start {} again with {key}.",
-                names(nodes)
-            ),
+            NextStep::UseKey { nodes, key } => {
+                write!(f, "Stored messages cannot be received: start {} again with {key}.", names(nodes))
+            }
             NextStep::Stop { nodes } => write!(
                 f,
                 "Stop {}, and run `zonemq status` again. They have created a second cluster on empty disks, and only \

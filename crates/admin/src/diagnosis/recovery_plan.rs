@@ -49,9 +49,8 @@ pub struct RecoveryPlan {
 impl RecoveryPlan {
     /// Whether it covers all groups. Just after a failure, nodes may still name a leader that is gone.
     pub fn is_complete(&self) -> bool {
-        let is_planned = |group| {
-            self.without_data.contains(&group) || self.continued.iter().any(|it| it.group == group)
-        };
+        let is_planned =
+            |group| self.without_data.contains(&group) || self.continued.iter().any(|it| it.group == group);
         let responds = |node| !self.diagnosis.silent.contains(&node);
         self.diagnosis.groups.iter().all(|it| match it.state {
             GroupState::Unknown => is_planned(it.group),
@@ -63,10 +62,7 @@ impl RecoveryPlan {
 
     /// The groups that continue, each with its node.
     pub fn sources(&self) -> BTreeSet<(u32, u64)> {
-        self.continued
-            .iter()
-            .map(|it| (it.group, it.node))
-            .collect()
+        self.continued.iter().map(|it| (it.group, it.node)).collect()
     }
 
     /// Whether nothing is left to do, and all groups serve that have any data.
@@ -74,10 +70,7 @@ impl RecoveryPlan {
         self.continued.is_empty()
             && self.is_complete()
             && self.removed.is_empty()
-            && self
-                .diagnosis
-                .outages()
-                .all(|it| self.without_data.contains(&it.group))
+            && self.diagnosis.outages().all(|it| self.without_data.contains(&it.group))
     }
 }
 
@@ -101,9 +94,7 @@ pub struct Continued {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RecoveryRefused {
     /// A node was declared destroyed, but responds.
-    #[error(
-        "n{0} responds, so it is not destroyed: leave it out. If it has lost its data, it gets a new copy"
-    )]
+    #[error("n{0} responds, so it is not destroyed: leave it out. If it has lost its data, it gets a new copy")]
     Responds(u64),
     /// Nodes do not respond, and were not declared destroyed. They may have more data, or even serve it.
     #[error("every node must respond, or be declared destroyed. {0}")]
@@ -133,34 +124,19 @@ impl RecoveryRefused {
 
 /// Plans a recovery from the statuses of the nodes that respond. The same request is planned again after each step,
 /// until nothing is left.
-pub fn plan_recovery(
-    statuses: &[Status],
-    request: &RecoveryRequest,
-) -> Result<RecoveryPlan, RecoveryRefused> {
+pub fn plan_recovery(statuses: &[Status], request: &RecoveryRequest) -> Result<RecoveryPlan, RecoveryRefused> {
     if let Some(old) = statuses.iter().find(|status| status.replicas.is_none()) {
         return Err(RecoveryRefused::EarlierRelease(old.id));
     }
     let reports = Reports::of(statuses);
     let diagnosis = Diagnosis::of(&reports);
-    if let Some(node) = request
-        .destroyed
-        .iter()
-        .find(|node| reports.responds(**node))
-    {
+    if let Some(node) = request.destroyed.iter().find(|node| reports.responds(**node)) {
         return Err(RecoveryRefused::Responds(*node));
     }
-    let needing = |need| {
-        diagnosis
-            .groups
-            .iter()
-            .filter(move |it| it.need == need)
-            .map(|it| it.group)
-    };
+    let needing = |need| diagnosis.groups.iter().filter(move |it| it.need == need).map(|it| it.group);
     let lost: BTreeSet<u32> = needing(Need::Data).collect();
     let members = reports.members().iter().map(|member| member.id);
-    let removed: BTreeSet<u64> = members
-        .filter(|id| request.destroyed.contains(id))
-        .collect();
+    let removed: BTreeSet<u64> = members.filter(|id| request.destroyed.contains(id)).collect();
     if lost.contains(&0) {
         return Err(RecoveryRefused::NoData);
     }
@@ -177,16 +153,8 @@ pub fn plan_recovery(
         Need::Data => request.abandon_groups.contains(&it.group),
         Need::Nothing | Need::Time => false,
     });
-    let continued = groups
-        .filter_map(|group| continued(&reports, group))
-        .collect();
-    let mut plan = RecoveryPlan {
-        continued,
-        removed,
-        without_data,
-        diagnosis,
-        failures: Vec::new(),
-    };
+    let continued = groups.filter_map(|group| continued(&reports, group)).collect();
+    let mut plan = RecoveryPlan { continued, removed, without_data, diagnosis, failures: Vec::new() };
     // A group in an unknown state may turn out to need the backup of a destroyed node.
     if !plan.without_data.is_empty() || !plan.is_complete() {
         plan.removed.clear();
@@ -206,22 +174,11 @@ fn continued(reports: &Reports<'_>, diagnosis: &GroupDiagnosis) -> Option<Contin
     let founder = || responding().min_by_key(|node| !wanted.contains(node));
     let node = source.map(|(node, _)| node).or_else(founder)?;
     let replicas = || reports.replicas(group).map(|(_, replica)| replica);
-    let missed = replicas()
-        .filter_map(|it| it.missing_until)
-        .map(|(_, index)| index);
-    let committed = reports
-        .heard(group)
-        .map(|it| it.committed_index)
-        .max()
-        .unwrap_or(0);
-    let terms = replicas()
-        .map(|it| it.term)
-        .chain(reports.heard(group).map(|it| it.term));
+    let missed = replicas().filter_map(|it| it.missing_until).map(|(_, index)| index);
+    let committed = reports.heard(group).map(|it| it.committed_index).max().unwrap_or(0);
+    let terms = replicas().map(|it| it.term).chain(reports.heard(group).map(|it| it.term));
     let damaged = replicas().filter_map(|it| Some(it.damage?.last_index));
-    let indexes = replicas()
-        .map(|it| it.last_log.1)
-        .chain(missed)
-        .chain(damaged);
+    let indexes = replicas().map(|it| it.last_log.1).chain(missed).chain(damaged);
     let kept = source.map_or(0, |(_, it)| it.last_log.1);
     Some(Continued {
         group,
@@ -232,9 +189,7 @@ fn continued(reports: &Reports<'_>, diagnosis: &GroupDiagnosis) -> Option<Contin
             term: terms.max().unwrap_or(0),
             index: indexes.fold(committed, u64::max),
             // A node that is no member of the cluster's own group is refused, with all its replicas.
-            learners: responding()
-                .filter(|other| group == 0 && *other != node)
-                .collect(),
+            learners: responding().filter(|other| group == 0 && *other != node).collect(),
             is_empty: source.is_none(),
         },
     })

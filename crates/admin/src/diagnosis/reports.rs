@@ -2,9 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::responses::{
-    MemberStanding, QueueGroup, Replica, ReplicaCopy, Status, StatusMember, WantedRole,
-};
+use crate::responses::{MemberStanding, QueueGroup, Replica, ReplicaCopy, Status, StatusMember, WantedRole};
 
 /// The reports of all nodes that respond.
 pub(super) struct Reports<'s> {
@@ -22,40 +20,23 @@ pub(super) struct Reports<'s> {
 impl<'s> Reports<'s> {
     pub(super) fn of(statuses: &'s [Status]) -> Reports<'s> {
         // Nodes that have all lost their disks know neither the first cluster nor the nodes that have joined it.
-        let first = statuses
-            .iter()
-            .filter(|it| it.cluster_fingerprint.is_some());
+        let first = statuses.iter().filter(|it| it.cluster_fingerprint.is_some());
         let first = first.max_by_key(|it| (it.members.len(), it.last_log_index));
         let first = first.and_then(|it| it.cluster_fingerprint);
         let of_kind = |is_restored| -> BTreeSet<u64> {
-            let known = statuses
-                .iter()
-                .filter(|it| it.cluster_fingerprint.is_some());
-            known
-                .filter(|it| it.is_restored == is_restored)
-                .map(|it| it.id)
-                .collect()
+            let known = statuses.iter().filter(|it| it.cluster_fingerprint.is_some());
+            known.filter(|it| it.is_restored == is_restored).map(|it| it.id).collect()
         };
         let kinds = [of_kind(true), of_kind(false)];
-        let (strangers, statuses): (Vec<&Status>, Vec<&Status>) = statuses
-            .iter()
-            .partition(|it| it.cluster_fingerprint.is_some() && it.cluster_fingerprint != first);
+        let (strangers, statuses): (Vec<&Status>, Vec<&Status>) =
+            statuses.iter().partition(|it| it.cluster_fingerprint.is_some() && it.cluster_fingerprint != first);
         let mut replicas: BTreeMap<u32, BTreeMap<u64, Replica>> = BTreeMap::new();
         for status in &statuses {
             for replica in status.replicas.iter().flatten().cloned() {
-                replicas
-                    .entry(replica.group)
-                    .or_default()
-                    .insert(status.id, replica);
+                replicas.entry(replica.group).or_default().insert(status.id, replica);
             }
         }
-        let age = |it: &&Status| {
-            (
-                it.hears_majority == Some(true),
-                it.members_revision,
-                it.term,
-            )
-        };
+        let age = |it: &&Status| (it.hears_majority == Some(true), it.members_revision, it.term);
         Reports {
             statuses: statuses.iter().map(|status| (status.id, *status)).collect(),
             replicas,
@@ -67,13 +48,8 @@ impl<'s> Reports<'s> {
 
     /// The numbers of all groups, beginning with the cluster's own.
     pub(super) fn groups(&self) -> std::ops::RangeInclusive<u32> {
-        let placed = self
-            .statuses
-            .values()
-            .filter_map(|it| it.queue_groups.last());
-        let all = placed
-            .map(|it| it.report.group)
-            .chain(self.replicas.keys().copied());
+        let placed = self.statuses.values().filter_map(|it| it.queue_groups.last());
+        let all = placed.map(|it| it.report.group).chain(self.replicas.keys().copied());
         0..=all.max().unwrap_or(0)
     }
 
@@ -93,10 +69,7 @@ impl<'s> Reports<'s> {
     /// The nodes that cannot decrypt the stored data.
     pub(super) fn without_key(&self) -> BTreeSet<u64> {
         let statuses = self.statuses.values();
-        statuses
-            .filter(|it| it.missing_key.is_some())
-            .map(|it| it.id)
-            .collect()
+        statuses.filter(|it| it.missing_key.is_some()).map(|it| it.id).collect()
     }
 
     pub(super) fn responds(&self, node: u64) -> bool {
@@ -105,9 +78,7 @@ impl<'s> Reports<'s> {
 
     /// All nodes that may have data and do not respond, including those that are being removed.
     pub(super) fn silent(&self) -> BTreeSet<u64> {
-        let mut all = self
-            .longest_log(0)
-            .map_or_default(|(_, it)| it.members.all());
+        let mut all = self.longest_log(0).map_or_default(|(_, it)| it.members.all());
         all.extend(self.members().iter().map(|member| member.id));
         all.retain(|node| !self.responds(*node));
         all
@@ -123,23 +94,18 @@ impl<'s> Reports<'s> {
     }
 
     pub(super) fn with_data(&self, group: u32) -> impl Iterator<Item = (u64, &Replica)> {
-        let has_data =
-            |replica: &Replica| replica.copy != ReplicaCopy::Empty && replica.last_log.1 > 0;
-        self.replicas(group)
-            .filter(move |(_, replica)| has_data(replica))
+        let has_data = |replica: &Replica| replica.copy != ReplicaCopy::Empty && replica.last_log.1 > 0;
+        self.replicas(group).filter(move |(_, replica)| has_data(replica))
     }
 
     /// By Raft's order of logs, it has every committed entry that any of the others has.
     pub(super) fn longest_log(&self, group: u32) -> Option<(u64, &Replica)> {
-        self.with_data(group)
-            .max_by_key(|(_, it)| (it.last_log, it.copy == ReplicaCopy::Whole, it.may_lead))
+        self.with_data(group).max_by_key(|(_, it)| (it.last_log, it.copy == ReplicaCopy::Whole, it.may_lead))
     }
 
     /// What each node has last heard from the leaders of a queue group.
     pub(super) fn heard(&self, group: u32) -> impl Iterator<Item = &'s QueueGroup> {
-        self.statuses
-            .values()
-            .filter_map(move |status| queue_group(status, group))
+        self.statuses.values().filter_map(move |status| queue_group(status, group))
     }
 
     /// The nodes that should vote in a group.
@@ -162,10 +128,5 @@ pub(super) fn should_vote(member: &StatusMember) -> bool {
 }
 
 pub(super) fn queue_group(status: &Status, group: u32) -> Option<&QueueGroup> {
-    Some(
-        &status
-            .queue_groups
-            .get(group.checked_sub(1)? as usize)?
-            .report,
-    )
+    Some(&status.queue_groups.get(group.checked_sub(1)? as usize)?.report)
 }

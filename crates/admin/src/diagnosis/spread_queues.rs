@@ -42,10 +42,7 @@ pub fn first_names(names: &[String], all: u64) -> String {
     }
 }
 
-pub(super) fn unavailable_partitions(
-    reports: &Reports<'_>,
-    groups: &[GroupDiagnosis],
-) -> Vec<UnavailablePartitions> {
+pub(super) fn unavailable_partitions(reports: &Reports<'_>, groups: &[GroupDiagnosis]) -> Vec<UnavailablePartitions> {
     let known = reports.statuses.values().filter_map(|it| {
         let spread = it.spread.as_ref()?;
         Some((it.applied_index, spread))
@@ -58,9 +55,7 @@ pub(super) fn unavailable_partitions(
         queues: spread.queues.saturating_sub(in_own_group.queues),
         queue_names: spread.queue_names.clone(),
     };
-    others
-        .queue_names
-        .retain(|name| !in_own_group.queue_names.contains(name));
+    others.queue_names.retain(|name| !in_own_group.queue_names.contains(name));
     let outage = |(queues, groups): (SomeQueues, &[GroupDiagnosis])| {
         let mut down = groups.iter().filter(|it| !it.state.serves());
         let numbers: BTreeSet<u32> = down.clone().map(|it| it.group).collect();
@@ -72,10 +67,7 @@ pub(super) fn unavailable_partitions(
         })
     };
     let queue_groups = groups.get(1..).unwrap_or_default();
-    [(others, queue_groups), (in_own_group, groups)]
-        .into_iter()
-        .filter_map(outage)
-        .collect()
+    [(others, queue_groups), (in_own_group, groups)].into_iter().filter_map(outage).collect()
 }
 
 /// According to the leader of each home, or else to its longest log.
@@ -87,27 +79,17 @@ pub(super) fn pending_changes(reports: &Reports<'_>, groups: &[GroupDiagnosis]) 
     let each = homes.map(|home| &home.pending_changes);
     PendingChanges {
         count: each.clone().map(|it| it.count).sum(),
-        changes: each
-            .flat_map(|it| &it.changes)
-            .take(MAX_CHANGES)
-            .cloned()
-            .collect(),
+        changes: each.flat_map(|it| &it.changes).take(MAX_CHANGES).cloned().collect(),
     }
 }
 
 impl fmt::Display for UnavailablePartitions {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let SomeQueues {
-            queues,
-            queue_names,
-        } = &self.queues;
+        let SomeQueues { queues, queue_names } = &self.queues;
         let (down, all) = (self.groups.len(), self.partitions);
         let names = first_names(queue_names, *queues as u64);
         if down == all && self.is_certain {
-            return write!(
-                f,
-                "Unavailable spread queues: {names}. None of their partitions is available."
-            );
+            return write!(f, "Unavailable spread queues: {names}. None of their partitions is available.");
         }
         match (queues, queue_names.is_empty()) {
             (1, true) => f.write_str("A spread queue")?,
@@ -150,10 +132,7 @@ impl PendingChanges {
         }
         let mut all: Vec<String> = self.changes.iter().map(ToString::to_string).collect();
         if self.count > all.len() {
-            all.push(format!(
-                "Further changes that have not reached all groups: {}.",
-                self.count - all.len()
-            ));
+            all.push(format!("Further changes that have not reached all groups: {}.", self.count - all.len()));
         }
         all.push(
             "Until a change arrives, these groups work as before. It arrives as soon as both groups serve, and their \

@@ -6,9 +6,8 @@ use std::collections::BTreeSet;
 
 use super::*;
 use crate::responses::{
-    ChangeKind, Contents, GroupMembers, PendingChange, PendingChanges, QueueGroup,
-    QueueGroupStatus, Replica, ReplicaCopy, SomeQueues, SpreadQueues, Status, StatusMember,
-    WantedRole,
+    ChangeKind, Contents, GroupMembers, PendingChange, PendingChanges, QueueGroup, QueueGroupStatus, Replica,
+    ReplicaCopy, SomeQueues, SpreadQueues, Status, StatusMember, WantedRole,
 };
 
 const SIX_NODES: [&[u64]; 3] = [&[1, 2, 3], &[1, 2, 3], &[4, 5, 6]];
@@ -19,11 +18,7 @@ fn cluster(groups: &[&[u64]], zones: u64) -> Vec<Status> {
     let members = all.iter().map(|id| StatusMember {
         id: *id,
         zone: format!("z{}", (id - 1) % zones + 1),
-        wanted: Some(if groups[0].contains(id) {
-            WantedRole::Voter
-        } else {
-            WantedRole::Learner
-        }),
+        wanted: Some(if groups[0].contains(id) { WantedRole::Voter } else { WantedRole::Learner }),
         ..StatusMember::default()
     });
     let numbered = || (0..).zip(groups);
@@ -35,20 +30,12 @@ fn cluster(groups: &[&[u64]], zones: u64) -> Vec<Status> {
             term: 1,
             last_log: (1, 100),
             may_lead: voters.contains(id),
-            members: GroupMembers {
-                voters: vec![voters.iter().copied().collect()],
-                learners: BTreeSet::new(),
-            },
+            members: GroupMembers { voters: vec![voters.iter().copied().collect()], learners: BTreeSet::new() },
             leader: Some(voters[0]),
             ..Replica::default()
         });
         let queue_groups = numbered().skip(1).map(|(group, voters)| QueueGroupStatus {
-            report: QueueGroup {
-                group,
-                wanted: voters.to_vec(),
-                committed_index: 100,
-                ..QueueGroup::default()
-            },
+            report: QueueGroup { group, wanted: voters.to_vec(), committed_index: 100, ..QueueGroup::default() },
             applied_index: None,
         });
         Status {
@@ -66,8 +53,7 @@ fn cluster(groups: &[&[u64]], zones: u64) -> Vec<Status> {
 fn replicas(statuses: &mut [Status], group: u32) -> impl Iterator<Item = (u64, &mut Replica)> {
     statuses.iter_mut().flat_map(move |status| {
         let (id, all) = (status.id, status.replicas.iter_mut().flatten());
-        all.filter(move |it| it.group == group)
-            .map(move |it| (id, it))
+        all.filter(move |it| it.group == group).map(move |it| (id, it))
     })
 }
 
@@ -78,10 +64,7 @@ fn after(silent: &[u64], emptied: &[u64], leaderless: &[u32]) -> Vec<Status> {
     for group in 0..3 {
         for (node, replica) in replicas(&mut statuses, group) {
             if emptied.contains(&node) {
-                *replica = Replica {
-                    group,
-                    ..Replica::default()
-                };
+                *replica = Replica { group, ..Replica::default() };
             } else if leaderless.contains(&group) {
                 replica.leader = None;
             }
@@ -91,19 +74,11 @@ fn after(silent: &[u64], emptied: &[u64], leaderless: &[u32]) -> Vec<Status> {
 }
 
 fn states(statuses: &[Status]) -> Vec<&'static str> {
-    diagnose(statuses)
-        .groups
-        .iter()
-        .map(|it| it.state.as_str())
-        .collect()
+    diagnose(statuses).groups.iter().map(|it| it.state.as_str()).collect()
 }
 
 fn steps(statuses: &[Status]) -> Vec<String> {
-    diagnose(statuses)
-        .next_steps
-        .iter()
-        .map(ToString::to_string)
-        .collect()
+    diagnose(statuses).next_steps.iter().map(ToString::to_string).collect()
 }
 
 fn request(destroyed: &[u64], abandon_groups: &[u32]) -> RecoveryRequest {
@@ -133,25 +108,19 @@ fn silent_minority_is_replaced_and_gets_a_new_node_first_if_its_zone_has_no_othe
         ]
     );
     let zone = steps(&after(&[2, 5], &[], &[]));
-    assert!(
-        zone[0].contains("`zonemq member add --zone z2`"),
-        "{zone:?}"
-    );
+    assert!(zone[0].contains("`zonemq member add --zone z2`"), "{zone:?}");
 }
 
 #[test]
 fn silent_majority_is_recovered_only_if_the_operator_declares_it_destroyed() {
     let statuses = after(&[5, 6], &[], &[2]);
-    assert_eq!(
-        states(&statuses),
-        ["available", "available", "without_majority"]
-    );
-    let [step] = &steps(&statuses)[..] else {
-        panic!("one step")
-    };
+    assert_eq!(states(&statuses), ["available", "available", "without_majority"]);
+    let [step] = &steps(&statuses)[..] else { panic!("one step") };
     assert!(
-        step.contains("its old id and no --bootstrap, and run `zonemq recover`. Only if they never return, run \
-                       `zonemq recover --destroyed n5,n6` instead"),
+        step.contains(
+            "its old id and no --bootstrap, and run `zonemq recover`. Only if they never return, run \
+                       `zonemq recover --destroyed n5,n6` instead"
+        ),
         "{step}"
     );
     let plan = |destroyed: &[u64]| plan_recovery(&statuses, &request(destroyed, &[]));
@@ -169,17 +138,10 @@ fn summary_tells_groups_that_are_unavailable_from_those_that_may_be() {
         (&[2], &[], "Available, but degraded"),
         (&[5, 6], &[2], "1 of 2 queue groups is unavailable"),
         (&[4], &[], "1 of 2 queue groups may be unavailable"),
-        (
-            &[2, 3, 4],
-            &[0, 1],
-            "1 of 2 queue groups is unavailable, and 1 may be",
-        ),
+        (&[2, 3, 4], &[0, 1], "1 of 2 queue groups is unavailable, and 1 may be"),
         (&[], &[0], "The cluster's own group is unavailable"),
     ] {
-        assert_eq!(
-            diagnose(&after(silent, &[], leaderless)).describe().summary,
-            summary
-        );
+        assert_eq!(diagnose(&after(silent, &[], leaderless)).describe().summary, summary);
     }
 }
 
@@ -200,22 +162,14 @@ fn voters_with_empty_disks_are_no_majority() {
         diagnosis.groups[2].to_string(),
         "queue group 2 is without a majority: its voters are n4, n5, n6, and n5, n6 lack data"
     );
-    assert_eq!(
-        steps(&statuses),
-        ["To continue with the data that is left, run `zonemq recover`."]
-    );
+    assert_eq!(steps(&statuses), ["To continue with the data that is left, run `zonemq recover`."]);
 }
 
 #[test]
 fn group_that_can_elect_a_leader_is_never_recovered() {
     let statuses = after(&[4], &[], &[2]);
     assert_eq!(diagnose(&statuses).next_steps, [NextStep::Wait]);
-    assert_eq!(
-        plan_recovery(&statuses, &request(&[4], &[]))
-            .unwrap()
-            .continued,
-        []
-    );
+    assert_eq!(plan_recovery(&statuses, &request(&[4], &[])).unwrap().continued, []);
 }
 
 #[test]
@@ -231,10 +185,7 @@ fn single_copy_is_degraded_only_if_the_cluster_had_three() {
     assert_eq!(states(&statuses), ["available"; 2]);
     statuses[0].was_replicated = true;
     let diagnosis = diagnose(&statuses);
-    assert_eq!(
-        diagnosis.groups[1].to_string(),
-        "queue group 1 is degraded: it has 1 of 3 copies"
-    );
+    assert_eq!(diagnosis.groups[1].to_string(), "queue group 1 is degraded: it has 1 of 3 copies");
     assert_eq!(diagnosis.next_steps, [NextStep::AddNodes { count: 2 }]);
 }
 
@@ -260,13 +211,9 @@ fn recovered_cluster_needs_a_node_for_each_missing_zone() {
 fn original_is_not_blamed_for_a_restored_node_at_one_of_its_addresses() {
     let mut statuses = cluster(&[&[1, 2, 3]], 3);
     for status in &mut statuses {
-        (status.is_restored, status.cluster_fingerprint) =
-            (status.id == 1, Some(u32::from(status.id == 1)));
+        (status.is_restored, status.cluster_fingerprint) = (status.id == 1, Some(u32::from(status.id == 1)));
     }
-    let step = NextStep::Separate {
-        restored: [1].into(),
-        original: [2, 3].into(),
-    };
+    let step = NextStep::Separate { restored: [1].into(), original: [2, 3].into() };
     assert_eq!(diagnose(&statuses).next_steps, [step]);
 }
 
@@ -285,18 +232,10 @@ fn group_is_lost_only_if_all_nodes_respond_without_its_data() {
 fn no_node_is_removed_while_its_backup_may_be_the_last_copy_of_a_group() {
     let statuses = after(&[4, 5, 6], &[], &[]);
     let kept = plan_recovery(&statuses, &request(&[4, 5, 6], &[])).unwrap();
-    assert_eq!(
-        (kept.removed.len(), kept.without_data),
-        (0, BTreeSet::from([2]))
-    );
+    assert_eq!((kept.removed.len(), kept.without_data), (0, BTreeSet::from([2])));
     let abandoned = plan_recovery(&statuses, &request(&[4, 5, 6], &[1, 2])).unwrap();
-    let [only] = &abandoned.continued[..] else {
-        panic!("group 1 has data")
-    };
-    assert_eq!(
-        (only.group, only.how.is_empty, only.how.index),
-        (2, true, 100)
-    );
+    let [only] = &abandoned.continued[..] else { panic!("group 1 has data") };
+    assert_eq!((only.group, only.how.is_empty, only.how.index), (2, true, 100));
     assert_eq!(abandoned.removed.len(), 3);
 }
 
@@ -307,26 +246,16 @@ fn recovery_continues_from_the_latest_log_even_if_its_node_has_no_vote() {
         replica.last_log = [(1, 120), (2, 110), (2, 105)][usize::try_from(node).unwrap() - 4];
     }
     let plan = plan_recovery(&statuses, &request(&[1, 2, 3], &[])).unwrap();
-    assert_eq!(
-        (plan.continued[0].node, plan.continued[0].how.index),
-        (5, 120)
-    );
+    assert_eq!((plan.continued[0].node, plan.continued[0].how.index), (5, 120));
     assert_eq!(plan.continued[0].how.learners, BTreeSet::from([4, 6]));
 }
 
 #[test]
 fn backup_never_costs_a_group_its_majority() {
-    let backup = |statuses: &[Status]| {
-        diagnose(statuses)
-            .backup
-            .map(|it| (Vec::from_iter(it.nodes), it.at_once))
-    };
+    let backup = |statuses: &[Status]| diagnose(statuses).backup.map(|it| (Vec::from_iter(it.nodes), it.at_once));
     assert_eq!(backup(&after(&[], &[], &[])), Some((vec![1, 4], true)));
     assert_eq!(backup(&after(&[5], &[], &[])), None);
-    let four_zones = cluster(
-        &[&[1, 2, 3], &[1, 2, 3], &[2, 3, 4], &[3, 4, 1], &[4, 1, 2]],
-        4,
-    );
+    let four_zones = cluster(&[&[1, 2, 3], &[1, 2, 3], &[2, 3, 4], &[3, 4, 1], &[4, 1, 2]], 4);
     assert_eq!(backup(&four_zones), Some((vec![1, 2], false)));
 }
 
@@ -348,12 +277,7 @@ fn voters_that_have_created_a_second_cluster_do_not_hide_the_first() {
     }
     let diagnosis = diagnose(&statuses);
     assert_eq!(diagnosis.groups[0].state, GroupState::WithoutMajority);
-    assert_eq!(
-        diagnosis.next_steps,
-        [NextStep::Stop {
-            nodes: [1, 2, 3].into()
-        }]
-    );
+    assert_eq!(diagnosis.next_steps, [NextStep::Stop { nodes: [1, 2, 3].into() }]);
 }
 
 fn set_spread_queues(statuses: &mut [Status], names: &[&str], in_own_group: &[&str]) {
@@ -362,10 +286,7 @@ fn set_spread_queues(statuses: &mut [Status], names: &[&str], in_own_group: &[&s
         status.spread = Some(SpreadQueues {
             queues: names.len(),
             queue_names: owned(names),
-            in_own_group: Some(SomeQueues {
-                queues: in_own_group.len(),
-                queue_names: owned(in_own_group),
-            }),
+            in_own_group: Some(SomeQueues { queues: in_own_group.len(), queue_names: owned(in_own_group) }),
             ..SpreadQueues::default()
         });
     }
@@ -388,19 +309,9 @@ fn spread_queue_is_named_once_and_not_for_each_unavailable_group() {
             });
         }
     }
-    let Description {
-        outages,
-        spread_queues,
-        ..
-    } = diagnose(&statuses).describe();
-    assert_eq!(
-        spread_queues,
-        ["Spread queue clicks: 3 of 6 partitions are unavailable."]
-    );
-    assert!(
-        outages[0].contains("Unavailable queues: jobs-2. "),
-        "{outages:?}"
-    );
+    let Description { outages, spread_queues, .. } = diagnose(&statuses).describe();
+    assert_eq!(spread_queues, ["Spread queue clicks: 3 of 6 partitions are unavailable."]);
+    assert!(outages[0].contains("Unavailable queues: jobs-2. "), "{outages:?}");
     assert!(!outages.concat().contains("clicks"), "{outages:?}");
 }
 
@@ -410,35 +321,22 @@ fn spread_queue_with_its_home_in_the_own_group_of_the_cluster_has_one_more_parti
     set_spread_queues(&mut statuses, &["new", "old"], &["old"]);
     assert_eq!(
         diagnose(&statuses).describe().spread_queues,
-        [
-            "Spread queue new: 1 of 2 partitions is unavailable.",
-            "Spread queue old: 1 of 3 partitions is unavailable."
-        ]
+        ["Spread queue new: 1 of 2 partitions is unavailable.", "Spread queue old: 1 of 3 partitions is unavailable."]
     );
 }
 
 #[test]
 fn change_that_has_not_reached_a_group_is_shown_once_although_all_groups_serve() {
     let mut statuses = after(&[], &[], &[]);
-    let change = PendingChange {
-        queue: Some("orders".to_owned()),
-        kind: ChangeKind::Deletion,
-        home: 1,
-        groups: [2].into(),
-    };
+    let change =
+        PendingChange { queue: Some("orders".to_owned()), kind: ChangeKind::Deletion, home: 1, groups: [2].into() };
     for (_, replica) in replicas(&mut statuses, 1) {
-        replica.pending_changes = PendingChanges {
-            count: 1,
-            changes: vec![change.clone()],
-        };
+        replica.pending_changes = PendingChanges { count: 1, changes: vec![change.clone()] };
     }
     let diagnosis = diagnose(&statuses);
     assert_eq!(diagnosis.pending_changes.changes, [change]);
     let description = diagnosis.describe();
-    assert_eq!(
-        description.summary,
-        "Available, but a change has not reached all queue groups"
-    );
+    assert_eq!(description.summary, "Available, but a change has not reached all queue groups");
     assert_eq!(
         description.spread_queues[0],
         "The deletion of orders is stored in group 1, but has not reached queue group 2."

@@ -49,10 +49,7 @@ pub enum ProcessState {
 
 impl ClusterView {
     /// A healthy cluster: node 1 in the first zone, node 2 in the second, and so on.
-    pub fn of_zones<'z>(
-        zones: impl IntoIterator<Item = &'z str>,
-        leader: Option<u64>,
-    ) -> ClusterView {
+    pub fn of_zones<'z>(zones: impl IntoIterator<Item = &'z str>, leader: Option<u64>) -> ClusterView {
         let nodes = (1..).zip(zones).map(|(id, zone)| ClusterViewNode {
             id,
             zone: zone.to_owned(),
@@ -60,11 +57,7 @@ impl ClusterView {
             votes: true,
             has_old_log: false,
         });
-        ClusterView {
-            nodes: nodes.collect(),
-            leader,
-            effects: Vec::new(),
-        }
+        ClusterView { nodes: nodes.collect(), leader, effects: Vec::new() }
     }
 
     /// The ids of all nodes.
@@ -137,9 +130,7 @@ impl ClusterView {
         if !self.runs(id) {
             return 0;
         }
-        self.voters()
-            .filter(|other| self.connected(id, *other))
-            .count()
+        self.voters().filter(|other| self.connected(id, *other)).count()
     }
 
     /// Whether the node is a voter that reaches a majority.
@@ -150,8 +141,7 @@ impl ClusterView {
     /// Whether the node can also win an election: its log is up to date, or the current leader can still bring it there.
     pub fn can_be_elected(&self, id: u64) -> bool {
         let is_old = self.node(id).is_some_and(|node| node.has_old_log);
-        self.can_lead(id)
-            && (!is_old || self.leader.is_some_and(|leader| self.connected(id, leader)))
+        self.can_lead(id) && (!is_old || self.leader.is_some_and(|leader| self.connected(id, leader)))
     }
 
     /// Marks the nodes that lack committed entries. `logs` has the id, the last index and the commit index of each node
@@ -171,9 +161,7 @@ impl ClusterView {
     pub fn takes_clients(&self, id: u64) -> bool {
         self.runs(id)
             && self.effects.iter().all(|effect| match effect {
-                Effect::Clients { node, rule } if *node == id => {
-                    rule.requests.is_open() && rule.answers.is_open()
-                }
+                Effect::Clients { node, rule } if *node == id => rule.requests.is_open() && rule.answers.is_open(),
                 _ => true,
             })
     }
@@ -198,9 +186,7 @@ impl ClusterView {
 
     /// Whether a node's disk is full.
     pub fn is_full(&self, id: u64) -> bool {
-        self.effects.iter().any(
-            |effect| matches!(effect, Effect::Disk { node, rule } if *node == id && rule.is_full),
-        )
+        self.effects.iter().any(|effect| matches!(effect, Effect::Disk { node, rule } if *node == id && rule.is_full))
     }
 }
 

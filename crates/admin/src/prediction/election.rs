@@ -38,9 +38,7 @@ fn is_noticed_at_once(after: &ClusterView, candidates: &[u64]) -> bool {
     };
     let links = after.links();
     let is_near = |candidate: &u64| links.link(leader.id, *candidate) == LinkRule::default();
-    leader.state == ProcessState::Down
-        && candidates.iter().all(is_near)
-        && vote_millis(after, candidates) == 0
+    leader.state == ProcessState::Down && candidates.iter().all(is_near) && vote_millis(after, candidates) == 0
 }
 
 /// Whether a leader still sends heartbeats, so that followers do not notice its failure.

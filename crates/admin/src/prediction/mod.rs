@@ -12,8 +12,6 @@ mod regional;
 
 pub use cluster_view::{ClusterView, ClusterViewNode, ProcessState};
 pub use node_names::names;
-pub use predict::{
-    ELECTION_TIMEOUT_MILLIS, Leadership, MAX_ROUND_TRIP_MILLIS, Prediction, ZoneOutlook, predict,
-};
+pub use predict::{ELECTION_TIMEOUT_MILLIS, Leadership, MAX_ROUND_TRIP_MILLIS, Prediction, ZoneOutlook, predict};
 pub use queue_groups::{GroupView, describe_groups};
 pub use regional::describe_regional;

@@ -85,9 +85,7 @@ pub fn predict(
 ) -> Prediction {
     let leadership = leadership(after, restarted);
     let reach = |ids: &mut dyn Iterator<Item = u64>| ids.map(|id| after.reach(id)).max();
-    let connected = reach(&mut leadership.leaders().iter().copied())
-        .or_else(|| reach(&mut after.ids()))
-        .unwrap_or(0);
+    let connected = reach(&mut leadership.leaders().iter().copied()).or_else(|| reach(&mut after.ids())).unwrap_or(0);
     let mut prediction = Prediction {
         voters: after.voters().count(),
         majority: after.majority(),
@@ -104,20 +102,10 @@ pub fn predict(
         Some(lasts) => format!("wait until that ends, in {} s", lasts.as_secs_f64()),
         None => format!("wait, and fail after {} s", request_timeout.as_secs_f64()),
     };
-    let mut says = vec![describe_leadership(
-        &prediction,
-        service,
-        after,
-        restarted,
-        &without_leader,
-    )];
+    let mut says = vec![describe_leadership(&prediction, service, after, restarted, &without_leader)];
     says.extend(describe_delay(&delay));
     if !delay.ends_leases() && lasts.is_none_or(|lasts| lasts > SLOW_LEADER_STAYS) {
-        says.extend(describe_slow_leader(
-            prediction.leadership.leaders(),
-            &delay,
-            after,
-        ));
+        says.extend(describe_slow_leader(prediction.leadership.leaders(), &delay, after));
     }
     says.extend(describe_throttled_disks(after));
     says.extend(describe_full_disks(after));
@@ -131,8 +119,7 @@ pub fn predict(
 pub(super) fn leadership(after: &ClusterView, restarted: &[u64]) -> Leadership {
     let candidates: Vec<u64> = after.ids().filter(|id| after.can_be_elected(*id)).collect();
     // A leader with a full disk hands over if other nodes can accept sends.
-    let hands_over =
-        |id: u64| restarted.contains(&id) || (after.is_full(id) && accepts_sends(after));
+    let hands_over = |id: u64| restarted.contains(&id) || (after.is_full(id) && accepts_sends(after));
     match after.leader {
         Some(leader) if candidates.contains(&leader) && !hands_over(leader) => {
             if hear_in_time(after, leader) < after.majority() {
@@ -143,16 +130,8 @@ pub(super) fn leadership(after: &ClusterView, restarted: &[u64]) -> Leadership {
         }
         _ if candidates.is_empty() => Leadership::Nobody,
         _ => {
-            let others: Vec<u64> = candidates
-                .iter()
-                .copied()
-                .filter(|id| !hands_over(*id))
-                .collect();
-            let candidates = if others.is_empty() {
-                candidates
-            } else {
-                others
-            };
+            let others: Vec<u64> = candidates.iter().copied().filter(|id| !hands_over(*id)).collect();
+            let candidates = if others.is_empty() { candidates } else { others };
             Leadership::Changes { candidates }
         }
     }
@@ -213,11 +192,7 @@ fn zones(after: &ClusterView, leaders: &[u64]) -> Vec<ZoneOutlook> {
         // A third node can pass requests on.
         let reached = leaders
             .iter()
-            .filter(|leader| {
-                after
-                    .ids()
-                    .any(|via| after.connected(node.id, via) && after.connected(via, **leader))
-            })
+            .filter(|leader| after.ids().any(|via| after.connected(node.id, via) && after.connected(via, **leader)))
             .count();
         if reached == leaders.len() {
             outlook.served_by.push(node.id);
@@ -235,19 +210,10 @@ fn describe_leadership(
     restarted: &[u64],
     without_leader: &str,
 ) -> String {
-    let Prediction {
-        voters,
-        majority,
-        connected,
-        ..
-    } = prediction;
+    let Prediction { voters, majority, connected, .. } = prediction;
     let stay = format!("{connected} of {voters} {VOTERS} stay connected");
     let writes = service.in_words();
-    let margin = if connected == majority {
-        ". One more failure would stop writes"
-    } else {
-        ""
-    };
+    let margin = if connected == majority { ". One more failure would stop writes" } else { "" };
     match &prediction.leadership {
         Leadership::Stays { leader } => {
             format!("{stay}: n{leader} keeps leading, and {writes}{margin}.")
@@ -291,11 +257,7 @@ fn hear_in_time(after: &ClusterView, leader: u64) -> usize {
     let links = after.links();
     let hears = |id: &u64| {
         let rule = links.link(leader, *id);
-        let retransmission = if rule.loss < HIGH_LOSS_RATE {
-            0
-        } else {
-            ELECTION_TIMEOUT_MILLIS
-        };
+        let retransmission = if rule.loss < HIGH_LOSS_RATE { 0 } else { ELECTION_TIMEOUT_MILLIS };
         let late = rule.latency_millis + rule.jitter_millis + retransmission;
         after.connected(leader, *id) && late < ELECTION_TIMEOUT_MILLIS
     };
@@ -322,10 +284,7 @@ impl DelayMillis {
         };
         let mut worst = DelayMillis::default();
         for &leader in leaders {
-            let voters: Vec<u64> = after
-                .voters()
-                .filter(|id| after.connected(leader, *id))
-                .collect();
+            let voters: Vec<u64> = after.voters().filter(|id| after.connected(leader, *id)).collect();
             let trip = |id: &u64| way(leader, *id) + way(*id, leader);
             let mut trips: Vec<u64> = voters.iter().map(trip).collect();
             let durable = voters.iter().map(|id| trip(id) + after.fsync_millis(*id));
@@ -370,17 +329,11 @@ fn describe_delay(delay: &DelayMillis) -> Option<String> {
         0 => String::new(),
         round_trip => format!(", and a read about {round_trip} ms"),
     };
-    Some(format!(
-        "A write waits for its majority about {write} ms longer{read}.{lease}"
-    ))
+    Some(format!("A write waits for its majority about {write} ms longer{read}.{lease}"))
 }
 
 /// Says that the leader is likely to hand over, if the faults make another voter much faster.
-fn describe_slow_leader(
-    leaders: &[u64],
-    delay: &DelayMillis,
-    after: &ClusterView,
-) -> Option<String> {
+fn describe_slow_leader(leaders: &[u64], delay: &DelayMillis, after: &ClusterView) -> Option<String> {
     let [leader] = *leaders else {
         return None;
     };
@@ -389,9 +342,10 @@ fn describe_slow_leader(
         reached.count() >= after.majority()
             && 2 * DelayMillis::of(&[id], after).write + SLOW_LEADER_MARGIN_MILLIS <= delay.write
     };
-    after.voters().any(is_much_faster).then(|| {
-        format!("After about 15 s, n{leader} hands over to a faster node, unless --leave-slow-zones is off.")
-    })
+    after
+        .voters()
+        .any(is_much_faster)
+        .then(|| format!("After about 15 s, n{leader} hands over to a faster node, unless --leave-slow-zones is off."))
 }
 
 fn describe_service(prediction: &Prediction, after: &ClusterView) -> Vec<String> {
@@ -399,11 +353,7 @@ fn describe_service(prediction: &Prediction, after: &ClusterView) -> Vec<String>
     if leaders.is_empty() {
         return Vec::new();
     }
-    let elsewhere: Vec<u64> = prediction
-        .zones
-        .iter()
-        .flat_map(|zone| zone.served_by.iter().copied())
-        .collect();
+    let elsewhere: Vec<u64> = prediction.zones.iter().flat_map(|zone| zone.served_by.iter().copied()).collect();
     let mut served = Vec::new();
     let mut says = Vec::new();
     for zone in &prediction.zones {
@@ -418,15 +368,9 @@ fn describe_service(prediction: &Prediction, after: &ClusterView) -> Vec<String>
         } else {
             let nodes = after.nodes.iter().filter(|node| node.zone == *name);
             let why: Vec<String> = nodes.map(|node| why_not(after, node.id)).collect();
-            let advice = if elsewhere.is_empty() {
-                String::new()
-            } else {
-                format!("; {} would serve them", either(&elsewhere))
-            };
-            says.push(format!(
-                "Clients of zone {name} are not served there, because {}{advice}.",
-                why.join(" and ")
-            ));
+            let advice =
+                if elsewhere.is_empty() { String::new() } else { format!("; {} would serve them", either(&elsewhere)) };
+            says.push(format!("Clients of zone {name} are not served there, because {}{advice}.", why.join(" and ")));
         }
     }
     if !served.is_empty() {
@@ -438,13 +382,7 @@ fn describe_service(prediction: &Prediction, after: &ClusterView) -> Vec<String>
             (false, 1) => format!("zone {}", zones[0]),
             (false, _) => format!("zones {}", zones.join(", ")),
         };
-        says.insert(
-            0,
-            format!(
-                "Clients of {whose} are served through {}.",
-                through.join(", ")
-            ),
-        );
+        says.insert(0, format!("Clients of {whose} are served through {}.", through.join(", ")));
     }
     says
 }

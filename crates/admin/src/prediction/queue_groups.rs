@@ -32,20 +32,12 @@ impl GroupView {
 
 /// Sentences for the end of a [prediction](super::predict()) about the group `about`: which group that is, and what
 /// happens to the others. There are none in a cluster without queue groups.
-pub fn describe_groups(
-    after: &ClusterView,
-    restarted: &[u64],
-    groups: &[GroupView],
-    about: u32,
-) -> Vec<String> {
+pub fn describe_groups(after: &ClusterView, restarted: &[u64], groups: &[GroupView], about: u32) -> Vec<String> {
     if groups.is_empty() {
         return Vec::new();
     }
     let mut says = vec![match groups.iter().find(|it| it.group == about) {
-        Some(it) => format!(
-            "This is about queue group {about}, whose voters are {}.",
-            names(&it.voters)
-        ),
+        Some(it) => format!("This is about queue group {about}, whose voters are {}.", names(&it.voters)),
         None => "This is about the cluster's own group, not its queue groups.".to_owned(),
     }];
     let (mut electing, mut unavailable) = (Vec::new(), Vec::new());
@@ -56,18 +48,10 @@ pub fn describe_groups(
             Leadership::Stays { .. } | Leadership::MayChange { .. } => {}
         }
     }
-    let others = if about == 0 {
-        "Queue groups"
-    } else {
-        "Other queue groups"
-    };
-    for (what, groups) in [
-        ("that get a new leader", electing),
-        (
-            "without a majority, whose queues are unavailable",
-            unavailable,
-        ),
-    ] {
+    let others = if about == 0 { "Queue groups" } else { "Other queue groups" };
+    for (what, groups) in
+        [("that get a new leader", electing), ("without a majority, whose queues are unavailable", unavailable)]
+    {
         if !groups.is_empty() {
             says.push(format!("{others} {what}: {}.", groups.join(", ")));
         }
@@ -94,18 +78,9 @@ mod tests {
     /// The sentences if these of six nodes are killed.
     fn without(killed: &[u64], about: u32) -> Vec<String> {
         let groups = [(1, [1, 2, 3]), (2, [4, 5, 6]), (3, [2, 4, 6])];
-        let groups = groups.map(|(group, voters)| GroupView {
-            group,
-            leader: Some(voters[0]),
-            voters: voters.into(),
-        });
+        let groups = groups.map(|(group, voters)| GroupView { group, leader: Some(voters[0]), voters: voters.into() });
         let before = ClusterView::of_zones(["a", "b", "c", "a", "b", "c"], Some(1));
-        describe_groups(
-            &before.with_state(killed, ProcessState::Down),
-            &[],
-            &groups,
-            about,
-        )
+        describe_groups(&before.with_state(killed, ProcessState::Down), &[], &groups, about)
     }
 
     #[test]

@@ -8,10 +8,7 @@ use super::predict::{Prediction, either};
 /// Where the router passes requests after a fault, in a sentence.
 pub fn describe_regional(prediction: &Prediction, after: &ClusterView) -> String {
     let zones = prediction.zones.iter();
-    let mut serving: Vec<u64> = zones
-        .flat_map(|zone| zone.served_by.iter().chain(&zone.perhaps_by))
-        .copied()
-        .collect();
+    let mut serving: Vec<u64> = zones.flat_map(|zone| zone.served_by.iter().chain(&zone.perhaps_by)).copied().collect();
     serving.sort_unstable();
     let leaders = prediction.leadership.leaders();
     let loses_responses = |id: u64| {
@@ -24,9 +21,7 @@ pub fn describe_regional(prediction: &Prediction, after: &ClusterView) -> String
     if let [leader] = *leaders
         && loses_responses(leader)
     {
-        return format!(
-            "The regional address goes on with n{leader}, so its clients get no responses."
-        );
+        return format!("The regional address goes on with n{leader}, so its clients get no responses.");
     }
     if !leaders.is_empty() && leaders.iter().all(|id| serving.contains(id)) {
         serving = leaders.to_vec();

@@ -12,14 +12,10 @@ use crate::{Call, Failure, Flow, Sample, decode};
 
 /// An operation with a valid input.
 fn valid() -> impl Strategy<Value = (&'static str, Value)> {
-    let metric = (
-        select(METRICS.map(|it| it.name).to_vec()),
-        "[a-c&=+ä ]{1,4}",
-    )
-        .prop_map(|(name, queue)| {
-            let dimensions = json!([{ "Name": "QueueName", "Value": queue }]);
-            json!({ "Namespace": "AWS/SQS", "MetricName": name, "Dimensions": dimensions })
-        });
+    let metric = (select(METRICS.map(|it| it.name).to_vec()), "[a-c&=+ä ]{1,4}").prop_map(|(name, queue)| {
+        let dimensions = json!([{ "Name": "QueueName", "Value": queue }]);
+        json!({ "Namespace": "AWS/SQS", "MetricName": name, "Dimensions": dimensions })
+    });
     let period = select(&[5, 30, 60, 3600][..]);
     let parts = (0..3, metric, period, select(&STATISTICS[..]), 0..60, 1..12);
     parts.prop_map(|(operation, mut metric, period, statistic, minute, count)| {
@@ -48,15 +44,8 @@ fn valid() -> impl Strategy<Value = (&'static str, Value)> {
 fn leaves(path: &str, value: &Value) -> Vec<(String, Value)> {
     let below = |name: String, inner| leaves(&format!("{path}/{name}"), inner);
     match value {
-        Value::Object(fields) => fields
-            .iter()
-            .flat_map(|(name, it)| below(name.clone(), it))
-            .collect(),
-        Value::Array(items) => items
-            .iter()
-            .enumerate()
-            .flat_map(|(at, it)| below(at.to_string(), it))
-            .collect(),
+        Value::Object(fields) => fields.iter().flat_map(|(name, it)| below(name.clone(), it)).collect(),
+        Value::Array(items) => items.iter().enumerate().flat_map(|(at, it)| below(at.to_string(), it)).collect(),
         leaf => vec![(path.to_owned(), leaf.clone())],
     }
 }
@@ -66,10 +55,7 @@ fn requests(operation: &str, input: &Value) -> [Request<Bytes>; 3] {
     let mut form = form_urlencoded::Serializer::new(String::new());
     form.append_pair("Action", operation);
     for (path, value) in leaves("", input) {
-        let part = |it: &str| {
-            it.parse()
-                .map_or(it.to_owned(), |at: usize| format!("member.{}", at + 1))
-        };
+        let part = |it: &str| it.parse().map_or(it.to_owned(), |at: usize| format!("member.{}", at + 1));
         let name: Vec<_> = path.split('/').skip(1).map(part).collect();
         let text = value.as_str().map_or(value.to_string(), str::to_owned);
         form.append_pair(&name.join("."), &text);
@@ -79,9 +65,7 @@ fn requests(operation: &str, input: &Value) -> [Request<Bytes>; 3] {
     let service = "GraniteServiceVersion20100801";
     [
         Request::post("/").body(form.finish().into()),
-        Request::post("/")
-            .header("x-amz-target", format!("{service}.{operation}"))
-            .body(input.to_string().into()),
+        Request::post("/").header("x-amz-target", format!("{service}.{operation}")).body(input.to_string().into()),
         Request::post(format!("/service/{service}/operation/{operation}")).body(cbor.into()),
     ]
     .map(|request| request.expect("a request"))
@@ -99,13 +83,7 @@ fn assert_answered(request: &Request<Bytes>) {
     let sample = |minute: u64| Sample {
         start: 60 * minute,
         depth: None,
-        flow: Some(Flow {
-            sent: minute,
-            received: 1,
-            deleted: 1,
-            duplicates: 0,
-            is_complete: true,
-        }),
+        flow: Some(Flow { sent: minute, received: 1, deleted: 1, duplicates: 0, is_complete: true }),
     };
     let wanted = call.wanted_samples().into_iter();
     let samples = wanted.map(|key| (key, [0, 1, 59].map(sample).to_vec()));

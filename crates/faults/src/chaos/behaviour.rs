@@ -54,15 +54,11 @@ impl Behaviour {
             }
             Behaviour::Duplicate => "A response from a standard queue has a message twice",
             Behaviour::FailedEntry => "The last entry of a SendMessageBatch fails once",
-            Behaviour::Redelivery => {
-                "A message in a standard queue returns once after it was deleted"
-            }
+            Behaviour::Redelivery => "A message in a standard queue returns once after it was deleted",
             Behaviour::Reorder => "Messages in a standard queue overtake each other",
             Behaviour::FailedPublish => "The last entry of a PublishBatch fails once",
             Behaviour::DuplicateWebhook => "An HTTP endpoint is called twice for each message",
-            Behaviour::EmptyPoll => {
-                "Every second short poll of a standard queue is empty, although messages wait"
-            }
+            Behaviour::EmptyPoll => "Every second short poll of a standard queue is empty, although messages wait",
         }
     }
 }

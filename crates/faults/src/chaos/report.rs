@@ -85,17 +85,12 @@ impl Report {
             own.repeated += counts.repeated;
             own.first = own.first.take().or(counts.first);
         }
-        other
-            .findings
-            .into_iter()
-            .for_each(|finding| self.add(finding));
+        other.findings.into_iter().for_each(|finding| self.add(finding));
     }
 
     /// Adds a finding, or counts it with one of the same kind.
     pub fn add(&mut self, finding: Finding) {
-        let is_alike = |known: &&mut Finding| {
-            (known.kind, known.is_proven) == (finding.kind, finding.is_proven)
-        };
+        let is_alike = |known: &&mut Finding| (known.kind, known.is_proven) == (finding.kind, finding.is_proven);
         match self.findings.iter_mut().find(is_alike) {
             Some(known) => known.count += finding.count,
             None => self.findings.push(finding),

@@ -8,20 +8,11 @@ fn mismatches_are_the_failed_keys_of_the_closest_combination() {
     let policy = FilterPolicy::parse(policy, Scope::MessageBody).expect("a policy");
     for (message, expected) in [
         (r#"{"store": "london", "order": {"kind": "gift"}}"#, &[][..]),
-        (
-            r#"{"store": "paris", "price": 1, "size": 2}"#,
-            &[("store", false)],
-        ),
-        (
-            r#"{"storey": 1, "order": {"kind": "sale"}}"#,
-            &[("store", true), ("order.kind", false)],
-        ),
+        (r#"{"store": "paris", "price": 1, "size": 2}"#, &[("store", false)]),
+        (r#"{"storey": 1, "order": {"kind": "sale"}}"#, &[("store", true), ("order.kind", false)]),
     ] {
         let found = policy.mismatches(&of_body(message).expect("an object"));
-        let found: Vec<_> = found
-            .iter()
-            .map(|it| (it.key.as_str(), it.is_missing))
-            .collect();
+        let found: Vec<_> = found.iter().map(|it| (it.key.as_str(), it.is_missing)).collect();
         assert_eq!(found, expected, "{message}");
     }
 }
@@ -29,20 +20,13 @@ fn mismatches_are_the_failed_keys_of_the_closest_combination() {
 #[test]
 fn type_is_wrong_only_if_no_rule_of_the_key_accepts_it() {
     for (rules, value, expected) in [
-        (
-            r#"{"numeric": [">", 1]}"#,
-            r#""7""#,
-            Some(("String", "Number")),
-        ),
+        (r#"{"numeric": [">", 1]}"#, r#""7""#, Some(("String", "Number"))),
         (r#""7""#, "[7]", Some(("Number", "String"))),
         ("true", r#""true""#, Some(("String", "Boolean"))),
         (r#"1, "a""#, r#""7""#, None),
         (r#"{"anything-but": 7}"#, "7", None),
     ] {
-        let policy = FilterPolicy::parse(
-            &format!(r#"{{"a": {{"b": [{rules}]}}}}"#),
-            Scope::MessageBody,
-        );
+        let policy = FilterPolicy::parse(&format!(r#"{{"a": {{"b": [{rules}]}}}}"#), Scope::MessageBody);
         let message = of_body(&format!(r#"{{"a": {{"b": {value}}}}}"#)).expect("an object");
         let found = policy.expect("a policy").mismatches(&message)[0].wrong_type;
         assert_eq!(found.map(|it| (it.found, it.needed)), expected, "{rules}");

@@ -37,11 +37,7 @@ impl Leaves {
                     self.walk(value, path, &elements);
                 }
             }
-            value => self.found.push(Leaf {
-                path: path.to_owned(),
-                value: value.clone(),
-                elements: elements.to_vec(),
-            }),
+            value => self.found.push(Leaf { path: path.to_owned(), value: value.clone(), elements: elements.to_vec() }),
         }
     }
 }
@@ -63,8 +59,7 @@ fn combinations(policy: &Map<String, Value>, path: &str) -> Vec<Vec<(String, Vec
         };
         let with = |one: &Vec<_>| {
             let ways = ways.iter();
-            ways.map(|way| [one.as_slice(), way].concat())
-                .collect::<Vec<_>>()
+            ways.map(|way| [one.as_slice(), way].concat()).collect::<Vec<_>>()
         };
         all = all.iter().flat_map(with).collect();
     }
@@ -96,15 +91,10 @@ fn can_be_met(keys: &[(String, Vec<Value>)], leaves: &[Leaf], taken: &[(usize, u
     let here = || leaves.iter().filter(|leaf| leaf.path == *path);
     let goes_with = |leaf: &Leaf| {
         let mut pairs = leaf.elements.iter();
-        pairs.all(|(list, at)| {
-            taken
-                .iter()
-                .all(|(other, taken)| other != list || taken == at)
-        })
+        pairs.all(|(list, at)| taken.iter().all(|(other, taken)| other != list || taken == at))
     };
     let is_absent = rules.contains(&json!({"exists": false})) && here().next().is_none();
-    let mut fitting =
-        here().filter(|leaf| rules.iter().any(|rule| holds(rule, &leaf.value)) && goes_with(leaf));
+    let mut fitting = here().filter(|leaf| rules.iter().any(|rule| holds(rule, &leaf.value)) && goes_with(leaf));
     (is_absent && can_be_met(others, leaves, taken))
         || fitting.any(|leaf| can_be_met(others, leaves, &[taken, &leaf.elements].concat()))
 }
@@ -122,14 +112,7 @@ fn name() -> impl Strategy<Value = String> {
 }
 
 fn scalar() -> impl Strategy<Value = Value> {
-    prop::sample::select(vec![
-        json!("x"),
-        json!("xy"),
-        json!(""),
-        json!(1),
-        json!(2),
-        Value::Null,
-    ])
+    prop::sample::select(vec![json!("x"), json!("xy"), json!(""), json!(1), json!(2), Value::Null])
 }
 
 fn rule() -> impl Strategy<Value = Value> {
@@ -154,8 +137,7 @@ fn policy() -> impl Strategy<Value = Value> {
             3 => (name(), inner),
             1 => (Just("$or".to_owned()), choice),
         ];
-        prop::collection::vec(member, 1..3)
-            .prop_map(|members| Value::Object(members.into_iter().collect()))
+        prop::collection::vec(member, 1..3).prop_map(|members| Value::Object(members.into_iter().collect()))
     })
 }
 
@@ -167,8 +149,7 @@ fn body() -> impl Strategy<Value = Value> {
                 .prop_map(|members| Value::Object(members.into_iter().collect())),
         ]
     });
-    prop::collection::btree_map(name(), value, 0..4)
-        .prop_map(|members| Value::Object(members.into_iter().collect()))
+    prop::collection::btree_map(name(), value, 0..4).prop_map(|members| Value::Object(members.into_iter().collect()))
 }
 
 proptest! {

@@ -11,13 +11,7 @@ use crate::verdict::Invariant;
 pub(super) fn check(messages: &Messages<'_>, report: &mut Report) {
     let mut first_of: BTreeMap<(&str, &str), &Call> = BTreeMap::new();
     for again in messages.history.calls() {
-        let Operation::Receive {
-            queue,
-            attempt: Some(id),
-            visibility_millis: None,
-            ..
-        } = &again.operation
-        else {
+        let Operation::Receive { queue, attempt: Some(id), visibility_millis: None, .. } = &again.operation else {
             continue;
         };
         let first = *first_of.entry((queue, id)).or_insert(again);
@@ -35,8 +29,7 @@ pub(super) fn check(messages: &Messages<'_>, report: &mut Report) {
             (deletes.chain(changes.flatten().copied())).all(|call| call.invoked_at > until)
         };
         // A partition without a majority is skipped.
-        let is_asked = !messages.history.may_have_partitions(queue)
-            || messages.history.reaches_all_groups(again);
+        let is_asked = !messages.history.may_have_partitions(queue) || messages.history.reaches_all_groups(again);
         if first.ended_at < again.invoked_at
             && !is_equal
             && longest + clock_error(visibility) < visibility.min(300_000_000)

@@ -40,12 +40,7 @@ pub(super) fn check(messages: &Messages<'_>, report: &mut Report) {
 }
 
 /// In a FIFO queue, a new delivery invalidates earlier receipt handles.
-fn check_old_handles(
-    messages: &Messages<'_>,
-    body: &str,
-    message: &Message<'_>,
-    report: &mut Report,
-) {
+fn check_old_handles(messages: &Messages<'_>, body: &str, message: &Message<'_>, report: &mut Report) {
     for pair in message.deliveries.windows(2) {
         let (old, new) = (&pair[0], &pair[1]);
         let is_fifo = messages.settings(old.queue).fifo && old.queue == new.queue;
@@ -94,8 +89,8 @@ fn check_counts(body: &str, message: &Message<'_>, report: &mut Report) {
     for pair in message.deliveries.windows(2) {
         let (first, second) = (&pair[0], &pair[1]);
         let is_after = first.call.ended_at < second.call.invoked_at;
-        let is_same = first.delivery.message_id == second.delivery.message_id
-            && !(first.is_attempt && second.is_attempt);
+        let is_same =
+            first.delivery.message_id == second.delivery.message_id && !(first.is_attempt && second.is_attempt);
         if is_after && is_same && second.delivery.receive_count <= first.delivery.receive_count {
             report.add(
                 Invariant::ReceiveCounts,
@@ -166,11 +161,7 @@ fn earlier_receives(message: &Message<'_>, delivered: &Delivered<'_>) -> u64 {
 }
 
 /// Sum of the maximum receive counts of the queues that a dead letter came from: each queue counts its own deliveries.
-fn receives_of_sources(
-    messages: &Messages<'_>,
-    message: &Message<'_>,
-    delivered: &Delivered<'_>,
-) -> u64 {
+fn receives_of_sources(messages: &Messages<'_>, message: &Message<'_>, delivered: &Delivered<'_>) -> u64 {
     let Some(source) = delivered.delivery.dead_letter_source.as_deref() else {
         return 0;
     };
@@ -178,8 +169,8 @@ fn receives_of_sources(
     // With earlier rules versions, a queue also counted deliveries of other queues.
     let mut sends = message.sends.iter();
     if sends.all(|send| messages.history.keeps(OWN_RECEIVES, send.call)) {
-        let earlier = lives(message, delivered)
-            .filter(|other| other.delivery.receive_count < delivered.delivery.receive_count);
+        let earlier =
+            lives(message, delivered).filter(|other| other.delivery.receive_count < delivered.delivery.receive_count);
         sources.extend(earlier.filter_map(|other| other.delivery.dead_letter_source.as_deref()));
     }
     let allowed = sources.iter().filter_map(|source| {
@@ -190,10 +181,7 @@ fn receives_of_sources(
 }
 
 /// The deliveries of a message with the id that it has in this queue.
-fn lives<'m, 'h>(
-    message: &'m Message<'h>,
-    delivered: &'m Delivered<'h>,
-) -> impl Iterator<Item = &'m Delivered<'h>> {
+fn lives<'m, 'h>(message: &'m Message<'h>, delivered: &'m Delivered<'h>) -> impl Iterator<Item = &'m Delivered<'h>> {
     let id = &delivered.delivery.message_id;
     let deliveries = message.deliveries.iter();
     deliveries.filter(move |other| other.delivery.message_id == *id)

@@ -30,10 +30,7 @@ fn check_answers(messages: &Messages<'_>, report: &mut Report) {
         }
         let group = send.message.group.as_deref();
         let group = group.filter(|_| settings.deduplicates_by_group);
-        by_key
-            .entry((send.queue, group, id))
-            .or_default()
-            .push(send);
+        by_key.entry((send.queue, group, id)).or_default().push(send);
     }
     for ((queue, _, id), mut sends) in by_key {
         sends.sort_by_key(|send| send.call.invoked_at);
@@ -70,9 +67,7 @@ fn check_retries(messages: &Messages<'_>, body: &str, message: &Message<'_>, rep
     let is_unknown = |send: &Send<'_>| send.message_id().is_none() && !send.is_refused;
     let is_the_same = |send: &Send<'_>| {
         let (one, other) = (send.message, first.message);
-        send.queue == first.queue
-            && one.group == other.group
-            && one.deduplication_id == other.deduplication_id
+        send.queue == first.queue && one.group == other.group && one.deduplication_id == other.deduplication_id
     };
     if !messages.settings(first.queue).fifo
         || first.message.deduplication_id.is_none()

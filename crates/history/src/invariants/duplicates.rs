@@ -12,11 +12,7 @@ use crate::messages::{Message, Messages, Send};
 pub(super) const WINDOW: u64 = 300_000_000;
 
 /// Whether `send` may be the duplicate of an earlier attempt, whose message was purged in the meantime.
-pub(super) fn may_repeat_purged_attempt(
-    messages: &Messages<'_>,
-    message: &Message<'_>,
-    send: &Send<'_>,
-) -> bool {
+pub(super) fn may_repeat_purged_attempt(messages: &Messages<'_>, message: &Message<'_>, send: &Send<'_>) -> bool {
     let reachable = messages.reachable_from(send.queue);
     message.sends.iter().any(|first| {
         // A delivery shows that the message has survived the purges before it.
@@ -28,8 +24,7 @@ pub(super) fn may_repeat_purged_attempt(
             let removes_only_the_message = if purge.queue == send.queue {
                 messages.is_published(first) && messages.is_published(send)
             } else {
-                reachable.iter().any(|it| it == purge.queue)
-                    && may_have_left(messages, message, first, purged_by)
+                reachable.iter().any(|it| it == purge.queue) && may_have_left(messages, message, first, purged_by)
             };
             let accepted_by = accepted_by.min(purged_by);
             let repeats = |attempt| may_repeat(messages, attempt, first, accepted_by);
@@ -46,22 +41,13 @@ pub(super) fn may_repeat_purged_attempt(
 }
 
 /// Whether `send` may be the duplicate of a message with another body, which is checked instead.
-pub(super) fn may_repeat_another_body(
-    messages: &Messages<'_>,
-    message: &Message<'_>,
-    send: &Send<'_>,
-) -> bool {
+pub(super) fn may_repeat_another_body(messages: &Messages<'_>, message: &Message<'_>, send: &Send<'_>) -> bool {
     let may_follow = |attempt: &Send<'_>, other: &Message<'_>, first: &Send<'_>| {
         // Only a delivery shows which came first. Without it, two lost messages would excuse each other.
         let may_be_overtaken = may_arrive_later(messages, attempt) && !other.deliveries.is_empty();
         first.message.body != send.message.body
             && (first.call.invoked_at <= send.call.ended_at || may_be_overtaken)
-            && may_repeat(
-                messages,
-                attempt,
-                first,
-                accepted_by(messages, other, first),
-            )
+            && may_repeat(messages, attempt, first, accepted_by(messages, other, first))
     };
     // The response to a direct send names a message of the queue, which must not vanish whichever body it has.
     let is_accounted_for = |other: &Message<'_>, first: &Send<'_>| {
@@ -72,8 +58,7 @@ pub(super) fn may_repeat_another_body(
     };
     // A message that was delivered is no duplicate, unless it was purged before its retry.
     let reachable = messages.reachable_from(send.queue);
-    let may_be_purged =
-        |since| (reachable.iter()).any(|it| messages.may_be_purged(it, since, u64::MAX));
+    let may_be_purged = |since| (reachable.iter()).any(|it| messages.may_be_purged(it, since, u64::MAX));
     (message.deliveries.iter()).all(|it| may_be_purged(it.call.invoked_at))
         && messages.sharing_id_with(send).any(|(other, first)| {
             attempts_at_queue(messages, message, send).any(|it| may_follow(it, other, first))
@@ -111,20 +96,13 @@ fn attempts_at_queue<'m, 'h>(
     send: &'m Send<'h>,
 ) -> impl Iterator<Item = &'m Send<'h>> {
     let publishes = message.sends.iter().filter(|it| {
-        messages.is_published(it)
-            && messages.is_published(send)
-            && may_repeat(messages, send, it, it.call.logged_by)
+        messages.is_published(it) && messages.is_published(send) && may_repeat(messages, send, it, it.call.logged_by)
     });
     publishes.chain([send])
 }
 
 /// Whether the topic or the queue may still remember the id of `first`, accepted by this time, when `send` repeats it.
-fn may_repeat(
-    messages: &Messages<'_>,
-    send: &Send<'_>,
-    first: &Send<'_>,
-    accepted_by: u64,
-) -> bool {
+fn may_repeat(messages: &Messages<'_>, send: &Send<'_>, first: &Send<'_>, accepted_by: u64) -> bool {
     let (id, sent_at) = (&send.message.deduplication_id, send.call.invoked_at);
     let is_same = first.queue == send.queue && first.message.deduplication_id == *id;
     if id.is_none() || !is_same || first.is_refused {
@@ -134,8 +112,8 @@ fn may_repeat(
     let advances = messages.advances.iter().filter(|(it, _)| is_between(it));
     let skipped: u64 = advances.map(|(_, millis)| millis * 1000).sum();
     let least_age = sent_at.saturating_sub(accepted_by) + skipped;
-    let has_expired = messages.history.clocks_are_right()
-        && least_age > WINDOW + clock_error(WINDOW) + FAILOVER_DRIFT_MICROS;
+    let has_expired =
+        messages.history.clocks_are_right() && least_age > WINDOW + clock_error(WINDOW) + FAILOVER_DRIFT_MICROS;
 
     let settings = messages.settings(send.queue);
     let by_topic = messages.is_published(first) && messages.is_published(send);
@@ -147,17 +125,10 @@ fn may_repeat(
 
 /// The latest time at which an attempt can have reached all that remember its id.
 fn accepted_by(messages: &Messages<'_>, message: &Message<'_>, attempt: &Send<'_>) -> u64 {
-    let latest = if may_arrive_later(messages, attempt) {
-        u64::MAX
-    } else {
-        attempt.call.logged_by
-    };
+    let latest = if may_arrive_later(messages, attempt) { u64::MAX } else { attempt.call.logged_by };
     // After a second attempt has begun, a delivery can stem from either.
     let is_only_attempt = |until: &u64| {
-        let begun = message
-            .sends
-            .iter()
-            .filter(|it| it.call.invoked_at <= *until);
+        let begun = message.sends.iter().filter(|it| it.call.invoked_at <= *until);
         attempt.call.invoked_at <= *until && begun.count() == 1
     };
     let deliveries = message.deliveries.iter().map(|it| it.call.ended_at);
@@ -166,18 +137,11 @@ fn accepted_by(messages: &Messages<'_>, message: &Message<'_>, attempt: &Send<'_
 
 /// Whether it is a publish that can be acknowledged on its way from another queue group to a FIFO queue.
 fn may_arrive_later(messages: &Messages<'_>, send: &Send<'_>) -> bool {
-    messages.is_published(send)
-        && messages.settings(send.queue).fifo
-        && messages.history.has_queue_groups()
+    messages.is_published(send) && messages.settings(send.queue).fifo && messages.history.has_queue_groups()
 }
 
 /// Whether the message of an attempt may have left its queue by this time, as a dead letter or by a move task.
-fn may_have_left(
-    messages: &Messages<'_>,
-    message: &Message<'_>,
-    attempt: &Send<'_>,
-    until: u64,
-) -> bool {
+fn may_have_left(messages: &Messages<'_>, message: &Message<'_>, attempt: &Send<'_>, until: u64) -> bool {
     let policy = messages.settings(attempt.queue).dead_letters;
     let max_receives = policy.map_or(u64::MAX, |it| it.max_receives);
     let last_deliveries = (message.deliveries.iter())

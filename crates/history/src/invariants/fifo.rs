@@ -62,10 +62,7 @@ pub(super) fn groups<'h>(messages: &Messages<'h>) -> BTreeMap<Group<'h>, Vec<Mem
             continue;
         };
         let reported = message.sends.iter().filter_map(|send| send.accepted);
-        let ids: BTreeSet<&str> = reported
-            .clone()
-            .map(|reported| reported.message_id.as_str())
-            .collect();
+        let ids: BTreeSet<&str> = reported.clone().map(|reported| reported.message_id.as_str()).collect();
         if ids.len() > 1 {
             // It was sent again after its deduplication id had expired: receivers cannot distinguish the two
             // messages.
@@ -81,11 +78,8 @@ pub(super) fn groups<'h>(messages: &Messages<'h>) -> BTreeMap<Group<'h>, Vec<Mem
         // A published message may arrive later, and an attempt with an unknown result may have made another copy.
         let is_this_copy = |send: &&Send<'_>| send.message_id().is_some();
         let acknowledged = message.acknowledged().filter(is_this_copy);
-        let known_at = acknowledged
-            .map(|send| send.call.ended_at)
-            .into_iter()
-            .chain(here.clone().map(|d| d.call.ended_at))
-            .min();
+        let known_at =
+            acknowledged.map(|send| send.call.ended_at).into_iter().chain(here.clone().map(|d| d.call.ended_at)).min();
         groups.entry((send.queue, group)).or_default().push(Member {
             body,
             number,
@@ -101,21 +95,10 @@ pub(super) fn groups<'h>(messages: &Messages<'h>) -> BTreeMap<Group<'h>, Vec<Mem
 
 /// The time from which a message may have left its queue: a delete, purge or move task was requested, or it may have been
 /// moved to the dead-letter queue.
-fn gone_at<'h>(
-    messages: &Messages<'h>,
-    queue: &str,
-    here: &(impl Iterator<Item = &'h Delivered<'h>> + Clone),
-) -> u64 {
-    let deletes = here.clone().flat_map(|d| {
-        messages
-            .deletes_of(d)
-            .iter()
-            .map(|delete| delete.call.invoked_at)
-    });
+fn gone_at<'h>(messages: &Messages<'h>, queue: &str, here: &(impl Iterator<Item = &'h Delivered<'h>> + Clone)) -> u64 {
+    let deletes = here.clone().flat_map(|d| messages.deletes_of(d).iter().map(|delete| delete.call.invoked_at));
     let purges = messages.purges.iter();
-    let purges = purges
-        .filter(|p| p.queue == queue)
-        .map(|p| p.call.invoked_at);
+    let purges = purges.filter(|p| p.queue == queue).map(|p| p.call.invoked_at);
     let settings = messages.settings(queue);
     let dies = settings.dead_letters.and_then(|dead_letters| {
         let mut counted = here.clone();
@@ -123,38 +106,19 @@ fn gone_at<'h>(
         let unseen = messages.lost_receives.iter();
         let unseen = unseen.filter(|receive| receive.queue == queue);
         let exhausted = exhausted.map(|d| d.call.invoked_at);
-        exhausted
-            .into_iter()
-            .chain(unseen.map(|receive| receive.call.invoked_at))
-            .min()
+        exhausted.into_iter().chain(unseen.map(|receive| receive.call.invoked_at)).min()
     });
     let expires = settings.retention_millis.map(|_| 0);
     let moves = messages.moves.iter().filter(|it| it.source == queue);
-    deletes
-        .chain(purges)
-        .chain(moves.map(|it| it.call.invoked_at))
-        .chain(dies)
-        .chain(expires)
-        .min()
-        .unwrap_or(u64::MAX)
+    deletes.chain(purges).chain(moves.map(|it| it.call.invoked_at)).chain(dies).chain(expires).min().unwrap_or(u64::MAX)
 }
 
-fn check_order<'h>(
-    messages: &Messages<'h>,
-    groups: &BTreeMap<Group<'h>, Vec<Member<'h>>>,
-    report: &mut Report,
-) {
+fn check_order<'h>(messages: &Messages<'h>, groups: &BTreeMap<Group<'h>, Vec<Member<'h>>>, report: &mut Report) {
     // For each message, the latest time until which an earlier message remains, and which message that is.
-    let stays: BTreeMap<&Group<'h>, Vec<Option<usize>>> = groups
-        .iter()
-        .map(|(group, members)| (group, latest_before(members)))
-        .collect();
+    let stays: BTreeMap<&Group<'h>, Vec<Option<usize>>> =
+        groups.iter().map(|(group, members)| (group, latest_before(members))).collect();
     for response in responses(messages, groups) {
-        let Response {
-            group,
-            call,
-            reported,
-        } = response;
+        let Response { group, call, reported } = response;
         let positions: Vec<usize> = reported.into_iter().map(|(_, index)| index).collect();
         let members = &groups[&group];
         let reported: BTreeSet<usize> = positions.iter().copied().collect();
@@ -179,23 +143,15 @@ fn check_order<'h>(
         let Some(&first) = reported.first() else {
             continue;
         };
-        let before_first =
-            stays[&group][first].filter(|index| members[*index].gone_at >= call.ended_at);
+        let before_first = stays[&group][first].filter(|index| members[*index].gone_at >= call.ended_at);
         // The message may not have been there, so the earlier ones must be checked.
-        let before_first = before_first.and_then(|_| {
-            (0..first)
-                .rev()
-                .find(|index| stays_through(&members[*index], call))
-        });
+        let before_first =
+            before_first.and_then(|_| (0..first).rev().find(|index| stays_through(&members[*index], call)));
         let last = reported.last().copied().unwrap_or(first);
-        let between = (first..last)
-            .find(|index| !reported.contains(index) && stays_through(&members[*index], call));
+        let between = (first..last).find(|index| !reported.contains(index) && stays_through(&members[*index], call));
         if let Some(index) = before_first.or(between) {
             let earlier = &members[index];
-            let later = reported
-                .range(index..)
-                .next()
-                .map_or("", |later| members[*later].body);
+            let later = reported.range(index..).next().map_or("", |later| members[*later].body);
             report.add(
                 Invariant::GroupOrder,
                 call.ended_at,
@@ -235,10 +191,7 @@ fn latest_before(members: &[Member<'_>]) -> Vec<Option<usize>> {
 }
 
 /// For each receive, the messages of each group.
-fn responses<'h>(
-    messages: &Messages<'h>,
-    groups: &BTreeMap<Group<'h>, Vec<Member<'h>>>,
-) -> Vec<Response<'h>> {
+fn responses<'h>(messages: &Messages<'h>, groups: &BTreeMap<Group<'h>, Vec<Member<'h>>>) -> Vec<Response<'h>> {
     let mut responses: BTreeMap<(Group<'h>, u64), Response<'h>> = BTreeMap::new();
     for (&group, members) in groups {
         for (index, member) in members.iter().enumerate() {
@@ -248,13 +201,11 @@ fn responses<'h>(
                     continue;
                 }
                 let call = delivered.call;
-                let response = responses
-                    .entry((group, call.number))
-                    .or_insert_with(|| Response {
-                        group,
-                        call,
-                        reported: Vec::new(),
-                    });
+                let response = responses.entry((group, call.number)).or_insert_with(|| Response {
+                    group,
+                    call,
+                    reported: Vec::new(),
+                });
                 response.reported.push((delivered.position, index));
             }
         }

@@ -23,25 +23,15 @@ fn check_receives(messages: &Messages<'_>, body: &str, message: &Message<'_>, re
     };
     for delivered in &message.deliveries {
         let (count, until) = (delivered.delivery.receive_count, delivered.call.ended_at);
-        let earlier = message
-            .deliveries
-            .iter()
-            .filter(|it| it.delivery.receive_count < count);
-        if count <= 1
-            || earlier
-                .clone()
-                .any(|it| it.delivery.receive_count == count - 1)
-        {
+        let earlier = message.deliveries.iter().filter(|it| it.delivery.receive_count < count);
+        if count <= 1 || earlier.clone().any(|it| it.delivery.receive_count == count - 1) {
             continue;
         }
-        let same = earlier
-            .filter(|it| it.delivery.message_id == delivered.delivery.message_id && !it.is_attempt);
+        let same = earlier.filter(|it| it.delivery.message_id == delivered.delivery.message_id && !it.is_attempt);
         let since = same.map(|it| it.call.invoked_at).fold(sent_at, u64::max);
         let queues = messages.reachable_from(send.queue);
         let is_explained = messages.lost_receives.iter().any(|lost| {
-            lost.call.invoked_at <= until
-                && lost.call.logged_by >= since
-                && queues.iter().any(|it| it == lost.queue)
+            lost.call.invoked_at <= until && lost.call.logged_by >= since && queues.iter().any(|it| it == lost.queue)
         });
         if !is_explained {
             let story = format!(
@@ -64,21 +54,13 @@ fn check_sends(messages: &Messages<'_>, report: &mut Report) {
         let is_direct = first.queue == send.queue
             && !messages.settings(send.queue).subscribed
             && !messages.may_be_moved_to(send.queue, u64::MAX);
-        is_direct.then_some((
-            (send.queue, &send.message.group, number),
-            (*body, message, first.call.ended_at),
-        ))
+        is_direct.then_some(((send.queue, &send.message.group, number), (*body, message, first.call.ended_at)))
     });
     let mut latest = BTreeMap::new();
     for ((queue, group, _), (body, message, at)) in numbered.collect::<BTreeMap<_, _>>() {
         let own = (message.first_tried_at().unwrap_or(0), body);
         let ahead = latest.entry((queue, group)).or_insert(own);
-        let logged_by = message
-            .sends
-            .iter()
-            .map(|it| it.call.logged_by)
-            .max()
-            .unwrap_or(0);
+        let logged_by = message.sends.iter().map(|it| it.call.logged_by).max().unwrap_or(0);
         if message.acknowledged().is_none() && logged_by < ahead.0 {
             let story = format!(
                 "the send of message {body} had expired at {}, but it is behind message {}, which was sent at {}",

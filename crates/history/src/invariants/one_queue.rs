@@ -12,11 +12,8 @@ pub(super) fn check(messages: &Messages<'_>, report: &mut Report) {
         if message.sends.len() > 1 {
             continue;
         }
-        let ids: BTreeSet<&str> = message
-            .deliveries
-            .iter()
-            .map(|delivered| delivered.delivery.message_id.as_str())
-            .collect();
+        let ids: BTreeSet<&str> =
+            message.deliveries.iter().map(|delivered| delivered.delivery.message_id.as_str()).collect();
         if ids.len() > messages.moves.len() + 1 {
             let last = message.deliveries.last().map_or(0, |d| d.call.ended_at);
             let explanation = format!(
@@ -41,9 +38,10 @@ fn check_way(body: &str, message: &Message<'_>, report: &mut Report) {
         }
     }
     for (before, after) in left {
-        let back = message.deliveries.iter().find(|delivered| {
-            life(delivered) == life(before) && delivered.call.invoked_at > after.call.ended_at
-        });
+        let back = message
+            .deliveries
+            .iter()
+            .find(|delivered| life(delivered) == life(before) && delivered.call.invoked_at > after.call.ended_at);
         if let Some(back) = back {
             report.add(
                 Invariant::OneQueue,

@@ -12,24 +12,12 @@ pub(super) fn check(messages: &Messages<'_>, report: &mut Report) {
         let Some(first) = message.deliveries.first() else {
             continue;
         };
-        let delivered = format!(
-            "message {body} was delivered to {} at {}",
-            first.call.client,
-            moment(first.call.ended_at)
-        );
+        let delivered =
+            format!("message {body} was delivered to {} at {}", first.call.client, moment(first.call.ended_at));
         let at = first.call.ended_at;
         if message.sends.iter().all(|send| send.is_refused) {
-            let why = if message.sends.is_empty() {
-                "it was never sent"
-            } else {
-                "its send was rejected"
-            };
-            report.add(
-                Invariant::NoPhantom,
-                at,
-                &[body],
-                format!("{delivered}, and {why}"),
-            );
+            let why = if message.sends.is_empty() { "it was never sent" } else { "its send was rejected" };
+            report.add(Invariant::NoPhantom, at, &[body], format!("{delivered}, and {why}"));
             continue;
         }
         if message.first_tried_at().is_some_and(|tried| tried > at) {
@@ -40,14 +28,8 @@ pub(super) fn check(messages: &Messages<'_>, report: &mut Report) {
             let id = delivery.delivery.message_id.as_str();
             let known = *bodies.entry(id).or_insert(body);
             if known != *body {
-                let explanation =
-                    format!("messages {known} and {body} were both delivered under the id {id}");
-                report.add(
-                    Invariant::Integrity,
-                    delivery.call.ended_at,
-                    &[known, body],
-                    explanation,
-                );
+                let explanation = format!("messages {known} and {body} were both delivered under the id {id}");
+                report.add(Invariant::Integrity, delivery.call.ended_at, &[known, body], explanation);
             }
         }
         let ids = |id: &str| message.sends.iter().any(|it| it.message_id() == Some(id));

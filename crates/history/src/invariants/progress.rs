@@ -29,26 +29,14 @@ pub(super) fn check_answers(messages: &Messages<'_>, report: &mut Report) {
         let due = call.invoked_at + wait_millis * 1000 + ANSWER_MICROS;
         let certain_at = due.min(call.returned_at);
         let history = messages.history;
-        if call.ended_at > due
-            && (history.has_been(Health::Healthy, call.invoked_at, certain_at)).is_some()
-        {
+        if call.ended_at > due && (history.has_been(Health::Healthy, call.invoked_at, certain_at)).is_some() {
             // The clock of a scenario stands at zero until its queues exist.
             let when = match (call.invoked_at, certain_at) {
                 (0, 0) => "had no result while the queues were set up".to_owned(),
-                (0, _) => format!(
-                    "began at the start or before it, and had no result by {}",
-                    moment(certain_at)
-                ),
-                (began, _) => format!(
-                    "began at {}, and had no result by {}",
-                    moment(began),
-                    moment(certain_at)
-                ),
+                (0, _) => format!("began at the start or before it, and had no result by {}", moment(certain_at)),
+                (began, _) => format!("began at {}, and had no result by {}", moment(began), moment(certain_at)),
             };
-            let story = format!(
-                "call {} of {} {when}, although the cluster was healthy",
-                call.number, call.client
-            );
+            let story = format!("call {} of {} {when}, although the cluster was healthy", call.number, call.client);
             report.add(Invariant::AnswersInTime, certain_at, &[], story);
         }
     }
@@ -89,15 +77,11 @@ pub(super) fn check_empty_receives<'h>(messages: &Messages<'h>, report: &mut Rep
         };
         let settings = messages.settings(queue);
         let is_locked = |send: &Send<'h>| {
-            let group = (
-                send.queue,
-                send.message.group.as_deref().unwrap_or_default(),
-            );
+            let group = (send.queue, send.message.group.as_deref().unwrap_or_default());
             let mut known = deliveries.get(&group).into_iter().flatten();
             let mut unknown = messages.lost_receives.iter();
             known.any(|(since, until)| *since <= to && *until >= from)
-                || unknown
-                    .any(|it| it.queue == queue && may_hide(messages, it.call, settled_at, poll))
+                || unknown.any(|it| it.queue == queue && may_hide(messages, it.call, settled_at, poll))
         };
         let mut all = waiting.get(queue.as_str()).into_iter().flatten();
         let available = all.find(|it| {
@@ -129,23 +113,16 @@ pub(super) fn check_empty_receives<'h>(messages: &Messages<'h>, report: &mut Rep
 fn repeated_attempts(messages: &Messages<'_>) -> BTreeSet<u64> {
     let mut used = BTreeSet::new();
     let calls = messages.history.calls().iter();
-    let repeated = calls.filter(|call| {
-        matches!(&call.operation, Operation::Receive { attempt: Some(id), .. } if !used.insert(id))
-    });
+    let repeated = calls
+        .filter(|call| matches!(&call.operation, Operation::Receive { attempt: Some(id), .. } if !used.insert(id)));
     repeated.map(|call| call.number).collect()
 }
 
-fn untouched<'h>(
-    messages: &Messages<'h>,
-    message: &Message<'h>,
-    repeated: &BTreeSet<u64>,
-) -> Option<Untouched<'h>> {
+fn untouched<'h>(messages: &Messages<'h>, message: &Message<'h>, repeated: &BTreeSet<u64>) -> Option<Untouched<'h>> {
     let (send, first) = (*message.acknowledged()?, message.deliveries.first()?);
     let is_the_same = match send.message_id() {
         Some(id) => id == first.delivery.message_id,
-        None => {
-            message.sends.len() == 1 && !messages.may_be_moved_to(send.queue, first.call.ended_at)
-        }
+        None => message.sends.len() == 1 && !messages.may_be_moved_to(send.queue, first.call.ended_at),
     };
     let is_first = first.delivery.receive_count == 1 && !repeated.contains(&first.call.number);
     let until = first.call.invoked_at;
@@ -157,9 +134,7 @@ fn visible_at(messages: &Messages<'_>, send: &Send<'_>, settled_at: u64) -> u64 
     let mut arrived_at = send.call.ended_at;
     let (history, began) = (messages.history, send.call.invoked_at);
     let was_awaited = history.keeps(AWAITING_RULES, send.call)
-        && history
-            .has_been(Health::Healthy, began, arrived_at)
-            .is_some()
+        && history.has_been(Health::Healthy, began, arrived_at).is_some()
         && arrived_at - began < AWAITED_MICROS;
     if !was_awaited && (send.message.published || !history.arrives_at_once(send.queue)) {
         arrived_at = settled_at.max(arrived_at + TRANSIT_MICROS);
@@ -176,30 +151,20 @@ fn in_flight_until(messages: &Messages<'_>, delivered: &Delivered<'_>) -> u64 {
     let handle = delivered.delivery.handle.as_str();
     let changes = messages.changes.get(handle).into_iter().flatten();
     let ends = changes.filter_map(|call| match call.operation {
-        Operation::ChangeVisibility {
-            visibility_millis, ..
-        } => Some(call.ended_at.saturating_add(visibility_millis * 1000)),
+        Operation::ChangeVisibility { visibility_millis, .. } => {
+            Some(call.ended_at.saturating_add(visibility_millis * 1000))
+        }
         _ => None,
     });
-    let hidden_until = ends.fold(
-        delivered.call.ended_at + delivered.visibility_micros,
-        u64::max,
-    );
+    let hidden_until = ends.fold(delivered.call.ended_at + delivered.visibility_micros, u64::max);
     let deletes = messages.deletes_of(delivered).iter();
-    let gone_at = deletes
-        .filter(|it| it.is_acknowledged)
-        .map(|it| it.call.ended_at);
+    let gone_at = deletes.filter(|it| it.is_acknowledged).map(|it| it.call.ended_at);
     gone_at.fold(hidden_until.saturating_add(FAILOVER_DRIFT_MICROS), u64::min)
 }
 
 /// Whether a receive with an unknown result may have a message in flight during a poll.
 fn may_hide(messages: &Messages<'_>, lost: &Call, settled_at: u64, poll: &Call) -> bool {
-    let Operation::Receive {
-        queue,
-        visibility_millis,
-        ..
-    } = &lost.operation
-    else {
+    let Operation::Receive { queue, visibility_millis, .. } = &lost.operation else {
         return false;
     };
     let visibility = visibility_millis.unwrap_or(messages.settings(queue).visibility_millis);

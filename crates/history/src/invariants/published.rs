@@ -34,9 +34,7 @@ pub(super) fn check<'h>(messages: &Messages<'h>, report: &mut Report) {
                 let is_awaited = !is_published(earlier)
                     || is_published(later)
                     || messages.history.reaches_all_groups(later.send.call);
-                earlier.send.call.ended_at < later.send.call.invoked_at
-                    && earlier.number > later.number
-                    && is_awaited
+                earlier.send.call.ended_at < later.send.call.invoked_at && earlier.number > later.number && is_awaited
             });
             if let Some(earlier) = overtaken {
                 report.add(
@@ -66,8 +64,8 @@ fn place_of<'h>(messages: &Messages<'h>, message: &Message<'h>) -> Option<Placed
         number.parse().ok()?
     } else {
         let first = message.deliveries.first()?;
-        let may_be_back = messages.may_be_moved_to(send.queue, first.call.ended_at)
-            || first.delivery.dead_letter_source.is_some();
+        let may_be_back =
+            messages.may_be_moved_to(send.queue, first.call.ended_at) || first.delivery.dead_letter_source.is_some();
         (first.number()).filter(|_| first.queue == send.queue && !may_be_back)?
     };
     Some(Placed { send, number })

@@ -92,15 +92,13 @@ pub(super) fn check_purges(messages: &Messages<'_>, report: &mut Report) {
                     && (includes_channels || !send.message.published)
             });
             let is_only_send = message.sends.len() == 1;
-            let again = message.deliveries.iter().find(|delivered| {
-                delivered.queue == purge.queue && delivered.call.invoked_at > purge.call.ended_at
-            });
-            // If the message may have been in another queue during the purge, nothing is certain.
-            let comes_back = messages.may_be_moved_to(purge.queue, u64::MAX);
-            let is_elsewhere = message
+            let again = message
                 .deliveries
                 .iter()
-                .any(|all| all.queue != purge.queue);
+                .find(|delivered| delivered.queue == purge.queue && delivered.call.invoked_at > purge.call.ended_at);
+            // If the message may have been in another queue during the purge, nothing is certain.
+            let comes_back = messages.may_be_moved_to(purge.queue, u64::MAX);
+            let is_elsewhere = message.deliveries.iter().any(|all| all.queue != purge.queue);
             let stayed = !comes_back && !is_elsewhere;
             if let Some(again) = again
                 && was_there

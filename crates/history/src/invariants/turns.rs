@@ -36,9 +36,7 @@ pub(super) fn check(messages: &Messages<'_>, report: &mut Report) {
                 continue;
             }
             let own_group = first.delivery.group.as_deref();
-            let others = lines
-                .iter()
-                .filter(|((queue, group), _)| *queue == first.queue && Some(*group) != own_group);
+            let others = lines.iter().filter(|((queue, group), _)| *queue == first.queue && Some(*group) != own_group);
             let passed_over = others
                 .filter_map(|(_, line)| line.first_at(first.call.invoked_at))
                 .find(|waiting| waiting.untouched_until > second.call.ended_at);
@@ -101,10 +99,7 @@ fn lines<'h>(messages: &Messages<'h>) -> BTreeMap<Group<'h>, Line<'h>> {
             first_from = first_from.max(deleted_at(messages, message));
             waiting
         });
-        let line = Line {
-            waiting: in_line.collect(),
-            certain_until: doubts.get(&group).copied().unwrap_or(u64::MAX),
-        };
+        let line = Line { waiting: in_line.collect(), certain_until: doubts.get(&group).copied().unwrap_or(u64::MAX) };
         lines.insert(group, line);
     }
     lines
@@ -113,9 +108,7 @@ fn lines<'h>(messages: &Messages<'h>) -> BTreeMap<Group<'h>, Line<'h>> {
 impl<'h> Line<'h> {
     /// The message that was certainly the first of its group at this time.
     fn first_at(&self, moment: u64) -> Option<&Waiting<'h>> {
-        let free = self
-            .waiting
-            .partition_point(|waiting| waiting.first_from < moment);
+        let free = self.waiting.partition_point(|waiting| waiting.first_from < moment);
         let first = self.waiting.get(free.checked_sub(1)?)?;
         (first.known_at < moment && first.known_at < self.certain_until).then_some(first)
     }
@@ -141,10 +134,7 @@ fn untouched_until(message: &Message<'_>, queue: &str) -> u64 {
 }
 
 /// For each group, the time of the first message whose position is unknown.
-fn doubts<'h>(
-    messages: &Messages<'h>,
-    groups: &BTreeMap<Group<'h>, Vec<Member<'h>>>,
-) -> BTreeMap<Group<'h>, u64> {
+fn doubts<'h>(messages: &Messages<'h>, groups: &BTreeMap<Group<'h>, Vec<Member<'h>>>) -> BTreeMap<Group<'h>, u64> {
     let members = groups.values().flatten();
     let placed: BTreeSet<&str> = members.map(|member| member.body).collect();
     let mut doubts = BTreeMap::new();

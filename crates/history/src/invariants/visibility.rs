@@ -43,12 +43,7 @@ pub(super) fn check(messages: &Messages<'_>, report: &mut Report) {
 }
 
 /// Whether the message was hidden for both receives, in whichever order they took effect.
-fn overlap(
-    messages: &Messages<'_>,
-    one: &Delivered<'_>,
-    other: &Delivered<'_>,
-    older_changes: &[&Call],
-) -> bool {
+fn overlap(messages: &Messages<'_>, one: &Delivered<'_>, other: &Delivered<'_>, older_changes: &[&Call]) -> bool {
     if one.queue != other.queue || one.delivery.message_id != other.delivery.message_id {
         return false;
     }
@@ -60,9 +55,7 @@ fn overlap(
     let is_touched = [one, other].into_iter().any(|delivered| {
         let deletes = messages.deletes_of(delivered).iter();
         let changes = messages.changes.get(delivered.delivery.handle.as_str());
-        deletes
-            .map(|delete| delete.call.invoked_at)
-            .any(|at| at < latest)
+        deletes.map(|delete| delete.call.invoked_at).any(|at| at < latest)
             || changes.is_some_and(|calls| calls.iter().any(|call| call.invoked_at < latest))
     });
     let advanced = messages.advanced_between(earliest, latest);
@@ -74,6 +67,5 @@ fn overlap(
         && !messages.may_be_purged(one.queue, earliest, latest)
         && !is_apart(one, other)
         && !is_apart(other, one)
-        && !(older_changes.iter().rev())
-            .any(|it| it.invoked_at < latest && it.logged_by >= earliest)
+        && !(older_changes.iter().rev()).any(|it| it.invoked_at < latest && it.logged_by >= earliest)
 }

@@ -1,8 +1,6 @@
 //! Builds histories for tests: calls are sequential, and each takes a millisecond.
 
-use zonemq_history::event::{
-    Accepted, Delivery, Event, EventKind, NewMessage, Operation, Outcome, Settings,
-};
+use zonemq_history::event::{Accepted, Delivery, Event, EventKind, NewMessage, Operation, Outcome, Settings};
 use zonemq_history::{History, Invariant, Summary, Verdict, judge};
 
 pub(crate) struct HistoryBuilder {
@@ -13,44 +11,27 @@ pub(crate) struct HistoryBuilder {
 }
 
 pub(crate) fn standard() -> Settings {
-    Settings {
-        visibility_millis: 30_000,
-        ..Settings::default()
-    }
+    Settings { visibility_millis: 30_000, ..Settings::default() }
 }
 
 pub(crate) fn fifo() -> Settings {
-    Settings {
-        fifo: true,
-        ..standard()
-    }
+    Settings { fifo: true, ..standard() }
 }
 
 pub(crate) fn message(body: &str) -> NewMessage {
-    NewMessage {
-        body: body.to_owned(),
-        ..NewMessage::default()
-    }
+    NewMessage { body: body.to_owned(), ..NewMessage::default() }
 }
 
 impl HistoryBuilder {
     pub(crate) fn with(queue: &str, settings: Settings) -> HistoryBuilder {
-        let mut builder = HistoryBuilder {
-            events: Vec::new(),
-            now: 0,
-            calls: 0,
-            handles: 0,
-        };
+        let mut builder = HistoryBuilder { events: Vec::new(), now: 0, calls: 0, handles: 0 };
         builder.create(queue, settings);
         builder
     }
 
     pub(crate) fn create(&mut self, queue: &str, settings: Settings) {
         let queue = queue.to_owned();
-        self.call(
-            Operation::CreateQueue { queue, settings },
-            Some(Outcome::Done),
-        );
+        self.call(Operation::CreateQueue { queue, settings }, Some(Outcome::Done));
     }
 
     pub(crate) fn now(&self) -> u64 {
@@ -70,27 +51,16 @@ impl HistoryBuilder {
     pub(crate) fn call(&mut self, operation: Operation, outcome: Option<Outcome>) {
         self.calls += 1;
         let call = self.calls;
-        self.event(EventKind::Invoke {
-            client: format!("c{call}"),
-            call,
-            operation,
-        });
+        self.event(EventKind::Invoke { client: format!("c{call}"), call, operation });
         self.event(match outcome {
             Some(outcome) => EventKind::Ok { call, outcome },
-            None => EventKind::Unknown {
-                call,
-                why: "time out".to_owned(),
-            },
+            None => EventKind::Unknown { call, why: "time out".to_owned() },
         });
     }
 
     /// Replaces what the last call has got instead of a result.
     pub(crate) fn got(&mut self, instead: &str) {
-        if let Some(Event {
-            kind: EventKind::Unknown { why, .. },
-            ..
-        }) = self.events.last_mut()
-        {
+        if let Some(Event { kind: EventKind::Unknown { why, .. }, .. }) = self.events.last_mut() {
             instead.clone_into(why);
         }
     }
@@ -99,30 +69,15 @@ impl HistoryBuilder {
         self.send_message(queue, message(body), id, None);
     }
 
-    pub(crate) fn send_message(
-        &mut self,
-        queue: &str,
-        sent: NewMessage,
-        id: &str,
-        number: Option<u64>,
-    ) {
-        let accepted = Accepted {
-            message_id: id.to_owned(),
-            sequence_number: number.map(|number| number.to_string()),
-        };
-        let operation = Operation::Send {
-            queue: queue.to_owned(),
-            messages: vec![sent],
-        };
+    pub(crate) fn send_message(&mut self, queue: &str, sent: NewMessage, id: &str, number: Option<u64>) {
+        let accepted = Accepted { message_id: id.to_owned(), sequence_number: number.map(|number| number.to_string()) };
+        let operation = Operation::Send { queue: queue.to_owned(), messages: vec![sent] };
         let messages = vec![Ok(accepted)];
         self.call(operation, Some(Outcome::Sent { messages }));
     }
 
     pub(crate) fn send_to_group(&mut self, queue: &str, group: &str, body: &str, number: u64) {
-        let sent = NewMessage {
-            group: Some(group.to_owned()),
-            ..message(body)
-        };
+        let sent = NewMessage { group: Some(group.to_owned()), ..message(body) };
         self.send_message(queue, sent, body, Some(number));
     }
 
@@ -131,10 +86,7 @@ impl HistoryBuilder {
     }
 
     pub(crate) fn try_to_send_message(&mut self, queue: &str, sent: NewMessage) {
-        let operation = Operation::Send {
-            queue: queue.to_owned(),
-            messages: vec![sent],
-        };
+        let operation = Operation::Send { queue: queue.to_owned(), messages: vec![sent] };
         self.call(operation, None);
     }
 
@@ -144,10 +96,7 @@ impl HistoryBuilder {
         self.event(EventKind::Invoke {
             client: "c".to_owned(),
             call,
-            operation: Operation::Send {
-                queue: queue.to_owned(),
-                messages: vec![message(body)],
-            },
+            operation: Operation::Send { queue: queue.to_owned(), messages: vec![message(body)] },
         });
         let code = "InvalidParameterValue".to_owned();
         self.event(EventKind::Failed { call, code });
@@ -205,12 +154,7 @@ impl HistoryBuilder {
         self.deliver(queue, vec![delivery]).remove(0)
     }
 
-    pub(crate) fn receive_from_group(
-        &mut self,
-        queue: &str,
-        group: &str,
-        bodies: &[(&str, u64)],
-    ) -> Vec<String> {
+    pub(crate) fn receive_from_group(&mut self, queue: &str, group: &str, bodies: &[(&str, u64)]) -> Vec<String> {
         let deliveries = bodies
             .iter()
             .map(|(body, number)| {
@@ -224,13 +168,7 @@ impl HistoryBuilder {
     }
 
     /// The message alone, when it has been delivered before.
-    pub(crate) fn receive_again(
-        &mut self,
-        queue: &str,
-        group: &str,
-        body: &str,
-        count: u64,
-    ) -> String {
+    pub(crate) fn receive_again(&mut self, queue: &str, group: &str, body: &str, count: u64) -> String {
         let mut delivery = self.delivery(body, body, count);
         delivery.group = Some(group.to_owned());
         self.deliver(queue, vec![delivery]).remove(0)
@@ -247,11 +185,8 @@ impl HistoryBuilder {
     }
 
     pub(crate) fn change_visibility(&mut self, queue: &str, handle: &str, visibility_millis: u64) {
-        let operation = Operation::ChangeVisibility {
-            queue: queue.to_owned(),
-            handle: handle.to_owned(),
-            visibility_millis,
-        };
+        let operation =
+            Operation::ChangeVisibility { queue: queue.to_owned(), handle: handle.to_owned(), visibility_millis };
         self.call(operation, Some(Outcome::Done));
     }
 
@@ -260,10 +195,7 @@ impl HistoryBuilder {
     }
 
     pub(crate) fn start_move(&mut self, source: &str) {
-        let operation = Operation::StartMove {
-            source: source.to_owned(),
-            destination: None,
-        };
+        let operation = Operation::StartMove { source: source.to_owned(), destination: None };
         self.call(operation, Some(Outcome::Done));
     }
 
@@ -317,19 +249,11 @@ impl HistoryBuilder {
 }
 
 fn receive(queue: &str) -> Operation {
-    Operation::Receive {
-        queue: queue.to_owned(),
-        visibility_millis: None,
-        attempt: None,
-        wait_millis: None,
-    }
+    Operation::Receive { queue: queue.to_owned(), visibility_millis: None, attempt: None, wait_millis: None }
 }
 
 fn delete(queue: &str, handle: &str) -> Operation {
-    Operation::Delete {
-        queue: queue.to_owned(),
-        handles: vec![handle.to_owned()],
-    }
+    Operation::Delete { queue: queue.to_owned(), handles: vec![handle.to_owned()] }
 }
 
 /// The invariants that the judge reports as violated.

@@ -16,10 +16,7 @@ fn sent(body: &str, deduplication_id: &str) -> NewMessage {
 }
 
 fn published(body: &str, deduplication_id: &str) -> NewMessage {
-    NewMessage {
-        published: true,
-        ..sent(body, deduplication_id)
-    }
+    NewMessage { published: true, ..sent(body, deduplication_id) }
 }
 
 fn subscribed(mut settings: Settings) -> Settings {
@@ -30,10 +27,7 @@ fn subscribed(mut settings: Settings) -> Settings {
 /// Whether these requests lose a message of the queue `q`, whose dead-letter queue is `dead`.
 fn loses(mut settings: Settings, requests: impl Fn(&mut HistoryBuilder)) -> bool {
     let mut builder = HistoryBuilder::with("dead", fifo());
-    settings.dead_letters = Some(DeadLetters {
-        queue: "dead".to_owned(),
-        max_receives: 2,
-    });
+    settings.dead_letters = Some(DeadLetters { queue: "dead".to_owned(), max_receives: 2 });
     builder.create("q", settings);
     requests(&mut builder);
     builder.drained("q");
@@ -60,9 +54,7 @@ fn retried_publish_may_be_the_duplicate_of_a_purged_message() {
 
 #[test]
 fn retry_after_the_deduplication_window_must_be_delivered() {
-    for (seconds, clocks_err, is_lost) in
-        [(299, false, false), (301, false, true), (301, true, false)]
-    {
+    for (seconds, clocks_err, is_lost) in [(299, false, false), (301, false, true), (301, true, false)] {
         let requests = |it: &mut HistoryBuilder| {
             if clocks_err {
                 it.inject_clock_fault();

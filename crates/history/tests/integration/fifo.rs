@@ -13,11 +13,7 @@ fn delivery_while_an_earlier_message_of_the_group_is_in_flight_is_a_violation() 
     }
     let one = builder.receive_from_group("q", "g", &[("1", 1)]);
     builder.receive_from_group("q", "g", &[("2", 2)]);
-    assert_eq!(
-        violated(&builder),
-        [Invariant::GroupOrder],
-        "1 is in flight"
-    );
+    assert_eq!(violated(&builder), [Invariant::GroupOrder], "1 is in flight");
     assert_eq!(one.len(), 1);
 }
 
@@ -83,13 +79,7 @@ fn redelivery_ahead_of_a_waiting_message_group_is_a_violation() {
 #[test]
 fn group_fairness_is_relaxed_only_for_published_messages_with_queue_groups() {
     for (subscribed, has_queue_groups) in [(true, true), (true, false), (false, true)] {
-        let mut builder = HistoryBuilder::with(
-            "q",
-            Settings {
-                subscribed,
-                ..fifo()
-            },
-        );
+        let mut builder = HistoryBuilder::with("q", Settings { subscribed, ..fifo() });
         builder.rules(3);
         if has_queue_groups {
             builder.queue_groups();
@@ -103,10 +93,7 @@ fn group_fairness_is_relaxed_only_for_published_messages_with_queue_groups() {
         let late = builder.receive_from_group("q", "waits", &[("good", 2)]);
         builder.delete("q", &late[0]);
         builder.drained("q");
-        assert_eq!(
-            violated(&builder).is_empty(),
-            subscribed && has_queue_groups
-        );
+        assert_eq!(violated(&builder).is_empty(), subscribed && has_queue_groups);
     }
 }
 
@@ -213,10 +200,6 @@ fn retry_with_the_same_deduplication_id_must_not_create_a_second_message() {
             builder.consume("q", "m", id, 1);
         }
         builder.drained("q");
-        assert_eq!(
-            violated(&builder),
-            expected,
-            "{delivered:?} after {pause_millis} ms"
-        );
+        assert_eq!(violated(&builder), expected, "{delivered:?} after {pause_millis} ms");
     }
 }

@@ -6,12 +6,7 @@ use zonemq_history::event::{EventKind, NewMessage, Operation, Outcome, Settings}
 use crate::builder::{HistoryBuilder, fifo, message, passes, standard, violated};
 
 /// The effect of `given_up` that `rest` shows is a violation only after a server error, its expiry, and the event.
-fn check(
-    settings: &Settings,
-    given_up: &Operation,
-    rest: impl Fn(&mut HistoryBuilder),
-    broken: Invariant,
-) {
+fn check(settings: &Settings, given_up: &Operation, rest: impl Fn(&mut HistoryBuilder), broken: Invariant) {
     let history = |expires, why, pause| {
         let mut history = HistoryBuilder::with("q", settings.clone());
         if expires {
@@ -24,10 +19,7 @@ fn check(
         history.drained("q");
         history
     };
-    assert_eq!(
-        violated(&history(true, "ServiceUnavailable", 4_100)),
-        [broken]
-    );
+    assert_eq!(violated(&history(true, "ServiceUnavailable", 4_100)), [broken]);
     passes(&history(true, "ServiceUnavailable", 3_900));
     passes(&history(true, "time out", 4_100));
     passes(&history(false, "ServiceUnavailable", 4_100));
@@ -35,12 +27,7 @@ fn check(
 
 #[test]
 fn an_expired_receive_takes_no_message() {
-    let receive = Operation::Receive {
-        queue: "q".into(),
-        visibility_millis: None,
-        attempt: None,
-        wait_millis: None,
-    };
+    let receive = Operation::Receive { queue: "q".into(), visibility_millis: None, attempt: None, wait_millis: None };
     let rest = |history: &mut HistoryBuilder| {
         history.send("q", "a", "1");
         history.wait(60_000);
@@ -51,30 +38,15 @@ fn an_expired_receive_takes_no_message() {
 
 #[test]
 fn an_expired_purge_removes_no_message() {
-    check(
-        &standard(),
-        &Operation::Purge { queue: "q".into() },
-        |it| it.send("q", "a", "1"),
-        Invariant::NoLoss,
-    );
+    check(&standard(), &Operation::Purge { queue: "q".into() }, |it| it.send("q", "a", "1"), Invariant::NoLoss);
 }
 
 #[test]
 fn an_expired_change_undoes_no_later_one() {
-    let change = |on| Operation::Change {
-        queue: "q".into(),
-        setting: "s".into(),
-        on,
-    };
+    let change = |on| Operation::Change { queue: "q".into(), setting: "s".into(), on };
     let rest = |history: &mut HistoryBuilder| {
         history.call(change(false), Some(Outcome::Done));
-        history.call(
-            Operation::Probe {
-                queue: "q".into(),
-                setting: "s".into(),
-            },
-            Some(Outcome::Probed { on: true }),
-        );
+        history.call(Operation::Probe { queue: "q".into(), setting: "s".into() }, Some(Outcome::Probed { on: true }));
         history.send("q", "a", "1");
         history.consume("q", "a", "1", 1);
     };
@@ -83,10 +55,7 @@ fn an_expired_change_undoes_no_later_one() {
 
 #[test]
 fn an_expired_fifo_send_does_not_follow_a_later_one() {
-    let messages = vec![NewMessage {
-        group: Some("g".into()),
-        ..message("late")
-    }];
+    let messages = vec![NewMessage { group: Some("g".into()), ..message("late") }];
     let rest = |history: &mut HistoryBuilder| {
         history.send_to_group("q", "g", "a", 1);
         for delivered in [("a", 1), ("late", 2)] {
@@ -94,13 +63,5 @@ fn an_expired_fifo_send_does_not_follow_a_later_one() {
             history.delete("q", &handles[0]);
         }
     };
-    check(
-        &fifo(),
-        &Operation::Send {
-            queue: "q".into(),
-            messages,
-        },
-        rest,
-        Invariant::LateRequests,
-    );
+    check(&fifo(), &Operation::Send { queue: "q".into(), messages }, rest, Invariant::LateRequests);
 }

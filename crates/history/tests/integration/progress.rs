@@ -47,10 +47,7 @@ fn empty_receive_is_a_violation_if_a_message_was_available_and_all_nodes_were_co
     };
     let verdicts = by_state(&standard(), requests);
     assert_eq!(verdicts, from(2, Invariant::EmptyReceives));
-    let delayed = Settings {
-        delay_millis: 1_000,
-        ..standard()
-    };
+    let delayed = Settings { delay_millis: 1_000, ..standard() };
     assert_eq!(by_state(&delayed, requests), NONE);
 }
 
@@ -65,11 +62,7 @@ fn empty_long_poll_is_a_violation_if_a_message_arrived_a_second_before_its_end()
                 attempt: None,
                 wait_millis: Some(5_000),
             };
-            it.event(EventKind::Invoke {
-                client,
-                call,
-                operation,
-            });
+            it.event(EventKind::Invoke { client, call, operation });
             it.wait(5_000 - millis);
             it.send("q", "first", "1");
             it.wait(millis);
@@ -103,9 +96,7 @@ fn acknowledged_change_of_a_setting_holds_and_one_without_a_result_may() {
         by_state(&standard(), |it| {
             it.send("q", "first", "1");
             it.consume("q", "first", "1", 1);
-            it.event(EventKind::Health {
-                state: Health::Faulty,
-            });
+            it.event(EventKind::Health { state: Health::Faulty });
             let (queue, setting) = ("q".to_owned(), "permission".to_owned());
             for (on, outcome) in [(true, Some(Outcome::Done)), (false, revoked.clone())] {
                 let (queue, setting) = (queue.clone(), setting.clone());
@@ -138,26 +129,16 @@ fn repeated_attempt_gets_the_same_messages_unless_their_partition_may_be_unavail
         it.delete("q", &delivery.handle);
     };
     assert_eq!(by_state(&fifo(), requests), from(1, Invariant::AttemptIds));
-    let spreadable = Settings {
-        deduplicates_by_group: true,
-        ..fifo()
-    };
+    let spreadable = Settings { deduplicates_by_group: true, ..fifo() };
     let verdicts = by_state(&spreadable, requests);
     assert_eq!(verdicts, from(2, Invariant::AttemptIds));
 }
 
 #[test]
 fn send_stays_behind_an_acknowledged_publish_unless_its_topic_may_be_unavailable() {
-    let subscribed = Settings {
-        subscribed: true,
-        ..fifo()
-    };
+    let subscribed = Settings { subscribed: true, ..fifo() };
     let verdicts = by_state(&subscribed, |it| {
-        let published = NewMessage {
-            group: Some("g".to_owned()),
-            published: true,
-            ..message("published")
-        };
+        let published = NewMessage { group: Some("g".to_owned()), published: true, ..message("published") };
         it.send_message("q", published, "published", None);
         it.send_to_group("q", "g", "sent", 1);
         for handle in it.receive_from_group("q", "g", &[("sent", 1), ("published", 2)]) {
@@ -169,20 +150,13 @@ fn send_stays_behind_an_acknowledged_publish_unless_its_topic_may_be_unavailable
 
 #[test]
 fn published_message_that_is_first_seen_as_a_dead_letter_has_no_known_place() {
-    let subscribed = Settings {
-        subscribed: true,
-        ..fifo()
-    };
+    let subscribed = Settings { subscribed: true, ..fifo() };
     let is_out_of_order = |source: Option<&str>| {
         let mut builder = HistoryBuilder::with("q", subscribed.clone());
         builder.queue_groups();
         let state = Health::Healthy;
         builder.event(EventKind::Health { state });
-        let published = NewMessage {
-            group: Some("g".to_owned()),
-            published: true,
-            ..message("published")
-        };
+        let published = NewMessage { group: Some("g".to_owned()), published: true, ..message("published") };
         builder.send_message("q", published, "published", None);
         builder.send_to_group("q", "g", "sent", 1);
         let handles = builder.receive_from_group("q", "g", &[("sent", 1)]);

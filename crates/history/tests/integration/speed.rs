@@ -7,11 +7,7 @@ use crate::builder::{HistoryBuilder, fifo};
 use zonemq_history::{Verdict, judge};
 
 /// Three calls a message: 300,000. Only the optimized build is meant to be fast, and judged for it.
-const MESSAGES: u64 = if cfg!(debug_assertions) {
-    1_000
-} else {
-    100_000
-};
+const MESSAGES: u64 = if cfg!(debug_assertions) { 1_000 } else { 100_000 };
 const GROUPS: u64 = 100;
 const CALLS_A_SECOND: f64 = 100_000.0;
 

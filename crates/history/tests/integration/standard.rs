@@ -199,13 +199,7 @@ fn receive_count_must_increase_with_each_delivery() {
 }
 
 fn with_dead_letters() -> Settings {
-    Settings {
-        dead_letters: Some(DeadLetters {
-            queue: "dead".to_owned(),
-            max_receives: 2,
-        }),
-        ..standard()
-    }
+    Settings { dead_letters: Some(DeadLetters { queue: "dead".to_owned(), max_receives: 2 }), ..standard() }
 }
 
 #[test]
@@ -243,17 +237,8 @@ fn chained_dead_letter_queue_counts_only_its_own_receives() {
         (2, 4, &[]),
     ] {
         let mut builder = HistoryBuilder::with("q", with_dead_letters());
-        let retries = DeadLetters {
-            queue: "last".to_owned(),
-            max_receives: 2,
-        };
-        builder.create(
-            "dead",
-            Settings {
-                dead_letters: Some(retries),
-                ..standard()
-            },
-        );
+        let retries = DeadLetters { queue: "last".to_owned(), max_receives: 2 };
+        builder.create("dead", Settings { dead_letters: Some(retries), ..standard() });
         builder.rules(rules);
         builder.send("q", "m", "id");
         for count in 1..=2 {
@@ -289,10 +274,7 @@ fn message_in_two_queues_at_once_is_a_violation() {
 
 #[test]
 fn move_task_may_assign_only_one_new_message_id() {
-    for (ids, expected) in [
-        (&["id", "new"][..], &[][..]),
-        (&["id", "new", "newer"], &[Invariant::OneQueue]),
-    ] {
+    for (ids, expected) in [(&["id", "new"][..], &[][..]), (&["id", "new", "newer"], &[Invariant::OneQueue])] {
         let mut builder = with_one_message(standard());
         builder.start_move("q");
         let mut last = String::new();
@@ -308,10 +290,7 @@ fn move_task_may_assign_only_one_new_message_id() {
 
 #[test]
 fn delivery_before_the_delay_has_ended_is_a_violation() {
-    let settings = Settings {
-        delay_millis: 10_000,
-        ..standard()
-    };
+    let settings = Settings { delay_millis: 10_000, ..standard() };
     for (pause_millis, expected) in [(9_000, &[Invariant::Delay][..]), (10_000, &[][..])] {
         let mut builder = with_one_message(settings.clone());
         builder.wait(pause_millis);
@@ -323,10 +302,7 @@ fn delivery_before_the_delay_has_ended_is_a_violation() {
 
 #[test]
 fn delivery_after_the_retention_period_is_a_violation() {
-    let settings = Settings {
-        retention_millis: Some(60_000),
-        ..standard()
-    };
+    let settings = Settings { retention_millis: Some(60_000), ..standard() };
     let mut builder = with_one_message(settings);
     builder.wait(61_000);
     builder.receive("q", "m", "id", 1);
@@ -370,14 +346,8 @@ fn delete_with_an_old_receipt_handle_is_a_violation_only_in_fifo_queues() {
 
 #[test]
 fn old_receipt_handle_is_accepted_for_a_message_that_may_have_become_a_dead_letter() {
-    let policy = DeadLetters {
-        queue: "dead".to_owned(),
-        max_receives: 2,
-    };
-    let mut builder = with_one_message(Settings {
-        dead_letters: Some(policy),
-        ..fifo()
-    });
+    let policy = DeadLetters { queue: "dead".to_owned(), max_receives: 2 };
+    let mut builder = with_one_message(Settings { dead_letters: Some(policy), ..fifo() });
     builder.create("dead", fifo());
     let old = builder.receive("q", "m", "id", 1);
     builder.wait(60_000);
@@ -409,10 +379,7 @@ fn invalid_history_is_rejected_with_the_line_number() {
             "{\"at\":1,\"event\":\"ok\",\"call\":7,\"outcome\":{\"kind\":\"done\"}}",
             "line 1: call 7 ends, but has not begun",
         ),
-        (
-            "{\"at\":2,\"event\":\"healed\"}\n{\"at\":1,\"event\":\"healed\"}",
-            "line 2: it happens at 1 µs, before",
-        ),
+        ("{\"at\":2,\"event\":\"healed\"}\n{\"at\":1,\"event\":\"healed\"}", "line 2: it happens at 1 µs, before"),
     ] {
         let error = read(lines.lines()).expect_err(lines).to_string();
         assert!(error.starts_with(expected), "{error}");

@@ -107,10 +107,7 @@ impl Authenticator {
         Authenticator {
             console: ConsoleSessions::new(keys),
             config: config.clone(),
-            requirement: Requirement {
-                mode: config.authentication,
-                cluster: cluster.clone(),
-            },
+            requirement: Requirement { mode: config.authentication, cluster: cluster.clone() },
             root: keys.iter().map(ClusterKey::root_key).collect(),
             keyring,
             clock,
@@ -132,11 +129,7 @@ impl Authenticator {
 
     /// Reads who claims to make this request, and when, from its headers. If signatures are required, a caller that names
     /// an unknown or disabled key is rejected here, before its body is read.
-    pub(crate) async fn caller_claim(
-        &self,
-        head: &Request<Bytes>,
-        router: &Router,
-    ) -> Result<CallerClaim, Denied> {
+    pub(crate) async fn caller_claim(&self, head: &Request<Bytes>, router: &Router) -> Result<CallerClaim, Denied> {
         let needed_key = || self.keyring.needed_key(&self.config);
         if self.requirement.may_be_unknown() || needed_key().is_some() {
             let caught_up = catch_up(&self.cluster, &self.config).await;
@@ -181,17 +174,11 @@ impl Authenticator {
     }
 
     /// Checks the signature once the whole request has arrived.
-    pub(crate) fn verify(
-        &self,
-        caller_claim: CallerClaim,
-        request: &Request<Bytes>,
-    ) -> Result<Identity, Denied> {
+    pub(crate) fn verify(&self, caller_claim: CallerClaim, request: &Request<Bytes>) -> Result<Identity, Denied> {
         match caller_claim {
             CallerClaim::Unchecked => Ok(Identity::Unverified),
             // An unsigned request is not rejected here, because a policy may allow anonymous callers.
-            CallerClaim::Unsigned(now) => Ok(self
-                .console_operator(request, now)
-                .unwrap_or(Identity::Anonymous)),
+            CallerClaim::Unsigned(now) => Ok(self.console_operator(request, now).unwrap_or(Identity::Anonymous)),
             CallerClaim::Signed(caller_claim) => match self.check(*caller_claim, request) {
                 checked if !self.advises() => checked,
                 checked => {
@@ -217,54 +204,25 @@ impl Authenticator {
         self.requirement.record(router).await
     }
 
-    async fn find_caller_claim(
-        &self,
-        head: &Request<Bytes>,
-        router: &Router,
-        now: Now,
-    ) -> Result<CallerClaim, Denied> {
+    async fn find_caller_claim(&self, head: &Request<Bytes>, router: &Router, now: Now) -> Result<CallerClaim, Denied> {
         let Some(claim) = read_claim(head, now)? else {
             return Ok(CallerClaim::Unsigned(now));
         };
         let key = self.valid_key(claim.access_key(), router).await?;
-        let cached = self
-            .signing_keys
-            .lock()
-            .get(&(claim.scope(), key.version))
-            .cloned();
+        let cached = self.signing_keys.lock().get(&(claim.scope(), key.version)).cloned();
         let is_cached = cached.is_some();
         let derived = || {
             let secret = self.secret(claim.access_key(), &key)?;
             Some(claim.signing_key(secret.expose()))
         };
         let signing_key = cached.or_else(derived).ok_or_else(|| {
-            if self.keyring.is_unlocked() {
-                unknown_key()
-            } else {
-                try_again("this node cannot read access keys yet")
-            }
+            if self.keyring.is_unlocked() { unknown_key() } else { try_again("this node cannot read access keys yet") }
         })?;
-        Ok(CallerClaim::Signed(Box::new(VerifiableClaim {
-            claim,
-            key,
-            signing_key,
-            is_cached,
-            now,
-        })))
+        Ok(CallerClaim::Signed(Box::new(VerifiableClaim { claim, key, signing_key, is_cached, now })))
     }
 
-    fn check(
-        &self,
-        caller_claim: VerifiableClaim,
-        request: &Request<Bytes>,
-    ) -> Result<Identity, Denied> {
-        let VerifiableClaim {
-            claim,
-            key,
-            signing_key,
-            is_cached,
-            now,
-        } = caller_claim;
+    fn check(&self, caller_claim: VerifiableClaim, request: &Request<Bytes>) -> Result<Identity, Denied> {
+        let VerifiableClaim { claim, key, signing_key, is_cached, now } = caller_claim;
         let scope = (!is_cached).then(|| (claim.scope(), key.version));
         let public_url = self.config.public_url.as_deref();
         let signer = check_signature(claim, &signing_key, request, public_url, now)?;
@@ -299,11 +257,7 @@ impl Authenticator {
     /// Signs a request to another node as the operator. Without a cluster key, the request stays unsigned.
     pub(crate) fn sign(&self, request: &mut Request<Bytes>) {
         if let Some(key) = self.root.first() {
-            let signature = Signature {
-                key,
-                region: &self.config.region,
-                service: "sqs",
-            };
+            let signature = Signature { key, region: &self.config.region, service: "sqs" };
             signature.add_to(request, self.now().for_signature());
         }
     }
@@ -347,8 +301,7 @@ impl Authenticator {
 
     fn secret(&self, id: &str, key: &ValidKey) -> Option<Secret<String>> {
         let root = self.root.iter().find(|root| root.id == id);
-        root.map(|root| root.secret.clone())
-            .or_else(|| self.keyring.decrypt_text(id, &key.sealed_secret))
+        root.map(|root| root.secret.clone()).or_else(|| self.keyring.decrypt_text(id, &key.sealed_secret))
     }
 
     /// Whether a request claims to be signed by the operator. This proves nothing yet, and needs no body.
@@ -370,10 +323,7 @@ impl Authenticator {
         let key = claim.signing_key(root.secret.expose());
         let is_for_sqs = claim.service() == "sqs";
         let service = if is_for_sqs { "sqs" } else { OWN_SERVICE };
-        let (public_url, now) = (
-            self.config.public_url.as_deref(),
-            self.now().for_claim(&claim),
-        );
+        let (public_url, now) = (self.config.public_url.as_deref(), self.now().for_claim(&claim));
         let signer = claim.check(&key, request, public_url, service, now);
         signer.map(drop).map_err(|refusal| refusal.to_string())
     }
@@ -390,18 +340,12 @@ pub(crate) fn read_claim(head: &Request<Bytes>, now: Now) -> Result<Option<Claim
 
 /// A rejection that asks the client to retry, since this node cannot tell yet whether its key is valid.
 fn try_again(why: &str) -> Denied {
-    Denied {
-        denial: Denial::Undecided,
-        why: why.to_owned(),
-    }
+    Denied { denial: Denial::Undecided, why: why.to_owned() }
 }
 
 /// The rejection for an access key that does not exist or is disabled.
 pub(crate) fn unknown_key() -> Denied {
-    Denied {
-        denial: Denial::UnknownKey,
-        why: "The security token included in the request is invalid.".to_owned(),
-    }
+    Denied { denial: Denial::UnknownKey, why: "The security token included in the request is invalid.".to_owned() }
 }
 
 pub(crate) fn check_signature(
@@ -427,28 +371,13 @@ pub(crate) fn check_signature(
 }
 
 /// Describes the caller for the leader, which evaluates the access policies. Returns `None` if signatures are not checked.
-pub(crate) fn verified_caller(
-    identity: Identity,
-    transport: Transport,
-    defaults: &Defaults,
-) -> Option<Requester> {
+pub(crate) fn verified_caller(identity: Identity, transport: Transport, defaults: &Defaults) -> Option<Requester> {
     let (account, principal, who) = match identity {
         Identity::Unverified => return None,
         Identity::Anonymous => (defaults.account.clone(), None, VerifiedIdentity::Anonymous),
-        Identity::Signed {
-            account,
-            access_key,
-            who,
-            ..
-        } => (account, Some(access_key), who),
+        Identity::Signed { account, access_key, who, .. } => (account, Some(access_key), who),
     };
-    Some(Requester {
-        account,
-        principal,
-        verified: Some(who),
-        transport,
-        ..Requester::default()
-    })
+    Some(Requester { account, principal, verified: Some(who), transport, ..Requester::default() })
 }
 
 /// Waits until this node's replica is complete, and has applied the entries that its log holds now. Until then, a node that
@@ -457,9 +386,7 @@ async fn catch_up(group: &Group, config: &NodeConfig) -> Result<(), Denied> {
     let had = group.status().last_log_index;
     let applied = group.wait_for(|now| now.copy == CopyState::Complete && now.applied_index >= had);
     let in_time = timeout(CATCH_UP_TIMEOUT.min(config.request_timeout), applied).await;
-    in_time
-        .map(drop)
-        .map_err(|_| try_again("this node is catching up, or reaches no majority"))
+    in_time.map(drop).map_err(|_| try_again("this node is catching up, or reaches no majority"))
 }
 
 /// Asks the leader for an access key that is not active here; `None` if it does not exist.
@@ -478,10 +405,9 @@ fn to_denied(refusal: Refusal) -> Denied {
     Denied {
         denial: match refusal {
             Refusal::Incomplete(_) => Denial::IncompleteSignature,
-            Refusal::Expired { .. }
-            | Refusal::NotYetCurrent { .. }
-            | Refusal::Mismatch { .. }
-            | Refusal::Scope(_) => Denial::Signature,
+            Refusal::Expired { .. } | Refusal::NotYetCurrent { .. } | Refusal::Mismatch { .. } | Refusal::Scope(_) => {
+                Denial::Signature
+            }
         },
         why: refusal.to_string(),
     }

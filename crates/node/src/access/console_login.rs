@@ -22,9 +22,7 @@ pub(crate) async fn log_in(
 ) -> Response {
     let is_private = is_this_machine(caller)
         || extensions.get() == Some(&Transport::Tls)
-        || node
-            .origin_check
-            .allows_operator(caller.ip().to_canonical(), &uri, &headers);
+        || node.origin_check.allows_operator(caller.ip().to_canonical(), &uri, &headers);
     if !is_private {
         let sentence = "over plain HTTP, others on the network could take over the console session: use https:// in \
                         the link if the node has a certificate, or connect through `ssh -L`\n";
@@ -36,7 +34,6 @@ pub(crate) async fn log_in(
     if let Some(cookie) = pass.and_then(|pass| console.open(pass, node.authenticator.now())) {
         return ([(SET_COOKIE, cookie)], Redirect::to("/console")).into_response();
     }
-    let sentence =
-        "this link has expired, or belongs to another cluster: `zonemq console` prints a new one\n";
+    let sentence = "this link has expired, or belongs to another cluster: `zonemq console` prints a new one\n";
     (StatusCode::FORBIDDEN, sentence).into_response()
 }

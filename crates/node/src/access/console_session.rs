@@ -23,10 +23,7 @@ pub(crate) struct ConsoleSessions {
 impl ConsoleSessions {
     pub(crate) fn new(keys: &[ClusterKey]) -> ConsoleSessions {
         let passes = |what| keys.iter().map(|key| Passes::new(key, what)).collect();
-        ConsoleSessions {
-            links: passes(TokenPurpose::ConsoleLink),
-            cookies: passes(TokenPurpose::Console),
-        }
+        ConsoleSessions { links: passes(TokenPurpose::ConsoleLink), cookies: passes(TokenPurpose::Console) }
     }
 
     /// Returns the `Set-Cookie` value for a browser that presents the pass of a login link, if that pass is valid.
@@ -35,9 +32,7 @@ impl ConsoleSessions {
         let now = now.when(|now| is_good(now.0));
         let cookies = self.cookies.first().filter(|_| is_good(now.0))?;
         let pass = cookies.issue(now.0 + COOKIE_SECONDS);
-        Some(format!(
-            "{COOKIE_NAME}={pass}; Path=/; Max-Age={COOKIE_SECONDS}; HttpOnly; SameSite=Strict"
-        ))
+        Some(format!("{COOKIE_NAME}={pass}; Path=/; Max-Age={COOKIE_SECONDS}; HttpOnly; SameSite=Strict"))
     }
 
     /// Whether a page of the console made this call, with a valid cookie. The origin is checked too, because pages on other
@@ -55,10 +50,7 @@ impl ConsoleSessions {
         let is_navigation = text(headers, "sec-fetch-mode") == Some("navigate");
         let site = text(headers, "sec-fetch-site");
         let is_own = is_navigation || matches!(site, None | Some("same-origin" | "none"));
-        method == Method::GET
-            && !headers.contains_key(ORIGIN)
-            && is_own
-            && self.has_cookie(headers, now)
+        method == Method::GET && !headers.contains_key(ORIGIN) && is_own && self.has_cookie(headers, now)
     }
 
     fn has_cookie(&self, headers: &HeaderMap, now: Now) -> bool {

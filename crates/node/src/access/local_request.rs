@@ -43,20 +43,12 @@ pub(crate) enum NotLocal {
 }
 
 /// Rejects requests that were not made by a program on this machine, with one of its local names as host.
-pub(crate) fn check_local(
-    caller: SocketAddr,
-    uri: &Uri,
-    headers: &HeaderMap,
-) -> Result<(), NotLocal> {
+pub(crate) fn check_local(caller: SocketAddr, uri: &Uri, headers: &HeaderMap) -> Result<(), NotLocal> {
     check_direct(headers)?;
     if !is_this_machine(caller) {
         return Err(NotLocal::Address);
     }
-    if uri.authority().is_none_or(is_local_name) && names_this_machine(headers) {
-        Ok(())
-    } else {
-        Err(NotLocal::Host)
-    }
+    if uri.authority().is_none_or(is_local_name) && names_this_machine(headers) { Ok(()) } else { Err(NotLocal::Host) }
 }
 
 /// Rejects requests that were made on behalf of another caller: by a proxy, or as the delivery of a topic.
@@ -64,8 +56,7 @@ pub(crate) fn check_direct(headers: &HeaderMap) -> Result<(), NotLocal> {
     if headers.contains_key(TOPIC_HEADER) {
         return Err(NotLocal::Topic);
     }
-    let is_of_proxy =
-        |name: &&str| name.starts_with("x-forwarded-") || PROXY_HEADERS.contains(name);
+    let is_of_proxy = |name: &&str| name.starts_with("x-forwarded-") || PROXY_HEADERS.contains(name);
     let mut names = headers.keys().map(header::HeaderName::as_str);
     match names.find(is_of_proxy) {
         Some(name) => Err(NotLocal::Proxy(name.to_owned())),
@@ -112,12 +103,7 @@ mod tests {
     #[test]
     fn only_loopback_addresses_count_as_local() {
         let host = [("host", "localhost")];
-        for caller in [
-            "127.0.0.1:5",
-            "127.8.9.1:5",
-            "[::1]:5",
-            "[::ffff:127.0.0.1]:5",
-        ] {
+        for caller in ["127.0.0.1:5", "127.8.9.1:5", "[::1]:5", "[::ffff:127.0.0.1]:5"] {
             assert_eq!(check(caller, &host), Ok(()), "{caller}");
         }
         for caller in ["192.168.0.7:5", "[::ffff:10.0.0.1]:5", "[fe80::1]:5"] {
@@ -127,14 +113,7 @@ mod tests {
 
     #[test]
     fn only_host_names_of_this_machine_count_as_local() {
-        for host in [
-            "127.0.0.1",
-            "127.0.0.1:9324",
-            "localhost:1",
-            "LOCALHOST",
-            "[::1]",
-            "[::1]:80",
-        ] {
+        for host in ["127.0.0.1", "127.0.0.1:9324", "localhost:1", "LOCALHOST", "[::1]", "[::1]:80"] {
             assert_eq!(check("127.0.0.1:5", &[("host", host)]), Ok(()), "{host}");
         }
         for host in [
@@ -168,10 +147,7 @@ mod tests {
             let checked = check("127.0.0.1:5", &[("host", "localhost"), (name, value)]);
             assert_eq!(checked, Err(NotLocal::Proxy(name.to_owned())));
         }
-        let delivery = [
-            ("host", "localhost"),
-            ("x-amz-sns-message-type", "Notification"),
-        ];
+        let delivery = [("host", "localhost"), ("x-amz-sns-message-type", "Notification")];
         assert_eq!(check("127.0.0.1:5", &delivery), Err(NotLocal::Topic));
     }
 }

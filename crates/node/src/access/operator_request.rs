@@ -19,10 +19,7 @@ pub(crate) struct OperatorRequest(pub(crate) Request<Bytes>);
 impl<C: AsRef<Authenticator> + Send + Sync> FromRequest<Arc<C>> for OperatorRequest {
     type Rejection = Refusal;
 
-    async fn from_request(
-        request: Request<Body>,
-        context: &Arc<C>,
-    ) -> Result<OperatorRequest, Refusal> {
+    async fn from_request(request: Request<Body>, context: &Arc<C>) -> Result<OperatorRequest, Refusal> {
         let (head, body) = request.into_parts();
         let body = to_bytes(body, MAX_BODY_BYTES)
             .await

@@ -44,10 +44,7 @@ pub(crate) fn is_own_path(path: &str) -> bool {
 /// Whether a path for which [`is_own_path`] holds merely begins with the same letters as one of the node's paths, as that
 /// of an S3 bucket `healthcare` does.
 pub(crate) fn only_resembles_own_path(path: &str) -> bool {
-    !path.starts_with(PATH_PREFIX)
-        && PATHS
-            .iter()
-            .all(|(own, _)| own.split('/').nth(1) != path.split('/').nth(1))
+    !path.starts_with(PATH_PREFIX) && PATHS.iter().all(|(own, _)| own.split('/').nth(1) != path.split('/').nth(1))
 }
 
 /// Access level of a path.
@@ -120,10 +117,7 @@ pub(crate) const PATHS: [(&str, Access); 62] = [
     ("/admin/setup", Access::OperatorOrLocal),
     ("/_aws/sqs/messages", Access::OperatorOrLocal),
     ("/_aws/sqs/messages/", Access::OperatorOrLocal),
-    (
-        "/_aws/sqs/messages/{region}/{account}/{name}",
-        Access::OperatorOrLocal,
-    ),
+    ("/_aws/sqs/messages/{region}/{account}/{name}", Access::OperatorOrLocal),
     ("/console", Access::OperatorOrLocal),
     ("/console/{part}", Access::OperatorOrLocal),
     ("/console/events", Access::OperatorOrLocal),
@@ -152,9 +146,7 @@ pub(crate) async fn check(
         Some(Access::OperatorIfClientsSign) if node.authenticator.requires_signatures() => {
             require_signed(&node, request).await
         }
-        Some(Access::OperatorOrLocal | Access::OperatorIfClientsSign)
-            if !is_public(&node, path) =>
-        {
+        Some(Access::OperatorOrLocal | Access::OperatorIfClientsSign) if !is_public(&node, path) => {
             check_operator_or_local(&node, caller, request).await
         }
         Some(Access::Monitoring) => check_monitoring(&node, caller, request).await,
@@ -174,10 +166,7 @@ fn is_public(node: &AccessContext, path: &str) -> bool {
 }
 
 /// Accepts only a request with the operator's signature, and returns it with its body.
-async fn check_signed(
-    node: &AccessContext,
-    request: Request<Body>,
-) -> Result<Request<Body>, String> {
+async fn check_signed(node: &AccessContext, request: Request<Body>) -> Result<Request<Body>, String> {
     let (head, body) = request.into_parts();
     let head = Request::from_parts(head, Bytes::new());
     // The body is read only if the request names the root access key. Any other request fails the check anyway.
@@ -193,10 +182,7 @@ async fn check_signed(
 }
 
 /// Like [`check_signed`], but the error also explains how to sign.
-async fn require_signed(
-    node: &AccessContext,
-    request: Request<Body>,
-) -> Result<Request<Body>, String> {
+async fn require_signed(node: &AccessContext, request: Request<Body>) -> Result<Request<Body>, String> {
     let signed = check_signed(node, request).await;
     signed.map_err(|why| format!("this path is for the operator, and {why}. {HOW_TO_SIGN}"))
 }
@@ -209,12 +195,9 @@ async fn check_monitoring(
 ) -> Result<Request<Body>, String> {
     let (config, authenticator) = (&node.config, &node.authenticator);
     let (headers, ip) = (request.headers(), caller.ip().to_canonical());
-    let is_open =
-        !authenticator.requires_signatures() && authenticator.check_routed(&request).is_ok();
+    let is_open = !authenticator.requires_signatures() && authenticator.check_routed(&request).is_ok();
     if (is_open && config.metrics_from.is_empty())
-        || authenticator
-            .console
-            .is_read(request.method(), headers, authenticator.now())
+        || authenticator.console.is_read(request.method(), headers, authenticator.now())
     {
         return Ok(request);
     }
@@ -223,8 +206,7 @@ async fn check_monitoring(
         let route = SocketAddr::new(ip, config.api.port());
         node.world.network().source_address(route) == Some(ip)
     };
-    let is_local =
-        || check_direct(headers).is_ok() && (is_this_machine(caller) || is_own_address());
+    let is_local = || check_direct(headers).is_ok() && (is_this_machine(caller) || is_own_address());
     let mut networks = config.metrics_from.iter().chain(&config.admin_from);
     let why = if networks.any(|it| it.contains(ip)) || is_local() {
         match node.origin_check.check_browser(&request) {
@@ -248,8 +230,7 @@ async fn check_operator_or_local(
 ) -> Result<Request<Body>, String> {
     let (method, uri, headers) = (request.method(), request.uri(), request.headers());
     let console = &node.authenticator.console;
-    if console.is_call(headers, node.authenticator.now())
-        || console.is_read(method, headers, node.authenticator.now())
+    if console.is_call(headers, node.authenticator.now()) || console.is_read(method, headers, node.authenticator.now())
     {
         return Ok(request);
     }
@@ -273,11 +254,7 @@ async fn check_operator_or_local(
         Err(not_local) => {
             let signed = check_signed(node, request).await;
             // Without a cluster key, nothing can be signed.
-            let how_to_sign = if node.config.routers_need_key {
-                HOW_TO_SIGN
-            } else {
-                "This node has no cluster key."
-            };
+            let how_to_sign = if node.config.routers_need_key { HOW_TO_SIGN } else { "This node has no cluster key." };
             signed.map_err(|_| {
                 format!(
                     "this path is for the operator, and for callers on the node's own machine that connect to \
@@ -298,10 +275,7 @@ mod tests {
 
     use super::*;
 
-    const PAGES: &str = concat!(
-        include_str!("../../../../docs/security.md"),
-        include_str!("../../../../docs/http.md")
-    );
+    const PAGES: &str = concat!(include_str!("../../../../docs/security.md"), include_str!("../../../../docs/http.md"));
 
     /// Rows of the tables in the pages: all of the first cell, the code in it, and the text of the second cell.
     fn rows() -> impl Iterator<Item = (&'static str, Vec<&'static str>, &'static str)> {
@@ -316,9 +290,7 @@ mod tests {
     #[test]
     fn the_documentation_lists_the_access_level_of_each_path() {
         for (path, access) in PATHS {
-            let documented: Vec<_> = rows()
-                .filter(|(_, names, _)| names.contains(&path))
-                .collect();
+            let documented: Vec<_> = rows().filter(|(_, names, _)| names.contains(&path)).collect();
             let [(_, _, who)] = documented[..] else {
                 panic!("{path} stands in {} rows", documented.len());
             };
@@ -328,18 +300,13 @@ mod tests {
                 Access::ConsoleLink => "anyone with a link from `zonemq console`",
                 Access::Operator => "the operator, with a signature",
                 Access::OperatorOrLocal => "the operator",
-                Access::OperatorIfClientsSign => {
-                    "the operator, with a signature if clients need one"
-                }
+                Access::OperatorIfClientsSign => "the operator, with a signature if clients need one",
             };
             assert_eq!(who, expected, "{path}");
         }
         let documented = rows().flat_map(|(_, names, _)| names);
         for path in documented.filter(|name| name.starts_with('/')) {
-            assert!(
-                PATHS.iter().any(|(known, _)| *known == path),
-                "{path} is gone"
-            );
+            assert!(PATHS.iter().any(|(known, _)| *known == path), "{path} is gone");
         }
     }
 

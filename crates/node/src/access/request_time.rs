@@ -46,10 +46,7 @@ impl Now {
 /// A reading of the machine's clock alone, without queue time.
 impl From<UnixSeconds> for Now {
     fn from(machine: UnixSeconds) -> Now {
-        Now {
-            machine,
-            queue_time: None,
-        }
+        Now { machine, queue_time: None }
     }
 }
 
@@ -59,10 +56,7 @@ mod tests {
 
     #[test]
     fn signature_timestamp_is_accepted_by_the_local_or_the_cluster_clock() {
-        let now = Now {
-            machine: UnixSeconds(90_000),
-            queue_time: Some(UnixSeconds(3_600)),
-        };
+        let now = Now { machine: UnixSeconds(90_000), queue_time: Some(UnixSeconds(3_600)) };
         for (right, judged_at) in [(90_000, 90_000), (3_600, 3_600), (40_000, 90_000)] {
             let at = now.when(|now| now.0.abs_diff(right) < 900);
             assert_eq!(at, UnixSeconds(judged_at), "{right}");

@@ -28,12 +28,10 @@ impl Requirement {
 
     /// Whether the record may be among the entries that a node has yet to apply, after it has joined or restarted.
     pub(super) fn may_be_unknown(&self) -> bool {
-        matches!(self.mode, Authentication::AsBootstrapped(_))
-            && self.cluster.read(State::is_new)
-            && {
-                let status = self.cluster.status();
-                status.copy != CopyState::Complete || !(self.holds() || is_current(&status))
-            }
+        matches!(self.mode, Authentication::AsBootstrapped(_)) && self.cluster.read(State::is_new) && {
+            let status = self.cluster.status();
+            status.copy != CopyState::Complete || !(self.holds() || is_current(&status))
+        }
     }
 
     /// Records that a new cluster requires signatures, if this node is configured to ask for that. This must precede the
@@ -60,9 +58,7 @@ impl Requirement {
         };
         let is_decided = |state: &State| is_recorded(state) || !state.is_new();
         let cluster = &self.cluster;
-        cluster
-            .wait_for(|status| cluster.read(is_decided) || (!can_record && is_current(status)))
-            .await;
+        cluster.wait_for(|status| cluster.read(is_decided) || (!can_record && is_current(status))).await;
         if cluster.read(is_recorded) {
             std::future::pending::<()>().await;
         }

@@ -42,18 +42,11 @@ const MAX_POLICY_BYTES: usize = 6_144;
 const SPREAD_TIMEOUT: Duration = Duration::from_secs(13);
 
 fn queue_of(question: &PolicyQuestion) -> QueueKey {
-    QueueKey {
-        account: question.queue_account.clone(),
-        region: question.region.clone(),
-        name: question.queue.clone(),
-    }
+    QueueKey { account: question.queue_account.clone(), region: question.region.clone(), name: question.queue.clone() }
 }
 
 pub(crate) fn routes(node: &Arc<AdminContext>) -> Router {
-    Router::new()
-        .route(KEYS, any(answer))
-        .route(POLICY, post(explain))
-        .with_state(node.clone())
+    Router::new().route(KEYS, any(answer)).route(POLICY, post(explain)).with_state(node.clone())
 }
 
 /// `POST /admin/policy`: whether a caller may perform an action on a queue, and which statement decides it.
@@ -61,8 +54,7 @@ async fn explain(
     State(node): State<Arc<AdminContext>>,
     OperatorRequest(request): OperatorRequest,
 ) -> Result<String, Refusal> {
-    let question: PolicyQuestion =
-        serde_json::from_slice(request.body()).map_err(Refusal::bad_request)?;
+    let question: PolicyQuestion = serde_json::from_slice(request.body()).map_err(Refusal::bad_request)?;
     let route = node.groups.route_to_queue(&queue_of(&question));
     let query = GroupQuery::Policy(serde_json::json!(question));
     let here = |it: Arc<LeaderService>| ready(explain_in(&it, question.clone()));
@@ -81,11 +73,7 @@ pub(crate) fn explain_in(replica: &LeaderService, question: PolicyQuestion) -> O
             Some(user) => VerifiedIdentity::User(user),
             None => VerifiedIdentity::Anonymous,
         }),
-        transport: if question.tls {
-            Transport::Tls
-        } else {
-            Transport::Plain
-        },
+        transport: if question.tls { Transport::Tls } else { Transport::Plain },
         ..Requester::default()
     };
     let now = replica.group.time().now();
@@ -95,18 +83,11 @@ pub(crate) fn explain_in(replica: &LeaderService, question: PolicyQuestion) -> O
     })
 }
 
-async fn answer(
-    State(node): State<Arc<AdminContext>>,
-    OperatorRequest(request): OperatorRequest,
-) -> Response {
+async fn answer(State(node): State<Arc<AdminContext>>, OperatorRequest(request): OperatorRequest) -> Response {
     match *request.method() {
         Method::GET => Json(list(&node)).into_response(),
         Method::POST => change(&node, request.body()).await.into_response(),
-        _ => Refusal::new(
-            StatusCode::METHOD_NOT_ALLOWED,
-            "GET lists keys, and POST changes one",
-        )
-        .into_response(),
+        _ => Refusal::new(StatusCode::METHOD_NOT_ALLOWED, "GET lists keys, and POST changes one").into_response(),
     }
 }
 
@@ -130,22 +111,13 @@ fn list(node: &AdminContext) -> Vec<KeyInfo> {
 async fn change(node: &AdminContext, body: &Bytes) -> Result<StatusCode, Refusal> {
     let change_request: KeyChange = serde_json::from_slice(body).map_err(Refusal::bad_request)?;
     let command = match change_request {
-        KeyChange::Create {
-            id,
-            user,
-            account,
-            sealed_secret,
-            policy,
-        } => {
+        KeyChange::Create { id, user, account, sealed_secret, policy } => {
             let lengths = [id.len(), user.len(), account.len(), sealed_secret.len()];
             let is_possible = |length: &usize| (1..=MAX_FIELD_BYTES).contains(length);
             if !lengths.iter().all(is_possible) {
                 return Err(Refusal::bad_request("a field is empty or too long"));
             }
-            if !id
-                .bytes()
-                .all(|byte| byte.is_ascii_graphic() && byte != b',')
-            {
+            if !id.bytes().all(|byte| byte.is_ascii_graphic() && byte != b',') {
                 let why = "an access key id consists of letters and digits: signatures cannot contain this one";
                 return Err(Refusal::bad_request(why));
             }
@@ -157,36 +129,16 @@ async fn change(node: &AdminContext, body: &Bytes) -> Result<StatusCode, Refusal
             }
             let random = node.world.random();
             ensure_key(&node.secrets).await;
-            let Some(sealed_secret) = node.secrets.keyring.reencrypt(&id, &sealed_secret, random)
-            else {
-                return Err(Refusal::bad_request(
-                    "its secret is not encrypted with the cluster key",
-                ));
+            let Some(sealed_secret) = node.secrets.keyring.reencrypt(&id, &sealed_secret, random) else {
+                return Err(Refusal::bad_request("its secret is not encrypted with the cluster key"));
             };
             match policy {
-                None => AccessKeyCommand::Create {
-                    id,
-                    user,
-                    account,
-                    sealed_secret,
-                },
-                Some(policy) => AccessKeyCommand::CreateWithPolicy {
-                    id,
-                    user,
-                    account,
-                    sealed_secret,
-                    policy,
-                },
+                None => AccessKeyCommand::Create { id, user, account, sealed_secret },
+                Some(policy) => AccessKeyCommand::CreateWithPolicy { id, user, account, sealed_secret, policy },
             }
         }
-        KeyChange::Disable { id } => AccessKeyCommand::SetStatus {
-            id,
-            status: KeyStatus::Inactive,
-        },
-        KeyChange::Enable { id } => AccessKeyCommand::SetStatus {
-            id,
-            status: KeyStatus::Active,
-        },
+        KeyChange::Disable { id } => AccessKeyCommand::SetStatus { id, status: KeyStatus::Inactive },
+        KeyChange::Enable { id } => AccessKeyCommand::SetStatus { id, status: KeyStatus::Active },
         KeyChange::Delete { id } => AccessKeyCommand::Delete { id },
     };
     execute(node, command).await?;
@@ -198,11 +150,7 @@ async fn change(node: &AdminContext, body: &Bytes) -> Result<StatusCode, Refusal
 async fn execute(node: &AdminContext, command: AccessKeyCommand) -> Result<(), Refusal> {
     let revokes = matches!(
         command,
-        AccessKeyCommand::Delete { .. }
-            | AccessKeyCommand::SetStatus {
-                status: KeyStatus::Inactive,
-                ..
-            }
+        AccessKeyCommand::Delete { .. } | AccessKeyCommand::SetStatus { status: KeyStatus::Inactive, .. }
     );
     let deadline = Instant::now() + SPREAD_TIMEOUT;
     let command = Command::AccessKey(Box::new(command));
@@ -227,6 +175,5 @@ fn check_policy(policy: &str) -> Result<(), Refusal> {
         return Err(Refusal::bad_request(why));
     }
     let read = Policy::read_new(Kind::Identity, policy);
-    read.map(drop)
-        .map_err(|error| Refusal::bad_request(format!("the policy: {error}")))
+    read.map(drop).map_err(|error| Refusal::bad_request(format!("the policy: {error}")))
 }

@@ -66,10 +66,7 @@ impl PartialSearch {
     /// The 503 response for a partial result. Status 200 would say that the queue does not hold the other messages.
     /// Repeating the request is harmless.
     fn refusal(&self, verb: &str, done: u64) -> Refusal {
-        let PartialSearch {
-            not_found,
-            left_out,
-        } = self;
+        let PartialSearch { not_found, left_out } = self;
         let why = format!(
             "messages {verb}: {done}. Not found: {not_found}, but the queue may still hold them, because {left_out}. \
              Repeat the request when all partitions are available"
@@ -85,11 +82,7 @@ pub(crate) async fn return_messages(
     uri: Uri,
     Json(chosen): Json<Chosen>,
 ) -> Result<Json<Returned>, Refusal> {
-    let Found {
-        queue,
-        messages,
-        partial,
-    } = chosen.find(&node, &name, &uri, "returned").await?;
+    let Found { queue, messages, partial } = chosen.find(&node, &name, &uri, "returned").await?;
     let command = Command::ReturnDeadLetters { queue, messages };
     match node.router.execute(command, None).await?? {
         Outcome::MessagesMoved { count } => match partial {
@@ -107,11 +100,7 @@ pub(crate) async fn delete_messages(
     uri: Uri,
     Json(chosen): Json<Chosen>,
 ) -> Result<Json<Deleted>, Refusal> {
-    let Found {
-        queue,
-        messages,
-        partial,
-    } = chosen.find(&node, &name, &uri, "deleted").await?;
+    let Found { queue, messages, partial } = chosen.find(&node, &name, &uri, "deleted").await?;
     let command = Command::DeleteMessagesById { queue, messages };
     match node.router.execute(command, None).await?? {
         Outcome::DeletedById(ids) => match partial {
@@ -124,13 +113,7 @@ pub(crate) async fn delete_messages(
 
 impl Chosen {
     /// Looks for the messages in the available partitions of the queue. `verb` names the action in a refusal.
-    async fn find(
-        &self,
-        node: &AdminContext,
-        name: &str,
-        uri: &Uri,
-        verb: &str,
-    ) -> Result<Found, Refusal> {
+    async fn find(&self, node: &AdminContext, name: &str, uri: &Uri, verb: &str) -> Result<Found, Refusal> {
         if self.messages.len() > MAX_MESSAGES {
             let why = format!("a request can name {MAX_MESSAGES} messages: send several");
             return Err(Refusal::bad_request(why));
@@ -141,12 +124,7 @@ impl Chosen {
         let question = GroupQuery::MessageKeys(queue.clone(), ids.clone());
         let here = |replica| keys_in(node, replica, queue.clone(), ids.clone());
         let routes = node.groups.routes_to_partitions(&queue);
-        let parts = join_all(
-            routes
-                .iter()
-                .map(|route| question.ask(&node.router, route, &here)),
-        )
-        .await;
+        let parts = join_all(routes.iter().map(|route| question.ask(&node.router, route, &here))).await;
         let (mut messages, mut left_out) = (Vec::new(), LeftOut::none_of(routes.len()));
         for (route, part) in routes.iter().zip(parts) {
             match part {
@@ -160,18 +138,11 @@ impl Chosen {
         }
         let is_missing = |id: &&MessageId| messages.iter().all(|(_, found)| found != *id);
         let not_found = ids.iter().filter(is_missing).count();
-        let partial = (not_found > 0 && !left_out.groups.is_empty()).then_some(PartialSearch {
-            not_found,
-            left_out,
-        });
+        let partial = (not_found > 0 && !left_out.groups.is_empty()).then_some(PartialSearch { not_found, left_out });
         match partial {
             // Refuse here, because a command without messages would go to the queue's home group, which may be down.
             Some(partial) if messages.is_empty() => Err(partial.refusal(verb, 0)),
-            partial => Ok(Found {
-                queue,
-                messages,
-                partial,
-            }),
+            partial => Ok(Found { queue, messages, partial }),
         }
     }
 }

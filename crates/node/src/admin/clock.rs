@@ -21,9 +21,7 @@ pub(crate) fn routes(command: ClockCommand, router: &Router) -> axum::Router {
         ClockCommand::FromHere | ClockCommand::FromAnywhere => post(advance),
         ClockCommand::Refused => any(async || (StatusCode::FORBIDDEN, FAULTS_ARE_OFF)),
     };
-    axum::Router::new()
-        .route(ADVANCE, path)
-        .with_state(router.clone())
+    axum::Router::new().route(ADVANCE, path).with_state(router.clone())
 }
 
 /// `POST` with `{"millis": 60000}`. Responds with `{"now_millis": ...}`.

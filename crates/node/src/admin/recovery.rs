@@ -41,24 +41,15 @@ async fn diagnosis(State(node): State<Arc<AdminContext>>) -> Json<Diagnosis> {
 
 /// `POST /admin/recovery`: returns what is to be done, and on request does as much of it as is possible now. The caller
 /// repeats the request until all groups serve.
-async fn recover_cluster(
-    State(node): State<Arc<AdminContext>>,
-    Json(request): Json<RecoveryRequest>,
-) -> Response {
+async fn recover_cluster(State(node): State<Arc<AdminContext>>, Json(request): Json<RecoveryRequest>) -> Response {
     let mut plan = match plan_recovery(&survey::ask_all(&node.status).await, &request) {
         Ok(plan) => plan,
         Err(refused) => {
             let (code, nodes) = refused.code();
-            return Refusal::conflict(refused)
-                .with_code(code, nodes)
-                .into_response();
+            return Refusal::conflict(refused).with_code(code, nodes).into_response();
         }
     };
-    if request.execute
-        && request
-            .shown
-            .is_none_or(|shown| plan.sources().is_subset(&shown))
-    {
+    if request.execute && request.shown.is_none_or(|shown| plan.sources().is_subset(&shown)) {
         plan.failures = execute(&node, &plan).await;
     }
     Json(plan).into_response()
@@ -68,26 +59,12 @@ async fn recover_cluster(
 /// groups are skipped while the cluster's own group has no leader: only that leader knows all nodes, and so all replicas of
 /// the other groups.
 async fn execute(node: &AdminContext, plan: &RecoveryPlan) -> Vec<String> {
-    let has_leader = plan
-        .diagnosis
-        .groups
-        .first()
-        .is_some_and(|own| own.state.serves());
-    let due = plan
-        .continued
-        .iter()
-        .filter(|it| has_leader || it.group == 0);
-    let orders = due.cloned().map(
-        |Continued {
-             group,
-             node: from,
-             how,
-             ..
-         }| async move {
-            let done = node.router.continue_group(group, from, how).await;
-            done.map_err(|why| format!("{}: {why}", group_name(group)))
-        },
-    );
+    let has_leader = plan.diagnosis.groups.first().is_some_and(|own| own.state.serves());
+    let due = plan.continued.iter().filter(|it| has_leader || it.group == 0);
+    let orders = due.cloned().map(|Continued { group, node: from, how, .. }| async move {
+        let done = node.router.continue_group(group, from, how).await;
+        done.map_err(|why| format!("{}: {why}", group_name(group)))
+    });
     let removal = async {
         if has_leader && !plan.removed.is_empty() {
             destroyed::remove(&node.router, &plan.removed).await
@@ -96,33 +73,20 @@ async fn execute(node: &AdminContext, plan: &RecoveryPlan) -> Vec<String> {
         }
     };
     let (continued, removed) = tokio::join!(join_all(orders), removal);
-    continued
-        .into_iter()
-        .chain([removed])
-        .filter_map(Result::err)
-        .collect()
+    continued.into_iter().chain([removed]).filter_map(Result::err).collect()
 }
 
 /// `POST /admin/recover` with `{"from": 1}`: this node, which lacks data, continues with the data of node 1.
-async fn recover(
-    State(node): State<Arc<AdminContext>>,
-    Json(RecoverFrom { from }): Json<RecoverFrom>,
-) -> Response {
+async fn recover(State(node): State<Arc<AdminContext>>, Json(RecoverFrom { from }): Json<RecoverFrom>) -> Response {
     let mut results = vec![node.groups.cluster().recover_from(from).await];
     // Recover the queue groups only if the cluster's own group has succeeded or lost nothing. After any other error, the
     // operator has probably named the wrong node.
-    if results
-        .iter()
-        .filter_map(|it| it.as_ref().err())
-        .all(is_nothing_lost)
-    {
+    if results.iter().filter_map(|it| it.as_ref().err()).all(is_nothing_lost) {
         let replicas: Vec<_> = node.groups.replicas().skip(1).collect();
         results.extend(join_all(replicas.iter().map(|it| it.group.recover_from(from))).await);
     }
     if results.iter().any(Result::is_ok) {
-        node.placement
-            .recovery
-            .send_replace(Some((Instant::now(), from)));
+        node.placement.recovery.send_replace(Some((Instant::now(), from)));
     }
     // Report one result for all groups: a real error before a success, and a success before "nothing was lost".
     let gravest = results.into_iter().max_by_key(|result| match result {
@@ -140,9 +104,7 @@ async fn recover(
         | RecoveryError::Empty(_)
         | RecoveryError::NoReplica(_)
         | RecoveryError::NoVote(_) => StatusCode::CONFLICT,
-        RecoveryError::Silent(_) | RecoveryError::Keep(_) | RecoveryError::Log(_) => {
-            StatusCode::SERVICE_UNAVAILABLE
-        }
+        RecoveryError::Silent(_) | RecoveryError::Keep(_) | RecoveryError::Log(_) => StatusCode::SERVICE_UNAVAILABLE,
     };
     let nothing_lost = match &refused {
         RecoveryError::Whole => Some("complete"),

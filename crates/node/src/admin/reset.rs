@@ -83,18 +83,12 @@ async fn reset(
         Ok((queues, topics)) => {
             let mut result = serde_json::json!({ "queues": queues, "topics": topics });
             if !node.readiness.progress.borrow().scripts.is_empty() {
-                node.groups
-                    .of_cluster()
-                    .mistakes
-                    .note(Mistake::Other(SCRIPTS_DO_NOT_RUN));
+                node.groups.of_cluster().mistakes.note(Mistake::Other(SCRIPTS_DO_NOT_RUN));
             }
             let mut parameters = form_urlencoded::parse(uri.query().unwrap_or_default().as_bytes());
-            if let Some((name, _)) =
-                parameters.find(|(it, _)| it != "recreate" && it != "other-services")
-            {
+            if let Some((name, _)) = parameters.find(|(it, _)| it != "recreate" && it != "other-services") {
                 result["warning"] =
-                    format!("?{name} is ignored: the parameters are recreate and other-services")
-                        .into();
+                    format!("?{name} is ignored: the parameters are recreate and other-services").into();
             }
             Json(result).into_response()
         }
@@ -114,17 +108,11 @@ async fn recreate(node: &ApiContext) -> Result<(), String> {
 }
 
 async fn reset_other_services(node: &ApiContext, caller: SocketAddr) -> Result<(), Refusal> {
-    let emulator = Forwarding::of_all_services(node).ok_or_else(|| {
-        Refusal::bad_request("nothing was reset, because this server has no --other-services")
-    })?;
-    emulator
-        .check_caller(caller.ip().to_canonical())
-        .map_err(Refusal::forbidden)?;
+    let emulator = Forwarding::of_all_services(node)
+        .ok_or_else(|| Refusal::bad_request("nothing was reset, because this server has no --other-services"))?;
+    emulator.check_caller(caller.ip().to_canonical()).map_err(Refusal::forbidden)?;
     for path in RESETS_OF_EMULATORS {
-        let answer = emulator
-            .ask(Method::POST, path)
-            .await
-            .map_err(Refusal::unavailable)?;
+        let answer = emulator.ask(Method::POST, path).await.map_err(Refusal::unavailable)?;
         // LocalStack answers the reset paths of the other emulators with an empty 200, which is no success.
         if answer.is_some_and(|it| it.is_object() || path.starts_with("/_localstack/")) {
             return Ok(());
@@ -139,15 +127,10 @@ async fn reset_other_services(node: &ApiContext, caller: SocketAddr) -> Result<(
 async fn delete_all(node: &ApiContext) -> Result<(usize, usize), String> {
     let execute = |command| async move {
         let reply = node.router.execute(command, None).await;
-        reply
-            .map(drop)
-            .map_err(|unavailable| unavailable.to_string())
+        reply.map(drop).map_err(|unavailable| unavailable.to_string())
     };
     let (mut queues, mut topics) = (Vec::<QueueKey>::new(), Vec::<TopicKey>::new());
-    for part in GroupQuery::Names
-        .ask_all(&node.router, |replicas| names_in(&node.router, replicas))
-        .await
-    {
+    for part in GroupQuery::Names.ask_all(&node.router, |replicas| names_in(&node.router, replicas)).await {
         let (its_queues, its_topics) = part.map_err(|unanswered| unanswered.to_string())??;
         queues.extend(its_queues);
         topics.extend(its_topics);

@@ -41,9 +41,7 @@ fn accepted(node: &AdminContext, result: Result<Reply, Unavailable>) -> Result<(
     }
     match result? {
         Ok(_) => Ok(()),
-        Err(why @ CommandError::ChannelFull) => {
-            Err(Refusal::unavailable(format!("{why}: see `zonemq status`")))
-        }
+        Err(why @ CommandError::ChannelFull) => Err(Refusal::unavailable(format!("{why}: see `zonemq status`"))),
         Err(why) => Err(Refusal::conflict(why)),
     }
 }
@@ -68,12 +66,8 @@ async fn scale(
     State(node): State<Arc<AdminContext>>,
     OperatorRequest(request): OperatorRequest,
 ) -> Result<Json<Scale>, Refusal> {
-    let asked: ScaleRequest =
-        serde_json::from_slice(request.body()).map_err(Refusal::bad_request)?;
-    if asked
-        .queue_groups
-        .is_some_and(|count| !(1..=MAX_QUEUE_GROUPS).contains(&count))
-    {
+    let asked: ScaleRequest = serde_json::from_slice(request.body()).map_err(Refusal::bad_request)?;
+    if asked.queue_groups.is_some_and(|count| !(1..=MAX_QUEUE_GROUPS).contains(&count)) {
         let why = format!("a cluster can have 1 to {MAX_QUEUE_GROUPS} queue groups");
         return Err(Refusal::bad_request(why));
     }
@@ -84,12 +78,8 @@ async fn scale(
             return Err(Refusal::unavailable(MemberError::NotBootstrapped));
         }
         (0, count) => {
-            let command = planner::bootstrap_command(
-                &node.placement,
-                &members,
-                count.unwrap_or(DEFAULT_QUEUE_GROUPS),
-            )
-            .await;
+            let command =
+                planner::bootstrap_command(&node.placement, &members, count.unwrap_or(DEFAULT_QUEUE_GROUPS)).await;
             let command = command.map_err(Refusal::conflict)?;
             accepted(&node, node.router.execute(command, None).await)?;
         }
@@ -102,17 +92,10 @@ async fn scale(
     let spread_queues = asked.spread_queues.unwrap_or(Spreading::Busy);
     let command = Command::Group(Box::new(GroupCommand::SetSpreading(spread_queues)));
     accepted(&node, node.router.execute(command, None).await)?;
-    if timeout(node.config.request_timeout, node.groups.until_directory())
-        .await
-        .is_err()
-    {
+    if timeout(node.config.request_timeout, node.groups.until_directory()).await.is_err() {
         return Err(in_progress(&node, GROUPS_ARE_CREATED));
     }
-    Ok(Json(Scale {
-        queue_groups: node.groups.queue_groups().len(),
-        spread_queues,
-        is_large: node.groups.is_large(),
-    }))
+    Ok(Json(Scale { queue_groups: node.groups.queue_groups().len(), spread_queues, is_large: node.groups.is_large() }))
 }
 
 /// `POST /admin/queues/{name}/spread`, with `?region=REGION&account=ACCOUNT` if there are several queues of this name.
@@ -148,8 +131,5 @@ async fn spread(
     }
     accepted(&node, result)?;
     let groups = node.groups.directory().partitions_of(&queue);
-    Ok(Json(SpreadQueue {
-        queue: name,
-        groups: groups.map(|group| group.0).collect(),
-    }))
+    Ok(Json(SpreadQueue { queue: name, groups: groups.map(|group| group.0).collect() }))
 }

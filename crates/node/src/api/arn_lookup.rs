@@ -30,9 +30,7 @@ pub(super) async fn resolve(node: &ApiContext, command: &mut Command) -> Result<
         if *queue == of_file || owner == Some(&queue.account) || !is_found_by_name(node, queue) {
             continue;
         }
-        let lookup = Command::GetQueueUrl {
-            queue: queue.clone(),
-        };
+        let lookup = Command::GetQueueUrl { queue: queue.clone() };
         if node.router.execute(lookup, None).await? == Err(CommandError::QueueDoesNotExist) {
             *queue = of_file;
         }
@@ -45,26 +43,15 @@ type Arns<'c> = (Option<&'c String>, Vec<&'c mut QueueKey>);
 
 pub(super) fn named_by_arn(command: &mut Command) -> Arns<'_> {
     match command {
-        Command::CreateQueue {
-            queue,
-            attributes: changes,
-            ..
-        }
-        | Command::SetQueueAttributes { queue, changes } => {
+        Command::CreateQueue { queue, attributes: changes, .. } | Command::SetQueueAttributes { queue, changes } => {
             (Some(&queue.account), in_attributes(changes))
         }
-        Command::StartMessageMoveTask {
-            source,
-            destination,
-            ..
-        } => (
-            None,
-            std::iter::once(source)
-                .chain(destination.as_deref_mut())
-                .collect(),
-        ),
-        Command::ListMessageMoveTasks { source, .. }
-        | Command::CancelMessageMoveTask { source, .. } => (None, vec![source]),
+        Command::StartMessageMoveTask { source, destination, .. } => {
+            (None, std::iter::once(source).chain(destination.as_deref_mut()).collect())
+        }
+        Command::ListMessageMoveTasks { source, .. } | Command::CancelMessageMoveTask { source, .. } => {
+            (None, vec![source])
+        }
         Command::Topic(command) => in_subscription(command),
         _ => Arns::default(),
     }
@@ -75,9 +62,7 @@ fn in_attributes(changes: &mut AttributeChanges) -> Vec<&mut QueueKey> {
     if let Some(Change::Set(policy)) = &mut changes.redrive_policy {
         queues.push(&mut policy.dead_letter_queue);
     }
-    if let Some(Change::Set(RedriveAllowPolicy::ByQueue(sources))) =
-        &mut changes.redrive_allow_policy
-    {
+    if let Some(Change::Set(RedriveAllowPolicy::ByQueue(sources))) = &mut changes.redrive_allow_policy {
         queues.extend(sources);
     }
     queues
@@ -86,23 +71,17 @@ fn in_attributes(changes: &mut AttributeChanges) -> Vec<&mut QueueKey> {
 fn in_subscription(command: &mut TopicCommand) -> Arns<'_> {
     match command {
         TopicCommand::SubscribeWith { topic, subscriber }
-        | TopicCommand::SubscribeHttpEndpoint {
-            topic, subscriber, ..
-        } => {
+        | TopicCommand::SubscribeHttpEndpoint { topic, subscriber, .. } => {
             let subscribed = match &mut subscriber.endpoint {
                 Endpoint::Queue(queue) => Some(queue),
                 Endpoint::Http(_) | Endpoint::Email(..) => None,
             };
-            let queues = subscribed
-                .into_iter()
-                .chain(&mut subscriber.dead_letter_queue);
+            let queues = subscribed.into_iter().chain(&mut subscriber.dead_letter_queue);
             (Some(&topic.account), queues.collect())
         }
-        TopicCommand::SetSubscription {
-            topic,
-            change: SubscriptionChange::DeadLetterQueue(Some(queue)),
-            ..
-        } => (Some(&topic.account), vec![queue]),
+        TopicCommand::SetSubscription { topic, change: SubscriptionChange::DeadLetterQueue(Some(queue)), .. } => {
+            (Some(&topic.account), vec![queue])
+        }
         _ => Arns::default(),
     }
 }

@@ -6,11 +6,6 @@ use futures_util::{StreamExt, TryStreamExt, stream};
 const CONCURRENT: usize = 256;
 
 /// Runs the requests, and returns their results in order, or the first error in that order.
-pub(crate) async fn run_all<T, E>(
-    requests: Vec<impl Future<Output = Result<T, E>>>,
-) -> Result<Vec<T>, E> {
-    stream::iter(requests)
-        .buffered(CONCURRENT)
-        .try_collect()
-        .await
+pub(crate) async fn run_all<T, E>(requests: Vec<impl Future<Output = Result<T, E>>>) -> Result<Vec<T>, E> {
+    stream::iter(requests).buffered(CONCURRENT).try_collect().await
 }

@@ -33,13 +33,9 @@ type Executed = Result<Reply, Unavailable>;
 fn messages_of(outcome: Outcome) -> Vec<Notified> {
     match outcome {
         Outcome::Notified(messages) => messages,
-        Outcome::Received(messages) => messages
-            .into_iter()
-            .map(|message| Notified {
-                message,
-                notification: None,
-            })
-            .collect(),
+        Outcome::Received(messages) => {
+            messages.into_iter().map(|message| Notified { message, notification: None }).collect()
+        }
         _ => Vec::new(),
     }
 }
@@ -85,25 +81,13 @@ impl Chaos {
             }
             (behaviour, has_failed)
         };
-        let call = Call {
-            chaos: self,
-            router,
-            by,
-            request,
-            behaviour,
-        };
+        let call = Call { chaos: self, router, by, request, behaviour };
         Some(match &*command {
-            Command::SendMessages { .. } | Command::Publish { .. }
-                if operation.ends_with("Batch") && !has_failed =>
-            {
+            Command::SendMessages { .. } | Command::Publish { .. } if operation.ends_with("Batch") && !has_failed => {
                 call.batch(command).await
             }
-            Command::ReceiveMessages { queue, .. } if !queue.is_fifo() => {
-                call.receive(queue, command).await
-            }
-            Command::DeleteMessages { queue, handles } if !queue.is_fifo() => {
-                call.delete(queue, handles).await
-            }
+            Command::ReceiveMessages { queue, .. } if !queue.is_fifo() => call.receive(queue, command).await,
+            Command::DeleteMessages { queue, handles } if !queue.is_fifo() => call.delete(queue, handles).await,
             _ => call.execute(command).await,
         })
     }
@@ -120,13 +104,7 @@ impl Chaos {
         match (command, request_of(command, operation)) {
             (Command::ReceiveMessages { queue, .. }, Some(request)) if !queue.is_fifo() => {
                 let behaviour = self.locked().behaviour_of(&request.target.name);
-                let call = Call {
-                    chaos: self,
-                    router,
-                    by,
-                    request,
-                    behaviour,
-                };
+                let call = Call { chaos: self, router, by, request, behaviour };
                 call.received(command, executed?).await
             }
             _ => executed,
@@ -157,12 +135,7 @@ impl Call<'_> {
 
     /// Reads a queue's attributes and counts. Returns `None` on any error, which the client's own command then reports.
     async fn describe(&self, queue: &QueueKey) -> Option<Box<QueueDescription>> {
-        match self
-            .execute(&Command::GetQueueAttributes {
-                queue: queue.clone(),
-            })
-            .await
-        {
+        match self.execute(&Command::GetQueueAttributes { queue: queue.clone() }).await {
             Ok(Ok(Outcome::Described(description))) => Some(description),
             _ => None,
         }
@@ -170,41 +143,27 @@ impl Call<'_> {
 
     /// Makes received messages visible again.
     async fn release(&self, queue: &QueueKey, handles: Vec<ReceiptHandle>) -> Executed {
-        let changes = handles
-            .into_iter()
-            .map(|handle| (handle, Seconds(0)))
-            .collect();
-        self.execute(&Command::ChangeMessageVisibilities {
-            queue: queue.clone(),
-            changes,
-        })
-        .await
+        let changes = handles.into_iter().map(|handle| (handle, Seconds(0))).collect();
+        self.execute(&Command::ChangeMessageVisibilities { queue: queue.clone(), changes }).await
     }
 
     /// Executes a batch of sends or publishes, and may fail one entry. That is always the last entry, so that a client
     /// which sends it again keeps the order of a FIFO queue.
     async fn batch(&self, command: &Command) -> Executed {
-        if !self.chance(self.request.failing_entries())
-            || !self.chaos.locked().ledger.fail_last_entry(&self.request)
-        {
+        if !self.chance(self.request.failing_entries()) || !self.chaos.locked().ledger.fail_last_entry(&self.request) {
             return self.execute(command).await;
         }
         let mut rest = command.clone();
         match &mut rest {
             Command::SendMessages { messages, .. } => drop(messages.pop()),
-            Command::Publish { messages, .. } => messages.truncate(
-                messages
-                    .iter()
-                    .rposition(Publication::is_message)
-                    .unwrap_or(0),
-            ),
+            Command::Publish { messages, .. } => {
+                messages.truncate(messages.iter().rposition(Publication::is_message).unwrap_or(0))
+            }
             _ => {}
         }
         // If no entry is left, only check that the queue or topic exists.
         let rest = match rest {
-            Command::SendMessages { queue, messages } if messages.is_empty() => {
-                Command::GetQueueUrl { queue }
-            }
+            Command::SendMessages { queue, messages } if messages.is_empty() => Command::GetQueueUrl { queue },
             Command::Publish { topic, messages } if messages.is_empty() => {
                 Command::Topic(Box::new(TopicCommand::ListTags { topic: *topic }))
             }
@@ -212,16 +171,9 @@ impl Call<'_> {
         };
         let executed = self.execute(&rest).await;
         let is_told = matches!(executed, Ok(Ok(_)));
-        self.chaos
-            .locked()
-            .ledger
-            .settle_failed_entry(&self.request, is_told);
+        self.chaos.locked().ledger.settle_failed_entry(&self.request, is_told);
         Ok(executed?.map(|outcome| {
-            let mut entries = if let Outcome::Sent(entries) = outcome {
-                entries
-            } else {
-                Vec::new()
-            };
+            let mut entries = if let Outcome::Sent(entries) = outcome { entries } else { Vec::new() };
             entries.push(Err(CommandError::RequestAbandoned));
             Outcome::Sent(entries)
         }))
@@ -244,23 +196,14 @@ impl Call<'_> {
 
     /// Records the messages of a receive, and may reorder them or add a duplicate.
     async fn received(&self, command: &Command, reply: Reply) -> Executed {
-        let &Command::ReceiveMessages {
-            ref queue,
-            max_messages,
-            visibility_timeout,
-            ..
-        } = command
-        else {
+        let &Command::ReceiveMessages { ref queue, max_messages, visibility_timeout, .. } = command else {
             return Ok(reply);
         };
         let mut messages = match reply {
             Ok(outcome) => messages_of(outcome),
             error => return Ok(error),
         };
-        let first = messages
-            .iter()
-            .find(|it| it.message.receive_count == 1)
-            .cloned();
+        let first = messages.iter().find(|it| it.message.receive_count == 1).cloned();
         if let Some(first) = &first
             && self.chance(Behaviour::Reorder)
         {
@@ -271,20 +214,13 @@ impl Call<'_> {
                 messages = vec![other];
             }
             if messages.len() > 1 || messages[0].message.id != first.message.id {
-                self.chaos.locked().ledger.acted(
-                    Behaviour::Reorder,
-                    self.request.example(Some(first.message.id)),
-                );
+                self.chaos.locked().ledger.acted(Behaviour::Reorder, self.request.example(Some(first.message.id)));
             }
         }
         let is_full = messages.len() == usize::from(max_messages);
         let has_chance = first.is_some() && max_messages > 1;
         let duplicates = has_chance && self.chance(Behaviour::Duplicate);
-        let has_room = !is_full
-            || (duplicates
-                && self
-                    .make_room(queue, &mut messages, visibility_timeout)
-                    .await);
+        let has_room = !is_full || (duplicates && self.make_room(queue, &mut messages, visibility_timeout).await);
         for delivered in &mut messages {
             let ledger = &mut self.chaos.locked().ledger;
             ledger.hide_own_receive(&mut delivered.message);
@@ -294,10 +230,7 @@ impl Call<'_> {
             let original = copy.message.receipt_handle;
             copy.message.receipt_handle.receive_count |= DUPLICATE_BIT;
             let example = self.request.example(Some(copy.message.id));
-            self.chaos
-                .locked()
-                .ledger
-                .duplicated([original, copy.message.receipt_handle], example);
+            self.chaos.locked().ledger.duplicated([original, copy.message.receipt_handle], example);
             messages.push(copy);
         }
         Ok(Ok(outcome_of(messages)))
@@ -311,8 +244,7 @@ impl Call<'_> {
         visibility_timeout: Option<Seconds>,
     ) -> Option<Box<QueueDescription>> {
         let description = self.describe(queue).await?;
-        let is_hidden =
-            visibility_timeout.unwrap_or(description.attributes.visibility_timeout) > Seconds(0);
+        let is_hidden = visibility_timeout.unwrap_or(description.attributes.visibility_timeout) > Seconds(0);
         (allows_deliveries(&description, RECEIVES_IF_WITHHELD) && is_hidden).then_some(description)
     }
 
@@ -369,8 +301,7 @@ impl Call<'_> {
         let other = messages_of(self.execute(&receive).await.ok()?.ok()?).pop()?;
         if other.message.id != held.message.id {
             let is_counted = description.attributes.redrive_policy.is_some();
-            self.hold(queue, held.message.receipt_handle, is_counted)
-                .await;
+            self.hold(queue, held.message.receipt_handle, is_counted).await;
         }
         Some(other)
     }
@@ -379,52 +310,30 @@ impl Call<'_> {
     /// delivery, while the client is told that the delete succeeded.
     async fn delete(&self, queue: &QueueKey, handles: &[ReceiptHandle]) -> Executed {
         let may_return = self.behaviour == Some(Behaviour::Redelivery)
-            && self.describe(queue).await.is_some_and(|description| {
-                allows_deliveries(&description, RECEIVES_IF_REDELIVERED)
-            });
+            && self
+                .describe(queue)
+                .await
+                .is_some_and(|description| allows_deliveries(&description, RECEIVES_IF_REDELIVERED));
         let decide = |handle| self.chaos.locked().ledger.deleted(handle, may_return);
         let mut returning: Vec<_> = handles.iter().map(decide).collect();
         if returning.iter().any(Option::is_some) {
-            let chosen = handles
-                .iter()
-                .zip(&returning)
-                .filter(|(_, id)| id.is_some());
-            let released = self
-                .release(queue, chosen.map(|(handle, _)| *handle).collect())
-                .await?;
-            let mut released = if let Ok(Outcome::Each(each)) = released {
-                each
-            } else {
-                Vec::new()
-            }
-            .into_iter();
+            let chosen = handles.iter().zip(&returning).filter(|(_, id)| id.is_some());
+            let released = self.release(queue, chosen.map(|(handle, _)| *handle).collect()).await?;
+            let mut released = if let Ok(Outcome::Each(each)) = released { each } else { Vec::new() }.into_iter();
             // A message that was not in flight, or whose handle is wrong, gets the result of a real delete.
             for id in returning.iter_mut().filter(|id| id.is_some()) {
                 *id = id.filter(|_| released.next() == Some(Ok(())));
                 if id.is_some() {
-                    self.chaos
-                        .locked()
-                        .ledger
-                        .acted(Behaviour::Redelivery, self.request.example(*id));
+                    self.chaos.locked().ledger.acted(Behaviour::Redelivery, self.request.example(*id));
                 }
             }
         }
-        let others: Vec<_> = handles
-            .iter()
-            .zip(&returning)
-            .filter(|(_, id)| id.is_none())
-            .map(|(handle, _)| *handle)
-            .collect();
+        let others: Vec<_> =
+            handles.iter().zip(&returning).filter(|(_, id)| id.is_none()).map(|(handle, _)| *handle).collect();
         let mut results = if others.is_empty() {
             Vec::new()
         } else {
-            match self
-                .execute(&Command::DeleteMessages {
-                    queue: queue.clone(),
-                    handles: others,
-                })
-                .await?
-            {
+            match self.execute(&Command::DeleteMessages { queue: queue.clone(), handles: others }).await? {
                 Ok(Outcome::Each(each)) => each,
                 other => return Ok(other),
             }

@@ -13,11 +13,7 @@ pub(super) const DUPLICATE_BIT: u32 = 1 << 31;
 
 /// The ledger's key for a queue or topic.
 fn target(is_topic: bool, account: &str, name: &str) -> Target {
-    Target {
-        is_topic,
-        account: account.to_owned(),
-        name: name.to_owned(),
-    }
+    Target { is_topic, account: account.to_owned(), name: name.to_owned() }
 }
 
 /// Describes a command for the ledger. Returns `None` if chaos never changes such a command.
@@ -25,14 +21,9 @@ pub(super) fn request_of(command: &Command, operation: &'static str) -> Option<R
     let of_queue = |queue: &QueueKey| target(false, &queue.account, &queue.name);
     let body = |message: &NewMessage| fingerprint(&message.content.body);
     let (target, bodies) = match command {
-        Command::SendMessages { queue, messages } => {
-            (of_queue(queue), messages.iter().map(body).collect())
-        }
+        Command::SendMessages { queue, messages } => (of_queue(queue), messages.iter().map(body).collect()),
         Command::Publish { topic, messages } => {
-            let bodies = messages
-                .iter()
-                .filter(|it| it.is_message())
-                .map(|it| body(&it.message));
+            let bodies = messages.iter().filter(|it| it.is_message()).map(|it| body(&it.message));
             (target(true, &topic.account, &topic.name), bodies.collect())
         }
         Command::ReceiveMessages { queue, .. }
@@ -40,12 +31,7 @@ pub(super) fn request_of(command: &Command, operation: &'static str) -> Option<R
         | Command::ChangeMessageVisibilities { queue, .. } => (of_queue(queue), Vec::new()),
         _ => return None,
     };
-    Some(Request {
-        target,
-        command: command.name(),
-        operation,
-        bodies,
-    })
+    Some(Request { target, command: command.name(), operation, bodies })
 }
 
 /// The queue or topic that a command deletes.

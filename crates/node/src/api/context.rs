@@ -47,10 +47,6 @@ pub(crate) struct ApiContext {
 impl ApiContext {
     /// The key of the queue with this name in the default account and region.
     pub(crate) fn default_queue(&self, name: &str) -> QueueKey {
-        QueueKey {
-            account: self.defaults.account.clone(),
-            region: self.defaults.region.clone(),
-            name: name.to_owned(),
-        }
+        QueueKey { account: self.defaults.account.clone(), region: self.defaults.region.clone(), name: name.to_owned() }
     }
 }

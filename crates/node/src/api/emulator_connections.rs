@@ -51,11 +51,8 @@ impl EmulatorConnections {
 
 async fn connect(world: &AnyWorld, address: &Address) -> Result<SendRequest<Body>, BoxError> {
     let stream = timeout(CONNECT_TIMEOUT, world.network().connect(address)).await??;
-    let (sender, connection) = Builder::new()
-        .preserve_header_case(true)
-        .max_headers(MAX_HEADERS)
-        .handshake(TokioIo::new(stream))
-        .await?;
+    let (sender, connection) =
+        Builder::new().preserve_header_case(true).max_headers(MAX_HEADERS).handshake(TokioIo::new(stream)).await?;
     // The task ends when the sender is dropped and the last response has ended, or when the emulator closes.
     tokio::spawn(connection);
     Ok(sender)
@@ -93,18 +90,13 @@ mod tests {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap().to_string().parse().unwrap();
         tokio::spawn(emulator(listener));
-        let (world, pool) = (
-            AnyWorld::new(RealWorld::new()),
-            EmulatorConnections::default(),
-        );
+        let (world, pool) = (AnyWorld::new(RealWorld::new()), EmulatorConnections::default());
         let mut responses = Vec::new();
         for path in ["/", "/open", "/", "/"] {
             let request = Request::get(path).body(Body::empty()).unwrap();
             responses.push(pool.send(&world, &address, request).await.unwrap());
         }
-        let numbers = responses
-            .iter()
-            .map(|it| &it.headers()["connection-number"]);
+        let numbers = responses.iter().map(|it| &it.headers()["connection-number"]);
         assert_eq!(numbers.collect::<Vec<_>>(), ["1", "1", "2", "2"]);
     }
 }

@@ -126,9 +126,7 @@ pub(super) async fn answer_in(
             Box::pin(router.describe_settings(&command, by)).await
         }
         // The rare paths are boxed, so that the future of a send stays small.
-        Mode::Repeatable(it) if it.is_repeat() => {
-            Box::pin(router.execute_repeat(&command, by, it)).await
-        }
+        Mode::Repeatable(it) if it.is_repeat() => Box::pin(router.execute_repeat(&command, by, it)).await,
         Mode::Plain | Mode::BeforeChaos(_) | Mode::Repeatable(_) => {
             let id = match mode {
                 Mode::Repeatable(it) => it.id_for(&command),
@@ -136,17 +134,13 @@ pub(super) async fn answer_in(
             };
             router.execute_first(&command, by, id).await
         }
-        Mode::Chaos(chaos) => {
-            match Box::pin(chaos.execute(router, call.operation(), &mut command, by)).await {
-                Some(reply) => reply,
-                None => {
-                    return Ok(call.unavailable(
-                        "The chaos behaviour server-error has failed this request. Try again.",
-                        request_id,
-                    ));
-                }
+        Mode::Chaos(chaos) => match Box::pin(chaos.execute(router, call.operation(), &mut command, by)).await {
+            Some(reply) => reply,
+            None => {
+                return Ok(call
+                    .unavailable("The chaos behaviour server-error has failed this request. Try again.", request_id));
             }
-        }
+        },
     };
     if let Mode::BeforeChaos(chaos) = mode
         && chaos.is_on()
@@ -168,10 +162,7 @@ pub(super) async fn answer_in(
     if let Ok(Err(error)) = &reply
         && let Some(named) = other_missing(&mut command, error)
     {
-        node.groups
-            .of_cluster()
-            .mistakes
-            .note_missing(call.operation(), named);
+        node.groups.of_cluster().mistakes.note_missing(call.operation(), named);
     }
     drop(command);
     Ok(match reply {
@@ -187,12 +178,7 @@ pub(super) async fn answer_in(
 }
 
 /// Encodes a reply as a response. If escaping will enlarge it much, first waits for response memory.
-async fn encode(
-    node: &ApiContext,
-    mut call: Call,
-    reply: Reply,
-    request_id: &str,
-) -> Response<Bytes> {
+async fn encode(node: &ApiContext, mut call: Call, reply: Reply, request_id: &str) -> Response<Bytes> {
     let router = &node.router;
     let counted = large_size(&reply).map(|bytes| router.responses.take(bytes));
     let escaped = match (&counted, &reply, &call) {
@@ -233,12 +219,8 @@ async fn encode(
 /// The topic or dead-letter queue whose absence has made a command fail.
 fn other_missing(command: &mut Command, error: &CommandError) -> Option<Named> {
     match error {
-        CommandError::DeadLetterQueueDoesNotExist => {
-            Some(Named::queue(arn_lookup::named_by_arn(command).1.first()?))
-        }
-        CommandError::Topic(error) if **error == TopicError::DoesNotExist => {
-            command.topic().map(Named::topic)
-        }
+        CommandError::DeadLetterQueueDoesNotExist => Some(Named::queue(arn_lookup::named_by_arn(command).1.first()?)),
+        CommandError::Topic(error) if **error == TopicError::DoesNotExist => command.topic().map(Named::topic),
         _ => None,
     }
 }
@@ -247,9 +229,7 @@ fn other_missing(command: &mut Command, error: &CommandError) -> Option<Named> {
 fn may_mean_no_queue(error: &CommandError, by: Option<&Requester>) -> bool {
     match error {
         CommandError::QueueDoesNotExist => true,
-        CommandError::AccessDenied(_) => {
-            by.is_some_and(|by| by.verified == Some(VerifiedIdentity::Anonymous))
-        }
+        CommandError::AccessDenied(_) => by.is_some_and(|by| by.verified == Some(VerifiedIdentity::Anonymous)),
         _ => false,
     }
 }

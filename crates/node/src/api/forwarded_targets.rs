@@ -33,11 +33,7 @@ pub(super) struct TargetWatch {
 
 /// The kind of resource that a call configures, in words for the warning. `None` if it cannot target a queue or topic.
 fn resource(head: &Request<Bytes>) -> Option<&'static str> {
-    let target = head
-        .headers()
-        .get("x-amz-target")
-        .and_then(|it| it.to_str().ok())
-        .unwrap_or_default();
+    let target = head.headers().get("x-amz-target").and_then(|it| it.to_str().ok()).unwrap_or_default();
     let mut parameters = head.uri().query().unwrap_or_default().split(['&', '=']);
     Some(match signed_service(head) {
         Some("s3") | None if parameters.any(|it| it == "notification") => "a bucket",
@@ -59,19 +55,14 @@ fn target_in(text: &str) -> Option<String> {
     let target = words.find_map(|word| {
         let is_type = word.starts_with("AWS::SQS::") || word.starts_with("AWS::SNS::");
         let arn = word.find("arn:").map(|at| &word[at..]);
-        is_type
-            .then_some(word)
-            .or(arn.filter(|it| it.contains(":sqs:") || it.contains(":sns:")))
+        is_type.then_some(word).or(arn.filter(|it| it.contains(":sqs:") || it.contains(":sns:")))
     });
     Some(target?.chars().take(MAX_NAME_CHARACTERS).collect())
 }
 
 impl TargetWatch {
     /// Starts copying the body of a request, if the call can refer to a queue or topic. Returns the request to forward.
-    pub(super) fn of(
-        head: &Request<Bytes>,
-        request: Request<Body>,
-    ) -> (Request<Body>, Option<TargetWatch>) {
+    pub(super) fn of(head: &Request<Bytes>, request: Request<Body>) -> (Request<Body>, Option<TargetWatch>) {
         let Some(resource) = resource(head) else {
             return (request, None);
         };
@@ -94,21 +85,16 @@ impl TargetWatch {
         let (resource, body) = (self.resource, self.body.lock());
         let target = if resource == "a function" {
             let input: Value = json_size::parse(&body)?;
-            TARGETS_OF_FUNCTIONS
-                .iter()
-                .find_map(|it| target_in(input.pointer(it)?.as_str()?))
+            TARGETS_OF_FUNCTIONS.iter().find_map(|it| target_in(input.pointer(it)?.as_str()?))
         } else {
             // Bodies in JSON or XML can be parsed as a form too: that changes only characters which no ARN contains.
-            form_urlencoded::parse(&body)
-                .find_map(|(name, value)| target_in(&name).or_else(|| target_in(&value)))
+            form_urlencoded::parse(&body).find_map(|(name, value)| target_in(&name).or_else(|| target_in(&value)))
         }?;
         let effect = if is_localstack {
             "LocalStack reaches zonemq only if it runs with DISTRIBUTED_MODE=1, and with zonemq's address in AWS_ENDPOINT_URL"
         } else {
             "That emulator has queues and topics of its own: it neither creates those of zonemq, nor sends to them or receives from them"
         };
-        Some(format!(
-            "{resource} in the other emulator refers to {target}. {effect}. See docs/emulators.md"
-        ))
+        Some(format!("{resource} in the other emulator refers to {target}. {effect}. See docs/emulators.md"))
     }
 }

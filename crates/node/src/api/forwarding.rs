@@ -10,9 +10,7 @@ use std::time::Duration;
 
 use axum::BoxError;
 use axum::body::Body;
-use axum::http::header::{
-    CONNECTION, HeaderName, ORIGIN, PROXY_AUTHORIZATION, REFERER, TE, UPGRADE,
-};
+use axum::http::header::{CONNECTION, HeaderName, ORIGIN, PROXY_AUTHORIZATION, REFERER, TE, UPGRADE};
 use axum::http::{HeaderMap, Method, Request, Response, StatusCode, Uri};
 use bytes::Bytes;
 use http_body_util::Full;
@@ -36,11 +34,7 @@ use crate::http::origin_check::OriginCheck;
 use crate::http::request_body::discard;
 
 /// The paths that reset moto, `MiniStack` and LocalStack.
-pub(crate) const RESETS_OF_EMULATORS: [&str; 3] = [
-    "/moto-api/reset",
-    "/_ministack/reset",
-    "/_localstack/state/reset",
-];
+pub(crate) const RESETS_OF_EMULATORS: [&str; 3] = ["/moto-api/reset", "/_ministack/reset", "/_localstack/state/reset"];
 
 const NOT_OFFERED: &str = "This server does not offer this service. In the image zonemq-localstack, add it to the variable SERVICES. \
                            A service that runs code, such as Lambda, also needs the command --other-services-from-anywhere.";
@@ -62,8 +56,7 @@ pub(crate) fn is_for_other_service<B>(to: &OtherServices, request: &Request<B>) 
     let (head, path) = (head_of(request), request.uri().path());
     !to.is_only_for_sts
         && if is_own_path(path) {
-            only_resembles_own_path(path)
-                || (OtherService::is_certain(&head) && OtherService::is_signed(&head))
+            only_resembles_own_path(path) || (OtherService::is_certain(&head) && OtherService::is_signed(&head))
         } else {
             OtherService::is_certain(&head)
         }
@@ -123,9 +116,7 @@ impl<'a> Forwarding<'a> {
     /// Checks the caller, and returns the other emulator's response. Errors are encoded in a form that SDKs can show.
     pub(crate) async fn forward(&self, caller: IpAddr, request: Request<Body>) -> Response<Body> {
         let head = head_of(&request);
-        let error = |status, code, why: String| {
-            OtherService::error(&head, status, code, &why).map(Body::from)
-        };
+        let error = |status, code, why: String| OtherService::error(&head, status, code, &why).map(Body::from);
         let refused = |why| error(StatusCode::FORBIDDEN, "AccessDenied", why);
         if let Err(error) = self
             .origin_check
@@ -140,53 +131,30 @@ impl<'a> Forwarding<'a> {
         if let Err(why) = self.check_caller(caller) {
             return refused(why.to_owned());
         }
-        let is_of_emulator = ["/_", "/moto-api/"]
-            .iter()
-            .any(|it| head.uri().path().starts_with(it));
+        let is_of_emulator = ["/_", "/moto-api/"].iter().any(|it| head.uri().path().starts_with(it));
         let unsigned = if is_of_emulator { "" } else { "s3" };
         let service = signed_service(&head).unwrap_or(unsigned).to_owned();
         let has_failed = self.failing.fails(&service, self.world.random());
         let mut response = if has_failed {
             discard(&head, request.into_body()).await;
             let (status, code) = unavailable(&service);
-            error(
-                status,
-                code,
-                format!("{service} is unavailable: zonemq has the fault fail-service"),
-            )
+            error(status, code, format!("{service} is unavailable: zonemq has the fault fail-service"))
         } else {
             match self.pass_on(&head, request).await {
-                Ok(response) if response.headers().contains_key(bridge::NOT_OFFERED) => error(
-                    StatusCode::BAD_REQUEST,
-                    "ServiceNotOffered",
-                    NOT_OFFERED.to_owned(),
-                ),
+                Ok(response) if response.headers().contains_key(bridge::NOT_OFFERED) => {
+                    error(StatusCode::BAD_REQUEST, "ServiceNotOffered", NOT_OFFERED.to_owned())
+                }
                 Ok(response) => response,
-                Err(why) => error(
-                    StatusCode::BAD_GATEWAY,
-                    "BadGateway",
-                    self.unreachable(&why),
-                ),
+                Err(why) => error(StatusCode::BAD_GATEWAY, "BadGateway", self.unreachable(&why)),
             }
         };
-        response.extensions_mut().insert(ServiceCall {
-            service,
-            has_failed,
-        });
+        response.extensions_mut().insert(ServiceCall { service, has_failed });
         response
     }
 
-    async fn pass_on(
-        &self,
-        head: &Request<Bytes>,
-        request: Request<Body>,
-    ) -> Result<Response<Body>, BoxError> {
+    async fn pass_on(&self, head: &Request<Bytes>, request: Request<Body>) -> Result<Response<Body>, BoxError> {
         self.to.awaits_first_call.store(false, Ordering::Relaxed);
-        let (request, watch) = if self.to.is_bridge() {
-            (request, None)
-        } else {
-            TargetWatch::of(head, request)
-        };
+        let (request, watch) = if self.to.is_bridge() { (request, None) } else { TargetWatch::of(head, request) };
         let response = self.exchange(request).await;
         if let (Some(watch), Ok(response)) = (watch, &response)
             && let Some(warning) = watch.warning(response.headers().contains_key("x-localstack"))
@@ -205,9 +173,7 @@ impl<'a> Forwarding<'a> {
             "zonemq passes requests for other services on only for callers from private networks: start it with --other-services-from-anywhere"
         };
         let is_named = self.to.from_networks.iter().any(|it| it.contains(caller));
-        (caller.is_loopback() || is_named || self.to.from_anywhere)
-            .then_some(())
-            .ok_or(why)
+        (caller.is_loopback() || is_named || self.to.from_anywhere).then_some(()).ok_or(why)
     }
 
     /// Calls one of the emulator's own paths. Returns its JSON, or `None` for a status that is no success, as for an
@@ -217,20 +183,10 @@ impl<'a> Forwarding<'a> {
         if self.to.awaits_first_call.load(Ordering::Relaxed) {
             return Ok(Some(bridge::health_before_start()));
         }
-        let (address, limit) = (
-            &self.to.address,
-            if method == Method::GET {
-                READ_TIMEOUT
-            } else {
-                CHANGE_TIMEOUT
-            },
-        );
+        let (address, limit) = (&self.to.address, if method == Method::GET { READ_TIMEOUT } else { CHANGE_TIMEOUT });
         let mut request = json_request(address, method, path, Bytes::new())?.map(Full::new);
-        let header = if path.starts_with(bridge::OWN_PATHS) {
-            bridge::HEADER_OF_OWN_PATHS
-        } else {
-            bridge::HEADER_OF_CALLS
-        };
+        let header =
+            if path.starts_with(bridge::OWN_PATHS) { bridge::HEADER_OF_OWN_PATHS } else { bridge::HEADER_OF_CALLS };
         self.to.add_secret(header, request.headers_mut());
         let response = timeout(limit, send_request(self.world, address, request)).await;
         let why = match response {
@@ -246,22 +202,15 @@ impl<'a> Forwarding<'a> {
     }
 
     fn unreachable(&self, why: &dyn Display) -> String {
-        format!(
-            "zonemq cannot reach the emulator of other services at {}: {why}",
-            self.to.address
-        )
+        format!("zonemq cannot reach the emulator of other services at {}: {why}", self.to.address)
     }
 
     async fn exchange(&self, mut request: Request<Body>) -> Result<Response<Body>, BoxError> {
         // Remove any host from the request line, because a proxy at the configured address would follow it.
-        let path = request
-            .uri()
-            .path_and_query()
-            .map_or("/", |path| path.as_str());
+        let path = request.uri().path_and_query().map_or("/", |path| path.as_str());
         *request.uri_mut() = path.parse()?;
         remove_hop_headers(request.headers_mut());
-        self.to
-            .add_secret(bridge::HEADER_OF_CALLS, request.headers_mut());
+        self.to.add_secret(bridge::HEADER_OF_CALLS, request.headers_mut());
         let sending = (self.connections).send(self.world, &self.to.address, request);
         let mut response = sending.await?.map(Body::new);
         remove_hop_headers(response.headers_mut());
@@ -276,13 +225,9 @@ impl<'a> Forwarding<'a> {
 fn with_origin_of_page(head: &Request<Bytes>) -> HeaderMap {
     let mut headers = head.headers().clone();
     let page = || {
-        headers
-            .get("sec-fetch-site")
-            .filter(|it| *it == "cross-site")?;
+        headers.get("sec-fetch-site").filter(|it| *it == "cross-site")?;
         let page: Uri = headers.get(REFERER)?.to_str().ok()?.parse().ok()?;
-        format!("{}://{}", page.scheme()?, page.authority()?)
-            .parse()
-            .ok()
+        format!("{}://{}", page.scheme()?, page.authority()?).parse().ok()
     };
     if let Some(origin) = page() {
         headers.entry(ORIGIN).or_insert(origin);
@@ -292,13 +237,7 @@ fn with_origin_of_page(head: &Request<Bytes>) -> HeaderMap {
 
 /// Removes the hop-by-hop headers, which a proxy must not pass on.
 fn remove_hop_headers(headers: &mut HeaderMap) {
-    for name in [
-        CONNECTION,
-        PROXY_AUTHORIZATION,
-        TE,
-        UPGRADE,
-        HeaderName::from_static("keep-alive"),
-    ] {
+    for name in [CONNECTION, PROXY_AUTHORIZATION, TE, UPGRADE, HeaderName::from_static("keep-alive")] {
         headers.remove(name);
     }
 }

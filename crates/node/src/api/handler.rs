@@ -68,10 +68,7 @@ impl Sender {
     fn of(node: &ApiContext, request: &Request<Bytes>) -> Sender {
         match request.headers().get(USER_AGENT).map(HeaderValue::as_bytes) {
             Some(b"zonemq-trigger") => Sender::Trigger,
-            Some(agent)
-                if agent.starts_with(bridge::AGENT.as_bytes())
-                    && Forwarding::of_bridge(node).is_some() =>
-            {
+            Some(agent) if agent.starts_with(bridge::AGENT.as_bytes()) && Forwarding::of_bridge(node).is_some() => {
                 Sender::Bridge
             }
             _ => Sender::Application,
@@ -133,16 +130,8 @@ async fn serve<'a>(
     let started = node.world.clock().elapsed();
     let request_id = request_id(node.world.random());
     // CORS headers are sent only to allowed origins, so that other pages cannot read the response.
-    let is_allowed = || {
-        node.origin_check
-            .check(request.uri(), request.headers())
-            .is_ok()
-    };
-    let origin = request
-        .headers()
-        .get(ORIGIN)
-        .filter(|_| is_allowed())
-        .cloned();
+    let is_allowed = || node.origin_check.check(request.uri(), request.headers()).is_ok();
+    let origin = request.headers().get(ORIGIN).filter(|_| is_allowed()).cloned();
     if let Some(origin) = &origin
         && let Some(mut answer) = preflight(&request)
     {
@@ -153,19 +142,13 @@ async fn serve<'a>(
     let (operation, mut response) = match read(node, caller, request, &mut reserved).await {
         Ok(decoded) => {
             let call = &decoded.call;
-            queue = call
-                .command()
-                .and_then(Command::queue)
-                .map(|it| Box::from(&*it.name));
+            queue = call.command().and_then(Command::queue).map(|it| Box::from(&*it.name));
             let operation = call.operation();
             CloseGuard::keep_if(&mut guard, SENDS.contains(&operation)).await;
             let answering = answer(node, caller, decoded, repeatable, &request_id);
             (operation, answering.await)
         }
-        Err(Rejection::Failed(failure)) => (
-            failure.operation().unwrap_or(UNKNOWN),
-            failure.into_response(&request_id),
-        ),
+        Err(Rejection::Failed(failure)) => (failure.operation().unwrap_or(UNKNOWN), failure.into_response(&request_id)),
         Err(Rejection::Unserved(unserved)) => return Err(unserved),
     };
     let took = node.world.clock().elapsed().saturating_sub(started);
@@ -201,9 +184,8 @@ async fn read<'a>(
     let mut request = Request::from_parts(head, Bytes::new());
     let identity = identify(node, caller, &mut request, body, reserved).await;
     // A request whose caller was rejected is never forwarded, because its body may not have been read.
-    let emulator = Forwarding::of(node).filter(|it| {
-        identity.is_ok() && (!it.to.is_only_for_sts || OtherService::is_sts(&request))
-    });
+    let emulator = Forwarding::of(node)
+        .filter(|it| identity.is_ok() && (!it.to.is_only_for_sts || OtherService::is_sts(&request)));
     let decoded = identity.and_then(|identity| {
         let call = service_call::decode(&request, &node.defaults, &identity)?;
         Ok((call, identity))
@@ -214,10 +196,7 @@ async fn read<'a>(
         Err(failure) => failure.is_unserved(&request),
     };
     if let Some(emulator) = emulator.filter(|_| is_unserved()) {
-        return Err(Rejection::Unserved(Box::new(Unserved {
-            emulator,
-            request,
-        })));
+        return Err(Rejection::Unserved(Box::new(Unserved { emulator, request })));
     }
     if decoded.is_err() && RESETS_OF_EMULATORS.contains(&request.uri().path()) {
         let hint = "a request to the reset path of another emulator has deleted nothing: use POST /admin/reset";
@@ -244,12 +223,7 @@ async fn read<'a>(
     let by = verified_caller(identity, transport(&request), &node.defaults);
     let by = by.map(|by| Box::new(with_headers(by, request.headers())));
     let kept = kept_identity.map(|identity| Box::new(KeptRequest { request, identity }));
-    Ok(Decoded {
-        call,
-        by,
-        kept,
-        sender,
-    })
+    Ok(Decoded { call, by, kept, sender })
 }
 
 /// Authenticates the caller, and reads the body into `request`. A caller that can be rejected by the headers alone is
@@ -266,10 +240,7 @@ async fn identify(
             let authenticator = &node.authenticator;
             authenticator.caller_claim(request, &node.router).await
         }
-        Some(why) => Err(Denied {
-            denial: Denial::Access,
-            why,
-        }),
+        Some(why) => Err(Denied { denial: Denial::Access, why }),
     };
     let caller_claim = match caller_claim {
         Ok(caller_claim) => caller_claim,
@@ -284,8 +255,7 @@ async fn identify(
         RequestBody::Whole(body) => *request.body_mut() = body,
         RequestBody::Arriving(body) => {
             let read = node.request_bodies.read(body).await;
-            (*request.body_mut(), *reserved) =
-                read.map_err(|why| Failure::not_read(request, why))?;
+            (*request.body_mut(), *reserved) = read.map_err(|why| Failure::not_read(request, why))?;
             // hyper wakes this task once more for each body. Yielding here uses up that wake-up, which would otherwise
             // poll all the nested futures of the execution for nothing.
             execution::after_ready_tasks().await;
@@ -301,8 +271,7 @@ fn rejection(node: &ApiContext, caller: IpAddr, request: &Request<Bytes>) -> Opt
     let error = node.origin_check.check(request.uri(), request.headers());
     let check_tls_requirement = || node.config.plain_http.check(caller, request.extensions());
     let why = error.map_err(|error| error.to_string());
-    why.and_then(|()| check_tls_requirement().map_err(|error| error.to_string()))
-        .err()
+    why.and_then(|()| check_tls_requirement().map_err(|error| error.to_string())).err()
 }
 
 /// Rejects a change that a link or an image on any web page could have asked for, unless signatures are required.
@@ -326,12 +295,7 @@ fn check_link(node: &ApiContext, request: &Request<Bytes>, call: &Call) -> Resul
 async fn answer(
     node: &ApiContext,
     caller: IpAddr,
-    Decoded {
-        call,
-        by,
-        kept,
-        sender,
-    }: Decoded,
+    Decoded { call, by, kept, sender }: Decoded,
     repeatable: Option<&Repeatable>,
     request_id: &str,
 ) -> Response<Bytes> {
@@ -346,12 +310,8 @@ async fn answer(
     }
     if sender == Sender::Bridge {
         let mode = repeatable.map_or(Mode::Plain, Mode::Repeatable);
-        let answered = Box::pin(execution::answer_in(
-            mode, node, caller, call, by, request_id,
-        ));
-        return answered
-            .await
-            .unwrap_or_else(|missed| missed.into_response(request_id));
+        let answered = Box::pin(execution::answer_in(mode, node, caller, call, by, request_id));
+        return answered.await.unwrap_or_else(|missed| missed.into_response(request_id));
     }
     let mode = Mode::of(node, repeatable);
     // The first attempt may have executed a second command for the queue that it has found, without the router's id.

@@ -23,9 +23,7 @@ use super::context::ApiContext;
 use super::execution;
 use super::service_call::{self, Call};
 use crate::access::authentication::verified_caller;
-use crate::config::setup::{
-    Attributes, QueueDefinition, TopicDefinition, is_fifo, is_http_endpoint,
-};
+use crate::config::setup::{Attributes, QueueDefinition, TopicDefinition, is_fifo, is_http_endpoint};
 use crate::routing::router::Unavailable;
 
 const REDRIVE: &str = "RedrivePolicy";
@@ -40,11 +38,7 @@ pub(crate) enum ApplyError {
         "the queue {queue} keeps messages for {stored} s, and {wanted} s could delete some: change its \
          MessageRetentionPeriod with SetQueueAttributes first, or start without the existing data"
     )]
-    ShorterRetention {
-        queue: String,
-        stored: u64,
-        wanted: u64,
-    },
+    ShorterRetention { queue: String, stored: u64, wanted: u64 },
 }
 
 /// An error response of SQS or SNS to one of this module's requests.
@@ -78,19 +72,15 @@ pub(crate) async fn apply(node: &ApiContext) -> Result<(), ApplyError> {
         Ok(stored)
     });
     let existing = run_all(checks.collect()).await?;
-    let queues = file
-        .queues
-        .iter()
-        .zip(existing)
-        .map(|((name, queue), stored)| async move {
-            let queue = &mut queue.clone();
-            queue.attributes.remove(REDRIVE);
-            let done = match &stored {
-                Some(stored) => update_queue(node, name, queue, stored).await,
-                None => create_queue(node, name, queue).await,
-            };
-            done.map_err(|it| of_queue(name, it))
-        });
+    let queues = file.queues.iter().zip(existing).map(|((name, queue), stored)| async move {
+        let queue = &mut queue.clone();
+        queue.attributes.remove(REDRIVE);
+        let done = match &stored {
+            Some(stored) => update_queue(node, name, queue, stored).await,
+            None => create_queue(node, name, queue).await,
+        };
+        done.map_err(|it| of_queue(name, it))
+    });
     run_all(queues.collect()).await?;
     // Redrive policies are set when all dead-letter queues exist.
     let policies = file.queues.iter().map(|(name, queue)| async move {
@@ -127,11 +117,9 @@ fn check_retention(name: &str, stored: &Value, wanted: &Attributes) -> Result<()
     let stored = stored[RETENTION].as_str().and_then(|it| it.parse().ok());
     let wanted = wanted.get(RETENTION).and_then(|it| it.parse().ok());
     match (stored, wanted) {
-        (Some(stored), Some(wanted)) if wanted < stored => Err(ApplyError::ShorterRetention {
-            queue: name.to_owned(),
-            stored,
-            wanted,
-        }),
+        (Some(stored), Some(wanted)) if wanted < stored => {
+            Err(ApplyError::ShorterRetention { queue: name.to_owned(), stored, wanted })
+        }
         _ => Ok(()),
     }
 }
@@ -146,21 +134,12 @@ async fn attributes_of(node: &ApiContext, name: &str) -> Result<Option<Value>, R
     }
 }
 
-async fn create_queue(
-    node: &ApiContext,
-    name: &str,
-    queue: &QueueDefinition,
-) -> Result<(), Refusal> {
+async fn create_queue(node: &ApiContext, name: &str, queue: &QueueDefinition) -> Result<(), Refusal> {
     let input = json!({ "QueueName": name, "Attributes": queue.attributes, "tags": queue.tags });
     sqs(node, "CreateQueue", &input).await.map(drop)
 }
 
-async fn update_queue(
-    node: &ApiContext,
-    name: &str,
-    queue: &QueueDefinition,
-    stored: &Value,
-) -> Result<(), Refusal> {
+async fn update_queue(node: &ApiContext, name: &str, queue: &QueueDefinition, stored: &Value) -> Result<(), Refusal> {
     let mut changed = queue.attributes.clone();
     changed.retain(|name, value| match stored[name].as_str() {
         Some(stored) => stored != value,
@@ -178,19 +157,11 @@ async fn update_queue(
     Ok(())
 }
 
-async fn set_dead_letters(
-    node: &ApiContext,
-    name: &str,
-    queue: &QueueDefinition,
-) -> Result<(), Refusal> {
-    let of_table = queue
-        .dead_letters
-        .as_ref()
-        .map(|(target, max_receive_count)| {
-            let target = arn_of_queue(&node.default_queue(target));
-            json!({ "deadLetterTargetArn": target, "maxReceiveCount": max_receive_count })
-                .to_string()
-        });
+async fn set_dead_letters(node: &ApiContext, name: &str, queue: &QueueDefinition) -> Result<(), Refusal> {
+    let of_table = queue.dead_letters.as_ref().map(|(target, max_receive_count)| {
+        let target = arn_of_queue(&node.default_queue(target));
+        json!({ "deadLetterTargetArn": target, "maxReceiveCount": max_receive_count }).to_string()
+    });
     let Some(policy) = of_table.as_ref().or(queue.attributes.get(REDRIVE)) else {
         return Ok(());
     };
@@ -198,10 +169,7 @@ async fn set_dead_letters(
     sqs(node, "SetQueueAttributes", &input).await.map(drop)
 }
 
-async fn apply_topics(
-    node: &ApiContext,
-    topics: &BTreeMap<String, TopicDefinition>,
-) -> Result<(), ApplyError> {
+async fn apply_topics(node: &ApiContext, topics: &BTreeMap<String, TopicDefinition>) -> Result<(), ApplyError> {
     let key = |name: &str| TopicKey {
         account: node.defaults.account.clone(),
         region: node.defaults.region.clone(),
@@ -230,11 +198,7 @@ async fn apply_topics(
     run_all(confirmations).await.map(drop)
 }
 
-async fn create_topic(
-    node: &ApiContext,
-    key: &TopicKey,
-    attributes: &Attributes,
-) -> Result<(), Refusal> {
+async fn create_topic(node: &ApiContext, key: &TopicKey, attributes: &Attributes) -> Result<(), Refusal> {
     match sns(node, "CreateTopic", &[("Name", &key.name)], attributes).await {
         Err(refusal) if refusal.is_for_other_attributes => {
             let (arn, mut attributes) = (arn_of_topic(key), attributes.clone());
@@ -245,22 +209,13 @@ async fn create_topic(
     }
 }
 
-async fn subscribe(
-    node: &ApiContext,
-    topic: &str,
-    subscriber: &str,
-    attributes: &Attributes,
-) -> Result<(), Refusal> {
+async fn subscribe(node: &ApiContext, topic: &str, subscriber: &str, attributes: &Attributes) -> Result<(), Refusal> {
     let (protocol, endpoint) = match Scheme::of(subscriber) {
         Some(scheme) => (scheme.as_str(), subscriber.to_owned()),
         None => ("sqs", arn_of_queue(&node.default_queue(subscriber))),
     };
-    let input = [
-        ("TopicArn", topic),
-        ("Protocol", protocol),
-        ("Endpoint", &endpoint),
-        ("ReturnSubscriptionArn", "true"),
-    ];
+    let input =
+        [("TopicArn", topic), ("Protocol", protocol), ("Endpoint", &endpoint), ("ReturnSubscriptionArn", "true")];
     match sns(node, "Subscribe", &input, attributes).await {
         Err(refusal) if refusal.is_for_other_attributes => {
             let existing = sns(node, "Subscribe", &input, &Attributes::new()).await?;
@@ -274,11 +229,7 @@ async fn subscribe(
 
 /// Confirms the subscriptions of the file's HTTP endpoints on their behalf. The operator has named these endpoints, and
 /// they may start only after the server is ready.
-async fn confirm_endpoints(
-    node: &ApiContext,
-    key: &TopicKey,
-    topic: &TopicDefinition,
-) -> Result<(), Refusal> {
+async fn confirm_endpoints(node: &ApiContext, key: &TopicKey, topic: &TopicDefinition) -> Result<(), Refusal> {
     if !topic.subscribers.keys().any(|it| is_http_endpoint(it)) {
         return Ok(());
     }
@@ -298,15 +249,9 @@ async fn confirm_endpoints(
 }
 
 /// The stored subscriptions of a topic.
-pub(crate) async fn subscribers(
-    node: &ApiContext,
-    topic: &TopicKey,
-) -> Result<Vec<Subscriber>, Unavailable> {
-    let list = TopicCommand::ListSubscriptions {
-        of: SubscriptionsOf::Topic(topic.clone()),
-        after: None,
-        limit: u16::MAX,
-    };
+pub(crate) async fn subscribers(node: &ApiContext, topic: &TopicKey) -> Result<Vec<Subscriber>, Unavailable> {
+    let list =
+        TopicCommand::ListSubscriptions { of: SubscriptionsOf::Topic(topic.clone()), after: None, limit: u16::MAX };
     Ok(match ask_topics(node, list).await? {
         Some(TopicOutcome::Subscriptions { found, .. }) => found,
         _ => Vec::new(),
@@ -314,10 +259,7 @@ pub(crate) async fn subscribers(
 }
 
 /// Executes a command about topics, and returns its outcome, or `None` if the command was rejected.
-pub(crate) async fn ask_topics(
-    node: &ApiContext,
-    command: TopicCommand,
-) -> Result<Option<TopicOutcome>, Unavailable> {
+pub(crate) async fn ask_topics(node: &ApiContext, command: TopicCommand) -> Result<Option<TopicOutcome>, Unavailable> {
     let command = Command::Topic(Box::new(command));
     Ok(match node.router.execute(command, None).await? {
         Ok(Outcome::Topic(outcome)) => Some(*outcome),
@@ -362,10 +304,7 @@ async fn sns(
 ) -> Result<String, Refusal> {
     let entries = (1..).zip(attributes).flat_map(|(number, (name, value))| {
         let entry = format!("Attributes.entry.{number}");
-        [
-            (format!("{entry}.key"), name),
-            (format!("{entry}.value"), value),
-        ]
+        [(format!("{entry}.key"), name), (format!("{entry}.value"), value)]
     });
     let form = form_urlencoded::Serializer::new(String::new())
         .extend_pairs([("Action", action), ("Version", "2010-03-31")])
@@ -377,11 +316,7 @@ async fn sns(
 }
 
 /// Executes a request as the operator, and returns the body of the response.
-async fn call(
-    node: &ApiContext,
-    request: request::Builder,
-    body: String,
-) -> Result<String, Refusal> {
+async fn call(node: &ApiContext, request: request::Builder, body: String) -> Result<String, Refusal> {
     let request = request.body(Bytes::from(body));
     let request = request.expect("the path and the headers are valid constants");
     let defaults = Defaults {
@@ -420,9 +355,7 @@ async fn call(
     }
     let json: Value = serde_json::from_str(&body).unwrap_or_default();
     let in_json = json["message"].as_str().or(json["Message"].as_str());
-    let message = in_json
-        .map(str::to_owned)
-        .or_else(|| element(&body, "Message"));
+    let message = in_json.map(str::to_owned).or_else(|| element(&body, "Message"));
     Err(Refusal {
         code: OutcomeCode::of(&response).0,
         message: message.unwrap_or(body),
@@ -434,12 +367,7 @@ async fn call(
 fn element(xml: &str, name: &str) -> Option<String> {
     let (_, after) = xml.split_once(&format!("<{name}>"))?;
     let (text, _) = after.split_once('<')?;
-    let escapes = [
-        ("&quot;", "\""),
-        ("&lt;", "<"),
-        ("&gt;", ">"),
-        ("&amp;", "&"),
-    ];
+    let escapes = [("&quot;", "\""), ("&lt;", "<"), ("&gt;", ">"), ("&amp;", "&")];
     let unescape = |text: String, (from, to): &(&str, &str)| text.replace(from, to);
     Some(escapes.iter().fold(text.to_owned(), unescape))
 }

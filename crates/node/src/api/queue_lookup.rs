@@ -40,8 +40,7 @@ pub(super) struct KeptRequest {
 
 impl KeptRequest {
     fn decode_for(&self, node: &ApiContext, queue: &QueueKey) -> Result<Call, zonemq_sqs::Failure> {
-        let call =
-            zonemq_sqs::decode_for(&self.request, &node.defaults, &self.identity, Some(queue));
+        let call = zonemq_sqs::decode_for(&self.request, &node.defaults, &self.identity, Some(queue));
         call.map(|call| Call::Queues(Box::new(call)))
     }
 }
@@ -57,11 +56,7 @@ pub(super) fn may_be_needed(node: &ApiContext, call: &Call) -> bool {
         !replica.is_some_and(|it| it.group.read(has_it))
     };
     elasticmq_file(node).is_some()
-        || (!call.names_region()
-            && call
-                .command()
-                .and_then(Command::queue)
-                .is_some_and(is_unknown))
+        || (!call.names_region() && call.command().and_then(Command::queue).is_some_and(is_unknown))
 }
 
 /// Executes a call, and repeats it for the queue that it means if the named queue does not exist. `mode` applies to
@@ -80,20 +75,14 @@ pub(super) async fn answer(
         // The default account creates the file's queue. Another account gets a queue of its own, which parallel tests rely
         // on.
         (Some(_), Some(Command::CreateQueue { queue, .. }))
-            if queue.account == defaults.account
-                && defaults.found_by_name.contains(&queue.name) =>
+            if queue.account == defaults.account && defaults.found_by_name.contains(&queue.name) =>
         {
             let of_file = kept.decode_for(node, &node.default_queue(&queue.name));
             call = of_file.unwrap_or(call);
         }
-        (
-            Some(_),
-            Some(
-                list @ Command::ListQueues {
-                    account, region, ..
-                },
-            ),
-        ) if *account == defaults.account && *region != defaults.region => {
+        (Some(_), Some(list @ Command::ListQueues { account, region, .. }))
+            if *account == defaults.account && *region != defaults.region =>
+        {
             return match list_with_file(node, list).await {
                 Ok(reply) => call.answer(Some(reply), request_id),
                 Err(unavailable) => call.unavailable(&unavailable.to_string(), request_id),
@@ -101,8 +90,7 @@ pub(super) async fn answer(
         }
         _ => {}
     }
-    let missed = match execution::answer_in(mode, node, caller, call, by.clone(), request_id).await
-    {
+    let missed = match execution::answer_in(mode, node, caller, call, by.clone(), request_id).await {
         Ok(response) => return response,
         Err(missed) => *missed,
     };
@@ -157,11 +145,7 @@ pub(crate) async fn intended_queue(
 
 /// Builds the error response for a missing queue. It mentions other accounts and regions that have a queue of that name,
 /// unless the cluster requires signatures.
-pub(super) async fn explain(
-    node: &ApiContext,
-    missed: Missed,
-    request_id: &str,
-) -> Response<Bytes> {
+pub(super) async fn explain(node: &ApiContext, missed: Missed, request_id: &str) -> Response<Bytes> {
     missed.note(node);
     if node.authenticator.requires_signatures() {
         return missed.into_response(request_id);
@@ -198,14 +182,10 @@ async fn list_with_file(node: &ApiContext, list: &Command) -> Result<Reply, Unav
     }
     let own = node.router.execute_borrowed(list, None).await?;
     let of_file = node.router.execute(of_file, None).await?;
-    let (Ok(Outcome::Queues { names, more }), Ok(Outcome::Queues { names: others, .. })) =
-        (&own, &of_file)
-    else {
+    let (Ok(Outcome::Queues { names, more }), Ok(Outcome::Queues { names: others, .. })) = (&own, &of_file) else {
         return Ok(own);
     };
-    let others = others
-        .iter()
-        .filter(|name| node.defaults.found_by_name.contains(name));
+    let others = others.iter().filter(|name| node.defaults.found_by_name.contains(name));
     let all: BTreeSet<&String> = names.iter().chain(others).collect();
     Ok(Ok(Outcome::Queues {
         more: *more || all.len() > page_size,

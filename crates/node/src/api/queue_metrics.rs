@@ -38,25 +38,17 @@ pub(super) async fn answer(
     by: Option<Box<Requester>>,
     request_id: &str,
 ) -> Response<Bytes> {
-    let by = by.map(|by| Requester {
-        address: Some(caller),
-        ..*by
-    });
-    let request = MetricsRequest {
-        node,
-        call: &call,
-        by,
-    };
+    let by = by.map(|by| Requester { address: Some(caller), ..*by });
+    let request = MetricsRequest { node, call: &call, by };
     let answered = match &call.question {
         Question::List { queue, after, .. } => {
             let listed = request.list(queue.as_deref(), after.clone()).await;
             listed.map(|(names, has_more)| call.list(&names, has_more, request_id))
         }
         Question::ListOtherNamespace => Ok(call.list(&[], false, request_id)),
-        Question::Statistics { .. } | Question::Data { .. } => request
-            .samples()
-            .await
-            .map(|samples| call.data(&samples, request_id)),
+        Question::Statistics { .. } | Question::Data { .. } => {
+            request.samples().await.map(|samples| call.data(&samples, request_id))
+        }
     };
     answered.unwrap_or_else(|refusal| match refusal {
         Refusal::Denied(why) => call.denied(&why, request_id),
@@ -74,12 +66,7 @@ struct MetricsRequest<'a> {
 impl MetricsRequest<'_> {
     /// Executes a `GetQueueAttributes` as the caller. Returns `None` if the queue does not exist.
     async fn execute(&self, command: Command) -> Result<Option<Outcome>, Refusal> {
-        match self
-            .node
-            .router
-            .describe_settings(&command, self.by.as_ref())
-            .await
-        {
+        match self.node.router.describe_settings(&command, self.by.as_ref()).await {
             Ok(Ok(outcome)) => Ok(Some(outcome)),
             Ok(Err(CommandError::AccessDenied(why))) => Err(Refusal::Denied(why)),
             Ok(Err(_)) => Ok(None),
@@ -89,48 +76,18 @@ impl MetricsRequest<'_> {
 
     async fn may_read(&self, name: &str) -> Result<Option<QueueKey>, Refusal> {
         let queue = self.call.queue(name);
-        let described = self
-            .execute(Command::GetQueueAttributes {
-                queue: queue.clone(),
-            })
-            .await?;
+        let described = self.execute(Command::GetQueueAttributes { queue: queue.clone() }).await?;
         Ok(described.map(|_| queue))
     }
 
     /// Returns a page of queue names, and whether there are more. With `only`, lists just that queue.
-    async fn list(
-        &self,
-        only: Option<&str>,
-        after: Option<String>,
-    ) -> Result<(Vec<String>, bool), Refusal> {
+    async fn list(&self, only: Option<&str>, after: Option<String>) -> Result<(Vec<String>, bool), Refusal> {
         if let Some(name) = only {
-            return Ok((
-                self.may_read(name)
-                    .await?
-                    .into_iter()
-                    .map(|it| it.name)
-                    .collect(),
-                false,
-            ));
+            return Ok((self.may_read(name).await?.into_iter().map(|it| it.name).collect(), false));
         }
-        let QueueKey {
-            account,
-            region,
-            name: prefix,
-        } = self.call.queue("");
-        let command = Command::ListQueues {
-            account,
-            region,
-            prefix,
-            after,
-            limit: METRICS_PER_PAGE,
-        };
-        match self
-            .node
-            .router
-            .execute_borrowed(&command, self.by.as_ref())
-            .await
-        {
+        let QueueKey { account, region, name: prefix } = self.call.queue("");
+        let command = Command::ListQueues { account, region, prefix, after, limit: METRICS_PER_PAGE };
+        match self.node.router.execute_borrowed(&command, self.by.as_ref()).await {
             Ok(Ok(Outcome::Queues { names, more })) => Ok((names, more)),
             Ok(Err(CommandError::AccessDenied(why))) => Err(Refusal::Denied(why)),
             Ok(_) => Ok((Vec::new(), false)),
@@ -150,9 +107,7 @@ impl MetricsRequest<'_> {
         members.retain(|member| member.id != self.node.config.id);
         let mut all = BTreeMap::new();
         for queues in readable.chunks(CONCURRENT_QUERIES) {
-            let asked = queues
-                .iter()
-                .map(|(queue, (_, seconds))| self.samples_of(queue, *seconds, &members));
+            let asked = queues.iter().map(|(queue, (_, seconds))| self.samples_of(queue, *seconds, &members));
             let answers = join_all(asked).await;
             for ((_, wanted), (samples, silent)) in queues.iter().zip(answers) {
                 // Stop asking peers that did not answer, since they would delay the remaining queues as well.
@@ -164,19 +119,12 @@ impl MetricsRequest<'_> {
     }
 
     /// Returns the samples of one queue in periods of `seconds`, and the ids of the peers that have not answered.
-    async fn samples_of(
-        &self,
-        queue: &QueueKey,
-        seconds: u64,
-        peers: &[Member],
-    ) -> (Vec<Sample>, Vec<u64>) {
+    async fn samples_of(&self, queue: &QueueKey, seconds: u64, peers: &[Member]) -> (Vec<Sample>, Vec<u64>) {
         let groups = &self.node.groups;
         let now = groups.cluster().time().now();
         let (mut replicas, mut silent) = (groups.periods_of(queue, seconds), Vec::new());
         let query = Inspection::QueuePeriods(queue.clone(), seconds);
-        let answers = peers
-            .iter()
-            .map(|it| self.node.peer_client.query_peer(it, &query));
+        let answers = peers.iter().map(|it| self.node.peer_client.query_peer(it, &query));
         for (peer, answer) in peers.iter().zip(join_all(answers).await) {
             match answer.map(|json| serde_json::from_str::<Vec<ReplicaPeriods>>(&json)) {
                 Ok(Ok(periods)) => replicas.extend(periods),

@@ -30,16 +30,10 @@ pub(crate) enum Failure {
 }
 
 /// Decodes a request for the service that it addresses.
-pub(crate) fn decode(
-    request: &Request<Bytes>,
-    defaults: &Defaults,
-    identity: &Identity,
-) -> Result<Call, Failure> {
+pub(crate) fn decode(request: &Request<Bytes>, defaults: &Defaults, identity: &Identity) -> Result<Call, Failure> {
     let for_queues = || {
         let call = zonemq_sqs::decode(request, defaults, identity);
-        call.map(Box::new)
-            .map(Call::Queues)
-            .map_err(Failure::Queues)
+        call.map(Box::new).map(Call::Queues).map_err(Failure::Queues)
     };
     if zonemq_sqs::is_certainly_asked(request) {
         for_queues()
@@ -52,14 +46,10 @@ pub(crate) fn decode(
         })
     } else if zonemq_cloudwatch::is_asked(request) {
         let call = zonemq_cloudwatch::decode(request, defaults, identity);
-        call.map(Box::new)
-            .map(Call::Metrics)
-            .map_err(Failure::Metrics)
+        call.map(Box::new).map(Call::Metrics).map_err(Failure::Metrics)
     } else if zonemq_sns::is_asked(request) {
         let call = zonemq_sns::decode(request, defaults, identity);
-        call.map(Box::new)
-            .map(Call::Topics)
-            .map_err(Failure::Topics)
+        call.map(Box::new).map(Call::Topics).map_err(Failure::Topics)
     } else {
         for_queues()
     }
@@ -79,10 +69,7 @@ impl Call {
     /// Whether the call should go to the other emulator, if there is one: it lists the metrics of another service.
     pub(crate) fn is_unserved(&self) -> bool {
         match self {
-            Call::Metrics(call) => matches!(
-                call.question,
-                zonemq_cloudwatch::Question::ListOtherNamespace
-            ),
+            Call::Metrics(call) => matches!(call.question, zonemq_cloudwatch::Question::ListOtherNamespace),
             Call::Queues(_) | Call::Topics(_) | Call::Identity(_) => false,
         }
     }
@@ -154,28 +141,17 @@ impl Failure {
     /// Rejects a request whose body was not read.
     pub(crate) fn not_read(request: &Request<Bytes>, why: NotRead) -> Failure {
         match why {
-            NotRead::Unreadable(why) => {
-                Failure::Queues(zonemq_sqs::Failure::unreadable(request, why))
-            }
+            NotRead::Unreadable(why) => Failure::Queues(zonemq_sqs::Failure::unreadable(request, why)),
             NotRead::NoMemory => {
                 let why = "Nothing was stored, because too many large requests are open. Try again later.".to_owned();
-                Failure::denied(
-                    request,
-                    Denied {
-                        denial: Denial::Throttled,
-                        why,
-                    },
-                )
+                Failure::denied(request, Denied { denial: Denial::Throttled, why })
             }
         }
     }
 
     /// Replaces this failure if the request is for another AWS service, whose SDK could not parse an error of SQS.
     pub(crate) fn or_other_service(self, request: &Request<Bytes>) -> Failure {
-        if self.operation().is_some()
-            || matches!(self, Failure::Metrics(_))
-            || CallerIdentity::is_asked(request)
-        {
+        if self.operation().is_some() || matches!(self, Failure::Metrics(_)) || CallerIdentity::is_asked(request) {
             return self;
         }
         zonemq_sqs::OtherService::of(request).map_or(self, Failure::OtherService)

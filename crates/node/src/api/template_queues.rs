@@ -27,19 +27,11 @@ pub(super) async fn create_with_dead_letter_queue(
     for _ in 0..ATTEMPTS {
         sleep(PAUSE).await;
         let reply = node.router.execute_borrowed(command, by).await?;
-        if !matches!(
-            reply,
-            Err(CommandError::DeadLetterQueueDoesNotExist | CommandError::QueueNameExists { .. })
-        ) {
+        if !matches!(reply, Err(CommandError::DeadLetterQueueDoesNotExist | CommandError::QueueNameExists { .. })) {
             return Ok(reply);
         }
     }
-    if let Command::CreateQueue {
-        queue,
-        attributes,
-        cooldown,
-        ..
-    } = command
+    if let Command::CreateQueue { queue, attributes, cooldown, .. } = command
         && let Some(Change::Set(policy)) = &attributes.redrive_policy
         && policy.dead_letter_queue != *queue
         && policy.dead_letter_queue.is_fifo() == queue.is_fifo()
@@ -54,12 +46,7 @@ pub(super) async fn create_with_dead_letter_queue(
         drop(node.router.execute_borrowed(&create, by).await?);
     }
     let reply = node.router.execute_borrowed(command, by).await?;
-    let (
-        Err(CommandError::QueueNameExists { .. }),
-        Command::CreateQueue {
-            queue, attributes, ..
-        },
-    ) = (&reply, command)
+    let (Err(CommandError::QueueNameExists { .. }), Command::CreateQueue { queue, attributes, .. }) = (&reply, command)
     else {
         return Ok(reply);
     };

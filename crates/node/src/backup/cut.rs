@@ -43,11 +43,7 @@ pub(super) async fn take(node: &BackupContext) -> Result<Cut, String> {
 }
 
 async fn attempt(node: &BackupContext) -> Result<Cut, String> {
-    let routes = node
-        .groups
-        .directory()
-        .all_groups()
-        .map(|group| node.groups.route(group));
+    let routes = node.groups.directory().all_groups().map(|group| node.groups.route(group));
     let sources = routes.map(|route| source_of(node, route).map_err(|why| about(route.id.0, &why)));
     let mut sources: Vec<BackupSource> = sources.collect::<Result<_, _>>()?;
     let mut before = round(&mut sources).await?;
@@ -63,9 +59,7 @@ async fn attempt(node: &BackupContext) -> Result<Cut, String> {
             }
             let released = try_join_all(sources.iter_mut().map(BackupSource::release_channels));
             let released = timeout(ROUND_TIMEOUT, released).await;
-            released
-                .map_err(|_| "a leader does not respond")?
-                .map_err(|error| error.to_string())?;
+            released.map_err(|_| "a leader does not respond")?.map_err(|error| error.to_string())?;
             return Ok(sources.into_iter().zip(now).collect());
         }
         before = now;
@@ -76,8 +70,7 @@ async fn attempt(node: &BackupContext) -> Result<Cut, String> {
 
 fn source_of(node: &BackupContext, route: &Route) -> Result<BackupSource, String> {
     let leader = route.leader().filter(|_| node.groups.serves(route));
-    let leader =
-        leader.ok_or("it has no leader with a majority: `zonemq status` shows what to do")?;
+    let leader = leader.ok_or("it has no leader with a majority: `zonemq status` shows what to do")?;
     if leader == node.config.id {
         let replica = route.local_service().ok_or("it is moving")?;
         return Ok(BackupSource::here(&replica.group));

@@ -45,8 +45,7 @@ pub(crate) fn routes(node: &Arc<BackupContext>) -> Router {
 /// record.
 async fn backup(State(node): State<Arc<BackupContext>>) -> Result<Response, Refusal> {
     let Ok(turn) = node.backups.clone().try_acquire_owned() else {
-        let why =
-            format!("this node is making {MAX_AT_ONCE} backups already: wait until one has ended");
+        let why = format!("this node is making {MAX_AT_ONCE} backups already: wait until one has ended");
         return Err(Refusal::new(StatusCode::TOO_MANY_REQUESTS, why));
     };
     let mut stopping = node.router.stopping.clone();
@@ -74,10 +73,7 @@ async fn backup(State(node): State<Arc<BackupContext>>) -> Result<Response, Refu
             }
         }
     });
-    let body = stream::poll_fn(move |context| {
-        file.poll_recv(context)
-            .map(|it| it.map(Ok::<_, Infallible>))
-    });
+    let body = stream::poll_fn(move |context| file.poll_recv(context).map(|it| it.map(Ok::<_, Infallible>)));
     let headers = [(header::CONTENT_TYPE, "application/octet-stream")];
     Ok((headers, Body::from_stream(body)).into_response())
 }
@@ -124,10 +120,7 @@ async fn write(
 /// Waits for room in the channel, and only then encodes the record. Checksums are chained, so a record that was encoded but
 /// not sent would invalidate the next one.
 async fn send(to: &mpsc::Sender<Bytes>, record: impl FnOnce() -> Bytes) -> Result<(), String> {
-    let room = timeout(STALL_TIMEOUT, to.reserve())
-        .await
-        .ok()
-        .and_then(Result::ok);
+    let room = timeout(STALL_TIMEOUT, to.reserve()).await.ok().and_then(Result::ok);
     room.ok_or("the caller does not read it")?.send(record());
     Ok(())
 }

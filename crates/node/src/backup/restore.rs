@@ -21,11 +21,7 @@ pub enum RestoreError {
     #[error(transparent)]
     Backup(#[from] BackupError),
     /// None of the given cluster keys decrypts the backup.
-    #[error(
-        "it needs {}, and {}",
-        described("the cluster key of its original", needed),
-        given_keys(given)
-    )]
+    #[error("it needs {}, and {}", described("the cluster key of its original", needed), given_keys(given))]
     WrongKey {
         /// The fingerprints of the keys that decrypt the backup, as far as the file names them.
         needed: Vec<String>,
@@ -37,10 +33,7 @@ pub enum RestoreError {
 fn described(unknown: &str, fingerprints: &[String]) -> String {
     match fingerprints {
         [] => unknown.to_owned(),
-        _ => format!(
-            "the cluster key with the fingerprint {}",
-            fingerprints.join(" or ")
-        ),
+        _ => format!("the cluster key with the fingerprint {}", fingerprints.join(" or ")),
     }
 }
 
@@ -71,13 +64,9 @@ impl<F: DiskFile> Restore<F> {
 
     /// The queues and their number of messages. A spread queue is listed once for each partition.
     pub fn queues(&self) -> Vec<(QueueKey, u64)> {
-        let queues = self
-            .states()
-            .flat_map(|state| state.queue_keys().map(move |key| (key, state)));
+        let queues = self.states().flat_map(|state| state.queue_keys().map(move |key| (key, state)));
         let queues = queues.filter(|(key, _)| !key.is_outbox());
-        queues
-            .map(|(key, state)| (key.clone(), state.messages_in(key)))
-            .collect()
+        queues.map(|(key, state)| (key.clone(), state.messages_in(key))).collect()
     }
 
     fn states(&self) -> impl Iterator<Item = &State> {
@@ -90,8 +79,7 @@ impl<F: DiskFile> Restore<F> {
 
     /// Whether the restored cluster requires clients to sign their requests, unless its nodes are configured otherwise.
     pub fn requires_signatures(&self) -> bool {
-        self.access_keys()
-            .is_some_and(AccessKeys::requires_signatures)
+        self.access_keys().is_some_and(AccessKeys::requires_signatures)
     }
 
     /// The URLs of the HTTP endpoints that are subscribed.
@@ -100,14 +88,9 @@ impl<F: DiskFile> Restore<F> {
     }
 
     /// The first of these keys that decrypts the backup; `None` if nothing in it is encrypted.
-    pub fn key_among<'k>(
-        &self,
-        keys: &'k [ClusterKey],
-    ) -> Result<Option<&'k ClusterKey>, RestoreError> {
+    pub fn key_among<'k>(&self, keys: &'k [ClusterKey]) -> Result<Option<&'k ClusterKey>, RestoreError> {
         let wrapped_keys = self.access_keys().map_or(&[][..], AccessKeys::wrapped_keys);
-        let key = keys
-            .iter()
-            .find(|key| unwraps(&Sealer::of_cluster(key), wrapped_keys));
+        let key = keys.iter().find(|key| unwraps(&Sealer::of_cluster(key), wrapped_keys));
         if key.is_some() || wrapped_keys.is_empty() {
             return Ok(key);
         }
@@ -128,12 +111,7 @@ impl<F: DiskFile> Restore<F> {
         progress: Progress,
     ) -> Result<(), RestoreError> {
         let paused = Vec::from_iter(self.webhook_urls());
-        let log = Options {
-            directory: log_folder(data),
-            segment_bytes,
-            open_segments: 1,
-            progress,
-        };
+        let log = Options { directory: log_folder(data), segment_bytes, open_segments: 1, progress };
         let snapshots = snapshots_folder(data);
         Ok(Box::pin(self.backup.restore(world, log, &snapshots, &paused)).await?)
     }

@@ -114,10 +114,7 @@ impl GroupQuery {
     ) -> Result<T, Unanswered> {
         match route.local_service() {
             Some(replica) => Ok(here(replica).await),
-            None => {
-                self.ask_node(router, self.holder(router, route), &[route])
-                    .await
-            }
+            None => self.ask_node(router, self.holder(router, route), &[route]).await,
         }
     }
 
@@ -173,10 +170,7 @@ impl GroupQuery {
     ) -> Vec<Result<T, Unanswered>> {
         let mut by_holder: BTreeMap<Option<u64>, Vec<&Route>> = BTreeMap::new();
         for route in router.groups.routes_to_queues() {
-            by_holder
-                .entry(self.holder(router, route))
-                .or_default()
-                .push(route);
+            by_holder.entry(self.holder(router, route)).or_default().push(route);
         }
         let mut asked = Vec::new();
         for (holder, routes) in by_holder {
@@ -187,8 +181,7 @@ impl GroupQuery {
                     Ok(answer) => return Ok(answer),
                     Err(unanswered) => unanswered,
                 };
-                let replicas: Option<Replicas> =
-                    routes.into_iter().map(Route::local_service).collect();
+                let replicas: Option<Replicas> = routes.into_iter().map(Route::local_service).collect();
                 Ok(here(replicas.ok_or(unanswered)?).await)
             });
         }
@@ -203,19 +196,10 @@ impl GroupQuery {
         let here = route.local_service().map(|_| router.me);
         let any_voter = || {
             let (report, running) = (route.last_report()?, router.reports.disks());
-            report
-                .members
-                .all_voters()
-                .into_iter()
-                .find(|it| running.contains_key(it))
+            report.members.all_voters().into_iter().find(|it| running.contains_key(it))
         };
         let asks_leader = self.is_for_leaders() && router.groups.is_sharded();
-        if asks_leader {
-            leader.or(here)
-        } else {
-            here.or(leader)
-        }
-        .or_else(any_voter)
+        if asks_leader { leader.or(here) } else { here.or(leader) }.or_else(any_voter)
     }
 
     async fn ask_node<T: DeserializeOwned>(
@@ -227,9 +211,7 @@ impl GroupQuery {
         let groups: Vec<u32> = asked.iter().map(|route| route.id.0).collect();
         let answer = async {
             let (holder, request) = (holder?, serde_json::to_vec(&(&groups, self)).ok()?);
-            let asked = router
-                .peers
-                .inspect(holder, Query::Groups.id(), request.into());
+            let asked = router.peers.inspect(holder, Query::Groups.id(), request.into());
             serde_json::from_slice(&timeout(self.timeout(), asked).await.ok()?.ok()?).ok()
         };
         let answer = answer.await;
@@ -261,9 +243,6 @@ pub(crate) fn complete_unless_partial<T>(
     if text_in(uri, "partial").as_deref() != Some("true") {
         return Ok((complete(answers)?, None));
     }
-    let missing = answers
-        .iter()
-        .find_map(|it| it.as_ref().err())
-        .map(ToString::to_string);
+    let missing = answers.iter().find_map(|it| it.as_ref().err()).map(ToString::to_string);
     Ok((answers.into_iter().flatten().collect(), missing))
 }

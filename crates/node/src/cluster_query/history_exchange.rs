@@ -23,11 +23,7 @@ const STOP_TIMEOUT: Duration = Duration::from_millis(1500);
 
 /// Exchanges records once the group has a leader, and then whenever `has_led` is notified. Runs until it is dropped.
 pub(crate) async fn run(peers: Peers, replica: Arc<LeaderService>, has_led: Arc<Notify>) {
-    let _ = replica
-        .group
-        .leadership()
-        .wait_for(|it| it.leader.is_some())
-        .await;
+    let _ = replica.group.leadership().wait_for(|it| it.leader.is_some()).await;
     loop {
         exchange(&peers, &replica).await;
         has_led.notified().await;
@@ -46,12 +42,7 @@ pub(crate) async fn before_stop(router: &Router) {
 async fn exchange(peers: &Peers, replica: &LeaderService) {
     let mut others = replica.group.members().all_voters();
     others.remove(&replica.group.me());
-    join_all(
-        others
-            .into_iter()
-            .map(|node| exchange_with(peers, replica, node)),
-    )
-    .await;
+    join_all(others.into_iter().map(|node| exchange_with(peers, replica, node))).await;
 }
 
 async fn exchange_with(peers: &Peers, replica: &LeaderService, node: u64) -> Option<()> {

@@ -59,21 +59,15 @@ pub(crate) enum Inspection {
 
 impl Inspection {
     /// The state of a node, without log entries and queues.
-    pub(crate) const NODE_STATE: Inspection = Inspection::Overview {
-        entries: 0,
-        without_queues: true,
-    };
+    pub(crate) const NODE_STATE: Inspection = Inspection::Overview { entries: 0, without_queues: true };
 
     /// The HTTP path with the same response, if there is one.
     pub(crate) fn path(&self) -> Option<String> {
         Some(match self {
-            Inspection::QueuePeriods(..)
-            | Inspection::OfferHistory(..)
-            | Inspection::LastReadings(_) => return None,
-            Inspection::Overview {
-                entries,
-                without_queues: true,
-            } => format!("/admin/overview?log={entries}&queues=none"),
+            Inspection::QueuePeriods(..) | Inspection::OfferHistory(..) | Inspection::LastReadings(_) => return None,
+            Inspection::Overview { entries, without_queues: true } => {
+                format!("/admin/overview?log={entries}&queues=none")
+            }
             Inspection::Overview { entries, .. } => format!("/admin/overview?log={entries}"),
             Inspection::Message { id } => format!("/admin/messages/{id}"),
             Inspection::Topics => with_query("/admin/topics", &[THIS_NODE]),
@@ -97,9 +91,7 @@ impl Inspection {
                     ("interval_millis", window.interval_millis.to_string()),
                     ("intervals", window.intervals.to_string()),
                 ];
-                let numbers = numbers
-                    .each_ref()
-                    .map(|(name, value)| (*name, value.as_str()));
+                let numbers = numbers.each_ref().map(|(name, value)| (*name, value.as_str()));
                 path_of(queue, "/history", &numbers)
             }
         })
@@ -108,11 +100,7 @@ impl Inspection {
 
 /// The path `/admin/queues/{name}` followed by `part`, for this node only. Queue names need no escaping in a path.
 fn path_of(queue: &QueueKey, part: &str, parameters: &[(&str, &str)]) -> String {
-    let location = [
-        THIS_NODE,
-        ("account", queue.account.as_str()),
-        ("region", queue.region.as_str()),
-    ];
+    let location = [THIS_NODE, ("account", queue.account.as_str()), ("region", queue.region.as_str())];
     let path = format!("/admin/queues/{}{part}", queue.name);
     with_query(&path, &[&location, parameters].concat())
 }
@@ -123,38 +111,21 @@ mod tests {
 
     #[test]
     fn encoding_of_queries_between_nodes_is_stable() {
-        let overview = Inspection::Overview {
-            entries: 24,
-            without_queues: false,
-        };
+        let overview = Inspection::Overview { entries: 24, without_queues: false };
         let message = Inspection::Message { id: "i".to_owned() };
         for (inspection, json, path) in [
-            (
-                overview,
-                r#"{"Overview":{"entries":24}}"#,
-                "/admin/overview?log=24",
-            ),
+            (overview, r#"{"Overview":{"entries":24}}"#, "/admin/overview?log=24"),
             (message, r#"{"Message":{"id":"i"}}"#, "/admin/messages/i"),
-            (
-                Inspection::Topics,
-                r#""Topics""#,
-                "/admin/topics?of=this-node",
-            ),
+            (Inspection::Topics, r#""Topics""#, "/admin/topics?of=this-node"),
             (Inspection::Status, r#""Status""#, "/admin/status"),
             (
-                Inspection::Recording {
-                    millis: 5,
-                    group: 2,
-                },
+                Inspection::Recording { millis: 5, group: 2 },
                 r#"{"Recording":{"millis":5,"group":2}}"#,
                 "/admin/recording?millis=5&group=2",
             ),
         ] {
             assert_eq!(serde_json::to_string(&inspection).unwrap(), json);
-            assert_eq!(
-                serde_json::from_str::<Inspection>(json).unwrap(),
-                inspection
-            );
+            assert_eq!(serde_json::from_str::<Inspection>(json).unwrap(), inspection);
             assert_eq!(inspection.path().as_deref(), Some(path));
         }
     }

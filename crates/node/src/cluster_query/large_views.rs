@@ -35,14 +35,9 @@ pub(crate) fn as_text(element: &impl Serialize) -> Box<RawValue> {
 }
 
 /// The middleware for the routes of large views.
-pub(crate) async fn in_turn(
-    State(memory): State<BodyMemory>,
-    request: Request,
-    next: Next,
-) -> Response {
+pub(crate) async fn in_turn(State(memory): State<BodyMemory>, request: Request, next: Next) -> Response {
     let Ok(reserved) = timeout(TURN_TIMEOUT, memory.reserve_escaped(VIEW_BYTES)).await else {
-        return Refusal::unavailable("other large views hold the memory for responses: try again")
-            .into_response();
+        return Refusal::unavailable("other large views hold the memory for responses: try again").into_response();
     };
     let (head, body) = next.run(request).await.into_parts();
     let body = if body.size_hint().exact().is_some() {

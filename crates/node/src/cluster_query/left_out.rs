@@ -20,10 +20,7 @@ pub(crate) struct LeftOut {
 
 impl LeftOut {
     pub(crate) fn none_of(partitions: usize) -> LeftOut {
-        LeftOut {
-            groups: BTreeSet::new(),
-            partitions,
-        }
+        LeftOut { groups: BTreeSet::new(), partitions }
     }
 }
 

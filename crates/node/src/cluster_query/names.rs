@@ -24,21 +24,13 @@ const LONG_NAME: usize = 10;
 const SHORTEST_NAME: usize = 4;
 
 /// The queues and topics of some groups, including all that were created before this call.
-pub(crate) async fn names_in(
-    router: &Router,
-    replicas: Replicas,
-) -> Result<(Vec<QueueKey>, Vec<TopicKey>), String> {
+pub(crate) async fn names_in(router: &Router, replicas: Replicas) -> Result<(Vec<QueueKey>, Vec<TopicKey>), String> {
     let (mut queues, mut topics) = (Vec::new(), Vec::new());
     for replica in replicas {
         let current = router.until_current(&replica).await;
         current.map_err(|unavailable| unavailable.to_string())?;
         replica.group.read(|state| {
-            queues.extend(
-                state
-                    .queue_keys()
-                    .filter(|key| !key.is_outbox() && !state.is_guest(key))
-                    .cloned(),
-            );
+            queues.extend(state.queue_keys().filter(|key| !key.is_outbox() && !state.is_guest(key)).cloned());
             topics.extend(state.topics().iter().map(|(key, _)| key.clone()));
         });
     }
@@ -47,11 +39,7 @@ pub(crate) async fn names_in(
 
 /// Finds the existing queue or topic that is most similar to `wanted`, which may be `wanted` itself. `except` is never
 /// returned. Groups that do not answer within [`SEARCH_TIMEOUT`] are left out.
-pub(crate) async fn nearest(
-    router: &Router,
-    wanted: &Named,
-    except: Option<&Named>,
-) -> Option<Named> {
+pub(crate) async fn nearest(router: &Router, wanted: &Named, except: Option<&Named>) -> Option<Named> {
     // Each group is asked on its own, because a node answers for all groups of a query at once.
     let (question, mut asked) = (GroupQuery::Names, Vec::new());
     for route in router.groups.routes_to_queues() {
@@ -63,11 +51,7 @@ pub(crate) async fn nearest(
     nearest_of(
         wanted,
         parts.flat_map(|(queues, topics)| {
-            queues
-                .iter()
-                .map(Named::queue)
-                .chain(topics.iter().map(Named::topic))
-                .filter(|it| Some(it) != except)
+            queues.iter().map(Named::queue).chain(topics.iter().map(Named::topic)).filter(|it| Some(it) != except)
         }),
     )
 }
@@ -79,16 +63,9 @@ pub(crate) async fn advice(router: &Router, wanted: &Named) -> Option<String> {
 
 /// Formats "Did you mean …?", with the region and account if they differ. Returns `None` if `found` is `wanted`.
 pub(crate) fn did_you_mean(wanted: &Named, found: &Named) -> Option<String> {
-    let differences = [
-        ("in", &found.region, &wanted.region),
-        ("of account", &found.account, &wanted.account),
-    ];
-    let differences = differences
-        .into_iter()
-        .filter(|(_, found, wanted)| found != wanted);
-    let place: Vec<_> = differences
-        .map(|(word, found, wanted)| format!(" {word} {found} (not {wanted})"))
-        .collect();
+    let differences = [("in", &found.region, &wanted.region), ("of account", &found.account, &wanted.account)];
+    let differences = differences.into_iter().filter(|(_, found, wanted)| found != wanted);
+    let place: Vec<_> = differences.map(|(word, found, wanted)| format!(" {word} {found} (not {wanted})")).collect();
     (wanted != found).then(|| format!("Did you mean {}{}?", found.name, place.concat()))
 }
 
@@ -96,13 +73,7 @@ fn nearest_of(wanted: &Named, all: impl Iterator<Item = Named>) -> Option<Named>
     let spelling = normalized(&wanted.name);
     let rated = all.filter(|it| it.kind == wanted.kind).filter_map(|it| {
         let typos = typos(&spelling, &normalized(&it.name))?;
-        Some((
-            typos,
-            it.name != wanted.name,
-            it.account != wanted.account,
-            it.region != wanted.region,
-            it,
-        ))
+        Some((typos, it.name != wanted.name, it.account != wanted.account, it.region != wanted.region, it))
     });
     rated.min().map(|(.., nearest)| nearest)
 }
@@ -114,9 +85,7 @@ pub fn is_near_match(one: &str, other: &str) -> bool {
 
 /// Normalizes a name: removes its punctuation and the suffix of FIFO queues, and converts it to lower case.
 fn normalized(name: &str) -> String {
-    name.trim_end_matches(".fifo")
-        .replace(['-', '_', '.'], "")
-        .to_ascii_lowercase()
+    name.trim_end_matches(".fifo").replace(['-', '_', '.'], "").to_ascii_lowercase()
 }
 
 /// The number of typos between two normalized names, or `None` if they are not similar. Names with different digits are
@@ -129,9 +98,7 @@ fn typos(one: &str, other: &str) -> Option<usize> {
     };
     let [digits, other_digits] = [one, other].map(|it| it.bytes().filter(u8::is_ascii_digit));
     let is_candidate = one.len().abs_diff(other.len()) <= allowed && digits.eq(other_digits);
-    is_candidate
-        .then(|| strsim::osa_distance(one, other))
-        .filter(|it| *it <= allowed)
+    is_candidate.then(|| strsim::osa_distance(one, other)).filter(|it| *it <= allowed)
 }
 
 #[cfg(test)]
@@ -140,8 +107,7 @@ mod tests {
 
     #[test]
     fn near_match_is_another_spelling_or_place_but_no_related_name() {
-        let all = ["orders", "order-events.fifo", "worker-1", "a"]
-            .map(|it| Named::new("queue", ["1", "r", it]));
+        let all = ["orders", "order-events.fifo", "worker-1", "a"].map(|it| Named::new("queue", ["1", "r", it]));
         for (wanted, meant) in [
             (["1", "r", "ordres"], Some("orders")),
             (["1", "r", "OrderEvents"], Some("order-events.fifo")),
@@ -154,10 +120,7 @@ mod tests {
         ] {
             let wanted = Named::new("queue", wanted);
             let found = nearest_of(&wanted, all.iter().cloned());
-            assert_eq!(
-                found.and_then(|it| did_you_mean(&wanted, &it)),
-                meant.map(|it| format!("Did you mean {it}?"))
-            );
+            assert_eq!(found.and_then(|it| did_you_mean(&wanted, &it)), meant.map(|it| format!("Did you mean {it}?")));
         }
     }
 }

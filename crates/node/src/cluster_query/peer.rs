@@ -44,11 +44,7 @@ impl PeerClient {
     }
 
     /// The response of another node as one line of JSON, or the reason why there is none.
-    pub(crate) async fn query_peer(
-        &self,
-        member: &Member,
-        query: &Inspection,
-    ) -> Result<String, String> {
+    pub(crate) async fn query_peer(&self, member: &Member, query: &Inspection) -> Result<String, String> {
         let limit = match query {
             Inspection::Recording { .. } => RECORDING_TIMEOUT,
             _ => RESPONSE_TIMEOUT,
@@ -65,9 +61,7 @@ impl PeerClient {
 
     async fn query_remote(&self, member: &Member, query: &Inspection) -> Result<Bytes, String> {
         let question = serde_json::to_vec(query).map_err(|error| error.to_string())?;
-        let link = self
-            .peers
-            .inspect(member.id, GroupId::CLUSTER, question.into());
+        let link = self.peers.inspect(member.id, GroupId::CLUSTER, question.into());
         let at_its_address = async {
             let Some(path) = query.path().filter(|_| member.api.is_loopback()) else {
                 return Err("its link does not respond".to_owned());
@@ -98,26 +92,13 @@ impl PeerClient {
 }
 
 /// Sends a query over the link only. Returns `None` if the node is silent, or runs a release without that query.
-pub(crate) async fn query_link<T: DeserializeOwned>(
-    peers: &Peers,
-    node: u64,
-    query: &Inspection,
-) -> Option<T> {
-    let asked = peers.inspect(
-        node,
-        GroupId::CLUSTER,
-        serde_json::to_vec(query).ok()?.into(),
-    );
+pub(crate) async fn query_link<T: DeserializeOwned>(peers: &Peers, node: u64, query: &Inspection) -> Option<T> {
+    let asked = peers.inspect(node, GroupId::CLUSTER, serde_json::to_vec(query).ok()?.into());
     serde_json::from_slice(&timeout(LINK_TIMEOUT, asked).await.ok()?.ok()?).ok()
 }
 
 /// A request with JSON to one of a node's own paths. Fails if the path is invalid.
-pub fn json_request(
-    api: &Address,
-    method: Method,
-    path: &str,
-    body: Bytes,
-) -> Result<Request<Bytes>, String> {
+pub fn json_request(api: &Address, method: Method, path: &str, body: Bytes) -> Result<Request<Bytes>, String> {
     Request::builder()
         .method(method)
         .uri(path)

@@ -22,20 +22,12 @@ pub(crate) type Preview = (Vec<Notified>, Vec<MessageState>);
 
 /// The oldest messages of a queue, up to [`MAX_MESSAGES`], and about [`MAX_BYTES`]. Each replica first
 /// catches up with its leader. `None` if the queue does not exist.
-pub(crate) async fn preview(
-    router: &Router,
-    queue: &QueueKey,
-    query: PreviewQuery,
-) -> Result<Option<Preview>, String> {
+pub(crate) async fn preview(router: &Router, queue: &QueueKey, query: PreviewQuery) -> Result<Option<Preview>, String> {
     let (question, mut all) = (GroupQuery::Preview(queue.clone(), query), None::<Vec<_>>);
     let partitions = router.groups.routes_to_partitions(queue);
     for route in &partitions {
-        let asked = question.ask(router, route, |replica| {
-            preview_in(router, replica, queue, query)
-        });
-        if let Some((messages, states)) =
-            asked.await.map_err(|unanswered| unanswered.to_string())??
-        {
+        let asked = question.ask(router, route, |replica| preview_in(router, replica, queue, query));
+        if let Some((messages, states)) = asked.await.map_err(|unanswered| unanswered.to_string())?? {
             let all = all.get_or_insert_default();
             all.extend(messages.into_iter().zip(states));
             if partitions.len() > 1 {
@@ -75,30 +67,16 @@ pub(crate) async fn preview_in(
         MessageState::InFlightUntil(_) => query.in_flight,
     };
     // Work on a cheap clone of the state, so that entries can be applied while millions of delayed messages are skipped.
-    let Some(stored) = group
-        .read(Clone::clone)
-        .preview(queue, is_wanted, MAX_MESSAGES)
-    else {
+    let Some(stored) = group.read(Clone::clone).preview(queue, is_wanted, MAX_MESSAGES) else {
         return Ok(None);
     };
     let (mut messages, mut states, mut bytes) = (Vec::new(), Vec::new(), 0);
-    for (
-        Notified {
-            message,
-            notification,
-        },
-        state,
-    ) in stored
-    {
+    for (Notified { message, notification }, state) in stored {
         let content = replica.content_of(message.content).await;
-        let content =
-            content.map_err(|why| format!("message {} cannot be read: {why}", message.id))?;
+        let content = content.map_err(|why| format!("message {} cannot be read: {why}", message.id))?;
         bytes += bytes_in_view(&content);
         let message = message.with_content(content);
-        messages.push(Notified {
-            message,
-            notification,
-        });
+        messages.push(Notified { message, notification });
         states.push(state.at(now));
         if bytes >= MAX_BYTES {
             break;

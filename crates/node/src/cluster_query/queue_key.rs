@@ -37,10 +37,7 @@ pub(crate) async fn queue_named(
         region: region.as_ref().unwrap_or(&config.region).clone(),
         name: name.to_owned(),
     };
-    let (route, question) = (
-        router.groups.route_to_queue(&preferred),
-        GroupQuery::QueuesNamed(name.to_owned()),
-    );
+    let (route, question) = (router.groups.route_to_queue(&preferred), GroupQuery::QueuesNamed(name.to_owned()));
     let has_it = |state: &State| state.statistics_of(&preferred).is_some();
     let exists = match route.local_service() {
         Some(replica) => {
@@ -60,33 +57,19 @@ pub(crate) async fn queue_named(
     let replicas = router.groups.with_queues();
     let current = join_all(replicas.iter().map(|it| router.until_current(it)));
     let _ = timeout(CATCH_UP_TIMEOUT, current).await;
-    let parts = question
-        .ask_all(router, |replicas| ready(named_in(&replicas, name)))
-        .await;
-    if parts
-        .iter()
-        .flatten()
-        .flatten()
-        .any(|key| *key == preferred)
-    {
+    let parts = question.ask_all(router, |replicas| ready(named_in(&replicas, name))).await;
+    if parts.iter().flatten().flatten().any(|key| *key == preferred) {
         return Ok(preferred);
     }
-    let is_home_silent = parts
-        .iter()
-        .any(|it| it.as_ref().is_err_and(|it| it.0.contains(&route.id.0)));
+    let is_home_silent = parts.iter().any(|it| it.as_ref().is_err_and(|it| it.0.contains(&route.id.0)));
     if is_home_silent && is_spread(&router.groups, &preferred) {
         return Ok(preferred);
     }
     let mut found = complete(parts)?.concat();
-    let is_or_any = |wanted: &Option<String>, value: &String| {
-        wanted.as_ref().is_none_or(|wanted| wanted == value)
-    };
+    let is_or_any = |wanted: &Option<String>, value: &String| wanted.as_ref().is_none_or(|wanted| wanted == value);
     found.retain(|key| is_or_any(&account, &key.account) && is_or_any(&region, &key.region));
     match found.len() {
-        0 if route
-            .local_service()
-            .is_some_and(|it| !it.group.status().knows_committed) =>
-        {
+        0 if route.local_service().is_some_and(|it| !it.group.status().knows_committed) => {
             let why = format!(
                 "this node cannot tell whether there is a queue {name} before it has heard a leader: see `zonemq status`"
             );
@@ -94,10 +77,7 @@ pub(crate) async fn queue_named(
         }
         0 => {
             let queue = Named::queue(&preferred);
-            let topic = Named {
-                kind: "topic",
-                ..queue.clone()
-            };
+            let topic = Named { kind: "topic", ..queue.clone() };
             if names::nearest(router, &topic, None).await == Some(topic) {
                 return Err(Refusal::not_found(format!(
                     "there is no queue {name}, but a topic, which keeps no messages: name a queue that \
@@ -106,15 +86,12 @@ pub(crate) async fn queue_named(
             }
             let advice = names::advice(router, &queue).await;
             let advice = advice.map_or_default(|it| format!(". {it}"));
-            Err(Refusal::not_found(format!(
-                "there is no queue {name}{advice}"
-            )))
+            Err(Refusal::not_found(format!("there is no queue {name}{advice}")))
         }
         1 => Ok(found.swap_remove(0)),
         _ => {
             let locations = found.iter();
-            let locations =
-                locations.map(|key| format!("{} of account {}", key.region, key.account));
+            let locations = locations.map(|key| format!("{} of account {}", key.region, key.account));
             let locations: Vec<String> = locations.collect();
             Err(Refusal::not_found(format!(
                 "there are several queues {name}: in {}. Name the region and the account",

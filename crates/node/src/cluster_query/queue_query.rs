@@ -51,12 +51,8 @@ pub(crate) enum Show {
     DeadLetters,
 }
 
-const SHOWN: [(&str, Show); 4] = [
-    ("all", Show::All),
-    ("attention", Show::Attention),
-    ("busy", Show::Busy),
-    ("dead-letters", Show::DeadLetters),
-];
+const SHOWN: [(&str, Show); 4] =
+    [("all", Show::All), ("attention", Show::Attention), ("busy", Show::Busy), ("dead-letters", Show::DeadLetters)];
 
 impl QueueQuery {
     pub(crate) fn of(uri: &Uri) -> Result<QueueQuery, Refusal> {

@@ -74,14 +74,8 @@ impl ComparedBy {
         let fingerprint = || body.map(|body| cluster_master_key.fingerprint(body));
         let sha256 = || body.map(sha256);
         match self {
-            ComparedBy::Both => BodyDigests::V2 {
-                sha256: sha256(),
-                fingerprint: fingerprint(),
-            },
-            ComparedBy::Sha256 => BodyDigests::V2 {
-                sha256: sha256(),
-                fingerprint: None,
-            },
+            ComparedBy::Both => BodyDigests::V2 { sha256: sha256(), fingerprint: fingerprint() },
+            ComparedBy::Sha256 => BodyDigests::V2 { sha256: sha256(), fingerprint: None },
         }
     }
 }
@@ -95,11 +89,7 @@ pub(super) enum Comparable {
 
 impl Cipher {
     pub(super) fn new(kms_keys: Option<KmsKeys>, random: AnyRandom) -> Cipher {
-        Cipher {
-            kms_keys,
-            random,
-            data_keys: Mutex::default(),
-        }
+        Cipher { kms_keys, random, data_keys: Mutex::default() }
     }
 
     /// Encrypts bodies with the named master key.
@@ -134,11 +124,7 @@ impl Cipher {
     }
 
     /// The master keys of a name: the first encrypts, the others decrypt older messages.
-    fn master_keys(
-        &self,
-        name: &str,
-        cluster_master_key: &MasterKey,
-    ) -> Result<Vec<MasterKey>, MasterKeyError> {
+    fn master_keys(&self, name: &str, cluster_master_key: &MasterKey) -> Result<Vec<MasterKey>, MasterKeyError> {
         if AWS_MANAGED.contains(&name) {
             return Ok(vec![cluster_master_key.clone()]);
         }
@@ -168,12 +154,8 @@ impl Cipher {
         data_keys.encrypting.retain(|_, it| it.until > now);
         let number = self.random.next_u128();
         let key = Arc::new(master.data_key(number));
-        let encrypting = EncryptionKey {
-            number,
-            key: key.clone(),
-            texts_left: MAX_ENCRYPTIONS - 1,
-            until: now + DATA_KEY_LIFETIME,
-        };
+        let encrypting =
+            EncryptionKey { number, key: key.clone(), texts_left: MAX_ENCRYPTIONS - 1, until: now + DATA_KEY_LIFETIME };
         data_keys.encrypting.insert(name.to_owned(), encrypting);
         (number, key)
     }
@@ -186,12 +168,7 @@ impl Cipher {
         let header = body.header;
         let read = |key: &DataKey| key.decrypt(header.nonce, body.header_bytes, body.encrypted);
         let master_keys = self.master_keys(header.master_key, cluster_master_key)?;
-        let known = self
-            .data_keys
-            .lock()
-            .decrypting
-            .get(&header.data_key)
-            .cloned();
+        let known = self.data_keys.lock().decrypting.get(&header.data_key).cloned();
         if let Some(text) = known.and_then(|key| read(&key).ok()) {
             return Ok(text);
         }
@@ -219,10 +196,7 @@ mod tests {
     use super::*;
 
     fn content(body: &'static str, deduplication_id: Option<&str>) -> Content {
-        Content {
-            deduplication_id: deduplication_id.map(str::to_owned),
-            ..testing::content(body)
-        }
+        Content { deduplication_id: deduplication_id.map(str::to_owned), ..testing::content(body) }
     }
 
     fn cluster_master_key() -> MasterKey {
@@ -250,12 +224,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn all_nodes_can_decrypt_bodies_and_no_two_ciphertexts_are_equal() {
         let (one, other) = (cipher(None), cipher(None));
-        for name in [
-            "",
-            "alias/aws/sqs",
-            "alias/orders",
-            "arn:aws:kms:r:0:key/12",
-        ] {
+        for name in ["", "alias/aws/sqs", "alias/orders", "arn:aws:kms:r:0:key/12"] {
             let mut bodies = Vec::new();
             for _ in 0..3 {
                 tokio::time::advance(DATA_KEY_LIFETIME / 2).await;
@@ -279,10 +248,7 @@ mod tests {
         let newer = encrypted(&changed, "alias/k").expect("encrypted");
         assert_eq!(text(&before, &newer), Err(MasterKeyError::NotFound));
 
-        for (kms_keys, why) in [
-            ("alias/k disabled", MasterKeyError::Disabled),
-            ("", MasterKeyError::NotFound),
-        ] {
+        for (kms_keys, why) in [("alias/k disabled", MasterKeyError::Disabled), ("", MasterKeyError::NotFound)] {
             let without = cipher(Some(kms_keys));
             assert_eq!(text(&without, &content), Err(why));
             assert_eq!(encrypted(&without, "alias/k").map(|_| ()), Err(why));
@@ -302,11 +268,7 @@ mod tests {
             done.expect("encrypted");
             let [one, other] = two.map(|it| {
                 let body = EncryptedBody::read(&it.body).expect("it is encrypted");
-                assert_eq!(
-                    cipher(None).decrypt(&key, &body),
-                    Ok(b"text".to_vec()),
-                    "{by:?}"
-                );
+                assert_eq!(cipher(None).decrypt(&key, &body), Ok(b"text".to_vec()), "{by:?}");
                 body.header.digests
             });
             assert_eq!(one, other);
@@ -317,25 +279,13 @@ mod tests {
         for (by, compared, alone) in [
             (
                 ComparedBy::Both,
-                BodyDigests::V2 {
-                    sha256,
-                    fingerprint: known,
-                },
-                BodyDigests::V2 {
-                    sha256: None,
-                    fingerprint: None,
-                },
+                BodyDigests::V2 { sha256, fingerprint: known },
+                BodyDigests::V2 { sha256: None, fingerprint: None },
             ),
             (
                 ComparedBy::Sha256,
-                BodyDigests::V2 {
-                    sha256,
-                    fingerprint: None,
-                },
-                BodyDigests::V2 {
-                    sha256: None,
-                    fingerprint: None,
-                },
+                BodyDigests::V2 { sha256, fingerprint: None },
+                BodyDigests::V2 { sha256: None, fingerprint: None },
             ),
         ] {
             assert_eq!(digests(by, None), compared);
@@ -367,11 +317,7 @@ mod tests {
         for _ in 0..=MAX_ENCRYPTIONS {
             keys.push(cipher.data_key("", &cluster_master_key()).0);
         }
-        assert!(
-            keys[..MAX_ENCRYPTIONS as usize]
-                .iter()
-                .all(|key| *key == keys[0])
-        );
+        assert!(keys[..MAX_ENCRYPTIONS as usize].iter().all(|key| *key == keys[0]));
         assert_ne!(keys[MAX_ENCRYPTIONS as usize], keys[0]);
     }
 }

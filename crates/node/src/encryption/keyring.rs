@@ -56,14 +56,9 @@ impl Keyring {
 
     /// The fingerprints of this node's cluster keys that can unwrap the secrets key, newest first.
     pub(crate) fn fingerprints(&self) -> Vec<String> {
-        let (wrapped_keys, keys) = (
-            self.wrapped_keys(),
-            self.cluster.iter().zip(&self.fingerprints),
-        );
+        let (wrapped_keys, keys) = (self.wrapped_keys(), self.cluster.iter().zip(&self.fingerprints));
         let fitting = keys.filter(|(sealer, _)| unwraps(sealer, &wrapped_keys));
-        fitting
-            .map(|(_, fingerprint)| fingerprint.clone())
-            .collect()
+        fitting.map(|(_, fingerprint)| fingerprint.clone()).collect()
     }
 
     /// Returns `Some` if the data is encrypted with a cluster key that this node should have, but lacks. `last` is the
@@ -81,9 +76,7 @@ impl Keyring {
         } else {
             last.is_some()
         };
-        is_missing.then(|| MissingKey {
-            fingerprint: last.cloned(),
-        })
+        is_missing.then(|| MissingKey { fingerprint: last.cloned() })
     }
 
     /// Like [`Self::missing_key`], unless the operator has given that key up. While it is `Some`, the node serves no clients.
@@ -104,26 +97,17 @@ impl Keyring {
             return std::future::pending().await;
         }
         let last = config.last_key.clone();
-        MissingKey {
-            fingerprint: last.filter(|it| !self.fingerprints.contains(it)),
-        }
+        MissingKey { fingerprint: last.filter(|it| !self.fingerprints.contains(it)) }
     }
 
     pub(crate) fn decrypt_text(&self, name: &str, sealed: &[u8]) -> Option<Secret<String>> {
         let secret = self.decrypt(name, sealed)?;
-        String::from_utf8(secret.expose().clone())
-            .ok()
-            .map(Secret::new)
+        String::from_utf8(secret.expose().clone()).ok().map(Secret::new)
     }
 
     /// Decrypts a secret that a client has encrypted with a cluster key, and encrypts it with the secrets key, which
     /// clients do not have.
-    pub(crate) fn reencrypt(
-        &self,
-        name: &str,
-        sealed: &[u8],
-        random: &impl Random,
-    ) -> Option<Vec<u8>> {
+    pub(crate) fn reencrypt(&self, name: &str, sealed: &[u8], random: &impl Random) -> Option<Vec<u8>> {
         let mut cluster = self.cluster.iter();
         let secret = cluster.find_map(|sealer| sealer.open(name, sealed).ok())?;
         self.encrypt(name, secret.expose(), random)
@@ -138,12 +122,7 @@ impl Keyring {
     }
 
     /// Encrypts a shared secret with the secrets key, and binds it to `name`. Returns `None` if that key is not available.
-    pub(crate) fn encrypt(
-        &self,
-        name: &str,
-        secret: &[u8],
-        random: &impl Random,
-    ) -> Option<Vec<u8>> {
+    pub(crate) fn encrypt(&self, name: &str, secret: &[u8], random: &impl Random) -> Option<Vec<u8>> {
         Some(self.sealer()?.seal(name, secret, nonce(random)))
     }
 
@@ -169,8 +148,7 @@ impl Keyring {
     }
 
     fn wrapped_keys(&self) -> Vec<Vec<u8>> {
-        self.group
-            .read(|state| state.access_keys().wrapped_keys().to_vec())
+        self.group.read(|state| state.access_keys().wrapped_keys().to_vec())
     }
 
     /// Unwraps the secrets key, if one of this node's cluster keys decrypts any of these wrapped copies.
@@ -179,17 +157,12 @@ impl Keyring {
         if let Some(key) = key.as_ref().and_then(|key| key.expose().first_chunk()) {
             let key = Secret::new(*key);
             // If this fails, a concurrent call has set the same value.
-            let _ = self.unwrapped.set(Unwrapped {
-                sealer: Sealer::new(&key),
-                bodies: MasterKey::new(key),
-            });
+            let _ = self.unwrapped.set(Unwrapped { sealer: Sealer::new(&key), bodies: MasterKey::new(key) });
         }
     }
 
     fn key_in(&self, wrapped_keys: &[Vec<u8>]) -> Option<Secret<Vec<u8>>> {
-        let mut both = wrapped_keys
-            .iter()
-            .flat_map(|seal| self.cluster.iter().map(move |sealer| (seal, sealer)));
+        let mut both = wrapped_keys.iter().flat_map(|seal| self.cluster.iter().map(move |sealer| (seal, sealer)));
         both.find_map(|(seal, sealer)| sealer.open(KEY_NAME, seal).ok())
     }
 
@@ -198,25 +171,16 @@ impl Keyring {
         let [first, second] = [random.next_u128(), random.next_u128()];
         let key = [first.to_le_bytes(), second.to_le_bytes()].concat();
         let newest = self.cluster.first()?;
-        Some(AccessKeyCommand::InitWrappedKey {
-            wrapped_key: newest.seal(KEY_NAME, &key, nonce(random)),
-        })
+        Some(AccessKeyCommand::InitWrappedKey { wrapped_key: newest.seal(KEY_NAME, &key, nonce(random)) })
     }
 
     /// Returns the command that adds a wrapped copy of the secrets key for one of this node's cluster keys that has none
     /// yet.
     pub(crate) fn wrap_for_missing_key(&self, random: &impl Random) -> Option<AccessKeyCommand> {
         let wrapped_keys = self.wrapped_keys();
-        let missing = self
-            .cluster
-            .iter()
-            .find(|sealer| !unwraps(sealer, &wrapped_keys))?;
+        let missing = self.cluster.iter().find(|sealer| !unwraps(sealer, &wrapped_keys))?;
         Some(AccessKeyCommand::AddWrappedKey {
-            wrapped_key: missing.seal(
-                KEY_NAME,
-                self.key_in(&wrapped_keys)?.expose(),
-                nonce(random),
-            ),
+            wrapped_key: missing.seal(KEY_NAME, self.key_in(&wrapped_keys)?.expose(), nonce(random)),
         })
     }
 }
@@ -224,16 +188,12 @@ impl Keyring {
 /// Whether a replica has applied all that was committed before its node started. A new leader knows that only once an entry
 /// of its own term is committed.
 pub(crate) fn is_current(status: &GroupStatus) -> bool {
-    status.knows_committed
-        && status.committed_term == status.term
-        && status.applied_index >= status.committed_index
+    status.knows_committed && status.committed_term == status.term && status.applied_index >= status.committed_index
 }
 
 /// Whether a cluster key can unwrap any of these copies of the secrets key.
 pub(crate) fn unwraps(key: &Sealer, wrapped_keys: &[Vec<u8>]) -> bool {
-    wrapped_keys
-        .iter()
-        .any(|wrapped| key.open(KEY_NAME, wrapped).is_ok())
+    wrapped_keys.iter().any(|wrapped| key.open(KEY_NAME, wrapped).is_ok())
 }
 
 pub(crate) fn nonce(random: &impl Random) -> [u8; 12] {

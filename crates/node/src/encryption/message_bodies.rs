@@ -56,19 +56,13 @@ impl Encryption {
     /// Whether a send would be stored in clear, or its queue is unknown, although encryption is on. The reason may be that
     /// this replica has not applied its whole log yet.
     pub(crate) fn may_lack_key_of(&self, queue: &QueueKey, group: &Group) -> bool {
-        let has_key = |state: &State| {
-            state.queue_policy(queue).is_some() && state.master_key_of_queue(queue).is_some()
-        };
+        let has_key = |state: &State| state.queue_policy(queue).is_some() && state.master_key_of_queue(queue).is_some();
         self.mode == BodyEncryption::On && (self.keyring.bodies().is_none() || !group.read(has_key))
     }
 
     /// Encrypts the bodies in a command, as configured for its queue or topic. Leaves them in clear if encryption is off on
     /// this node, or if it does not have the cluster's master key.
-    pub(crate) fn encrypt(
-        &self,
-        command: &mut Command,
-        group: &Group,
-    ) -> Result<(), MasterKeyError> {
+    pub(crate) fn encrypt(&self, command: &mut Command, group: &Group) -> Result<(), MasterKeyError> {
         let Some(cluster_master_key) = self.cluster_master_key() else {
             return Ok(());
         };
@@ -81,10 +75,7 @@ impl Encryption {
             Command::Publish { topic, messages } => (
                 Some(group.read(|state: &State| state.master_key_of_topic(topic))),
                 topic.is_fifo(),
-                messages
-                    .iter_mut()
-                    .map(|it| &mut it.message.content)
-                    .collect(),
+                messages.iter_mut().map(|it| &mut it.message.content).collect(),
             ),
             _ => return Ok(()),
         };
@@ -92,25 +83,16 @@ impl Encryption {
             return Ok(());
         };
         // A FIFO queue or topic may derive deduplication ids from bodies.
-        let comparable = if is_fifo {
-            Comparable::Yes
-        } else {
-            Comparable::No
-        };
+        let comparable = if is_fifo { Comparable::Yes } else { Comparable::No };
         let (by, bodies) = (self.compared_by(group), bodies.into_iter());
-        self.cipher
-            .encrypt(cluster_master_key, &named, comparable, by, bodies)
+        self.cipher.encrypt(cluster_master_key, &named, comparable, by, bodies)
     }
 
     /// Chooses the digests for new bodies.
     fn compared_by(&self, group: &Group) -> ComparedBy {
         let now = group.read(|state: &State| state.queue_time(state.latest_stamp()));
         let since = *self.first_used_at.get_or_init(|| now);
-        if now < since + FINGERPRINT_PERIOD {
-            ComparedBy::Both
-        } else {
-            ComparedBy::Sha256
-        }
+        if now < since + FINGERPRINT_PERIOD { ComparedBy::Both } else { ComparedBy::Sha256 }
     }
 
     /// The cluster's master key, if encryption is enabled and this node has that key.

@@ -54,17 +54,11 @@ pub(super) fn document(system: &System<'_>) -> Document {
         messages.insert(id.clone(), as_text(&message(topic)));
         for subscriber in topic.subscribers.iter().filter(|it| it.is_confirmed()) {
             let operation = as_text(&operation(subscriber, &id));
-            operations.insert(
-                format!("{}.from.{id}", ids.of_subscriber(subscriber)),
-                operation,
-            );
+            operations.insert(format!("{}.from.{id}", ids.of_subscriber(subscriber)), operation);
         }
     }
     for (queue, description) in system.queues {
-        channels.insert(
-            ids.of_queue(queue),
-            as_text(&channel_of_queue(queue, description)),
-        );
+        channels.insert(ids.of_queue(queue), as_text(&channel_of_queue(queue, description)));
     }
     let server = |protocol| json!({"host": system.api, "protocol": protocol});
     Document {
@@ -181,13 +175,8 @@ fn message(topic: &TopicDetails) -> Value {
 fn operation(subscriber: &Subscriber, topic: &str) -> Value {
     let subscription = &subscriber.subscription;
     let (protocol, endpoint) = match &subscriber.http_endpoint {
-        Some(server) if server.is_function() => {
-            (server.protocol(), json!({"arn": server.address()}))
-        }
-        Some(server) => (
-            server.scheme().as_str(),
-            json!({"url": without_password(&server.url)}),
-        ),
+        Some(server) if server.is_function() => (server.protocol(), json!({"arn": server.address()})),
+        Some(server) => (server.scheme().as_str(), json!({"url": without_password(&server.url)})),
         None => ("sqs", json!({"arn": arn_of_queue(&subscription.queue)})),
     };
     let mut consumer = json!({
@@ -222,11 +211,7 @@ fn filter_field_name(filter_policy: &Value) -> &'static str {
         rule => rule.is_object(),
     };
     let mut rules = filter_policy.as_object().into_iter().flatten();
-    if rules.all(|(_, rule)| is_known(rule)) {
-        "filterPolicy"
-    } else {
-        "x-filterPolicy"
-    }
+    if rules.all(|(_, rule)| is_known(rule)) { "filterPolicy" } else { "x-filterPolicy" }
 }
 
 fn channel_of_queue(key: &QueueKey, description: &QueueDescription) -> Value {

@@ -31,9 +31,8 @@ fn belongs_to(correlation_id: &str, content: &Content) -> bool {
     let text = std::str::from_utf8(&content.body).unwrap_or_default();
     // The substring search spares most messages the parsing.
     text.contains(correlation_id)
-        && cloud_event(content).is_some_and(|event| {
-            [event.id, event.correlationid].contains(&Some(correlation_id.to_owned()))
-        })
+        && cloud_event(content)
+            .is_some_and(|event| [event.id, event.correlationid].contains(&Some(correlation_id.to_owned())))
 }
 
 pub(super) async fn trace(
@@ -43,25 +42,17 @@ pub(super) async fn trace(
 ) -> Result<Json<CorrelationTrace>, Refusal> {
     let correlation_id = text_in(&uri, "id").unwrap_or(correlation_id);
     let question = GroupQuery::Correlation(correlation_id.clone());
-    let parts = question.ask_all(&node.router, |replicas| {
-        trace_in(&node, replicas, correlation_id.clone())
-    });
+    let parts = question.ask_all(&node.router, |replicas| trace_in(&node, replicas, correlation_id.clone()));
     let parts = complete(parts.await)?;
-    let mut trace = CorrelationTrace {
-        correlation_id,
-        ..CorrelationTrace::default()
-    };
+    let mut trace = CorrelationTrace { correlation_id, ..CorrelationTrace::default() };
     for part in parts {
-        let part =
-            part.map_err(|why| Refusal::internal(format!("the log cannot be read: {why}")))?;
+        let part = part.map_err(|why| Refusal::internal(format!("the log cannot be read: {why}")))?;
         trace.events.extend(part.events);
         trace.since_millis = trace.since_millis.max(part.since_millis);
     }
     trace.events.sort_by_key(|event| event.at_millis);
     trace.events = merge_copies(trace.events);
-    trace
-        .events
-        .drain(..trace.events.len().saturating_sub(MAX_EVENTS));
+    trace.events.drain(..trace.events.len().saturating_sub(MAX_EVENTS));
     Ok(Json(trace))
 }
 
@@ -70,10 +61,7 @@ pub(super) async fn trace(
 fn merge_copies(events: Vec<Event>) -> Vec<Event> {
     let mut merged: Vec<Event> = Vec::new();
     for event in events {
-        match merged
-            .iter_mut()
-            .find(|it| it.message_id == event.message_id)
-        {
+        match merged.iter_mut().find(|it| it.message_id == event.message_id) {
             Some(first) => first.held_by.extend(event.held_by),
             None => merged.push(event),
         }
@@ -87,10 +75,7 @@ pub(crate) async fn trace_in(
     replicas: Replicas,
     correlation_id: String,
 ) -> Result<CorrelationTrace, String> {
-    let mut trace = CorrelationTrace {
-        correlation_id,
-        ..CorrelationTrace::default()
-    };
+    let mut trace = CorrelationTrace { correlation_id, ..CorrelationTrace::default() };
     for replica in replicas {
         add_events(node, &replica.group, &mut trace).await?;
     }
@@ -98,26 +83,17 @@ pub(crate) async fn trace_in(
 }
 
 /// Adds the trace's events from the last [`SEARCHED_ENTRIES`] log entries of one group.
-async fn add_events(
-    node: &CatalogContext,
-    group: &Group,
-    trace: &mut CorrelationTrace,
-) -> Result<(), String> {
+async fn add_events(node: &CatalogContext, group: &Group, trace: &mut CorrelationTrace) -> Result<(), String> {
     let is_wanted = |_, content: &mut Content| {
-        let is_found =
-            node.encryption.decrypt(content).is_ok() && belongs_to(&trace.correlation_id, content);
+        let is_found = node.encryption.decrypt(content).is_ok() && belongs_to(&trace.correlation_id, content);
         if is_found {
             // The search keeps what it finds, and the trace needs only the event's metadata.
-            content.body = serde_json::to_vec(&cloud_event(content))
-                .unwrap_or_default()
-                .into();
+            content.body = serde_json::to_vec(&cloud_event(content)).unwrap_or_default().into();
             content.attributes.clear();
         }
         is_found
     };
-    let past = group
-        .search_sent_messages(SEARCHED_ENTRIES, MAX_EVENTS, is_wanted)
-        .await;
+    let past = group.search_sent_messages(SEARCHED_ENTRIES, MAX_EVENTS, is_wanted).await;
     let LogSearch { found, since } = past.map_err(|error| error.to_string())?;
     let places = found.iter().map(|sent| sent.location).collect();
     // Search a clone of the state, so that requests are not blocked. Cloning is cheap, since clones share their memory.

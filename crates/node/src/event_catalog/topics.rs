@@ -91,24 +91,15 @@ struct SubscriberInfo {
 }
 
 impl SubscriberInfo {
-    fn of(
-        subscriber: Subscriber,
-        waiting: u64,
-        has_queue: bool,
-        traffic: &TopicTraffic,
-    ) -> SubscriberInfo {
+    fn of(subscriber: Subscriber, waiting: u64, has_queue: bool, traffic: &TopicTraffic) -> SubscriberInfo {
         let pending = !subscriber.is_confirmed();
         let own = traffic.subscriptions.get(&subscriber.id);
         let (reason, needs_attention) = if subscriber.is_email() {
             (Omission::Email.to_string(), false)
         } else if pending {
-            (
-                Omission::NotConfirmed.to_string(),
-                traffic.published.total > 0,
-            )
+            (Omission::NotConfirmed.to_string(), traffic.published.total > 0)
         } else {
-            own.and_then(|it| it.reason(subscriber.subscription.filter.as_ref(), has_queue))
-                .unwrap_or_default()
+            own.and_then(|it| it.reason(subscriber.subscription.filter.as_ref(), has_queue)).unwrap_or_default()
         };
         let subscription = subscriber.subscription;
         let server = subscriber.http_endpoint.as_ref();
@@ -126,11 +117,7 @@ impl SubscriberInfo {
             reason,
             needs_attention,
             waiting,
-            filter: subscription
-                .filter
-                .as_ref()
-                .map(Filter::text)
-                .map(str::to_owned),
+            filter: subscription.filter.as_ref().map(Filter::text).map(str::to_owned),
             filter_scope: match subscription.scope {
                 FilterScope::MessageAttributes => "MessageAttributes",
                 FilterScope::MessageBody => "MessageBody",
@@ -164,10 +151,7 @@ fn first_topics(replica: &LeaderService) -> FirstTopics {
     // Read a clone of the state, so that requests are not blocked. Cloning is cheap, since clones share their memory.
     let state = replica.group.read(Clone::clone);
     let topics = state.topics().details().take(MAX_TOPICS + 1).map(|topic| {
-        let (traffic, now) = (
-            replica.topic_counts.of(&topic.key),
-            replica.group.time().now(),
-        );
+        let (traffic, now) = (replica.topic_counts.of(&topic.key), replica.group.time().now());
         let contract = topic.attributes.get("Contract");
         let subscribers = topic.subscribers.into_iter().map(|subscriber| {
             let queue = &subscriber.subscription.queue;
@@ -221,26 +205,21 @@ struct TopicName {
 impl TestMessage {
     /// Refuses a number that a publish would refuse, since no subscription would receive that message.
     fn check_numbers(&self) -> Result<(), Refusal> {
-        let is_wrong = |(data_type, value): &(String, String)| {
-            data_type.split('.').next() == Some("Number") && !is_number(value)
-        };
+        let is_wrong =
+            |(data_type, value): &(String, String)| data_type.split('.').next() == Some("Number") && !is_number(value);
         match self.attributes.iter().find(|(_, it)| is_wrong(it)) {
-            Some((name, _)) => Err(Refusal::bad_request(format!(
-                "the attribute {name} is no number, so a publish would be refused"
-            ))),
+            Some((name, _)) => {
+                Err(Refusal::bad_request(format!("the attribute {name} is no number, so a publish would be refused")))
+            }
             None => Ok(()),
         }
     }
 
     fn content(&self) -> Content {
-        let attributes = self
-            .attributes
-            .clone()
-            .into_iter()
-            .map(|(name, (data_type, text))| {
-                let value = AttributeContent::Text(text);
-                (name, AttributeValue { data_type, value })
-            });
+        let attributes = self.attributes.clone().into_iter().map(|(name, (data_type, text))| {
+            let value = AttributeContent::Text(text);
+            (name, AttributeValue { data_type, value })
+        });
         Content {
             body: Bytes::from(self.message.clone()),
             attributes: attributes.collect(),
@@ -253,11 +232,7 @@ impl TestMessage {
 
 impl TopicName {
     fn key(&self) -> TopicKey {
-        TopicKey {
-            account: self.account.clone(),
-            region: self.region.clone(),
-            name: self.name.clone(),
-        }
+        TopicKey { account: self.account.clone(), region: self.region.clone(), name: self.name.clone() }
     }
 }
 
@@ -283,20 +258,12 @@ pub(super) async fn recipients(
     let recipients = found.await?.ok_or_else(missing)?;
     // The recipients are of use even without the reasons.
     let question = GroupQuery::Omissions(json!(event));
-    let omissions = question
-        .ask(&node.router, route, |it| omissions_in(it, &event))
-        .await;
-    Ok(Json(Recipients {
-        recipients,
-        omissions: omissions.unwrap_or_default(),
-    }))
+    let omissions = question.ask(&node.router, route, |it| omissions_in(it, &event)).await;
+    Ok(Json(Recipients { recipients, omissions: omissions.unwrap_or_default() }))
 }
 
 /// The ids of the subscriptions that would receive a message, or `None` if the topic does not exist.
-pub(crate) async fn recipients_in(
-    replica: Arc<LeaderService>,
-    event: &TestMessage,
-) -> Option<Vec<String>> {
+pub(crate) async fn recipients_in(replica: Arc<LeaderService>, event: &TestMessage) -> Option<Vec<String>> {
     let (topic, content) = (event.topic.key(), event.content());
     let (state, bytes) = (replica.group.read(Clone::clone), content.size_bytes());
     let evaluate = move || state.recipients_of(&topic, &content);
@@ -304,16 +271,11 @@ pub(crate) async fn recipients_in(
     Some(recipients.iter().map(ToString::to_string).collect())
 }
 
-pub(crate) async fn omissions_in(
-    replica: Arc<LeaderService>,
-    event: &TestMessage,
-) -> BTreeMap<String, String> {
+pub(crate) async fn omissions_in(replica: Arc<LeaderService>, event: &TestMessage) -> BTreeMap<String, String> {
     let (topic, content) = (event.topic.key(), event.content());
     let (state, bytes) = (replica.group.read(Clone::clone), content.size_bytes());
     let evaluate = move || state.omissions_of(&topic, &content);
     let omissions = replica.filters.on_another_thread(bytes, evaluate).await;
     let omissions = omissions.into_iter().flatten();
-    omissions
-        .map(|(id, why)| (id.to_string(), why.to_string()))
-        .collect()
+    omissions.map(|(id, why)| (id.to_string(), why.to_string())).collect()
 }

@@ -68,19 +68,13 @@ impl ActiveFaults {
     /// Also allows chaos. If it `observes`, it counts the chances of behaviours at all times, which slows requests down.
     #[must_use]
     pub fn allowing_chaos(self, observes: bool) -> Self {
-        ActiveFaults {
-            chaos: Some(Arc::new(Chaos::new(observes))),
-            ..self
-        }
+        ActiveFaults { chaos: Some(Arc::new(Chaos::new(observes))), ..self }
     }
 
     /// Also allows faults of the services of another emulator.
     #[must_use]
     pub fn with_other_services(self) -> Self {
-        ActiveFaults {
-            has_other_services: true,
-            ..self
-        }
+        ActiveFaults { has_other_services: true, ..self }
     }
 
     pub(crate) fn failing_services(&self) -> FailingServices {
@@ -89,10 +83,7 @@ impl ActiveFaults {
 
     /// The faults that routers act on: the failing services, and whether chaos is on.
     fn for_routers(&self) -> (FailingServices, bool) {
-        (
-            self.failing_services(),
-            self.chaos().is_some_and(Chaos::is_on),
-        )
+        (self.failing_services(), self.chaos().is_some_and(Chaos::is_on))
     }
 
     /// Returns these faults for a router's probe, and wakes the requests that wait until a router has learned of their change.
@@ -124,23 +115,12 @@ impl ActiveFaults {
     }
 
     /// Checks that a new fault leaves each queue with at most one behaviour of chaos.
-    fn check_chaos<'f>(
-        &self,
-        new: &Fault,
-        others: impl Iterator<Item = &'f InjectedFault>,
-    ) -> Result<(), FaultError> {
-        let mut active: Vec<_> = others
-            .flat_map(|fault| &fault.effects)
-            .filter_map(Effect::chaos)
-            .collect();
+    fn check_chaos<'f>(&self, new: &Fault, others: impl Iterator<Item = &'f InjectedFault>) -> Result<(), FaultError> {
+        let mut active: Vec<_> = others.flat_map(|fault| &fault.effects).filter_map(Effect::chaos).collect();
         for (behaviour, queue) in new.effects.iter().filter_map(Effect::chaos) {
             self.chaos().ok_or(FaultError::ChaosNotAllowed)?;
-            let overlaps =
-                |other: &Option<String>| queue.is_none() || other.is_none() || *other == queue;
-            if let Some((other, _)) = active
-                .iter()
-                .find(|(other, only)| *other != behaviour && overlaps(only))
-            {
+            let overlaps = |other: &Option<String>| queue.is_none() || other.is_none() || *other == queue;
+            if let Some((other, _)) = active.iter().find(|(other, only)| *other != behaviour && overlaps(only)) {
                 return Err(FaultError::OtherBehaviour(*other));
             }
             active.push((behaviour, queue));
@@ -268,12 +248,7 @@ impl ActiveFaults {
     /// Ends each fault when its time is over.
     async fn run(self) {
         loop {
-            let next = self
-                .posted
-                .lock()
-                .values()
-                .filter_map(|fault| fault.until)
-                .min();
+            let next = self.posted.lock().values().filter_map(|fault| fault.until).min();
             let is_over = async {
                 match next {
                     Some(until) => sleep_until(until).await,
@@ -323,13 +298,7 @@ impl ActiveFaults {
         }
         self.shared_rules.set(rules);
         if let Some(chaos) = self.chaos() {
-            chaos.set(
-                posted
-                    .values()
-                    .flat_map(|fault| &fault.effects)
-                    .filter_map(Effect::chaos)
-                    .collect(),
-            );
+            chaos.set(posted.values().flat_map(|fault| &fault.effects).filter_map(Effect::chaos).collect());
         }
         self.changed.notify_one();
     }
@@ -347,11 +316,7 @@ mod tests {
         Fault {
             number,
             words: format!("cut n{from}->n{to}"),
-            effects: vec![Effect::Link {
-                from,
-                to,
-                rule: LinkRule::passing(Passage::Held),
-            }],
+            effects: vec![Effect::Link { from, to, rule: LinkRule::passing(Passage::Held) }],
             left_millis,
             keeps_leaders: false,
             forbids_detours: false,
@@ -372,9 +337,7 @@ mod tests {
         tokio::time::sleep(Duration::from_millis(9_999)).await;
         assert_eq!(injected.active()[0].left_millis, Some(1));
         assert!(!shared_rules.read(|rules| rules.can_connect(1, 2)));
-        shared_rules
-            .wait_until(|rules| rules.can_connect(1, 2))
-            .await;
+        shared_rules.wait_until(|rules| rules.can_connect(1, 2)).await;
         let numbers: Vec<u64> = injected.active().iter().map(|fault| fault.number).collect();
         assert_eq!(numbers, [2]);
         assert!(injected.undo(2) && !injected.undo(2));
@@ -392,9 +355,7 @@ mod tests {
             assert!(injected.renew(1, Duration::from_secs(2)));
         }
         let began = Instant::now();
-        shared_rules
-            .wait_until(|rules| rules.can_connect(1, 2))
-            .await;
+        shared_rules.wait_until(|rules| rules.can_connect(1, 2)).await;
         assert_eq!(began.elapsed(), Duration::from_secs(2));
         assert!(!injected.renew(1, Duration::from_secs(2)));
         assert!(shared_rules.is_calm());
@@ -414,46 +375,19 @@ mod tests {
     #[test]
     fn invalid_faults_are_rejected() {
         let (injected, _) = injected();
-        let nothing = Fault {
-            effects: Vec::new(),
-            ..cut(1, 1, 2, None)
-        };
+        let nothing = Fault { effects: Vec::new(), ..cut(1, 1, 2, None) };
         assert_eq!(injected.post(nothing), Err(FaultError::Effects));
-        let always_lost = Effect::Link {
-            from: 1,
-            to: 2,
-            rule: LinkRule {
-                loss: 1.5,
-                ..LinkRule::default()
-            },
-        };
-        let for_days = Effect::Disk {
-            node: 1,
-            rule: DiskRule {
-                fsync_millis: u64::MAX,
-                is_full: false,
-                ..DiskRule::default()
-            },
-        };
-        let rejected = Effect::Clients {
-            node: 1,
-            rule: ClientRule {
-                requests: Passage::Refused,
-                answers: Passage::Open,
-            },
-        };
+        let always_lost = Effect::Link { from: 1, to: 2, rule: LinkRule { loss: 1.5, ..LinkRule::default() } };
+        let for_days =
+            Effect::Disk { node: 1, rule: DiskRule { fsync_millis: u64::MAX, is_full: false, ..DiskRule::default() } };
+        let rejected =
+            Effect::Clients { node: 1, rule: ClientRule { requests: Passage::Refused, answers: Passage::Open } };
         for effect in [always_lost, for_days, rejected] {
-            let fault = Fault {
-                effects: vec![effect],
-                ..cut(1, 1, 2, None)
-            };
+            let fault = Fault { effects: vec![effect], ..cut(1, 1, 2, None) };
             assert_matches!(injected.post(fault), Err(FaultError::OutOfRange(..)));
         }
         let last = cut(u64::MAX, 1, 2, None);
-        let too_long = Fault {
-            words: "cut".repeat(1000),
-            ..cut(1, 1, 2, None)
-        };
+        let too_long = Fault { words: "cut".repeat(1000), ..cut(1, 1, 2, None) };
         for fault in [last, too_long] {
             assert_matches!(injected.post(fault), Err(FaultError::OutOfRange(..)));
         }
@@ -461,10 +395,6 @@ mod tests {
             assert_eq!(injected.post(cut(number, 1, 2, None)), Ok(number));
         }
         assert_eq!(injected.post(cut(0, 1, 2, None)), Err(FaultError::TooMany));
-        assert_eq!(
-            injected.post(cut(7, 1, 3, None)),
-            Ok(7),
-            "in place of another"
-        );
+        assert_eq!(injected.post(cut(7, 1, 3, None)), Ok(7), "in place of another");
     }
 }

@@ -18,9 +18,7 @@ pub(crate) async fn apply_response_faults(injected: Option<&ActiveFaults>) {
 /// Waits while the faults hold back the traffic that `passage` selects. If they drop it, waits until the client
 /// disconnects.
 async fn get_through(injected: Option<&ActiveFaults>, passage: impl Fn(&FaultRules) -> Passage) {
-    let Some(shared_rules) = injected
-        .map(ActiveFaults::shared_rules)
-        .filter(|shared_rules| !shared_rules.is_calm())
+    let Some(shared_rules) = injected.map(ActiveFaults::shared_rules).filter(|shared_rules| !shared_rules.is_calm())
     else {
         return;
     };

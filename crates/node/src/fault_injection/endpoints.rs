@@ -19,8 +19,7 @@ const ALL: &str = "/admin/faults";
 const ONE: &str = "/admin/faults/{number}";
 const CHAOS: &str = "/admin/chaos";
 /// Response of a node without fault injection.
-pub const FAULTS_ARE_OFF: &str =
-    "faults are off on this node: start it with --enable-faults, as `zonemq up` does\n";
+pub const FAULTS_ARE_OFF: &str = "faults are off on this node: start it with --enable-faults, as `zonemq up` does\n";
 
 /// The routes for faults. If `injected` is `None`, fault injection is disabled, and all of them refuse.
 pub(crate) fn routes(
@@ -29,10 +28,7 @@ pub(crate) fn routes(
 ) -> Router {
     let Some(injected) = injected else {
         let refuse = any(async || (StatusCode::FORBIDDEN, FAULTS_ARE_OFF));
-        return Router::new()
-            .route(ALL, refuse.clone())
-            .route(ONE, refuse.clone())
-            .route(CHAOS, refuse);
+        return Router::new().route(ALL, refuse.clone()).route(ONE, refuse.clone()).route(CHAOS, refuse);
     };
     let post = move |State(injected), Json(fault)| post(injected, fault, requires_signatures());
     Router::new()
@@ -43,9 +39,7 @@ pub(crate) fn routes(
 }
 
 async fn list(State(injected): State<ActiveFaults>) -> Json<FaultList> {
-    Json(FaultList {
-        faults: injected.active(),
-    })
+    Json(FaultList { faults: injected.active() })
 }
 
 /// `POST /admin/faults`: activates a fault, and responds with `{"number": ...}`.
@@ -58,9 +52,7 @@ async fn post(injected: ActiveFaults, fault: Fault, requires_signatures: bool) -
     };
     match posted {
         Ok(number) => Json(serde_json::json!({ "number": number })).into_response(),
-        Err(error @ FaultError::ChaosNotAllowed) => {
-            (StatusCode::FORBIDDEN, format!("{error}\n")).into_response()
-        }
+        Err(error @ FaultError::ChaosNotAllowed) => (StatusCode::FORBIDDEN, format!("{error}\n")).into_response(),
         Err(error) => (StatusCode::BAD_REQUEST, format!("{error}\n")).into_response(),
     }
 }
@@ -138,21 +130,12 @@ mod tests {
         assert_eq!((status, text.as_str()), (StatusCode::OK, r#"{"number":1}"#));
         assert!(!shared_rules.read(|rules| rules.can_connect(1, 2)));
         let (_, list) = ask(&here, "GET", ALL, "").await;
-        assert!(
-            list.contains(r#""number":1,"words":"cut n1->n2""#),
-            "{list}"
-        );
-        assert_eq!(
-            ask(&here, "DELETE", "/admin/faults/1", "").await.0,
-            StatusCode::NO_CONTENT
-        );
+        assert!(list.contains(r#""number":1,"words":"cut n1->n2""#), "{list}");
+        assert_eq!(ask(&here, "DELETE", "/admin/faults/1", "").await.0, StatusCode::NO_CONTENT);
         assert!(shared_rules.is_calm());
         let (status, text) = ask(&here, "DELETE", "/admin/faults/1", "").await;
         assert_eq!(status, StatusCode::NOT_FOUND, "{text}");
-        assert_eq!(
-            ask(&here, "DELETE", ALL, "").await.0,
-            StatusCode::NO_CONTENT
-        );
+        assert_eq!(ask(&here, "DELETE", ALL, "").await.0, StatusCode::NO_CONTENT);
         let (status, _) = ask(&here, "POST", ALL, r#"{"words": "", "effects": []}"#).await;
         assert_eq!(status, StatusCode::BAD_REQUEST);
     }

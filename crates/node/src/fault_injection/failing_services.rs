@@ -27,11 +27,7 @@ impl FailingServices {
         let mut failing = BTreeMap::new();
         for effect in effects {
             if let Effect::Service { service, share } = effect {
-                #[expect(
-                    clippy::cast_possible_truncation,
-                    clippy::cast_sign_loss,
-                    reason = "a share is from 0 to 1"
-                )]
+                #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "a share is from 0 to 1")]
                 let count = (share * f64::from(MILLION)).round() as u32;
                 let strongest: &mut u32 = failing.entry(service.clone()).or_default();
                 *strongest = count.max(*strongest);
@@ -68,9 +64,7 @@ impl Probes {
     pub(super) async fn until_routers_know(&self) {
         for _ in 0..2 {
             if !self.has_router.load(Ordering::Relaxed)
-                || timeout(PROBE_TIMEOUT, self.arrived.notified())
-                    .await
-                    .is_err()
+                || timeout(PROBE_TIMEOUT, self.arrived.notified()).await.is_err()
             {
                 return;
             }

@@ -39,10 +39,7 @@ struct Report {
 }
 
 /// Exchanges reports for the cluster's own group, until the node stops.
-pub(crate) fn exchange_reports(
-    service: Arc<LeaderService>,
-    peers: Peers,
-) -> impl Future<Output = ()> + Send {
+pub(crate) fn exchange_reports(service: Arc<LeaderService>, peers: Peers) -> impl Future<Output = ()> + Send {
     let coordinator = Coordinator {
         me: service.group.me(),
         group: service.group.clone(),
@@ -102,32 +99,21 @@ impl Coordinator {
         let others = members.all().into_iter().filter(|node| *node != self.me);
         let others = others.filter(|node| is_new || answers(node));
         let responses = others.map(async |node| Some((node, self.ask(node).await?)));
-        let mut reports: BTreeMap<u64, Report> =
-            join_all(responses).await.into_iter().flatten().collect();
+        let mut reports: BTreeMap<u64, Report> = join_all(responses).await.into_iter().flatten().collect();
         self.collect_memory(&mut reports);
         let answering = members.all().into_iter();
         let answering = answering.filter(|node| reports.contains_key(node) || answers(node));
         let answering: Vec<u64> = answering.collect();
-        lead.disks.extend(
-            reports
-                .into_iter()
-                .filter_map(|(node, it)| Some((node, it.disk?))),
-        );
+        lead.disks.extend(reports.into_iter().filter_map(|(node, it)| Some((node, it.disk?))));
         lead.disks.insert(self.me, self.disk_monitor.disk());
         lead.disks.retain(|node, _| members.all().contains(node));
 
         let free_space = answering.into_iter().map(|node| {
             let disk = lead.disks.get(&node);
-            (
-                node,
-                disk.map_or(FreeSpace::Ample, |disk| FreeSpace::from(*disk)),
-            )
+            (node, disk.map_or(FreeSpace::Ample, |disk| FreeSpace::from(*disk)))
         });
         let free_space = free_space.collect();
-        let plan = lead
-            .enforcement
-            .run(&self.service, &self.peers, free_space, |_| true)
-            .await;
+        let plan = lead.enforcement.run(&self.service, &self.peers, free_space, |_| true).await;
         if self.group.led_term().is_none() {
             return CHECK_PAUSES[1];
         }
@@ -157,11 +143,7 @@ impl Coordinator {
         self.forget_refusals();
         let mut known = self.service.memory.reports.lock();
         known.retain(|node, _| members.contains(node) && !responses.contains_key(node));
-        known.extend(
-            responses
-                .iter_mut()
-                .filter_map(|(node, it)| it.memory_reports.remove_entry(node)),
-        );
+        known.extend(responses.iter_mut().filter_map(|(node, it)| it.memory_reports.remove_entry(node)));
     }
 
     /// Forgets which queues other nodes refuse or slow down. Those lists count only while the nodes keep reporting them.
@@ -209,16 +191,10 @@ impl Coordinator {
         let mut free_space: BTreeMap<u64, FreeSpace> = BTreeMap::new();
         for node in members.all() {
             let is_full = full_disks.contains(&node);
-            let space = if is_full {
-                FreeSpace::Full
-            } else {
-                FreeSpace::Ample
-            };
+            let space = if is_full { FreeSpace::Full } else { FreeSpace::Ample };
             free_space.insert(node, space);
         }
-        Enforcement::default()
-            .run(&self.service, &self.peers, free_space, |_| true)
-            .await;
+        Enforcement::default().run(&self.service, &self.peers, free_space, |_| true).await;
     }
 
     async fn ask(&self, node: u64) -> Option<Report> {
@@ -243,7 +219,8 @@ mod tests {
 
     #[test]
     fn disk_fields_are_read_from_a_status() {
-        let status = r#"{"disk":{"free_bytes":7,"reserve_bytes":9,"is_full":true},"refuses_sends":true,"full_disks":[2]}"#;
+        let status =
+            r#"{"disk":{"free_bytes":7,"reserve_bytes":9,"is_full":true},"refuses_sends":true,"full_disks":[2]}"#;
         let report: Report = serde_json::from_str(status).unwrap();
         assert!(report.disk.is_some_and(|disk| disk.is_full) && report.refuses_sends);
         assert_eq!(report.full_disks, [2]);

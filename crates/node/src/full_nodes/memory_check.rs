@@ -42,13 +42,7 @@ const REPORTED_QUEUES: usize = 256;
 /// Checks once immediately, and returns a future that keeps checking until it is dropped.
 pub(crate) fn run(router: Router, budget: MemoryBudget) -> impl Future<Output = ()> + Send {
     let monitor = router.groups.of_cluster().memory.clone();
-    let mut check = Check {
-        router,
-        monitor,
-        budget,
-        sizes: BTreeMap::new(),
-        logged: Logged::Nothing,
-    };
+    let mut check = Check { router, monitor, budget, sizes: BTreeMap::new(), logged: Logged::Nothing };
     let mut pause = check.run();
     async move {
         loop {
@@ -93,14 +87,7 @@ fn largest(
         ..named(&key.account, &key.region, key.name.clone(), it.bytes)
     });
     let topics = topics.iter().filter(|(_, bytes, _)| *bytes > 0);
-    let topics = topics.map(|(key, bytes, _)| {
-        named(
-            &key.account,
-            &key.region,
-            format!("topic {}", key.name),
-            *bytes,
-        )
-    });
+    let topics = topics.map(|(key, bytes, _)| named(&key.account, &key.region, format!("topic {}", key.name), *bytes));
     let mut all: Vec<LargeQueue> = queues.chain(topics).collect();
     all.sort_by_key(|it| Reverse(it.bytes));
     all.truncate(NAMED_QUEUES);
@@ -112,12 +99,7 @@ fn subscription_of(queue: &QueueKey, groups: &[Arc<Group>]) -> Option<String> {
     if !queue.is_outbox() {
         return None;
     }
-    let find = |state: &State| {
-        state
-            .topics()
-            .webhooks()
-            .find(|it| *it.subscription.queue == *queue)
-    };
+    let find = |state: &State| state.topics().webhooks().find(|it| *it.subscription.queue == *queue);
     let subscriber = groups.iter().find_map(|it| it.read(find))?;
     Some(arn_of_subscription(&subscriber.topic, subscriber.id))
 }
@@ -125,18 +107,11 @@ fn subscription_of(queue: &QueueKey, groups: &[Arc<Group>]) -> Option<String> {
 impl Check {
     /// Checks the memory once, and publishes the result. Returns the time until the next check.
     fn run(&mut self) -> Duration {
-        let groups: Vec<Arc<Group>> = self
-            .router
-            .groups
-            .replicas()
-            .map(|it| it.group.clone())
-            .collect();
+        let groups: Vec<Arc<Group>> = self.router.groups.replicas().map(|it| it.group.clone()).collect();
         let (me, mut own) = (self.router.me, self.measure(&groups));
         let mut reports = self.monitor.reports.lock().clone();
         reports.insert(me, own.clone());
-        let levels = reports
-            .iter()
-            .map(|(node, it)| (*node, self.level(*node, it, &groups)));
+        let levels = reports.iter().map(|(node, it)| (*node, self.level(*node, it, &groups)));
         let levels = Levels(levels.collect());
         let mut usage = MemoryUse {
             budget_bytes: self.budget.0,
@@ -151,35 +126,24 @@ impl Check {
             own.slowed = self.slowed(&own.refused, &refused);
             reports.insert(me, own.clone());
         }
-        let is_stored = |queue: &QueueKey| {
-            groups
-                .iter()
-                .any(|it| it.read(|state| state.delay(queue).is_some()))
-        };
+        let is_stored = |queue: &QueueKey| groups.iter().any(|it| it.read(|state| state.delay(queue).is_some()));
         refused.add_reported(&reports, is_stored);
         self.log(&usage);
         let pause = check_pause(&reports, &levels);
         self.monitor.set_refused(refused);
         self.monitor.reports.lock().insert(me, own);
         *self.monitor.own.lock() = usage;
-        self.monitor
-            .levels
-            .send_if_modified(|now| std::mem::replace(now, levels) != *now);
+        self.monitor.levels.send_if_modified(|now| std::mem::replace(now, levels) != *now);
         pause
     }
 
     fn measure(&mut self, groups: &[Arc<Group>]) -> MemoryReport {
-        let mut own = MemoryReport {
-            capacity_bytes: self.budget.capacity_bytes(),
-            ..MemoryReport::default()
-        };
+        let mut own = MemoryReport { capacity_bytes: self.budget.capacity_bytes(), ..MemoryReport::default() };
         let cache_bytes = self.budget.cache_bytes() / groups.len().max(1);
         for replica in self.router.groups.replicas() {
             replica.message_counters.events.limit_to(cache_bytes);
         }
-        let sizes = groups
-            .iter()
-            .map(|it| it.read(|state| (state.memory_bytes(), state.reserved_bytes())));
+        let sizes = groups.iter().map(|it| it.read(|state| (state.memory_bytes(), state.reserved_bytes())));
         let sizes: Vec<(u64, u64)> = sizes.collect();
         for (group, bytes) in groups.iter().zip(with_reserves(&sizes, own.capacity_bytes)) {
             let sizes = self.sizes.entry(group.id()).or_default();
@@ -191,8 +155,7 @@ impl Check {
             own.group_bytes.insert(group.id().0, bytes);
             own.unwritten_bytes += group.limit_log_cache(cache_bytes) as u64;
         }
-        self.sizes
-            .retain(|id, _| own.group_bytes.contains_key(&id.0));
+        self.sizes.retain(|id, _| own.group_bytes.contains_key(&id.0));
         own
     }
 
@@ -201,12 +164,9 @@ impl Check {
     fn level(&self, node: u64, report: &MemoryReport, groups: &[Arc<Group>]) -> Level {
         let percent = |size: fn(&SizeHistory) -> u64| {
             let mut each = report.group_bytes.clone();
-            let shared = groups
-                .iter()
-                .filter(|it| it.members().all().contains(&node));
+            let shared = groups.iter().filter(|it| it.members().all().contains(&node));
             each.extend(shared.map(|it| (it.id().0, self.sizes.get(&it.id()).map_or(0, size))));
-            (each.values().sum::<u64>() + report.unwritten_bytes) * 100
-                / report.capacity_bytes.max(1)
+            (each.values().sum::<u64>() + report.unwritten_bytes) * 100 / report.capacity_bytes.max(1)
         };
         Level {
             now: percent(|it| it.now),
@@ -218,9 +178,7 @@ impl Check {
     fn paused_nodes(&self, groups: &[Arc<Group>]) -> BTreeSet<u64> {
         let led = groups.iter().filter(|it| it.led_term().is_some());
         let paused = led.flat_map(|group| {
-            let is_paused = |node: &u64| {
-                self.router.peers.pause_of(*node, group.id()) == Some(Pause::SmallMemory)
-            };
+            let is_paused = |node: &u64| self.router.peers.pause_of(*node, group.id()) == Some(Pause::SmallMemory);
             group.members().all().into_iter().filter(is_paused)
         });
         paused.collect()
@@ -245,12 +203,7 @@ impl Check {
             let level = levels.of_group(leads.then_some(me), &group.members(), responds);
             group_levels.push((group.id(), level));
             group.read(|state| {
-                topics.extend(
-                    state
-                        .topics()
-                        .memory_of_ids()
-                        .map(|(key, bytes)| (key.clone(), bytes, level)),
-                );
+                topics.extend(state.topics().memory_of_ids().map(|(key, bytes)| (key.clone(), bytes, level)));
                 for (key, bytes) in state.memory_of_queues().filter(|(_, bytes)| *bytes > 0) {
                     let queue = queues.entry(key.clone()).or_default();
                     queue.bytes += bytes;
@@ -265,11 +218,7 @@ impl Check {
         let sizes = queues.iter().map(|(_, it)| it.bytes);
         let sizes = sizes.chain(topics.iter().map(|(_, bytes, _)| *bytes));
         let thresholds = Thresholds::new(sizes, usage.capacity_bytes);
-        let is_refused = |bytes, level| {
-            thresholds
-                .refused_from(level)
-                .is_some_and(|from| bytes >= from)
-        };
+        let is_refused = |bytes, level| thresholds.refused_from(level).is_some_and(|from| bytes >= from);
         group_levels.retain(|(_, level)| is_refused(0, *level));
         refused.groups = group_levels.into_iter().map(|(id, _)| id).collect();
         topics.retain(|(_, bytes, level)| is_refused(*bytes, *level));
@@ -277,21 +226,14 @@ impl Check {
         queues.retain(|(_, it)| is_refused(it.bytes, it.level));
         let nearly_full = queues.iter().filter(|(_, it)| it.level >= SOURCES_PERCENT);
         refused.with_sources = nearly_full.map(|(key, _)| key.clone()).collect();
-        let with_room = queues
-            .iter()
-            .filter(|(_, it)| it.level < SLOWDOWN_END_PERCENT);
+        let with_room = queues.iter().filter(|(_, it)| it.level < SLOWDOWN_END_PERCENT);
         refused.with_room = with_room.map(|(key, _)| key.clone()).collect();
         usage.refused_queues = (queues.len() + refused.topics.len()) as u64;
         usage.refuses_all = !refused.groups.is_empty();
         let is_sharded = self.router.groups.is_sharded();
         let reported = queues.iter().filter(|(_, it)| is_sharded && it.is_led_here);
-        let reported = reported
-            .take(REPORTED_QUEUES)
-            .map(|(key, _)| key.clone())
-            .collect();
-        refused
-            .queues
-            .extend(queues.into_iter().map(|(key, _)| key));
+        let reported = reported.take(REPORTED_QUEUES).map(|(key, _)| key.clone()).collect();
+        refused.queues.extend(queues.into_iter().map(|(key, _)| key));
         reported
     }
 
@@ -299,8 +241,7 @@ impl Check {
     fn slowed(&self, queues: &[QueueKey], refused: &Refused) -> Vec<QueueKey> {
         let is_slowed = |queue: &&QueueKey| {
             let mut replicas = self.router.groups.replicas();
-            refused.with_room.contains(*queue)
-                && replicas.any(|it| it.group.read(|state| it.is_consumed(state, queue)))
+            refused.with_room.contains(*queue) && replicas.any(|it| it.group.read(|state| it.is_consumed(state, queue)))
         };
         queues.iter().filter(is_slowed).cloned().collect()
     }
@@ -314,15 +255,9 @@ impl Check {
             (false, false) => Logged::Nothing,
         };
         if due > self.logged {
-            tracing::warn!(
-                "{}",
-                MemoryUse::warnings([(self.router.me, usage)]).join(" ")
-            );
+            tracing::warn!("{}", MemoryUse::warnings([(self.router.me, usage)]).join(" "));
             self.logged = due;
-        } else if due == Logged::Nothing
-            && self.logged > due
-            && !self.monitor.levels.borrow().is_any_high()
-        {
+        } else if due == Logged::Nothing && self.logged > due && !self.monitor.levels.borrow().is_any_high() {
             tracing::info!("there is enough memory for messages again");
             self.logged = due;
         }
@@ -351,12 +286,11 @@ fn with_reserves(sizes: &[(u64, u64)], capacity_bytes: u64) -> impl Iterator<Ite
 }
 
 fn check_pause(reports: &MemoryReports, levels: &Levels) -> Duration {
-    let margins = reports.iter().map(|(node, report)| {
-        report.capacity_bytes / 100 * WARNING_PERCENT.saturating_sub(levels.of(*node).now)
-    });
+    let margins = reports
+        .iter()
+        .map(|(node, report)| report.capacity_bytes / 100 * WARNING_PERCENT.saturating_sub(levels.of(*node).now));
     let [longest, shortest] = CHECK_PAUSES;
-    Duration::from_millis(margins.min().unwrap_or(0) / MAX_BYTES_PER_MILLISECOND)
-        .clamp(shortest, longest)
+    Duration::from_millis(margins.min().unwrap_or(0) / MAX_BYTES_PER_MILLISECOND).clamp(shortest, longest)
 }
 
 /// The size of a group's state now, and its peak since the last snapshot (a sliding-window maximum).
@@ -382,8 +316,7 @@ impl SizeHistory {
             Some((last, until)) if before >= *last - *last / 64 => *until = applied_index,
             _ => self.larger.push_back((before, applied_index)),
         }
-        self.larger
-            .retain(|(earlier, until)| *earlier > bytes && *until > snapshot_index);
+        self.larger.retain(|(earlier, until)| *earlier > bytes && *until > snapshot_index);
     }
 
     fn peak(&self) -> u64 {
@@ -407,18 +340,12 @@ mod tests {
     #[test]
     fn peak_counts_until_a_snapshot_has_the_smaller_state() {
         let mut sizes = SizeHistory::default();
-        let peaks = [
-            (100, 1, 0),
-            (900, 2, 0),
-            (500, 3, 2),
-            (10, 4, 2),
-            (10, 4, 3),
-            (20, 5, 4),
-        ]
-        .map(|(bytes, applied, snapshot)| {
-            sizes.add(bytes, applied, snapshot);
-            sizes.peak()
-        });
+        let peaks = [(100, 1, 0), (900, 2, 0), (500, 3, 2), (10, 4, 2), (10, 4, 3), (20, 5, 4)].map(
+            |(bytes, applied, snapshot)| {
+                sizes.add(bytes, applied, snapshot);
+                sizes.peak()
+            },
+        );
         assert_eq!(peaks, [100, 900, 900, 900, 500, 20]);
     }
 }

@@ -21,9 +21,7 @@ pub(crate) async fn run(router: Router, service: Arc<LeaderService>) {
         let disks = router.reports.disks().into_iter();
         let disks = disks.map(|(id, it)| (id, it.into())).collect();
         let can_serve = |node| router.reports.is_ready_to_lead(node, service.group.id());
-        let plan = enforcement
-            .run(&service, &router.peers, disks, can_serve)
-            .await;
+        let plan = enforcement.run(&service, &router.peers, disks, can_serve).await;
         service.lacks_disk_space.store(plan.refuses_sends, Relaxed);
         if goes_on {
             sleep(CHECK_PAUSES[1]).await;

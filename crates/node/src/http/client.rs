@@ -25,9 +25,7 @@ pub(crate) async fn send_request(
     let mut connection = Connection::open(stream).await?;
     let answer = connection.send(request).await?;
     let status = answer.status();
-    let body = connection
-        .read(answer.into_body(), MAX_RESPONSE_BYTES)
-        .await;
+    let body = connection.read(answer.into_body(), MAX_RESPONSE_BYTES).await;
     Ok((status, body?))
 }
 
@@ -44,9 +42,7 @@ type Driver = http1::Connection<TokioIo<AnyStream>, Full<Bytes>>;
 impl Connection {
     pub(crate) async fn open(stream: AnyStream) -> Result<Connection, String> {
         let mut builder = Builder::new();
-        let opening = builder
-            .max_buf_size(MAX_BUFFER_BYTES)
-            .handshake(TokioIo::new(stream));
+        let opening = builder.max_buf_size(MAX_BUFFER_BYTES).handshake(TokioIo::new(stream));
         let opened = opening.await;
         let (sender, driver) = opened.map_err(|error| error.to_string())?;
         let driver = Some(driver);
@@ -63,10 +59,7 @@ impl Connection {
     }
 
     /// Sends a request, and waits for the response headers.
-    pub(crate) async fn send(
-        &mut self,
-        request: Request<Full<Bytes>>,
-    ) -> Result<Response<Incoming>, String> {
+    pub(crate) async fn send(&mut self, request: Request<Full<Bytes>>) -> Result<Response<Incoming>, String> {
         let sender = &mut self.sender;
         let answer = async {
             sender.ready().await?;
@@ -80,8 +73,7 @@ impl Connection {
     pub(crate) async fn read(&mut self, body: Incoming, max_bytes: usize) -> Result<Bytes, String> {
         let body = Limited::new(body, max_bytes).collect();
         let body = drive_until(&mut self.driver, body).await;
-        body.map(Collected::to_bytes)
-            .map_err(|error| error.to_string())
+        body.map(Collected::to_bytes).map_err(|error| error.to_string())
     }
 
     /// Reads the next part of a response body; `None` at its end.

@@ -51,8 +51,7 @@ impl ConnectionUsage {
 
 /// A header that marks the response to a probe of a regional router. The server fills in the number of connections that it
 /// could still accept, and keeps the probe's connection open even if other clients are waiting.
-pub(crate) const FREE_CONNECTIONS: HeaderName =
-    HeaderName::from_static("x-zonemq-free-connections");
+pub(crate) const FREE_CONNECTIONS: HeaderName = HeaderName::from_static("x-zonemq-free-connections");
 
 /// One slot of the connection limit, held as long as the connection is open.
 pub(crate) type ConnectionPermit = OwnedSemaphorePermit;
@@ -73,10 +72,7 @@ impl ConnectionLimit {
 
     /// Returns a view of the limit and its use.
     pub(crate) fn usage(&self) -> ConnectionUsage {
-        ConnectionUsage {
-            limit: self.limit,
-            free: self.free.clone(),
-        }
+        ConnectionUsage { limit: self.limit, free: self.free.clone() }
     }
 
     /// Returns the flag that tells an open connection to make room for waiting clients.
@@ -89,10 +85,7 @@ impl ConnectionLimit {
         if let Ok(permit) = self.free.clone().try_acquire_owned() {
             return Some(permit);
         }
-        if self
-            .logged_at
-            .is_none_or(|logged_at| logged_at.elapsed() > LOG_EVERY)
-        {
+        if self.logged_at.is_none_or(|logged_at| logged_at.elapsed() > LOG_EVERY) {
             self.logged_at = Some(Instant::now());
             tracing::warn!(
                 limit = self.limit,

@@ -29,19 +29,10 @@ pub(super) struct LimitedStream<S> {
 impl<S> LimitedStream<S> {
     /// Wraps the stream of a new connection. `connections` is the number of open connections, including this one.
     pub(super) fn new(stream: S, connections: usize, responses: BodyMemory) -> LimitedStream<S> {
-        LimitedStream {
-            stream,
-            has_small_reads: connections > FAST_CONNECTIONS,
-            responses,
-            stall: None,
-        }
+        LimitedStream { stream, has_small_reads: connections > FAST_CONNECTIONS, responses, stall: None }
     }
 
-    fn check_write(
-        &mut self,
-        written: Poll<io::Result<usize>>,
-        context: &mut Context<'_>,
-    ) -> Poll<io::Result<usize>> {
+    fn check_write(&mut self, written: Poll<io::Result<usize>>, context: &mut Context<'_>) -> Poll<io::Result<usize>> {
         if written.is_ready() {
             self.stall = None;
             return written;
@@ -68,11 +59,7 @@ impl<S: AsyncRead + Unpin> AsyncRead for LimitedStream<S> {
 }
 
 impl<S: AsyncWrite + Unpin> AsyncWrite for LimitedStream<S> {
-    fn poll_write(
-        mut self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-        bytes: &[u8],
-    ) -> Poll<io::Result<usize>> {
+    fn poll_write(mut self: Pin<&mut Self>, context: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
         let written = Pin::new(&mut self.stream).poll_write(context, bytes);
         self.check_write(written, context)
     }

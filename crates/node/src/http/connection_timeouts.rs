@@ -60,10 +60,7 @@ pub(crate) struct PendingResponse(Arc<ConnectionRequests>);
 impl<S> TimeoutStream<S> {
     pub(crate) fn new(stream: S, clients_waiting: ClientsWaiting) -> TimeoutStream<S> {
         let now = Instant::now();
-        let requests = ConnectionRequests {
-            clients_waiting,
-            ..ConnectionRequests::default()
-        };
+        let requests = ConnectionRequests { clients_waiting, ..ConnectionRequests::default() };
         TimeoutStream {
             stream,
             requests: Arc::new(requests),
@@ -150,11 +147,7 @@ impl Drop for PendingResponse {
 }
 
 impl<S: AsyncRead + Unpin> AsyncRead for TimeoutStream<S> {
-    fn poll_read(
-        self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-        buffer: &mut ReadBuf<'_>,
-    ) -> Poll<io::Result<()>> {
+    fn poll_read(self: Pin<&mut Self>, context: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
         let me = self.get_mut();
         let read = Pin::new(&mut me.stream).poll_read(context, buffer)?;
         me.record_read(read.is_ready(), context)?;
@@ -163,11 +156,7 @@ impl<S: AsyncRead + Unpin> AsyncRead for TimeoutStream<S> {
 }
 
 impl<S: AsyncWrite + Unpin> AsyncWrite for TimeoutStream<S> {
-    fn poll_write(
-        self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-        bytes: &[u8],
-    ) -> Poll<io::Result<usize>> {
+    fn poll_write(self: Pin<&mut Self>, context: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
         Pin::new(&mut self.get_mut().stream).poll_write(context, bytes)
     }
 

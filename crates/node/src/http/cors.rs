@@ -24,27 +24,18 @@ pub(crate) fn preflight<B>(request: &Request<B>) -> Option<Response<Bytes>> {
     let mut answer = Response::new(Bytes::new());
     *answer.status_mut() = StatusCode::NO_CONTENT;
     let headers = answer.headers_mut();
-    headers.insert(
-        ACCESS_CONTROL_ALLOW_METHODS,
-        HeaderValue::from_static("GET, POST"),
-    );
+    headers.insert(ACCESS_CONTROL_ALLOW_METHODS, HeaderValue::from_static("GET, POST"));
     if let Some(wanted) = request.headers().get(ACCESS_CONTROL_REQUEST_HEADERS) {
         headers.insert(ACCESS_CONTROL_ALLOW_HEADERS, wanted.clone());
     }
-    headers.insert(
-        ACCESS_CONTROL_MAX_AGE,
-        HeaderValue::from_static(MAX_AGE_SECONDS),
-    );
+    headers.insert(ACCESS_CONTROL_MAX_AGE, HeaderValue::from_static(MAX_AGE_SECONDS));
     Some(answer)
 }
 
 /// Allows pages of this origin to read the response.
 pub(crate) fn allow_origin(origin: HeaderValue, headers: &mut HeaderMap) {
     headers.insert(ACCESS_CONTROL_ALLOW_ORIGIN, origin);
-    headers.insert(
-        ACCESS_CONTROL_EXPOSE_HEADERS,
-        HeaderValue::from_static(EXPOSED_HEADERS),
-    );
+    headers.insert(ACCESS_CONTROL_EXPOSE_HEADERS, HeaderValue::from_static(EXPOSED_HEADERS));
     headers.insert(VARY, HeaderValue::from_static("origin"));
 }
 
@@ -54,9 +45,7 @@ mod tests {
 
     fn head(method: Method, headers: &[(&str, &str)]) -> Request<()> {
         let request = Request::builder().method(method);
-        let with = |request: axum::http::request::Builder, header: &(&str, &str)| {
-            request.header(header.0, header.1)
-        };
+        let with = |request: axum::http::request::Builder, header: &(&str, &str)| request.header(header.0, header.1);
         let request = headers.iter().fold(request, with);
         request.body(()).expect("a request")
     }
@@ -66,10 +55,7 @@ mod tests {
         let asked = [
             ("origin", "http://localhost:3000"),
             ("access-control-request-method", "POST"),
-            (
-                "access-control-request-headers",
-                "authorization,x-amz-target",
-            ),
+            ("access-control-request-headers", "authorization,x-amz-target"),
         ];
         let answer = preflight(&head(Method::OPTIONS, &asked)).expect("an answer");
         assert_eq!(answer.status(), StatusCode::NO_CONTENT);

@@ -40,10 +40,7 @@ struct Progress {
 impl StallDetector {
     pub(super) fn new() -> StallDetector {
         let now = Instant::now();
-        StallDetector(Arc::new(Mutex::new(Progress {
-            last: now,
-            catches_up_until: now,
-        })))
+        StallDetector(Arc::new(Mutex::new(Progress { last: now, catches_up_until: now })))
     }
 
     /// Awaits `accept`, and ticks meanwhile. A long wait of the accept loop anywhere else counts as a stall, such as a wait
@@ -123,12 +120,7 @@ pub(super) struct GuardedReader {
 
 impl GuardedReader {
     pub(super) fn new(guards: CloseGuards, stalls: StallDetector) -> GuardedReader {
-        GuardedReader {
-            guards,
-            stalls,
-            last_byte: Instant::now(),
-            timer: None,
-        }
+        GuardedReader { guards, stalls, last_byte: Instant::now(), timer: None }
     }
 
     fn poll_end(&mut self, context: &mut Context<'_>) -> Poll<()> {
@@ -167,11 +159,7 @@ mod tests {
     struct Failing(io::ErrorKind);
 
     impl AsyncRead for Failing {
-        fn poll_read(
-            self: Pin<&mut Self>,
-            _: &mut Context<'_>,
-            _: &mut ReadBuf<'_>,
-        ) -> Poll<io::Result<()>> {
+        fn poll_read(self: Pin<&mut Self>, _: &mut Context<'_>, _: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
             Poll::Ready(Err(self.0.into()))
         }
     }

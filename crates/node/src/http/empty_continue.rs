@@ -42,21 +42,12 @@ pub(super) struct ContinuingStream<S> {
 
 impl<S: AsyncWrite + Unpin> ContinuingStream<S> {
     pub(super) fn new(stream: S, reader: GuardedReader, expectation: Expectation) -> Self {
-        ContinuingStream {
-            stream,
-            reader,
-            expectation,
-            unwritten: &[],
-            is_flushed: true,
-        }
+        ContinuingStream { stream, reader, expectation, unwritten: &[], is_flushed: true }
     }
 
     fn poll_continue(&mut self, context: &mut Context<'_>) -> Poll<io::Result<()>> {
         // Insert only after a flush. Otherwise the response to an earlier, pipelined request may be half written.
-        if self.expectation.0.load(Relaxed)
-            && self.expectation.0.swap(false, Relaxed)
-            && self.is_flushed
-        {
+        if self.expectation.0.load(Relaxed) && self.expectation.0.swap(false, Relaxed) && self.is_flushed {
             self.unwritten = CONTINUE;
         }
         self.is_flushed = false;
@@ -82,11 +73,7 @@ impl<S: AsyncRead + Unpin> AsyncRead for ContinuingStream<S> {
 }
 
 impl<S: AsyncWrite + Unpin> AsyncWrite for ContinuingStream<S> {
-    fn poll_write(
-        mut self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-        bytes: &[u8],
-    ) -> Poll<io::Result<usize>> {
+    fn poll_write(mut self: Pin<&mut Self>, context: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
         ready!(self.poll_continue(context))?;
         Pin::new(&mut self.stream).poll_write(context, bytes)
     }

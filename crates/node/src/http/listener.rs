@@ -8,9 +8,7 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
-use zonemq_world::{
-    Address, AnyListener, AnyNetwork, AnyStream, AnyWorld, Host, Listener, Network, World,
-};
+use zonemq_world::{Address, AnyListener, AnyNetwork, AnyStream, AnyWorld, Host, Listener, Network, World};
 
 use crate::config::NodeConfig;
 use crate::errors::StartError;
@@ -32,12 +30,8 @@ pub(crate) async fn listen_as_node(
 ) -> Result<(LocalhostListener, AnyListener), StartError> {
     let (own, network) = (config.own(), world.network());
     let name = |address: &Address| matches!(address.host, Host::Name(_)).then(|| address.clone());
-    let api_name = own
-        .and_then(|it| name(&it.api))
-        .filter(|_| config.chosen.api);
-    let peer_name = own
-        .and_then(|it| name(&it.peer))
-        .filter(|_| config.chosen.peers);
+    let api_name = own.and_then(|it| name(&it.api)).filter(|_| config.chosen.api);
+    let peer_name = own.and_then(|it| name(&it.peer)).filter(|_| config.chosen.peers);
     let api = listen(world, config.api).await?;
     let api = match api_name.filter(|it| !it.is_loopback()) {
         Some(name) => AnyListener::new(NamedListener::of(api, name, network)),
@@ -46,9 +40,7 @@ pub(crate) async fn listen_as_node(
     let api = LocalhostListener::of(api, network).await;
     let peers = listen(world, config.peers).await?;
     let peers = match peer_name {
-        Some(name) if name.is_loopback() => {
-            AnyListener::new(LocalhostListener::of(peers, network).await)
-        }
+        Some(name) if name.is_loopback() => AnyListener::new(LocalhostListener::of(peers, network).await),
         Some(name) => AnyListener::new(NamedListener::of(peers, name, network)),
         None => peers,
     };
@@ -56,10 +48,7 @@ pub(crate) async fn listen_as_node(
 }
 
 /// Binds an address, and waits for a short time while it is in use.
-pub(crate) async fn listen(
-    world: &AnyWorld,
-    address: SocketAddr,
-) -> Result<AnyListener, StartError> {
+pub(crate) async fn listen(world: &AnyWorld, address: SocketAddr) -> Result<AnyListener, StartError> {
     let deadline = Instant::now() + MAX_WAIT;
     loop {
         match world.network().bind(address).await {
@@ -126,20 +115,12 @@ impl NamedListener {
         lookup.spawn(async move {
             bound.send_replace(Some(Arc::new(bind_ipv6_for(&name, &network).await)));
         });
-        NamedListener {
-            ipv4,
-            ipv6,
-            _lookup: lookup,
-        }
+        NamedListener { ipv4, ipv6, _lookup: lookup }
     }
 
     async fn accept_ipv6(&self) -> io::Result<(AnyStream, SocketAddr)> {
         let mut ipv6 = self.ipv6.clone();
-        let bound = ipv6
-            .wait_for(Option::is_some)
-            .await
-            .ok()
-            .and_then(|it| it.clone());
+        let bound = ipv6.wait_for(Option::is_some).await.ok().and_then(|it| it.clone());
         match bound {
             Some(listener) => listener.accept().await,
             None => std::future::pending().await,
@@ -210,13 +191,8 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_port_in_use_is_reported_with_its_address() {
         let (_holder, address) = taken().await;
-        let refused = listen(&AnyWorld::new(RealWorld::new()), address)
-            .await
-            .err();
+        let refused = listen(&AnyWorld::new(RealWorld::new()), address).await.err();
         let why = refused.expect("it is taken").to_string();
-        assert!(
-            why.starts_with(&format!("cannot listen on {address}")),
-            "{why}"
-        );
+        assert!(why.starts_with(&format!("cannot listen on {address}")), "{why}");
     }
 }

@@ -19,15 +19,8 @@ use crate::config::NodeConfig;
 
 /// Domains that nobody can register: names for one machine or one network, and those of tools for local SQS
 /// development.
-const PRIVATE_DOMAINS: [&str; 7] = [
-    "localhost",
-    "internal",
-    "local",
-    "test",
-    "home.arpa",
-    "localhost.localstack.cloud",
-    "localhost.floci.io",
-];
+const PRIVATE_DOMAINS: [&str; 7] =
+    ["localhost", "internal", "local", "test", "home.arpa", "localhost.localstack.cloud", "localhost.floci.io"];
 
 const SEC_FETCH_SITE: HeaderName = HeaderName::from_static("sec-fetch-site");
 const SEC_FETCH_MODE: HeaderName = HeaderName::from_static("sec-fetch-mode");
@@ -111,11 +104,7 @@ impl OriginCheck {
 
     /// Rejects requests with several `Host` headers and, on a loopback address, those whose host may belong to another
     /// site. Returns the `Host` header.
-    pub(crate) fn check_host<'r>(
-        &self,
-        uri: &Uri,
-        headers: &'r HeaderMap,
-    ) -> Result<Option<&'r str>, OriginError> {
+    pub(crate) fn check_host<'r>(&self, uri: &Uri, headers: &'r HeaderMap) -> Result<Option<&'r str>, OriginError> {
         let mut hosts = headers.get_all(HOST).iter();
         let host = hosts.next().map(|host| host.to_str().unwrap_or_default());
         if hosts.next().is_some() {
@@ -149,9 +138,7 @@ impl OriginCheck {
             .map(str::trim)
             .chain(request.uri().authority().map(Authority::as_str))
             .find(|host| !self.is_trusted(host) && !is_announced(host_of(host)));
-        foreign.map_or(Ok(()), |host| {
-            Err(OriginError::BrowserHost(host_of(host).to_owned()))
-        })
+        foreign.map_or(Ok(()), |host| Err(OriginError::BrowserHost(host_of(host).to_owned())))
     }
 
     /// Rejects requests from pages of other sites. Such a page shows in `Origin` or `Sec-Fetch-Site`, which clients other
@@ -160,20 +147,13 @@ impl OriginCheck {
         let host = self.check_host(uri, headers)?;
         let is_own_page = |origin: &str| {
             let site = origin.split_once("://").map_or("", |(_, site)| site);
-            Some(site) == host
-                || is_this_machine(host_of(site))
-                || self.is_configured(host_of(site))
+            Some(site) == host || is_this_machine(host_of(site)) || self.is_configured(host_of(site))
         };
         let origin = headers.get(ORIGIN);
         match origin.map(|origin| origin.to_str().unwrap_or_default()) {
             Some(origin) if is_own_page(origin) => Ok(()),
             Some(_) => Err(OriginError::Page),
-            None if headers
-                .get(SEC_FETCH_SITE)
-                .is_some_and(|site| site == "cross-site") =>
-            {
-                Err(OriginError::Page)
-            }
+            None if headers.get(SEC_FETCH_SITE).is_some_and(|site| site == "cross-site") => Err(OriginError::Page),
             None => Ok(()),
         }
     }
@@ -185,9 +165,7 @@ impl OriginCheck {
     }
 
     fn is_configured(&self, name: &str) -> bool {
-        self.host_names
-            .iter()
-            .any(|own| own.eq_ignore_ascii_case(name))
+        self.host_names.iter().any(|own| own.eq_ignore_ascii_case(name))
     }
 }
 
@@ -199,9 +177,7 @@ impl OriginCheck {
 fn is_of_browser(method: &Method, headers: &HeaderMap) -> bool {
     let has = |name| headers.contains_key(name);
     let may_lack_origin = || method.is_safe() || names_mozilla(headers);
-    has(ORIGIN)
-        || has(SEC_FETCH_SITE)
-        || (has(ACCEPT_LANGUAGE) && !has(SEC_FETCH_MODE) && may_lack_origin())
+    has(ORIGIN) || has(SEC_FETCH_SITE) || (has(ACCEPT_LANGUAGE) && !has(SEC_FETCH_MODE) && may_lack_origin())
 }
 
 fn names_mozilla(headers: &HeaderMap) -> bool {
@@ -269,11 +245,7 @@ mod tests {
     fn operator_access_requires_a_configured_network_and_a_trusted_host_name() {
         let allows_operator = |caller: &str, host: &str| {
             let headers = HeaderMap::from_iter([(HOST, host.parse().unwrap())]);
-            origin_check("0.0.0.0").allows_operator(
-                caller.parse().unwrap(),
-                &Uri::from_static("/"),
-                &headers,
-            )
+            origin_check("0.0.0.0").allows_operator(caller.parse().unwrap(), &Uri::from_static("/"), &headers)
         };
         for host in ["10.0.0.7:9324", "zonemq-1:9324", "sqs.example.com"] {
             assert!(allows_operator("10.0.0.9", host), "{host}");
@@ -290,9 +262,7 @@ mod tests {
 
     fn check(api: &str, headers: &[(&'static str, &str)]) -> Result<(), OriginError> {
         let origin_check = origin_check(api);
-        let headers = headers
-            .iter()
-            .map(|(name, value)| (HeaderName::from_static(name), value.parse().unwrap()));
+        let headers = headers.iter().map(|(name, value)| (HeaderName::from_static(name), value.parse().unwrap()));
         origin_check.check(&Uri::from_static("/"), &headers.collect())
     }
 
@@ -334,9 +304,7 @@ mod tests {
     fn browsers_need_a_trusted_host_name_and_other_clients_do_not() {
         let is_allowed = |method: &str, host: &str, headers: &[(&str, &str)]| {
             let request = Request::builder().method(method).header(HOST, host);
-            let request = headers
-                .iter()
-                .fold(request, |all, it| all.header(it.0, it.1));
+            let request = headers.iter().fold(request, |all, it| all.header(it.0, it.1));
             let checked = origin_check("0.0.0.0").check_browser(&request.body(()).unwrap());
             checked.is_ok()
         };
@@ -347,17 +315,8 @@ mod tests {
             ("GET", &[mozilla, language]),
             ("GET", &[("user-agent", "Boto3"), ("accept-language", "")]),
         ] {
-            assert!(
-                !is_allowed(method, "site.example:9324", headers),
-                "{headers:?}"
-            );
-            for host in [
-                "10.0.0.1:9324",
-                "[fd00::1]",
-                "zonemq",
-                "sqs.example.com",
-                "n1.example.com:1",
-            ] {
+            assert!(!is_allowed(method, "site.example:9324", headers), "{headers:?}");
+            for host in ["10.0.0.1:9324", "[fd00::1]", "zonemq", "sqs.example.com", "n1.example.com:1"] {
                 assert!(is_allowed(method, host, headers), "{host} {headers:?}");
             }
         }
@@ -399,10 +358,7 @@ mod tests {
                 assert_eq!(taken, Ok(()), "{header:?}");
             }
         }
-        let itself = [
-            ("host", "10.0.0.1:9324"),
-            ("origin", "http://10.0.0.1:9324"),
-        ];
+        let itself = [("host", "10.0.0.1:9324"), ("origin", "http://10.0.0.1:9324")];
         assert_eq!(check("10.0.0.1", &itself), Ok(()));
     }
 }

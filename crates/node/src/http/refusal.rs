@@ -18,25 +18,12 @@ pub struct Refusal {
 
 impl Refusal {
     pub(crate) fn new(status: StatusCode, why: impl Display) -> Refusal {
-        Refusal {
-            status,
-            why: why.to_string(),
-            code: None,
-            nodes: Vec::new(),
-        }
+        Refusal { status, why: why.to_string(), code: None, nodes: Vec::new() }
     }
 
     /// Adds a machine-readable code for the reason, and the ids of the nodes that the refusal is about.
-    pub(crate) fn with_code(
-        self,
-        code: RefusalCode,
-        nodes: impl IntoIterator<Item = u64>,
-    ) -> Refusal {
-        Refusal {
-            code: Some(code),
-            nodes: nodes.into_iter().collect(),
-            ..self
-        }
+    pub(crate) fn with_code(self, code: RefusalCode, nodes: impl IntoIterator<Item = u64>) -> Refusal {
+        Refusal { code: Some(code), nodes: nodes.into_iter().collect(), ..self }
     }
 
     /// A refusal with status 400 (Bad Request).

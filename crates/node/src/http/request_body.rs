@@ -77,10 +77,7 @@ impl RequestBodies {
 
     /// Reads the whole body of a request. A large body comes with a reservation, which the caller keeps until it has the
     /// response.
-    pub(crate) async fn read(
-        &self,
-        mut body: Incoming,
-    ) -> Result<(Bytes, Option<Reservation>), NotRead> {
+    pub(crate) async fn read(&self, mut body: Incoming) -> Result<(Bytes, Option<Reservation>), NotRead> {
         let whole = self.collect(&mut body).await;
         match whole {
             Err(NotRead::NoMemory | NotRead::Unreadable(Unreadable::TooLarge { .. })) => {
@@ -100,10 +97,7 @@ impl RequestBodies {
         &self,
         body: &mut (impl Body<Data = Bytes> + Unpin),
     ) -> Result<(Bytes, Option<Reservation>), NotRead> {
-        let known = body
-            .size_hint()
-            .upper()
-            .and_then(|it| usize::try_from(it).ok());
+        let known = body.size_hint().upper().and_then(|it| usize::try_from(it).ok());
         let length = known.unwrap_or(UNKNOWN_LENGTH_BYTES).min(MAX_BODY_BYTES);
         let (mut whole, mut reserved) = (Vec::new(), None);
         let (mut deadline, mut _arriving) = (Instant::now() + BODY_TIMEOUT, None);

@@ -84,12 +84,8 @@ pub(crate) async fn serve<L, A, F, B>(
                 let stream = LimitedStream::new(stream, usage.open(), responses.clone());
                 let stream = TimeoutStream::new(stream, connection_limit.clients_waiting());
                 let requests = stream.requests();
-                let accepted = Accepted {
-                    stream: Box::new(stream),
-                    requests: requests.clone(),
-                    usage: usage.clone(),
-                    permit,
-                };
+                let accepted =
+                    Accepted { stream: Box::new(stream), requests: requests.clone(), usage: usage.clone(), permit };
                 // Boxed, so that the task stays small afterwards.
                 let opening = Box::pin(open(protocols.clone(), accepted, stopping.clone()));
                 let (answer, server) = (answer.clone(), server.clone());
@@ -145,11 +141,7 @@ pub(crate) async fn serve<L, A, F, B>(
 }
 
 /// Opens a connection for HTTP. Returns `None` if that fails, if the node stops first, or if the connection is a link.
-async fn open(
-    protocols: Protocols,
-    accepted: Accepted,
-    mut stopping: watch::Receiver<bool>,
-) -> Option<Opened> {
+async fn open(protocols: Protocols, accepted: Accepted, mut stopping: watch::Receiver<bool>) -> Option<Opened> {
     let opened = tokio::select! {
         opened = protocols.open(accepted) => opened,
         _ = stopping.wait_for(|stopping| *stopping) => return None,
@@ -256,10 +248,7 @@ mod tests {
     }
 
     async fn say(client: &mut DuplexStream, words: &str) {
-        client
-            .write_all(words.as_bytes())
-            .await
-            .expect("it listens");
+        client.write_all(words.as_bytes()).await.expect("it listens");
     }
 
     /// Reads one response.
@@ -353,22 +342,12 @@ mod tests {
             std::future::ready(Response::new(body))
         };
         let (listener, limit) = (InMemory(Mutex::new(connections)), ConnectionLimit::new(1));
-        tokio::spawn(serve(
-            listener,
-            Protocols::default(),
-            answer,
-            limit,
-            memory.clone(),
-            Ticks::start(),
-            stopping,
-        ));
+        tokio::spawn(serve(listener, Protocols::default(), answer, limit, memory.clone(), Ticks::start(), stopping));
         let mut client = connect(&server).await;
         say(&mut client, "GET / HTTP/1.1\r\n\r\n").await;
         sleep(IDLE_TIMEOUT / 2).await;
         assert!(memory.reserve(1 << 20).now_or_never().is_none());
-        timeout(SECOND, memory.reserve(1 << 20))
-            .await
-            .expect("the connection is closed");
+        timeout(SECOND, memory.reserve(1 << 20)).await.expect("the connection is closed");
     }
 
     #[tokio::test(start_paused = true)]

@@ -27,18 +27,11 @@ impl TlsServer {
             .with_safe_default_protocol_versions()?
             .with_no_client_auth()
             .with_cert_resolver(Arc::new(certificate.clone()));
-        Ok(TlsServer {
-            acceptor: TlsAcceptor::from(Arc::new(config)),
-            certificate,
-        })
+        Ok(TlsServer { acceptor: TlsAcceptor::from(Arc::new(config)), certificate })
     }
 
     /// Performs the handshake, which has the same timeout as a request header.
-    pub(super) async fn accept(
-        &self,
-        stream: AnyStream,
-        requests: &Arc<ConnectionRequests>,
-    ) -> io::Result<AnyStream> {
+    pub(super) async fn accept(&self, stream: AnyStream, requests: &Arc<ConnectionRequests>) -> io::Result<AnyStream> {
         let handshake = timeout(HEADER_TIMEOUT, async {
             self.certificate.wait_until_set().await;
             self.acceptor.accept(stream).await

@@ -8,11 +8,7 @@ use zonemq_queue::ids::MessageId;
 use crate::http::refusal::Refusal;
 
 /// Returns the number in the query parameter `name`, or `default` if it is absent. An invalid number is a bad request.
-pub fn number_in<N: FromStr + std::fmt::Display>(
-    uri: &Uri,
-    name: &str,
-    default: N,
-) -> Result<N, Refusal> {
+pub fn number_in<N: FromStr + std::fmt::Display>(uri: &Uri, name: &str, default: N) -> Result<N, Refusal> {
     let Some(text) = text_in(uri, name) else {
         return Ok(default);
     };
@@ -64,9 +60,7 @@ mod tests {
     #[test]
     fn text_round_trips_through_url_query_encoding() {
         let text = "a&b=c ü/+%";
-        let uri: Uri = with_query("/admin/queues", &[("search", text)])
-            .parse()
-            .unwrap();
+        let uri: Uri = with_query("/admin/queues", &[("search", text)]).parse().unwrap();
         assert_eq!(text_in(&uri, "search").as_deref(), Some(text));
     }
 }

@@ -64,10 +64,7 @@ pub(crate) enum Condition {
 impl Condition {
     /// Whether the condition often lasts until a person acts. Such queues are listed first.
     pub(super) fn is_urgent(self) -> bool {
-        matches!(
-            self,
-            Condition::Unavailable | Condition::PartitionsUnavailable | Condition::DeadLetters
-        )
+        matches!(self, Condition::Unavailable | Condition::PartitionsUnavailable | Condition::DeadLetters)
     }
 }
 
@@ -106,11 +103,7 @@ pub(super) enum Reason {
 
 impl Backlog {
     pub(super) fn reason(&self) -> Reason {
-        let Rates {
-            sent,
-            received,
-            deleted,
-        } = self.rates;
+        let Rates { sent, received, deleted } = self.rates;
         let others = self.other_partitions;
         let partitions = Partitions {
             all: others.all + 1,
@@ -143,9 +136,7 @@ impl Backlog {
             return Reason::Locked(left);
         }
         // Idle time counts only since the oldest message arrived. Before that, the queue may not even have existed.
-        if let Some(idle) = self
-            .idle_millis
-            .map(|idle| idle.min(self.oldest_age_millis))
+        if let Some(idle) = self.idle_millis.map(|idle| idle.min(self.oldest_age_millis))
             && idle >= THRESHOLD_MILLIS
             && self.waiting_receivers == 0
             && received < LEAST_RATE
@@ -161,11 +152,7 @@ impl Backlog {
         if deleted >= LEAST_RATE {
             return Reason::Shrinks(self.rates);
         }
-        redelivered.unwrap_or(if self.is_old() {
-            Reason::Unknown
-        } else {
-            Reason::New
-        })
+        redelivered.unwrap_or(if self.is_old() { Reason::Unknown } else { Reason::New })
     }
 
     fn is_old(&self) -> bool {
@@ -222,11 +209,7 @@ impl fmt::Display for Reason {
         match self {
             Reason::Empty | Reason::Unknown => Ok(()),
             Reason::Unavailable => write!(f, "unavailable: no leader"),
-            Reason::PartitionsUnavailable(Partitions {
-                all,
-                unavailable,
-                uncounted,
-            }) => {
+            Reason::PartitionsUnavailable(Partitions { all, unavailable, uncounted }) => {
                 let outage = partitions_unavailable(*unavailable, *all);
                 let their = if *unavailable == 1 { "its" } else { "their" };
                 write!(f, "{outage}: {their} messages wait, and ")?;
@@ -241,21 +224,13 @@ impl fmt::Display for Reason {
             Reason::NobodyReceives(idle) => {
                 write!(f, "nobody has received for {}", duration(*idle))
             }
-            Reason::NobodyDeletes(rates) => write!(
-                f,
-                "{} are received per second, but none are deleted, so they return",
-                rate(rates.received)
-            ),
-            Reason::Redelivered(count) => write!(
-                f,
-                "the oldest message was received {count} times, but not deleted"
-            ),
-            Reason::Grows(rates) => write!(
-                f,
-                "{} arrive per second, {} are deleted",
-                rate(rates.sent),
-                rate(rates.deleted)
-            ),
+            Reason::NobodyDeletes(rates) => {
+                write!(f, "{} are received per second, but none are deleted, so they return", rate(rates.received))
+            }
+            Reason::Redelivered(count) => write!(f, "the oldest message was received {count} times, but not deleted"),
+            Reason::Grows(rates) => {
+                write!(f, "{} arrive per second, {} are deleted", rate(rates.sent), rate(rates.deleted))
+            }
             Reason::Shrinks(rates) => write!(f, "{} are deleted per second", rate(rates.deleted)),
 
             Reason::WithConsumers(count) => write!(f, "{count} in flight"),
@@ -277,11 +252,7 @@ pub(super) fn duration(millis: u64) -> String {
 }
 
 fn rate(per_second: f64) -> String {
-    if per_second < 10.0 {
-        format!("{per_second:.1}")
-    } else {
-        format!("{per_second:.0}")
-    }
+    if per_second < 10.0 { format!("{per_second:.1}") } else { format!("{per_second:.0}") }
 }
 
 #[cfg(test)]
@@ -289,20 +260,12 @@ mod tests {
     use super::*;
 
     const WAITING: Backlog = Backlog {
-        other_partitions: Partitions {
-            all: 0,
-            unavailable: 0,
-            uncounted: 0,
-        },
+        other_partitions: Partitions { all: 0, unavailable: 0, uncounted: 0 },
         visible: 260,
         in_flight: 40,
         delayed: 0,
         oldest_age_millis: 1_560_000,
-        rates: Rates {
-            sent: 0.0,
-            received: 0.0,
-            deleted: 0.0,
-        },
+        rates: Rates { sent: 0.0, received: 0.0, deleted: 0.0 },
         first_receive_count: 0,
         waiting_receivers: 0,
         idle_millis: Some(1_500_000),
@@ -312,87 +275,28 @@ mod tests {
     };
 
     fn rates(sent: f64, received: f64, deleted: f64) -> Rates {
-        Rates {
-            sent,
-            received,
-            deleted,
-        }
+        Rates { sent, received, deleted }
     }
 
     #[test]
     fn backlog_reason_explains_why_messages_wait() {
-        let busy = Backlog {
-            idle_millis: Some(10),
-            ..WAITING
-        };
+        let busy = Backlog { idle_millis: Some(10), ..WAITING };
         let cases = [
             (WAITING, "nobody has received for 25 min", true),
+            (Backlog { locked_millis: Some(90_000), ..WAITING }, "locked for 90 s more by consumers", true),
+            (Backlog { rates: rates(20.0, 5.0, 5.0), ..busy }, "20 arrive per second, 5.0 are deleted", true),
             (
-                Backlog {
-                    locked_millis: Some(90_000),
-                    ..WAITING
-                },
-                "locked for 90 s more by consumers",
-                true,
-            ),
-            (
-                Backlog {
-                    rates: rates(20.0, 5.0, 5.0),
-                    ..busy
-                },
-                "20 arrive per second, 5.0 are deleted",
-                true,
-            ),
-            (
-                Backlog {
-                    rates: rates(0.0, 12.0, 0.0),
-                    ..busy
-                },
+                Backlog { rates: rates(0.0, 12.0, 0.0), ..busy },
                 "12 are received per second, but none are deleted, so they return",
                 true,
             ),
-            (
-                Backlog {
-                    rates: rates(5.0, 50.0, 50.0),
-                    ..busy
-                },
-                "50 are deleted per second",
-                false,
-            ),
-            (
-                Backlog {
-                    visible: 0,
-                    ..WAITING
-                },
-                "40 in flight",
-                false,
-            ),
-            (
-                Backlog {
-                    is_dead_letter_queue: true,
-                    ..WAITING
-                },
-                "dead letters",
-                true,
-            ),
-            (
-                Backlog {
-                    is_unavailable: true,
-                    ..Backlog::default()
-                },
-                "unavailable: no leader",
-                true,
-            ),
+            (Backlog { rates: rates(5.0, 50.0, 50.0), ..busy }, "50 are deleted per second", false),
+            (Backlog { visible: 0, ..WAITING }, "40 in flight", false),
+            (Backlog { is_dead_letter_queue: true, ..WAITING }, "dead letters", true),
+            (Backlog { is_unavailable: true, ..Backlog::default() }, "unavailable: no leader", true),
             // After a change of leader, old messages have not just arrived.
             (busy, "", false),
-            (
-                Backlog {
-                    oldest_age_millis: 90_000,
-                    ..WAITING
-                },
-                "nobody has received for 90 s",
-                true,
-            ),
+            (Backlog { oldest_age_millis: 90_000, ..WAITING }, "nobody has received for 90 s", true),
             (Backlog::default(), "", false),
         ];
         for (backlog, words, needs_attention) in cases {
@@ -404,16 +308,8 @@ mod tests {
     #[test]
     fn spread_queue_is_unavailable_only_if_all_its_partitions_are() {
         let of_six = |is_unavailable, unavailable, uncounted| {
-            let other_partitions = Partitions {
-                all: 5,
-                unavailable,
-                uncounted,
-            };
-            Backlog {
-                is_unavailable,
-                other_partitions,
-                ..WAITING
-            }
+            let other_partitions = Partitions { all: 5, unavailable, uncounted };
+            Backlog { is_unavailable, other_partitions, ..WAITING }
         };
         let words = |backlog: Backlog| backlog.reason().to_string();
         let three = "3 of 6 partitions are unavailable: their messages wait, and";
@@ -421,20 +317,13 @@ mod tests {
             assert_eq!(backlog.condition(), Some(Condition::PartitionsUnavailable));
             assert_eq!(words(backlog), format!("{three} are counted as last seen"));
         }
-        assert_eq!(
-            words(of_six(true, 2, 2)),
-            format!("{three} those of 2 are missing from the counts")
-        );
+        assert_eq!(words(of_six(true, 2, 2)), format!("{three} those of 2 are missing from the counts"));
         assert_eq!(of_six(true, 5, 0).condition(), Some(Condition::Unavailable));
     }
 
     #[test]
     fn queue_with_waiting_long_polls_is_not_flagged_as_a_backlog() {
-        let waiting = Backlog {
-            waiting_receivers: 1,
-            oldest_age_millis: 10,
-            ..WAITING
-        };
+        let waiting = Backlog { waiting_receivers: 1, oldest_age_millis: 10, ..WAITING };
         assert_eq!(waiting.reason(), Reason::New);
         assert!(!waiting.needs_attention());
     }

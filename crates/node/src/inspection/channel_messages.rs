@@ -19,18 +19,12 @@ use crate::leader::arrivals::LONGEST_WAIT;
 const BODY_CHARS: usize = 1_000;
 
 /// Up to `limit` overdue messages to or from a queue, from all groups that answer, the longest waiting first.
-pub(super) async fn of_queue(
-    node: &InspectionContext,
-    queue: &QueueKey,
-    limit: usize,
-) -> Vec<ChannelMessage> {
+pub(super) async fn of_queue(node: &InspectionContext, queue: &QueueKey, limit: usize) -> Vec<ChannelMessage> {
     if !node.groups.is_sharded() {
         return Vec::new();
     }
     let question = GroupQuery::InChannels(queue.clone(), limit);
-    let parts = question.ask_all(&node.router, |replicas| {
-        waiting_in(node, replicas, queue, limit)
-    });
+    let parts = question.ask_all(&node.router, |replicas| waiting_in(node, replicas, queue, limit));
     let mut all: Vec<ChannelMessage> = parts.await.into_iter().flatten().flatten().collect();
     all.sort_by_key(|message| std::cmp::Reverse(message.waited_millis));
     all.truncate(limit);
@@ -55,34 +49,19 @@ pub(crate) async fn waiting_in(
         let search = move || overdue(&state, &queue, now).take(limit).collect::<Vec<_>>();
         for (mut message, place) in node.world.compute(search).await.unwrap_or_default() {
             let content = replica.content_of(place).await.ok();
-            message.body = content.map(|it| {
-                String::from_utf8_lossy(&it.body)
-                    .chars()
-                    .take(BODY_CHARS)
-                    .collect()
-            });
+            message.body = content.map(|it| String::from_utf8_lossy(&it.body).chars().take(BODY_CHARS).collect());
             all.push(message);
         }
     }
     all
 }
 
-fn overdue(
-    state: &State,
-    queue: &QueueKey,
-    now: Millis,
-) -> impl Iterator<Item = (ChannelMessage, ContentLocation)> {
+fn overdue(state: &State, queue: &QueueKey, now: Millis) -> impl Iterator<Item = (ChannelMessage, ContentLocation)> {
     let is_overdue = move |it: &InChannel<'_>| now.millis_since(it.since()) > millis(LONGEST_WAIT);
-    let found = state
-        .in_channels()
-        .filter(is_overdue)
-        .filter(|it| it.concerns(queue));
+    let found = state.in_channels().filter(is_overdue).filter(|it| it.concerns(queue));
     found.map(move |it| {
         // A published message may be for several queues. Show the requested queue as its destination if it is one of them.
-        let to = it
-            .destinations()
-            .find(|to| *to == queue)
-            .or(it.destinations().next());
+        let to = it.destinations().find(|to| *to == queue).or(it.destinations().next());
         let message = ChannelMessage {
             id: it.id().to_string(),
             from: it.origin().to_owned(),

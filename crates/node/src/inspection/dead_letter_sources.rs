@@ -67,9 +67,7 @@ pub(crate) fn links_in(replicas: &[Arc<LeaderService>]) -> Links {
                 }
             }
             let links = links.into_iter();
-            links
-                .map(|(queue, sources)| (queue.clone(), sources))
-                .collect::<Links>()
+            links.map(|(queue, sources)| (queue.clone(), sources)).collect::<Links>()
         })
     };
     replicas.iter().flat_map(of_group).collect()

@@ -28,13 +28,7 @@ pub(super) fn described(
     };
     let name = &subscriber.name;
     Some(match kind {
-        EventKind::Attempted {
-            number,
-            status,
-            failure,
-            end,
-            ..
-        } => {
+        EventKind::Attempted { number, status, failure, end, .. } => {
             let result = match (status, failure) {
                 (Some(status), _) => format!("it answered {status}"),
                 (None, why) => why.as_deref().unwrap_or("there was no response").to_owned(),
@@ -43,11 +37,7 @@ pub(super) fn described(
                 let says = format!("attempt {number} at {name} failed: {result}. {then}");
                 event("attempt_failed", Some(CopyOutcome::Waiting), says)
             };
-            let mut attempt = Attempt {
-                number: *number,
-                status: status.map(|it| it.as_u16()),
-                next_at_millis: None,
-            };
+            let mut attempt = Attempt { number: *number, status: status.map(|it| it.as_u16()), next_at_millis: None };
             let event = match *end {
                 AttemptEnd::Delivered if names.is_function(outbox) => {
                     let says = format!("accepted for {name} in attempt {number}");
@@ -57,28 +47,16 @@ pub(super) fn described(
                     let says = format!("delivered to {name} in attempt {number}: {result}");
                     event("delivered", Some(CopyOutcome::Delivered), says)
                 }
-                AttemptEnd::Repeated => event(
-                    "repeated",
-                    None,
-                    format!("sent to {name} again by chaos: {result}"),
-                ),
+                AttemptEnd::Repeated => event("repeated", None, format!("sent to {name} again by chaos: {result}")),
                 AttemptEnd::Retried(delay) => {
                     attempt.next_at_millis = Some((at + delay).0);
-                    failed(&format!(
-                        "The next one is due {} later",
-                        duration(u64::from(delay.0) * 1000)
-                    ))
+                    failed(&format!("The next one is due {} later", duration(u64::from(delay.0) * 1000)))
                 }
                 AttemptEnd::GivenUp => failed("It was the last one"),
             };
-            TimelineEvent {
-                attempt: Some(attempt),
-                ..event
-            }
+            TimelineEvent { attempt: Some(attempt), ..event }
         }
-        EventKind::Dropped {
-            cause, is_rejected, ..
-        } => {
+        EventKind::Dropped { cause, is_rejected, .. } => {
             let queue = if *is_rejected {
                 "the dead-letter queue rejected it"
             } else {
@@ -87,12 +65,7 @@ pub(super) fn described(
             let says = format!("dropped, because {}, and {queue}", reason(name, *cause));
             event("dropped", Some(CopyOutcome::Dropped), says)
         }
-        EventKind::DeadLettered {
-            original,
-            letter,
-            to,
-            cause,
-        } => {
+        EventKind::DeadLettered { original, letter, to, cause } => {
             let why = reason(name, *cause);
             let (event, other) = if *original == id {
                 let says = format!("moved to {} as a dead letter, because {why}", to.name);
@@ -114,22 +87,15 @@ pub(super) fn described(
 }
 
 fn reason(name: &str, cause: GiveUpCause) -> String {
-    let last = |status: Option<StatusCode>| {
-        status.map_or_else(
-            || "without a response".to_owned(),
-            |it| format!("with {it}"),
-        )
-    };
+    let last =
+        |status: Option<StatusCode>| status.map_or_else(|| "without a response".to_owned(), |it| format!("with {it}"));
     match cause {
         GiveUpCause::Refused(status) => format!("{name} refused it with {status}"),
         GiveUpCause::Exhausted(1, status) => {
             format!("its only attempt at {name} failed {}", last(status))
         }
         GiveUpCause::Exhausted(count, status) => {
-            format!(
-                "all {count} attempts at {name} failed, the last one {}",
-                last(status)
-            )
+            format!("all {count} attempts at {name} failed, the last one {}", last(status))
         }
         GiveUpCause::Overdue => format!("{name} had failed for an hour"),
     }

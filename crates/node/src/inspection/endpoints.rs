@@ -8,10 +8,7 @@ use axum::routing::get;
 use zonemq_admin::functions::FUNCTIONS_PATH;
 
 use super::context::InspectionContext;
-use super::{
-    functions, message_trace, overview, peek, queue_endpoints, raft_log, recording, topics,
-    undelivered,
-};
+use super::{functions, message_trace, overview, peek, queue_endpoints, raft_log, recording, topics, undelivered};
 use crate::cluster_query::large_views::in_turn;
 
 pub(crate) fn routes(node: &Arc<InspectionContext>) -> Router {
@@ -25,10 +22,7 @@ pub(crate) fn routes(node: &Arc<InspectionContext>) -> Router {
         .route("/admin/overview", get(overview::overview))
         .route("/admin/log", get(raft_log::log))
         .route("/admin/queues/{name}", get(queue_endpoints::report))
-        .route(
-            "/admin/queues/{name}/history",
-            get(queue_endpoints::history),
-        )
+        .route("/admin/queues/{name}/history", get(queue_endpoints::history))
         .route("/admin/messages/{id}", get(message_trace::trace))
         .route("/admin/near-match", get(queue_endpoints::near_match))
         .route("/admin/undelivered", get(undelivered::list))

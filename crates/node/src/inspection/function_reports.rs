@@ -62,19 +62,10 @@ impl KeptCall {
         let (event, says) = match &call.end {
             CallEnd::Failed if call.is_dropped => failed(" for the last time, and dropped"),
             CallEnd::Failed => failed(""),
-            CallEnd::KeptIn(place) => failed(&format!(
-                " for the last time, and sent to {}",
-                bounded(place)
-            )),
+            CallEnd::KeptIn(place) => failed(&format!(" for the last time, and sent to {}", bounded(place))),
             CallEnd::Handled => ("handled", format!("handled by the {function}")),
-            CallEnd::PassedOn(target) => (
-                "handled",
-                format!("passed on to {} by the {function}", bounded(target)),
-            ),
-            CallEnd::Filtered => (
-                "filtered",
-                format!("dropped, because it matches no filter of the {function}"),
-            ),
+            CallEnd::PassedOn(target) => ("handled", format!("passed on to {} by the {function}", bounded(target))),
+            CallEnd::Filtered => ("filtered", format!("dropped, because it matches no filter of the {function}")),
         };
         let outcome = match &call.end {
             CallEnd::Failed if call.is_dropped => CopyOutcome::Dropped,
@@ -104,8 +95,7 @@ impl KeptCall {
 impl FunctionReports {
     pub(super) fn add(&self, report: &FunctionReport, now: Millis) {
         let mut all = self.0.lock();
-        all.states
-            .retain(|_, (_, at)| at.elapsed() < STATE_LIFETIME);
+        all.states.retain(|_, (_, at)| at.elapsed() < STATE_LIFETIME);
         for function in &report.functions {
             let state = FunctionState {
                 name: bounded(&function.name),
@@ -170,10 +160,7 @@ mod tests {
             is_dropped: false,
             millis_ago: 100,
         };
-        FunctionReport {
-            functions: Vec::new(),
-            calls: vec![call],
-        }
+        FunctionReport { functions: Vec::new(), calls: vec![call] }
     }
 
     #[test]
@@ -195,10 +182,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn function_is_forgotten_when_its_reports_end() {
         let reports = FunctionReports::default();
-        let report = FunctionReport {
-            functions: vec![FunctionState::default()],
-            calls: Vec::new(),
-        };
+        let report = FunctionReport { functions: vec![FunctionState::default()], calls: Vec::new() };
         reports.add(&report, Millis(0));
         assert_eq!(reports.states(), report.functions);
         tokio::time::advance(STATE_LIFETIME).await;

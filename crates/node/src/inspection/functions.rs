@@ -12,10 +12,7 @@ use super::context::InspectionContext;
 
 /// `GET /admin/functions`: the state of each function that was reported recently.
 pub(super) async fn list(State(node): State<Arc<InspectionContext>>) -> Json<FunctionReport> {
-    Json(FunctionReport {
-        functions: node.functions.states(),
-        calls: Vec::new(),
-    })
+    Json(FunctionReport { functions: node.functions.states(), calls: Vec::new() })
 }
 
 /// `POST /admin/functions`: stores the report of a trigger.

@@ -24,28 +24,21 @@ impl Search {
 
     pub(super) fn matches(&self, message: &InspectedMessage, content: Option<&Content>) -> bool {
         let has = |text: &str| self.is_in(text);
-        let is_named =
-            has(&message.id.to_string()) || message.message_group.as_deref().is_some_and(has);
+        let is_named = has(&message.id.to_string()) || message.message_group.as_deref().is_some_and(has);
         is_named
             || content.is_some_and(|content| {
                 let mut attributes = content.attributes.iter();
                 has(&String::from_utf8_lossy(&content.body))
                     || attributes.any(|(name, attribute)| match &attribute.value {
                         AttributeContent::Text(text) => has(name) || has(text),
-                        AttributeContent::Binary(bytes) => {
-                            has(name) || has(&STANDARD.encode(bytes))
-                        }
+                        AttributeContent::Binary(bytes) => has(name) || has(&STANDARD.encode(bytes)),
                     })
             })
     }
 
     fn is_in(&self, text: &str) -> bool {
         let text = text.to_lowercase();
-        text.contains(&self.text)
-            || self
-                .compact
-                .as_ref()
-                .is_some_and(|it| compact(&text).contains(it))
+        text.contains(&self.text) || self.compact.as_ref().is_some_and(|it| compact(&text).contains(it))
     }
 }
 
@@ -72,11 +65,7 @@ mod tests {
             (r#""order": 1002"#, r#"{"order":1001}"#, false),
             (r#""a": "x y""#, r#"{"a":"xy"}"#, false),
         ] {
-            assert_eq!(
-                Search::new(text.to_owned()).is_in(body),
-                is_found,
-                "{text} in {body}"
-            );
+            assert_eq!(Search::new(text.to_owned()).is_in(body), is_found, "{text} in {body}");
         }
     }
 }

@@ -55,24 +55,15 @@ pub(super) fn timeline_of(
         match kind {
             EventKind::Sent(_) if was_sent => {
                 let says = "sent again, and dropped as a duplicate".to_owned();
-                life.push(TimelineEvent {
-                    is_duplicate: true,
-                    ..event_at(*at, "sent", queue, says)
-                });
+                life.push(TimelineEvent { is_duplicate: true, ..event_at(*at, "sent", queue, says) });
             }
-            EventKind::Copied {
-                original,
-                copy,
-                is_dead_letter,
-            } => life.push(if *original == id {
+            EventKind::Copied { original, copy, is_dead_letter } => life.push(if *original == id {
                 copied(*at, queue, *copy, *is_dead_letter, names)
             } else {
                 arrived(*at, queue, *original, *is_dead_letter)
             }),
             EventKind::NotCopied { why, .. } => life.push(not_copied(*at, queue, why, names)),
-            EventKind::Attempted { .. }
-            | EventKind::DeadLettered { .. }
-            | EventKind::Dropped { .. } => {
+            EventKind::Attempted { .. } | EventKind::DeadLettered { .. } | EventKind::Dropped { .. } => {
                 life.extend(endpoint_timeline::described(id, (*at, queue, kind), names));
             }
             EventKind::Published { .. } | EventKind::PublishedAgain(_) => {}
@@ -81,17 +72,12 @@ pub(super) fn timeline_of(
                 let says = format!("sent to {}, and committed", queue.name);
                 life.push(event_at(*at, "sent", queue, says));
             }
-            EventKind::Received {
-                receive_count,
-                timeout,
-                ..
-            } => {
+            EventKind::Received { receive_count, timeout, .. } => {
                 // With a visibility timeout of zero, the message stays visible.
                 let timeout = Some(*timeout).filter(|timeout| timeout.0 > 0);
                 hidden = timeout.map(|timeout| (*at + timeout, queue));
-                let until = timeout.map_or_else(String::new, |timeout| {
-                    format!(", and hidden for {}", seconds(timeout))
-                });
+                let until =
+                    timeout.map_or_else(String::new, |timeout| format!(", and hidden for {}", seconds(timeout)));
                 let says = format!("received, delivery {receive_count}{until}");
                 life.push(event_at(*at, "received", queue, says));
             }
@@ -129,12 +115,9 @@ pub(super) fn timeline_of(
 /// An event that concerns no queue.
 fn of_topic(at: Millis, kind: &EventKind) -> Option<TimelineEvent> {
     match kind {
-        EventKind::Published {
-            topic,
-            subscriptions,
-            is_taken,
-            ..
-        } => Some(published(at, topic, *subscriptions, *is_taken)),
+        EventKind::Published { topic, subscriptions, is_taken, .. } => {
+            Some(published(at, topic, *subscriptions, *is_taken))
+        }
         EventKind::PublishedAgain(_) => Some(published_again(at)),
         _ => None,
     }
@@ -152,10 +135,7 @@ fn moved_event(at: Millis, queue: &QueueKey, id: MessageId, moved: &Moved) -> Ti
         (moved.message, "and had another id before")
     };
     let says = format!("moved from {from} back to {to}, {whose}");
-    TimelineEvent {
-        other_id: Some(other.to_string()),
-        ..event_at(at, "moved", queue, says)
-    }
+    TimelineEvent { other_id: Some(other.to_string()), ..event_at(at, "moved", queue, says) }
 }
 
 fn published(at: Millis, topic: &TopicKey, subscriptions: u32, is_taken: bool) -> TimelineEvent {
@@ -210,23 +190,10 @@ pub(super) fn not_delivered(subscriber: &str, why: &Miss) -> String {
 }
 
 /// The first event of a message that a topic has delivered to a queue, as a copy of the published `original`.
-fn arrived(
-    at: Millis,
-    queue: &QueueKey,
-    original: MessageId,
-    is_dead_letter: bool,
-) -> TimelineEvent {
-    let what = if is_dead_letter {
-        "a dead letter of a subscription"
-    } else {
-        "the copy of a message"
-    };
+fn arrived(at: Millis, queue: &QueueKey, original: MessageId, is_dead_letter: bool) -> TimelineEvent {
+    let what = if is_dead_letter { "a dead letter of a subscription" } else { "the copy of a message" };
     let says = format!("sent to {} by a topic, as {what}", queue.name);
-    TimelineEvent {
-        is_dead_letter,
-        other_id: Some(original.to_string()),
-        ..event_at(at, "sent", queue, says)
-    }
+    TimelineEvent { is_dead_letter, other_id: Some(original.to_string()), ..event_at(at, "sent", queue, says) }
 }
 
 fn copied(
@@ -286,26 +253,15 @@ mod tests {
     }
 
     fn life(events: Vec<(u64, EventKind)>, now: u64) -> Vec<(u64, String)> {
-        let events = events.into_iter().map(|(at, kind)| MessageEvent {
-            at: Millis(at),
-            queue: Some(queue("orders")),
-            kind,
-        });
-        let history = MessageHistory {
-            events: events.collect(),
-            since: None,
-        };
+        let events =
+            events.into_iter().map(|(at, kind)| MessageEvent { at: Millis(at), queue: Some(queue("orders")), kind });
+        let history = MessageHistory { events: events.collect(), since: None };
         let life = timeline_of(ID, &history, Some(Millis(now)), &SubscriberNames::default());
         life.into_iter().map(|it| (it.at_millis, it.says)).collect()
     }
 
     fn received(receive_count: u32, timeout: Seconds) -> EventKind {
-        EventKind::Received {
-            message: ID,
-            key: KEY,
-            receive_count,
-            timeout,
-        }
+        EventKind::Received { message: ID, key: KEY, receive_count, timeout }
     }
 
     #[test]
@@ -317,19 +273,13 @@ mod tests {
             (6_000, EventKind::Deleted(KEY)),
         ];
         let actual = life(events, 90_000);
-        let actual: Vec<(u64, &str)> = actual
-            .iter()
-            .map(|(at, says)| (*at, says.as_str()))
-            .collect();
+        let actual: Vec<(u64, &str)> = actual.iter().map(|(at, says)| (*at, says.as_str())).collect();
         assert_eq!(
             actual,
             [
                 (1, "sent to orders, and committed"),
                 (10, "received, delivery 1, and hidden for 2 s"),
-                (
-                    2_010,
-                    "returned to the queue, since its visibility timeout ended"
-                ),
+                (2_010, "returned to the queue, since its visibility timeout ended"),
                 (5_000, "received, delivery 2, and hidden for 30 s"),
                 (6_000, "deleted"),
             ]
@@ -353,12 +303,7 @@ mod tests {
 
     #[test]
     fn timeline_of_a_redriven_message_links_to_its_new_id() {
-        let moved = Moved {
-            message: ID,
-            now: MessageId(8),
-            from: queue("graves"),
-            to: queue("orders"),
-        };
+        let moved = Moved { message: ID, now: MessageId(8), from: queue("graves"), to: queue("orders") };
         let history = MessageHistory {
             events: vec![MessageEvent {
                 at: Millis(1),
@@ -367,11 +312,7 @@ mod tests {
             }],
             since: None,
         };
-        let of = |id| {
-            timeline_of(id, &history, None, &SubscriberNames::default())
-                .remove(0)
-                .other_id
-        };
+        let of = |id| timeline_of(id, &history, None, &SubscriberNames::default()).remove(0).other_id;
         assert_eq!(of(ID), Some(MessageId(8).to_string()));
         assert_eq!(of(MessageId(8)), Some(ID.to_string()));
     }

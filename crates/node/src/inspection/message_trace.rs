@@ -74,10 +74,7 @@ async fn find(
     replicas: Replicas,
     id: MessageId,
 ) -> Option<(Arc<LeaderService>, QueueKey, InspectedMessage)> {
-    let states: Vec<_> = replicas
-        .iter()
-        .map(|it| it.group.read(Clone::clone))
-        .collect();
+    let states: Vec<_> = replicas.iter().map(|it| it.group.read(Clone::clone)).collect();
     let mut states = states.into_iter().enumerate();
     let search = move || states.find_map(|(at, state)| Some((at, state.find_message(id)?)));
     let (at, (queue, message)) = node.world.compute(search).await??;
@@ -86,11 +83,7 @@ async fn find(
 
 /// The message with its content, the ARN of its queue and the number of its group as JSON, if a queue of these groups holds
 /// it.
-pub(crate) async fn message_in(
-    node: &InspectionContext,
-    replicas: Replicas,
-    id: MessageId,
-) -> Option<Value> {
+pub(crate) async fn message_in(node: &InspectionContext, replicas: Replicas, id: MessageId) -> Option<Value> {
     let (replica, queue, message) = find(node, replicas, id).await?;
     let group = &replica.group;
     let now = group.time().now();
@@ -126,30 +119,17 @@ async fn elsewhere(node: &InspectionContext, id: MessageId) -> Elsewhere {
     let mut found = Elsewhere::default();
     for service in node.groups.with_queues() {
         let group = &service.group;
-        let past =
-            group.search_sent_messages(MAX_RECENT_ENTRIES, MAX_DELIVERIES, |sent, _| sent == id);
+        let past = group.search_sent_messages(MAX_RECENT_ENTRIES, MAX_DELIVERIES, |sent, _| sent == id);
         let sent = past.await.map_or_default(|past| past.found);
         // A message that was moved back from a dead-letter queue also shares its content, but is no copy.
-        let published = sent
-            .iter()
-            .filter(|it| matches!(it.to, Destination::Topic(_)));
+        let published = sent.iter().filter(|it| matches!(it.to, Destination::Topic(_)));
         let places: BTreeSet<ContentLocation> = published.map(|it| it.location).collect();
-        let mut index = sent
-            .iter()
-            .rfind(|it| !it.is_from_channel)
-            .map(|it| it.location.index);
+        let mut index = sent.iter().rfind(|it| !it.is_from_channel).map(|it| it.location.index);
         let state = group.read(Clone::clone);
         let search = move || {
-            let holders = if places.is_empty() {
-                BTreeMap::new()
-            } else {
-                state.holders(&places)
-            };
+            let holders = if places.is_empty() { BTreeMap::new() } else { state.holders(&places) };
             let waiting = state.in_channels().filter(|it| it.id() == id);
-            let waiting = waiting.flat_map(|it| {
-                it.destinations()
-                    .map(move |to| (it.content(), to.name.clone()))
-            });
+            let waiting = waiting.flat_map(|it| it.destinations().map(move |to| (it.content(), to.name.clone())));
             (holders, waiting.collect::<Vec<_>>())
         };
         let (holders, waiting) = node.world.compute(search).await.unwrap_or_default();
@@ -175,15 +155,10 @@ async fn elsewhere(node: &InspectionContext, id: MessageId) -> Elsewhere {
 /// The state of the message on this node. Indexes are those of its group.
 pub(super) async fn trace_of(node: &InspectionContext, id: MessageId) -> Trace {
     let found = find(node, node.groups.with_queues(), id).await;
-    let Elsewhere {
-        entry,
-        copies,
-        on_its_way_to,
-    } = match &found {
-        Some((service, _, message)) => Elsewhere {
-            entry: Some((service.clone(), message.content.index)),
-            ..Elsewhere::default()
-        },
+    let Elsewhere { entry, copies, on_its_way_to } = match &found {
+        Some((service, _, message)) => {
+            Elsewhere { entry: Some((service.clone(), message.content.index)), ..Elsewhere::default() }
+        }
         None => elsewhere(node, id).await,
     };
     let (service, index) = entry.unzip();
@@ -220,25 +195,14 @@ pub(super) async fn trace_of(node: &InspectionContext, id: MessageId) -> Trace {
 
 /// The events of a message that this node has recorded as the leader of any group, and the time since when they are known.
 /// They include the calls of functions that were reported to this node.
-async fn events_in_all_groups(
-    node: &InspectionContext,
-    id: MessageId,
-    is_held: bool,
-) -> NodeEvents {
+async fn events_in_all_groups(node: &InspectionContext, id: MessageId, is_held: bool) -> NodeEvents {
     let replicas = node.groups.with_queues();
     // The states are read before the events. So if a message has left an outbox, the event that says why is found.
-    let states: Vec<_> = replicas
-        .iter()
-        .map(|it| it.group.read(Clone::clone))
-        .collect();
+    let states: Vec<_> = replicas.iter().map(|it| it.group.read(Clone::clone)).collect();
     let search = move || {
         let names = SubscriberNames::in_all(&states);
         let waits_in = |outbox: &&_| !is_held && states.iter().any(|it| has_copy(it, outbox, id));
-        let waits_for = names
-            .outboxes()
-            .filter(waits_in)
-            .map(|it| names.of(it))
-            .collect();
+        let waits_for = names.outboxes().filter(waits_in).map(|it| names.of(it)).collect();
         (names, waits_for)
     };
     let (names, waits_for) = node.world.compute(search).await.unwrap_or_default();
@@ -252,11 +216,7 @@ async fn events_in_all_groups(
         since = since.max(history.since.unwrap_or(since));
     }
     life.extend(node.functions.timeline_of(id));
-    NodeEvents {
-        life: TimelineEvent::merged(life, None),
-        life_since_millis: Some(since.0),
-        waits_for,
-    }
+    NodeEvents { life: TimelineEvent::merged(life, None), life_since_millis: Some(since.0), waits_for }
 }
 
 /// Whether an outbox holds a copy of the published message with this id.
@@ -265,11 +225,7 @@ fn has_copy(state: &zonemq_queue::state::State, outbox: &QueueKey, id: MessageId
     while let Some(step) = state.peek(outbox, after, SEARCH_STEP)
         && let Some(last) = step.last()
     {
-        if step
-            .iter()
-            .flat_map(|it| &it.notification)
-            .any(|it| it.id == id)
-        {
+        if step.iter().flat_map(|it| &it.notification).any(|it| it.id == id) {
             return true;
         }
         after = Some(last.key);
@@ -285,14 +241,10 @@ pub(super) async fn body(
     let id = message_id(&id)?;
 
     let question = GroupQuery::Body(id);
-    let mut parts = question
-        .ask_all(&node.router, |replicas| body_in(&node, replicas, id))
-        .await;
+    let mut parts = question.ask_all(&node.router, |replicas| body_in(&node, replicas, id)).await;
     let Some(body) = parts.iter_mut().flatten().find_map(Option::take) else {
         complete(parts)?;
-        return Err(Refusal::not_found(format!(
-            "no queue holds the message {id}"
-        )));
+        return Err(Refusal::not_found(format!("no queue holds the message {id}")));
     };
     let body = body.map_err(Refusal::not_found)?;
     let saved = format!("attachment; filename=\"{id}.txt\"");

@@ -25,14 +25,10 @@ pub(crate) async fn answer_to_peer(node: &InspectionContext, request: &[u8]) -> 
 
 async fn answer(node: &InspectionContext, query: &Inspection) -> Option<String> {
     match query {
-        Inspection::Overview {
-            entries,
-            without_queues,
-        } => {
+        Inspection::Overview { entries, without_queues } => {
             // To keep overviews small, only the leader of the cluster's own group lists the queues, or every node if
             // there is no leader.
-            let has_queues =
-                !without_queues && node.groups.cluster().status().hears_leader != Some(true);
+            let has_queues = !without_queues && node.groups.cluster().status().hears_leader != Some(true);
             let entries = (*entries).min(MAX_RECENT_ENTRIES);
             let overview = overview_of(node, entries, has_queues).await;
             serde_json::to_string(&overview).ok()
@@ -41,11 +37,7 @@ async fn answer(node: &InspectionContext, query: &Inspection) -> Option<String> 
             let trace = trace_of(node, message_id(id).ok()?).await;
             serde_json::to_string(&trace).ok()
         }
-        Inspection::Topics => serde_json::to_string(&topics_of(
-            vec![topics_in(&node.groups.with_queues())],
-            None,
-        ))
-        .ok(),
+        Inspection::Topics => serde_json::to_string(&topics_of(vec![topics_in(&node.groups.with_queues())], None)).ok(),
         Inspection::Status => serde_json::to_string(&peer_status(&node.status)).ok(),
         Inspection::Recording { millis, group } => {
             serde_json::to_string(&recorded_here(node, *group, *millis).await).ok()
@@ -57,9 +49,7 @@ async fn answer(node: &InspectionContext, query: &Inspection) -> Option<String> 
             let part = part_in(node, node.groups.with_queues(), query).await;
             serde_json::to_string(&page_of(node.config.id, vec![part], 0, query.limit)).ok()
         }
-        Inspection::Queue(queue) => {
-            serde_json::to_string(&QueueReport::detailed(node, queue).await?).ok()
-        }
+        Inspection::Queue(queue) => serde_json::to_string(&QueueReport::detailed(node, queue).await?).ok(),
         Inspection::QueuePeriods(queue, seconds) => {
             serde_json::to_string(&node.groups.periods_of(queue, *seconds)).ok()
         }
@@ -69,14 +59,10 @@ async fn answer(node: &InspectionContext, query: &Inspection) -> Option<String> 
         }
         Inspection::LastReadings(groups) => {
             let known = &node.groups.of_cluster().partition_readings;
-            let last = groups
-                .iter()
-                .filter_map(|it| Some((*it, known.last_of(*it)?)));
+            let last = groups.iter().filter_map(|it| Some((*it, known.last_of(*it)?)));
             serde_json::to_string(&last.collect::<Vec<_>>()).ok()
         }
-        Inspection::QueueHistory(queue, window) => {
-            serde_json::to_string(&curves_here(node, queue, *window)?).ok()
-        }
+        Inspection::QueueHistory(queue, window) => serde_json::to_string(&curves_here(node, queue, *window)?).ok(),
     }
 }
 

@@ -76,45 +76,28 @@ struct QueueOverview {
 }
 
 /// `GET /admin/overview`, with the last entries of the log for `?log=N`, and without queues for `?queues=none`.
-pub(super) async fn overview(
-    State(node): State<Arc<InspectionContext>>,
-    uri: Uri,
-) -> Result<Json<Overview>, Refusal> {
+pub(super) async fn overview(State(node): State<Arc<InspectionContext>>, uri: Uri) -> Result<Json<Overview>, Refusal> {
     let entries = number_in(&uri, "log", 0)?;
     let has_queues = text_in(&uri, "queues").is_none_or(|queues| queues != "none");
     Ok(Json(overview_of(&node, entries, has_queues).await))
 }
 
 /// The state of this node, with this many log entries. Without its queues, the size does not depend on their number.
-pub(super) async fn overview_of(
-    node: &InspectionContext,
-    entries: u64,
-    has_queues: bool,
-) -> Overview {
+pub(super) async fn overview_of(node: &InspectionContext, entries: u64, has_queues: bool) -> Overview {
     let log = match entries {
         0 => None,
         entries if has_queues => Some(log_of(node, node.groups.of_cluster(), entries).await),
-        entries => Some(
-            log_of(node, node.groups.of_cluster(), entries)
-                .await
-                .shortened(),
-        ),
+        entries => Some(log_of(node, node.groups.of_cluster(), entries).await.shortened()),
     };
     let group = node.groups.cluster();
     let durable_indexes = group.durable_indexes().into_iter();
-    let (queues, more_queues) = if has_queues {
-        queues(node).await
-    } else {
-        (Vec::new(), false)
-    };
+    let (queues, more_queues) = if has_queues { queues(node).await } else { (Vec::new(), false) };
     let faults = &node.config.faults;
     Overview {
         durable_index: group.durable_index(),
         snapshot_index: group.status().snapshot_index,
         votes: group.votes(),
-        durable_indexes: durable_indexes
-            .map(|(node, index)| DurableIndex { node, index })
-            .collect(),
+        durable_indexes: durable_indexes.map(|(node, index)| DurableIndex { node, index }).collect(),
         queues,
         more_queues,
         faults_enabled: faults.is_some(),
@@ -126,9 +109,7 @@ pub(super) async fn overview_of(
 
 /// The first [`MAX_QUEUES`] queues of the cluster, and whether there may be more. Groups that do not answer are left out.
 async fn queues(node: &InspectionContext) -> (Vec<QueueOverview>, bool) {
-    let parts = GroupQuery::Overview
-        .ask_all(&node.router, |replicas| ready(queues_in(&replicas)))
-        .await;
+    let parts = GroupQuery::Overview.ask_all(&node.router, |replicas| ready(queues_in(&replicas))).await;
     let is_complete = parts.iter().all(Result::is_ok);
     let mut all: Vec<OverviewEntry> = parts.into_iter().flatten().flatten().collect();
     all.sort_by(|one, other| one.key.cmp(&other.key));
@@ -140,10 +121,9 @@ async fn queues(node: &InspectionContext) -> (Vec<QueueOverview>, bool) {
             sources.entry(target).or_default().push(it.key.name.clone());
         }
     }
-    let queues = all.into_iter().map(|it| QueueOverview {
-        dead_letter_sources: sources.remove(&it.key).unwrap_or_default(),
-        ..it.overview
-    });
+    let queues = all
+        .into_iter()
+        .map(|it| QueueOverview { dead_letter_sources: sources.remove(&it.key).unwrap_or_default(), ..it.overview });
     (queues.collect(), more)
 }
 
@@ -168,14 +148,11 @@ fn first_queues(service: &LeaderService) -> Vec<OverviewEntry> {
     // Read a clone, so that the state is not locked while the other partitions of spread queues are looked up.
     let state = service.group.read(Clone::clone);
     let now = state.queue_time(stamp);
-    let all = state
-        .queues()
-        .filter(|(key, _)| !key.is_outbox() && !state.is_guest(key));
+    let all = state.queues().filter(|(key, _)| !key.is_outbox() && !state.is_guest(key));
     let queues = all.take(MAX_QUEUES + 1).map(|(key, description)| {
         let policy = description.attributes.redrive_policy;
         let target = policy.map(|policy| policy.dead_letter_queue);
-        let holds =
-            service.with_other_partitions(key, state.statistics_of(key).unwrap_or_default());
+        let holds = service.with_other_partitions(key, state.statistics_of(key).unwrap_or_default());
         let mut counts = message_counters.counts(key);
         for other in service.other_partitions(key) {
             counts.add(other.reading.moved);
@@ -188,20 +165,14 @@ fn first_queues(service: &LeaderService) -> Vec<OverviewEntry> {
             visible: holds.visible,
             in_flight: holds.in_flight,
             delayed: holds.delayed,
-            oldest_age_seconds: holds
-                .oldest_sent_at
-                .map(|sent_at| now.millis_since(sent_at) / 1000),
+            oldest_age_seconds: holds.oldest_sent_at.map(|sent_at| now.millis_since(sent_at) / 1000),
             waiting_receivers: waiting.get(key).copied().unwrap_or(0),
             counts,
             noisy_groups: holds.noisy_groups,
             dead_letter_queue: target.as_ref().map(|target| target.name.clone()),
             dead_letter_sources: Vec::new(),
         };
-        OverviewEntry {
-            key: key.clone(),
-            dead_letter_queue: target,
-            overview,
-        }
+        OverviewEntry { key: key.clone(), dead_letter_queue: target, overview }
     });
     let queues: Vec<OverviewEntry> = queues.collect();
     if queues.len() <= MAX_QUEUES {

@@ -64,31 +64,19 @@ pub(super) async fn peek(
 
 /// Peeks at the partitions of a queue one after the other, which is the order of their message keys. Partitions that cannot
 /// be read are skipped, and named in the response. Returns `None` if the queue does not exist.
-async fn peek_all(
-    node: &InspectionContext,
-    queue: &QueueKey,
-    query: &PeekQuery,
-) -> Result<Option<Value>, Unanswered> {
+async fn peek_all(node: &InspectionContext, queue: &QueueKey, query: &PeekQuery) -> Result<Option<Value>, Unanswered> {
     let mut routes = node.groups.routes_to_partitions(queue);
     let first = query.after.and_then(MessageKey::partition);
-    let first = routes
-        .iter()
-        .position(|it| first.is_some_and(|first| it.id.0 == first.0));
+    let first = routes.iter().position(|it| first.is_some_and(|first| it.id.0 == first.0));
     let (mut all, mut rest) = (None::<Value>, query.clone());
     let mut left_out = LeftOut::none_of(routes.len());
     let mut tally = None::<Tally>;
     let mut routes = routes.split_off(first.unwrap_or(0)).into_iter();
     for route in routes.by_ref() {
         let question = GroupQuery::Peek(queue.clone(), rest.clone());
-        let part = question.ask(&node.router, route, |replica| {
-            peek_in(node, replica, queue, &rest)
-        });
-        let is_current = || {
-            node.groups.serves(route)
-                && route
-                    .local_service()
-                    .is_none_or(|it| it.has_applied_its_log())
-        };
+        let part = question.ask(&node.router, route, |replica| peek_in(node, replica, queue, &rest));
+        let is_current =
+            || node.groups.serves(route) && route.local_service().is_none_or(|it| it.has_applied_its_log());
         let mut part = match part.await {
             Ok(Some(part)) => part,
             Ok(None) if left_out.partitions == 1 || is_current() => continue,
@@ -97,9 +85,7 @@ async fn peek_all(
                 continue;
             }
         };
-        let found = part["messages"]
-            .as_array_mut()
-            .map_or_default(std::mem::take);
+        let found = part["messages"].as_array_mut().map_or_default(std::mem::take);
         if let Ok(next) = serde_json::from_value(part["tally"].take()) {
             match &mut tally {
                 Some(tally) => tally.add(next),

@@ -40,10 +40,7 @@ struct QueueCurves {
 }
 
 /// `GET /admin/queues?show=attention&search=TEXT&offset=0&limit=50`
-pub(super) async fn list(
-    State(node): State<Arc<InspectionContext>>,
-    uri: Uri,
-) -> Result<Response, Refusal> {
+pub(super) async fn list(State(node): State<Arc<InspectionContext>>, uri: Uri) -> Result<Response, Refusal> {
     let query = QueueQuery::of(&uri)?;
     if !node.groups.is_sharded() {
         let leader = node.groups.cluster().status().leader;
@@ -54,11 +51,7 @@ pub(super) async fn list(
         return Err(Refusal::bad_request(why));
     }
     // Any one node may hold all queues up to the end of the page, so each is asked for that many.
-    let first = QueueQuery {
-        offset: 0,
-        limit: query.offset + query.limit,
-        ..query.clone()
-    };
+    let first = QueueQuery { offset: 0, limit: query.offset + query.limit, ..query.clone() };
     let question = GroupQuery::Queues(first.clone());
     let parts = question.ask_all(&node.router, |replicas| part_in(&node, replicas, &first));
     let parts = parts.await;
@@ -89,29 +82,20 @@ pub(super) async fn report(
 ) -> Result<Response, Refusal> {
     let queue = queue_named(&node.router, &node.config, &name, &uri).await?;
     let route = node.groups.route_to_queue(&queue);
-    let answer = answer_of_leader(
-        &node,
-        route.leader(),
-        &uri,
-        &Inspection::Queue(queue.clone()),
-    )
-    .await;
+    let answer = answer_of_leader(&node, route.leader(), &uri, &Inspection::Queue(queue.clone())).await;
     if answer.is_ok() || text_in(&uri, NODE_PARAMETER).is_some() {
         return answer;
     }
     // The leader has not answered, so ask any replica of the queue's group.
     let here = async |_| QueueReport::detailed(&node, &queue).await;
-    let report = GroupQuery::Report(queue.clone())
-        .ask(&node.router, route, here)
-        .await;
+    let report = GroupQuery::Report(queue.clone()).ask(&node.router, route, here).await;
     let is_home_down = report.is_err() || !node.groups.serves(route);
     match report {
         Ok(Some(report)) => Ok(Json(report).into_response()),
         _ if is_home_down && is_spread(&node.groups, &queue) => {
             let (node, queue, homes) = (&*node, &queue, [route.id.0]);
-            let here = |replica: Arc<LeaderService>| async move {
-                QueueReport::detailed_in(node, &replica, queue).await
-            };
+            let here =
+                |replica: Arc<LeaderService>| async move { QueueReport::detailed_in(node, &replica, queue).await };
             let question = GroupQuery::PartitionReport(queue.clone());
             let report = question.ask_stand_in(&node.router, &homes, here).await;
             Ok(Json(report.ok_or_else(|| Unanswered(homes.into()))?).into_response())
@@ -123,15 +107,9 @@ pub(super) async fn report(
 
 /// `GET /admin/near-match?queue=NAME` or `?topic=NAME`: responds with "Did you mean …?" if a similar name exists, and with
 /// an empty body otherwise.
-pub(super) async fn near_match(
-    State(node): State<Arc<InspectionContext>>,
-    uri: Uri,
-) -> Result<String, Refusal> {
-    let asked = ["queue", "topic"]
-        .into_iter()
-        .find_map(|kind| Some((kind, text_in(&uri, kind)?)));
-    let (kind, name) =
-        asked.ok_or_else(|| Refusal::bad_request("add ?queue=NAME or ?topic=NAME"))?;
+pub(super) async fn near_match(State(node): State<Arc<InspectionContext>>, uri: Uri) -> Result<String, Refusal> {
+    let asked = ["queue", "topic"].into_iter().find_map(|kind| Some((kind, text_in(&uri, kind)?)));
+    let (kind, name) = asked.ok_or_else(|| Refusal::bad_request("add ?queue=NAME or ?topic=NAME"))?;
     let wanted = Named::new(kind, [&node.config.account, &node.config.region, &name]);
     Ok(advice(&node.router, &wanted).await.unwrap_or_default())
 }
@@ -145,16 +123,13 @@ pub(super) async fn history(
     let queue = queue_named(&node.router, &node.config, &name, &uri).await?;
     let route = node.groups.route_to_queue(&queue);
     // Without a replica of the queue's group, use the cluster's own group, which gives a window with empty curves.
-    let service = route
-        .local_service()
-        .unwrap_or_else(|| node.groups.of_cluster().clone());
+    let service = route.local_service().unwrap_or_else(|| node.groups.of_cluster().clone());
     let own = &service.queue_history;
     let intervals = number_in(&uri, "intervals", DEFAULT_INTERVALS)?.clamp(1, MAX_INTERVALS);
     let mut window = own.window(service.group.time().now(), intervals);
     window.from_millis = number_in(&uri, "from_millis", window.from_millis)?;
     window.interval_millis = number_in(&uri, "interval_millis", window.interval_millis)?.max(1);
-    let mut curves =
-        curves_here(&node, &queue, window).unwrap_or_else(|| own.curves(&queue, window));
+    let mut curves = curves_here(&node, &queue, window).unwrap_or_else(|| own.curves(&queue, window));
     if text_in(&uri, NODE_PARAMETER).is_some() {
         return Ok(Json(curves).into_response());
     }

@@ -104,8 +104,7 @@ fn ranked(replica: &LeaderService, reading: QueueReading, elsewhere: &Sources) -
 fn all_queues(node: &InspectionContext, elsewhere: &Sources) -> Arc<Vec<Ranked>> {
     let mut latest = node.queue_readings.ranked.lock();
     if let Some((at, all)) = &*latest
-        && at.elapsed()
-            < READ_PAUSE * u32::try_from(all.len().div_ceil(QUEUES_PER_PAUSE)).unwrap_or(u32::MAX)
+        && at.elapsed() < READ_PAUSE * u32::try_from(all.len().div_ceil(QUEUES_PER_PAUSE)).unwrap_or(u32::MAX)
     {
         return Arc::clone(all);
     }
@@ -124,19 +123,12 @@ fn all_queues(node: &InspectionContext, elsewhere: &Sources) -> Arc<Vec<Ranked>>
 }
 
 /// The queues of some groups that a query asks for, as this node sees them.
-pub(crate) async fn part_in(
-    node: &InspectionContext,
-    replicas: Replicas,
-    query: &QueueQuery,
-) -> PagePart {
+pub(crate) async fn part_in(node: &InspectionContext, replicas: Replicas, query: &QueueQuery) -> PagePart {
     let elsewhere = dead_letter_sources::elsewhere(node).await;
     let (here, directory) = (all_queues(node, &elsewhere), node.groups.directory());
     let all = here.iter().filter_map(|queue| {
         let group = directory.group_of_queue(&queue.reading.key);
-        Some((
-            queue,
-            replicas.iter().find(|it| it.group.id().0 == group.0)?,
-        ))
+        Some((queue, replicas.iter().find(|it| it.group.id().0 == group.0)?))
     });
     let starting = replicas.iter().filter(|it| !it.has_applied_its_log());
     let starting: Vec<u32> = starting.map(|it| it.group.id().0).collect();
@@ -162,8 +154,7 @@ pub(crate) async fn part_for_homes(
     let (state, directory) = (replica.group.read(Clone::clone), node.groups.directory());
     let queues = state.spread_queues().map(|(queue, _)| queue);
     let queues = queues.filter(|queue| homes.contains(&directory.group_of_queue(queue).0));
-    let queues =
-        queues.filter_map(|queue| Some(ranked(&replica, read_queue(&replica, queue)?, &elsewhere)));
+    let queues = queues.filter_map(|queue| Some(ranked(&replica, read_queue(&replica, queue)?, &elsewhere)));
     let mut queues: Vec<Ranked> = queues.collect();
     queues.sort_by_key(|queue| (queue.rank, !queue.is_urgent));
     let all: Vec<_> = queues.iter().map(|queue| (queue, &replica)).collect();
@@ -178,15 +169,10 @@ fn part_of(
     elsewhere: &Sources,
 ) -> PagePart {
     let count = |show| all.iter().filter(|(queue, _)| queue.is_shown(show)).count();
-    let matching = || {
-        all.iter()
-            .filter(|(it, _)| it.is_shown(query.show) && it.matches(&query.search))
-    };
+    let matching = || all.iter().filter(|(it, _)| it.is_shown(query.show) && it.matches(&query.search));
     // Take the window from the cluster's own group, whose history began when the node started.
     let own = node.groups.of_cluster();
-    let window = own
-        .queue_history
-        .window(own.group.time().now(), CURVE_INTERVALS);
+    let window = own.queue_history.window(own.group.time().now(), CURVE_INTERVALS);
     let queues = matching().skip(query.offset).take(query.limit);
     // The order may be some seconds old, but the numbers are current.
     let queues = queues.filter_map(|(queue, replica)| {
@@ -211,14 +197,9 @@ fn part_of(
 }
 
 /// What the replicas on this node have recorded of a queue. `None` if none of them holds a partition of it.
-pub(super) fn curves_here(
-    node: &InspectionContext,
-    queue: &QueueKey,
-    window: Window,
-) -> Option<Curves> {
+pub(super) fn curves_here(node: &InspectionContext, queue: &QueueKey, window: Window) -> Option<Curves> {
     let routes = node.groups.routes_to_partitions(queue).into_iter();
-    let each =
-        routes.filter_map(|route| Some(route.local_service()?.queue_history.curves(queue, window)));
+    let each = routes.filter_map(|route| Some(route.local_service()?.queue_history.curves(queue, window)));
     each.reduce(|mut all, other| {
         all.add(&other);
         all
@@ -242,10 +223,5 @@ pub(super) fn page_of(node: u64, parts: Vec<PagePart>, offset: usize, limit: usi
         (*rank, !is_urgent, key.clone())
     });
     let queues = queues.into_iter().skip(offset).take(limit);
-    QueuePage {
-        node,
-        counts,
-        incomplete: None,
-        queues: queues.map(|(.., listed)| listed).collect(),
-    }
+    QueuePage { node, counts, incomplete: None, queues: queues.map(|(.., listed)| listed).collect() }
 }

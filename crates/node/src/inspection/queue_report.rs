@@ -69,11 +69,7 @@ struct PartitionReport {
 }
 
 /// Gathers the facts that explain a queue's backlog. `elsewhere` has the sources that its replica lacks.
-pub(super) fn backlog_of(
-    leader: &LeaderService,
-    reading: &QueueReading,
-    elsewhere: &Sources,
-) -> Backlog {
+pub(super) fn backlog_of(leader: &LeaderService, reading: &QueueReading, elsewhere: &Sources) -> Backlog {
     let (key, holds) = (&reading.key, reading.holds);
     let (now, status) = (leader.group.time().now(), leader.group.status());
     let mut backlog = Backlog {
@@ -120,33 +116,22 @@ pub(super) fn backlog_of(
 }
 
 impl QueueReport {
-    pub(super) fn of(
-        replica: &LeaderService,
-        reading: &QueueReading,
-        elsewhere: &Sources,
-    ) -> QueueReport {
+    pub(super) fn of(replica: &LeaderService, reading: &QueueReading, elsewhere: &Sources) -> QueueReport {
         let (key, holds) = (&reading.key, reading.holds);
         let backlog = backlog_of(replica, reading, elsewhere);
-        let DeadLetterLinks {
-            target,
-            mut sources,
-        } = replica
-            .group
-            .read(|state| state.dead_letter_links(key, MAX_SOURCES));
+        let DeadLetterLinks { target, mut sources } =
+            replica.group.read(|state| state.dead_letter_links(key, MAX_SOURCES));
         sources.extend(elsewhere.queues.get(key).into_iter().flatten().cloned());
         sources.sort();
         sources.dedup();
         sources.truncate(MAX_SOURCES);
         let topics = elsewhere.topics.get(key).cloned().unwrap_or_default();
-        let others = replica
-            .other_partitions(key)
-            .into_iter()
-            .map(|it| PartitionReport {
-                group: it.group,
-                messages: it.reading.holds.messages(),
-                available: it.is_available,
-                uncounted: !it.is_counted,
-            });
+        let others = replica.other_partitions(key).into_iter().map(|it| PartitionReport {
+            group: it.group,
+            messages: it.reading.holds.messages(),
+            available: it.is_available,
+            uncounted: !it.is_counted,
+        });
         let own = replica.spread_of(key).map(|_| PartitionReport {
             group: replica.group.id().0,
             messages: replica.group.read(|state| state.messages_in(key)),
@@ -155,9 +140,7 @@ impl QueueReport {
         });
         let mut partitions: Vec<PartitionReport> = own.into_iter().chain(others).collect();
         // List the home group first. It need not be this replica's group, which may be standing in for it.
-        let home = replica
-            .group
-            .read(|state| state.directory().group_of_queue(key).0);
+        let home = replica.group.read(|state| state.directory().group_of_queue(key).0);
         partitions.sort_by_key(|it| (it.group != home, it.group));
         QueueReport {
             name: key.name.clone(),
@@ -184,10 +167,7 @@ impl QueueReport {
     }
 
     /// The current state of one queue, with details about locked message groups in its reason.
-    pub(crate) async fn detailed(
-        node: &InspectionContext,
-        queue: &QueueKey,
-    ) -> Option<QueueReport> {
+    pub(crate) async fn detailed(node: &InspectionContext, queue: &QueueKey) -> Option<QueueReport> {
         let replica = node.groups.route_to_queue(queue).local_service()?;
         QueueReport::detailed_in(node, &replica, queue).await
     }
@@ -226,13 +206,10 @@ fn reason(backlog: &Backlog, sources: &[QueueKey], topics: &[SourceTopic]) -> St
 /// the first, and how long that one stays locked.
 fn locked_groups(group: &Group, queue: &QueueKey) -> Option<String> {
     let now = group.time().now();
-    let (now, first) =
-        group.read(|state| (state.queue_time(now), state.peek(queue, None, MAX_LOCKED)));
+    let (now, first) = group.read(|state| (state.queue_time(now), state.peek(queue, None, MAX_LOCKED)));
     let mut locked: Vec<(String, u64)> = Vec::new();
     for message in first? {
-        let (MessageState::InFlightUntil(until), Some(group)) =
-            (message.state, message.message_group)
-        else {
+        let (MessageState::InFlightUntil(until), Some(group)) = (message.state, message.message_group) else {
             continue;
         };
         let left = until.millis_since(now);

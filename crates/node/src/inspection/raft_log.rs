@@ -60,25 +60,15 @@ impl Log {
 }
 
 /// `GET /admin/log?last=N`, with `&group=N` for a queue group.
-pub(super) async fn log(
-    State(node): State<Arc<InspectionContext>>,
-    uri: Uri,
-) -> Result<Json<Log>, Refusal> {
+pub(super) async fn log(State(node): State<Arc<InspectionContext>>, uri: Uri) -> Result<Json<Log>, Refusal> {
     let last = number_in(&uri, "last", DEFAULT_ENTRIES)?;
     let group = number_in(&uri, "group", 0)?;
     let missing = || Refusal::not_found(format!("this node has no replica of queue group {group}"));
-    log_of_group(&node, group, last)
-        .await
-        .map(Json)
-        .ok_or_else(missing)
+    log_of_group(&node, group, last).await.map(Json).ok_or_else(missing)
 }
 
 /// The last entries of a group's log. Returns `None` if this node has no replica of the group.
-pub(super) async fn log_of_group(
-    node: &InspectionContext,
-    group: u32,
-    entries: u64,
-) -> Option<Log> {
+pub(super) async fn log_of_group(node: &InspectionContext, group: u32, entries: u64) -> Option<Log> {
     let replica = node.groups.get(GroupId(group))?.local_service()?;
     Some(log_of(node, &replica, entries.min(MAX_RECENT_ENTRIES)).await)
 }

@@ -28,31 +28,16 @@ pub struct OwnRecording {
 }
 
 /// This node's recording of a group during the last `millis` milliseconds.
-pub(crate) async fn recorded_here(
-    node: &InspectionContext,
-    group: u32,
-    millis: u64,
-) -> OwnRecording {
-    let entries = match node
-        .groups
-        .get(GroupId(group))
-        .and_then(Route::local_service)
-    {
-        Some(replica) => replica
-            .group
-            .last_entries(MAX_RECENT_ENTRIES)
-            .await
-            .unwrap_or_default(),
+pub(crate) async fn recorded_here(node: &InspectionContext, group: u32, millis: u64) -> OwnRecording {
+    let entries = match node.groups.get(GroupId(group)).and_then(Route::local_service) {
+        Some(replica) => replica.group.last_entries(MAX_RECENT_ENTRIES).await.unwrap_or_default(),
         None => Vec::new(),
     };
     OwnRecording {
         group,
         commands: entries.iter().map(EntryCommand::from).collect(),
         // The events are read last, so that their clock reading is as close as possible to the arrival of the response.
-        recorded: node
-            .recorder
-            .of_group(group)
-            .last(Duration::from_millis(millis)),
+        recorded: node.recorder.of_group(group).last(Duration::from_millis(millis)),
     }
 }
 
@@ -62,7 +47,5 @@ pub(crate) async fn recording(
     uri: Uri,
 ) -> Result<Json<OwnRecording>, Refusal> {
     let millis = number_in(&uri, "millis", KEPT_MILLIS)?;
-    Ok(Json(
-        recorded_here(&node, number_in(&uri, "group", 0)?, millis).await,
-    ))
+    Ok(Json(recorded_here(&node, number_in(&uri, "group", 0)?, millis).await))
 }

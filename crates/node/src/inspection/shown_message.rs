@@ -31,14 +31,8 @@ pub(super) fn shown_at(now: Millis, message: &InspectedMessage) -> ShownMessage 
         message_group: message.message_group.clone(),
         sequence_number: sequence_number.map(ToString::to_string),
         dead_letter_source: source.map(|queue| queue.name.clone()),
-        topic_arn: message
-            .notification
-            .as_ref()
-            .map(|it| arn_of_topic(&it.topic)),
-        group_locked_until_millis: message
-            .group_locked_until
-            .filter(|it| until.is_none() && *it > now)
-            .map(|it| it.0),
+        topic_arn: message.notification.as_ref().map(|it| arn_of_topic(&it.topic)),
+        group_locked_until_millis: message.group_locked_until.filter(|it| until.is_none() && *it > now).map(|it| it.0),
         log_index: message.content.index,
         log_offset: message.content.offset,
         log_bytes: message.content.length,
@@ -70,10 +64,7 @@ fn shown_body(body: &Bytes) -> ShownBody {
 }
 
 fn missing_body(why: String) -> ShownBody {
-    ShownBody {
-        body_problem: Some(why),
-        ..ShownBody::default()
-    }
+    ShownBody { body_problem: Some(why), ..ShownBody::default() }
 }
 
 /// Describes a message with its content, or with the reason why that is missing. With `links`, a message from a topic is
@@ -85,29 +76,17 @@ pub(super) fn with_content(
     links: Option<&Links>,
 ) -> PeekedMessage {
     // The envelope is not signed, because a cluster's first signature would write its key to the log.
-    let envelope = links.and_then(|links| {
-        Some(envelope(
-            message.notification.as_ref()?,
-            content.as_ref().ok()?,
-            links,
-            None,
-        ))
-    });
+    let envelope =
+        links.and_then(|links| Some(envelope(message.notification.as_ref()?, content.as_ref().ok()?, links, None)));
     let (body, attributes, trace_header) = match content {
-        Ok(content) => (
-            shown_body(&content.body),
-            content.attributes,
-            content.trace_header,
-        ),
+        Ok(content) => (shown_body(&content.body), content.attributes, content.trace_header),
         Err(why) => (missing_body(why), MessageAttributes::new(), None),
     };
     let attributes = attributes.into_iter();
     PeekedMessage {
         message: shown_at(now, message),
         body,
-        message_attributes: attributes
-            .map(|(name, it)| (name, shown_attribute(it)))
-            .collect(),
+        message_attributes: attributes.map(|(name, it)| (name, shown_attribute(it))).collect(),
         trace_header,
         envelope,
     }
@@ -124,10 +103,7 @@ mod tests {
         for (body, body_bytes_shown) in [(long, BODY_BYTES), (odd, BODY_BYTES - 1)] {
             let shown = shown_body(&body);
             let text = shown.body.unwrap();
-            assert_eq!(
-                (text.len(), shown.body_is_truncated),
-                (body_bytes_shown, true)
-            );
+            assert_eq!((text.len(), shown.body_is_truncated), (body_bytes_shown, true));
             assert_eq!(shown.body_bytes, Some(body.len()));
             assert!(!text.contains('\u{fffd}'));
         }

@@ -25,16 +25,10 @@ impl SubscriberNames {
         for topics in states.iter().map(State::topics) {
             for (topic, _) in topics.iter() {
                 let all = topics.subscriptions_to(topic);
-                names.extend(
-                    all.filter(|(_, it)| it.queue.is_outbox())
-                        .filter_map(|(id, it)| {
-                            let endpoint = topics.subscriber(topic, id)?.http_endpoint?;
-                            Some((
-                                QueueKey::clone(&it.queue),
-                                Endpoint::of(&endpoint, id.to_string()),
-                            ))
-                        }),
-                );
+                names.extend(all.filter(|(_, it)| it.queue.is_outbox()).filter_map(|(id, it)| {
+                    let endpoint = topics.subscriber(topic, id)?.http_endpoint?;
+                    Some((QueueKey::clone(&it.queue), Endpoint::of(&endpoint, id.to_string())))
+                }));
             }
         }
         SubscriberNames(names)
@@ -44,10 +38,7 @@ impl SubscriberNames {
     pub(super) fn of(&self, queue: &QueueKey) -> Subscriber {
         let (name, id) = match self.0.get(queue) {
             Some(endpoint) => return endpoint.subscriber.clone(),
-            None if queue.is_outbox() => (
-                "the endpoint of an ended subscription".to_owned(),
-                queue.name.clone(),
-            ),
+            None if queue.is_outbox() => ("the endpoint of an ended subscription".to_owned(), queue.name.clone()),
             None => (queue.name.clone(), queue.arn()),
         };
         Subscriber { name, id }
@@ -65,16 +56,12 @@ impl SubscriberNames {
 impl Endpoint {
     fn of(endpoint: &HttpEndpoint, id: String) -> Endpoint {
         let (address, is_function) = (endpoint.address(), endpoint.is_function());
-        let subscriber =
-            if let Some((_, name)) = address.split_once(":function:").filter(|_| is_function) {
-                Subscriber::function(name, id)
-            } else {
-                let name = without_credentials(address);
-                Subscriber { name, id }
-            };
-        Endpoint {
-            subscriber,
-            is_function,
-        }
+        let subscriber = if let Some((_, name)) = address.split_once(":function:").filter(|_| is_function) {
+            Subscriber::function(name, id)
+        } else {
+            let name = without_credentials(address);
+            Subscriber { name, id }
+        };
+        Endpoint { subscriber, is_function }
     }
 }

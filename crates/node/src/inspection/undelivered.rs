@@ -30,15 +30,7 @@ struct Sums {
 impl Sums {
     fn add(&mut self, event: &MessageEvent, names: &SubscriberNames) {
         match (&event.kind, &event.queue, &self.current) {
-            (
-                EventKind::Published {
-                    message,
-                    topic,
-                    is_taken,
-                    ..
-                },
-                ..,
-            ) => {
+            (EventKind::Published { message, topic, is_taken, .. }, ..) => {
                 let sum = self.topics.entry(topic.clone()).or_default();
                 sum.published += 1;
                 if !is_taken {
@@ -48,9 +40,7 @@ impl Sums {
                 }
                 self.current = Some((*message, topic.clone(), *is_taken));
             }
-            (EventKind::NotCopied { original, why }, Some(queue), Some((id, topic, is_taken)))
-                if original == id =>
-            {
+            (EventKind::NotCopied { original, why }, Some(queue), Some((id, topic, is_taken))) if original == id => {
                 let sum = self.topics.entry(topic.clone()).or_default();
                 let name = names.of(queue).name;
                 let says = not_delivered(&name, why);
@@ -67,31 +57,20 @@ impl Sums {
     }
 
     fn into_list(self) -> Vec<Undelivered> {
-        let all = self.topics.into_iter().map(|(topic, sum)| Undelivered {
-            topic: topic.name.clone(),
-            ..sum
-        });
-        all.filter(|it| it.untaken > 0 || !it.subscribers.is_empty())
-            .take(MAX_LISTED)
-            .collect()
+        let all = self.topics.into_iter().map(|(topic, sum)| Undelivered { topic: topic.name.clone(), ..sum });
+        all.filter(|it| it.untaken > 0 || !it.subscribers.is_empty()).take(MAX_LISTED).collect()
     }
 }
 
 /// `GET /admin/undelivered`: the topics with messages that some subscriber has not received.
 pub(super) async fn list(State(node): State<Arc<InspectionContext>>) -> Json<Vec<Undelivered>> {
     let replicas = node.groups.with_queues();
-    let states: Vec<_> = replicas
-        .iter()
-        .map(|it| it.group.read(Clone::clone))
-        .collect();
+    let states: Vec<_> = replicas.iter().map(|it| it.group.read(Clone::clone)).collect();
     let sum_up = move || {
         let names = SubscriberNames::in_all(&states);
         let mut sums = Sums::default();
         for replica in replicas {
-            replica
-                .message_counters
-                .events
-                .for_each(|it| sums.add(it, &names));
+            replica.message_counters.events.for_each(|it| sums.add(it, &names));
         }
         sums.into_list()
     };

@@ -53,11 +53,7 @@ impl Announcements {
             return None;
         }
         open.by_queue.insert(queue.clone(), Stage::Made);
-        Some(Announcement {
-            all: self.clone(),
-            queue: queue.clone(),
-            made,
-        })
+        Some(Announcement { all: self.clone(), queue: queue.clone(), made })
     }
 
     /// Claims the announcement of this queue for a waiting node. Returns `true` for the first caller only.

@@ -66,27 +66,16 @@ impl Default for Arrivals {
 impl Arrivals {
     fn new(receivers: impl Iterator<Item = GroupId>) -> Arrivals {
         let channels = receivers.map(|group| (group, Channel::default()));
-        Arrivals {
-            channels: Arc::new(channels.collect()),
-            dropped: Arc::default(),
-        }
+        Arrivals { channels: Arc::new(channels.collect()), dropped: Arc::default() }
     }
 
     /// Waits until the items before `ends` have left their channels, skipping channels for which waiting is `is_futile`.
     /// Returns the ends of the channels into which items were passed on.
-    async fn until_left(
-        &self,
-        ends: &Ends,
-        is_futile: impl Fn(GroupId, &Progress) -> bool,
-    ) -> Ends {
-        let channels = ends
-            .iter()
-            .filter_map(|(to, end)| Some((*to, self.channels.get(to)?, *end)));
+    async fn until_left(&self, ends: &Ends, is_futile: impl Fn(GroupId, &Progress) -> bool) -> Ends {
+        let channels = ends.iter().filter_map(|(to, end)| Some((*to, self.channels.get(to)?, *end)));
         // Wake the delivery tasks. If this request is a retry, an earlier leader may have delivered the items
         // unnoticed.
-        channels
-            .clone()
-            .for_each(|(_, it, _)| it.appended.notify_one());
+        channels.clone().for_each(|(_, it, _)| it.appended.notify_one());
         let mut passed_on = Ends::new();
         for (to, channel, end) in channels {
             let is_over = |now: &Progress| now.end >= end || is_futile(to, now);
@@ -124,8 +113,7 @@ impl Arrivals {
     /// Waits until the items before `ends` have left their channels. A purge does not wait for a group whose disks are
     /// full, because the purge is what frees them.
     pub(super) async fn wait_without_limit(&self, ends: &Ends, is_purge: bool) {
-        self.until_left(ends, |_, now| is_purge && now.is_refused)
-            .await;
+        self.until_left(ends, |_, now| is_purge && now.is_refused).await;
     }
 
     pub(super) fn note_appended(&self, to: GroupId) {
@@ -146,20 +134,11 @@ impl Arrivals {
 
     /// Records that the items before `end` have left a channel. Any progress ends a stall. `passed_on` returns the ends
     /// of the channels into which they may have been passed on.
-    pub(crate) fn note_left(
-        &self,
-        to: GroupId,
-        end: u64,
-        passed_on: impl FnOnce() -> Option<Ends>,
-    ) {
+    pub(crate) fn note_left(&self, to: GroupId, end: u64, passed_on: impl FnOnce() -> Option<Ends>) {
         self.change(to, |now| {
             if end > now.end {
                 let before = std::mem::take(&mut now.passed_on);
-                *now = Progress {
-                    end,
-                    passed_on: passed_on().unwrap_or(before),
-                    ..Progress::default()
-                };
+                *now = Progress { end, passed_on: passed_on().unwrap_or(before), ..Progress::default() };
             }
         });
     }
@@ -247,10 +226,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn reply_waits_at_most_a_second_for_other_groups_and_never_for_a_stalled_one() {
         let arrivals = Arrivals::new([ONE, TWO].into_iter());
-        assert_eq!(
-            wait_time(&arrivals, &[(ONE, 1), (TWO, 1)]).await,
-            LONGEST_WAIT
-        );
+        assert_eq!(wait_time(&arrivals, &[(ONE, 1), (TWO, 1)]).await, LONGEST_WAIT);
         arrivals.note_stalled(ONE);
         arrivals.note_arrived(ONE, 0);
         assert_eq!(wait_time(&arrivals, &[(ONE, 1)]).await, Duration::ZERO);

@@ -49,21 +49,11 @@ pub(crate) async fn run(me: u64, ticks: Ticks, service: Arc<LeaderService>) {
 
 /// Commands whose only effect is the maintenance that is due.
 fn due_commands(state: &State, now: Millis) -> Vec<Command> {
-    let queues = state
-        .queues_with_due_maintenance(now)
-        .chain(state.queues_with_expired_ids(now));
+    let queues = state.queues_with_due_maintenance(now).chain(state.queues_with_expired_ids(now));
     let queues: BTreeSet<_> = queues.take(MAX_QUEUES_PER_CHECK).collect();
-    let queues = queues
-        .into_iter()
-        .cloned()
-        .map(|queue| Command::GetQueueAttributes { queue });
-    let topics = state
-        .topics_with_expired_ids(now)
-        .take(MAX_TOPICS_PER_CHECK);
-    let topics = topics.cloned().map(|topic| Command::Publish {
-        topic: Box::new(topic),
-        messages: Vec::new(),
-    });
+    let queues = queues.into_iter().cloned().map(|queue| Command::GetQueueAttributes { queue });
+    let topics = state.topics_with_expired_ids(now).take(MAX_TOPICS_PER_CHECK);
+    let topics = topics.cloned().map(|topic| Command::Publish { topic: Box::new(topic), messages: Vec::new() });
     queues.chain(topics).collect()
 }
 
@@ -84,25 +74,13 @@ mod tests {
         let (queue, topic) = (testing::queue_key("q.fifo"), testing::topic_key("t.fifo"));
         let mut message = testing::message("body");
         message.content.deduplication_id = Some("id".to_owned());
-        let create = TopicCommand::Create {
-            topic: topic.clone(),
-            attributes: TopicAttributes::default(),
-            tags: Tags::new(),
-        };
+        let create =
+            TopicCommand::Create { topic: topic.clone(), attributes: TopicAttributes::default(), tags: Tags::new() };
         for command in [
             testing::create_queue(queue.clone()),
             Command::Topic(Box::new(create)),
-            Command::SendMessages {
-                queue,
-                messages: vec![message.clone()],
-            },
-            Command::Publish {
-                topic: Box::new(topic),
-                messages: vec![Publication {
-                    message,
-                    part: Part::Message,
-                }],
-            },
+            Command::SendMessages { queue, messages: vec![message.clone()] },
+            Command::Publish { topic: Box::new(topic), messages: vec![Publication { message, part: Part::Message }] },
         ] {
             logged.execute(command).unwrap();
         }

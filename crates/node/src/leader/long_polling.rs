@@ -101,23 +101,11 @@ impl WaitLists {
     }
 
     /// Adds a receiver to a queue's list, behind those with smaller numbers. Numbers are given in the order of arrival.
-    fn insert(
-        &mut self,
-        queue: &QueueKey,
-        number: u64,
-        offer: Option<Arc<Offer>>,
-    ) -> oneshot::Receiver<Wakeup> {
+    fn insert(&mut self, queue: &QueueKey, number: u64, offer: Option<Arc<Offer>>) -> oneshot::Receiver<Wakeup> {
         let (wake, woken) = oneshot::channel();
         let list = self.by_queue.entry(queue.clone()).or_default();
         let at = list.partition_point(|position| position.number < number);
-        list.insert(
-            at,
-            Position {
-                number,
-                offer,
-                wake,
-            },
-        );
+        list.insert(at, Position { number, offer, wake });
         woken
     }
 
@@ -167,20 +155,11 @@ impl Waiters {
         let number = lists.next_number;
         lists.next_number += 1;
         let woken = lists.insert(queue, number, offer.clone());
-        Waiter {
-            waiters: self.clone(),
-            queue: queue.clone(),
-            number,
-            offer,
-            woken: Some(woken),
-        }
+        Waiter { waiters: self.clone(), queue: queue.clone(), number, offer, woken: Some(woken) }
     }
 
     /// Takes the receiver that has waited longest off the list, if it has an offer. Dropping the sender wakes it.
-    pub(crate) fn take_first(
-        &self,
-        queue: &QueueKey,
-    ) -> Option<(Arc<Offer>, oneshot::Sender<Wakeup>)> {
+    pub(crate) fn take_first(&self, queue: &QueueKey) -> Option<(Arc<Offer>, oneshot::Sender<Wakeup>)> {
         let mut lists = self.locked();
         let list = lists.by_queue.get_mut(queue)?;
         let offer = list.front()?.offer.clone()?;
@@ -212,10 +191,7 @@ impl Waiters {
     /// wakes the next one.
     pub(super) fn wake_another_soon(&self, now: Millis, queue: &QueueKey) {
         // Rounded, so that many queues share one timer.
-        self.wake_at(
-            Millis((now.0 / WAKE_NEXT_MILLIS + 2) * WAKE_NEXT_MILLIS),
-            queue,
-        );
+        self.wake_at(Millis((now.0 / WAKE_NEXT_MILLIS + 2) * WAKE_NEXT_MILLIS), queue);
     }
 
     /// Wakes a receiver of each queue whose alarm is due, and sets the next alarms. That is not left to receivers,
@@ -239,9 +215,7 @@ impl Waiters {
     pub(crate) fn by_queue(&self) -> BTreeMap<QueueKey, usize> {
         let lists = self.locked();
         let lists = lists.by_queue.iter();
-        lists
-            .map(|(queue, list)| (queue.clone(), list.len()))
-            .collect()
+        lists.map(|(queue, list)| (queue.clone(), list.len())).collect()
     }
 
     /// Number of receivers that wait for messages of this queue.
@@ -325,11 +299,7 @@ impl Waiter {
 
     /// Returns to the previous position, if there was no message after all.
     pub(crate) fn rejoin(&mut self) {
-        self.woken = Some(self.waiters.locked().insert(
-            &self.queue,
-            self.number,
-            self.offer.clone(),
-        ));
+        self.woken = Some(self.waiters.locked().insert(&self.queue, self.number, self.offer.clone()));
     }
 }
 
@@ -354,10 +324,7 @@ mod tests {
     use super::*;
 
     fn is_woken(waiter: &mut Waiter) -> bool {
-        waiter
-            .woken
-            .as_mut()
-            .is_some_and(|woken| woken.try_recv().is_ok())
+        waiter.woken.as_mut().is_some_and(|woken| woken.try_recv().is_ok())
     }
 
     #[test]
@@ -398,9 +365,7 @@ mod tests {
     #[test]
     fn long_polls_keep_their_order_when_others_are_canceled() {
         let waiters = Waiters::default();
-        let mut list: Vec<Waiter> = (0..5)
-            .map(|_| waiters.join(&queue_key("a"), None))
-            .collect();
+        let mut list: Vec<Waiter> = (0..5).map(|_| waiters.join(&queue_key("a"), None)).collect();
         drop(list.remove(4));
         drop(list.remove(2));
         drop(list.remove(0));
@@ -437,9 +402,7 @@ mod tests {
         let waiters = Waiters::default();
         let mut first = waiters.join(&queue_key("a"), None);
         let mut second = waiters.join(&queue_key("b"), None);
-        waiters.locked().take_event(Event::QueueDeleted {
-            queue: queue_key("a"),
-        });
+        waiters.locked().take_event(Event::QueueDeleted { queue: queue_key("a") });
         assert!(is_woken(&mut first));
         assert!(!is_woken(&mut second));
         waiters.locked().take_event(Event::ClockAdvanced);

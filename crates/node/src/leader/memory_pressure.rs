@@ -11,10 +11,7 @@ use crate::space::slowdown;
 
 impl LeaderService {
     /// The error for a request whose messages the nodes have no memory for. `None` if it may be proposed.
-    pub(super) async fn refusal_for_memory(
-        &self,
-        request: &Request,
-    ) -> Result<Option<CommandError>, ProposeError> {
+    pub(super) async fn refusal_for_memory(&self, request: &Request) -> Result<Option<CommandError>, ProposeError> {
         if self.has_memory_for(request).await {
             return Ok(None);
         }
@@ -30,8 +27,7 @@ impl LeaderService {
             // Boxed, so that the future of other sends stays small. Judged again after the wait, since memory may have
             // filled up.
             Verdict::SlowDown => {
-                Box::pin(self.slowdown.wait(&request.command)).await
-                    && self.verdict(request) != Verdict::Refuse
+                Box::pin(self.slowdown.wait(&request.command)).await && self.verdict(request) != Verdict::Refuse
             }
             Verdict::Refuse => false,
         }
@@ -42,9 +38,7 @@ impl LeaderService {
         if !self.memory.is_any_refused() || self.refuses_sends() {
             return Verdict::Accept;
         }
-        self.memory.verdict(request, &self.group, |state, queue| {
-            self.is_consumed(state, queue)
-        })
+        self.memory.verdict(request, &self.group, |state, queue| self.is_consumed(state, queue))
     }
 
     /// Whether this replica knows that a queue is being consumed. `state` is the replica's own state.

@@ -25,8 +25,7 @@ impl LeaderService {
     pub(super) fn may_need_partitions(&self, command: &Command) -> bool {
         match command {
             Command::SendMessages { queue, .. } => {
-                self.spreads_before_send(queue)
-                    || (queue.is_fifo() && self.spread_of(queue).is_some())
+                self.spreads_before_send(queue) || (queue.is_fifo() && self.spread_of(queue).is_some())
             }
             Command::ReceiveMessages { queue, .. } => self.spread_of(queue).is_some(),
             Command::GetQueueAttributes { .. }
@@ -56,28 +55,20 @@ impl LeaderService {
             self.spread(queue.clone()).await?;
         }
         // Read the state only once: a stored reply takes precedence over all that has happened to the queue since.
-        let refusal = self
-            .group
-            .read(|state| match (known, state.spread_of(queue)) {
-                _ if state.has_reply(request.id) => None,
-                (None, None) => None,
-                (None, Some(spread)) => Some(Err(CommandError::IsSpread(Box::new(spread)))),
-                (Some(known), Some(spread))
-                    if known.id == spread.id || is_injected(Bug::QueueIdIgnored) =>
-                {
-                    let messages = messages?;
-                    if spread.deduplicates_across_partitions
-                        && !known.deduplicates_across_partitions
-                    {
-                        return Some(Err(CommandError::IsSpread(Box::new(spread))));
-                    }
-                    state.reply_without_entry(queue, messages)
+        let refusal = self.group.read(|state| match (known, state.spread_of(queue)) {
+            _ if state.has_reply(request.id) => None,
+            (None, None) => None,
+            (None, Some(spread)) => Some(Err(CommandError::IsSpread(Box::new(spread)))),
+            (Some(known), Some(spread)) if known.id == spread.id || is_injected(Bug::QueueIdIgnored) => {
+                let messages = messages?;
+                if spread.deduplicates_across_partitions && !known.deduplicates_across_partitions {
+                    return Some(Err(CommandError::IsSpread(Box::new(spread))));
                 }
-                (Some(_), _) => Some(Err(CommandError::QueueDoesNotExist)),
-            });
-        if matches!(refusal, Some(Err(CommandError::IsSpread(_))))
-            && request.command.changes_state()
-        {
+                state.reply_without_entry(queue, messages)
+            }
+            (Some(_), _) => Some(Err(CommandError::QueueDoesNotExist)),
+        });
+        if matches!(refusal, Some(Err(CommandError::IsSpread(_)))) && request.command.changes_state() {
             // An earlier attempt may have passed this check, and be on its way into the log. Commit an entry behind it
             // to find out.
             let queue = queue.clone();
@@ -135,9 +126,7 @@ impl LeaderService {
 
     /// Waits until all partitions have the earlier changes of a queue. Returns `reply`, or `CopiesPending` after a timeout.
     async fn after_earlier_copies(&self, queue: &QueueKey, reply: Reply) -> Reply {
-        if self.group.read(|state| state.has_pending_copies(queue))
-            && !is_injected(Bug::HalfDoneLooksDone)
-        {
+        if self.group.read(|state| state.has_pending_copies(queue)) && !is_injected(Bug::HalfDoneLooksDone) {
             let ends = self.group.read(State::clone).channel_ends_of_copies(queue);
             if !self.arrivals.wait_for_copies(&ends).await {
                 return Err(CommandError::CopiesPending);
@@ -169,10 +158,7 @@ impl LeaderService {
     /// Like [`refuse_if_set_back`](Self::refuse_if_set_back), for a delivery, whose refusal holds up its whole channel.
     /// If this node is cut off from the cluster's own group, it may have missed a deletion. A queue that does not exist
     /// here is then left to the sender to judge.
-    pub(super) fn refuse_delivery_if_set_back(
-        &self,
-        delivery: &Delivery,
-    ) -> Result<(), ProposeError> {
+    pub(super) fn refuse_delivery_if_set_back(&self, delivery: &Delivery) -> Result<(), ProposeError> {
         let is_informed = self.cluster_group.as_ref().is_some_and(|cluster| {
             let status = cluster.status();
             status.has_working_leader()
@@ -185,8 +171,8 @@ impl LeaderService {
     /// Whether a delivery must go back to its sender, to find out if a queue was deleted or its partition here is yet
     /// to come.
     pub(super) fn lacks_partition_for(&self, delivery: &Delivery) -> bool {
-        let may_have_forgotten = delivery.destinations().any(|it| self.is_set_back(it))
-            && !is_injected(Bug::ForgottenQueueLooksDeleted);
+        let may_have_forgotten =
+            delivery.destinations().any(|it| self.is_set_back(it)) && !is_injected(Bug::ForgottenQueueLooksDeleted);
         self.group.read(|state| {
             let mut queues = delivery.destinations();
             (may_have_forgotten || queues.any(|it| state.lacks_partition_of(it)))
@@ -207,15 +193,11 @@ impl LeaderService {
         // Twice, because the home can pass a message on into another channel.
         for _ in 0..2 {
             let ends = match &groups {
-                Some(groups) => self
-                    .group
-                    .read(|state| state.channel_ends_of_groups(queue, groups)),
+                Some(groups) => self.group.read(|state| state.channel_ends_of_groups(queue, groups)),
                 // Scan a clone of the state, so that applying entries does not wait for the scan.
                 None => self.group.read(State::clone).channel_ends_of_queue(queue),
             };
-            self.arrivals
-                .wait_without_limit(&ends, groups.is_none())
-                .await;
+            self.arrivals.wait_without_limit(&ends, groups.is_none()).await;
         }
         Ok(LeaderReply::Done(Ok(Outcome::Done)))
     }

@@ -55,10 +55,7 @@ impl LeaderService {
     }
 
     /// The outboxes of the subscriptions that a publish has passed over, because they are not confirmed.
-    pub(super) fn pending_subscriptions(
-        &self,
-        report: &DeliveryReport,
-    ) -> Vec<(Arc<QueueKey>, Miss)> {
+    pub(super) fn pending_subscriptions(&self, report: &DeliveryReport) -> Vec<(Arc<QueueKey>, Miss)> {
         let Some(publish) = &report.published else {
             return Vec::new();
         };
@@ -72,11 +69,7 @@ impl LeaderService {
                 .filter_map(|(id, _)| topics.subscriber(topic, id))
                 .filter(|it| !it.is_confirmed())
                 .map(|it| {
-                    let why = if it.is_email() {
-                        Miss::Email
-                    } else {
-                        Miss::NotConfirmed
-                    };
+                    let why = if it.is_email() { Miss::Email } else { Miss::NotConfirmed };
                     (Arc::clone(&it.subscription.queue), why)
                 })
                 .collect()
@@ -121,17 +114,9 @@ impl LeaderService {
         let now = self.group.time().now();
         self.group.read(|state| {
             for (topic, queue) in state.guarded_deliveries(&request.command) {
-                if self.authorizer.denies_delivery(&Delivery {
-                    state,
-                    topic,
-                    queue,
-                    now,
-                }) {
+                if self.authorizer.denies_delivery(&Delivery { state, topic, queue, now }) {
                     let denied = &mut request.decisions.get_or_insert_default().denied;
-                    denied
-                        .entry(topic.clone())
-                        .or_default()
-                        .insert(queue.clone());
+                    denied.entry(topic.clone()).or_default().insert(queue.clone());
                 }
             }
         });

@@ -23,11 +23,7 @@ use crate::statistics::queue_history::QueueHistory;
 impl LeaderService {
     /// Creates the service of a queue group. `self` is the service of the cluster's own group, whose node-wide parts it
     /// shares.
-    pub(crate) fn for_queue_group(
-        &self,
-        group: Arc<Group>,
-        session: Arc<Session>,
-    ) -> LeaderService {
+    pub(crate) fn for_queue_group(&self, group: Arc<Group>, session: Arc<Session>) -> LeaderService {
         LeaderService {
             group,
             session,
@@ -73,14 +69,10 @@ impl LeaderService {
             if self.is_outdated(own, wanted) {
                 return Err(ProposeError::NotLeader { leader: None });
             } else if own.rules < wanted.rules {
-                self.propose_own(Command::RaiseRules {
-                    to: own.rules.step_towards(wanted.rules),
-                })
-                .await?;
+                self.propose_own(Command::RaiseRules { to: own.rules.step_towards(wanted.rules) }).await?;
             } else if own.keys < wanted.keys {
                 let (from, to) = (own.keys, wanted.keys);
-                self.maintain(GroupCommand::RequireKeys { from, to })
-                    .await?;
+                self.maintain(GroupCommand::RequireKeys { from, to }).await?;
             } else {
                 return Ok(());
             }
@@ -100,22 +92,16 @@ impl LeaderService {
     /// it from.
     pub(super) fn is_cut_off_from_change(&self) -> bool {
         self.cluster_group.as_ref().is_some_and(|cluster| {
-            cluster.applied_index() < self.awaited_entry.load(Relaxed)
-                && !cluster.status().has_working_leader()
+            cluster.applied_index() < self.awaited_entry.load(Relaxed) && !cluster.status().has_working_leader()
         })
     }
 
     /// Returns the revisions that this queue group has recorded, and then those of this node's replica of the cluster's
     /// own group.
     pub(crate) fn revisions(&self, cluster: &Group) -> (Revisions, Revisions) {
-        let own = self.group.read(|state| Revisions {
-            rules: state.cluster().rules,
-            keys: state.required_keys(),
-        });
-        let known = cluster.read(|state| Revisions {
-            rules: state.cluster().rules,
-            keys: state.access_keys().revision(),
-        });
+        let own = self.group.read(|state| Revisions { rules: state.cluster().rules, keys: state.required_keys() });
+        let known =
+            cluster.read(|state| Revisions { rules: state.cluster().rules, keys: state.access_keys().revision() });
         (own, known)
     }
 

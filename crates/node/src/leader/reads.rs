@@ -17,9 +17,7 @@ impl LeaderService {
         if let Command::AccessKey(command) = &request.command
             && let AccessKeyCommand::Get { id } = &**command
         {
-            let key = self
-                .group
-                .read(|state| state.access_keys().get(id).cloned());
+            let key = self.group.read(|state| state.access_keys().get(id).cloned());
             let key = key.map(|key| Outcome::AccessKey(Box::new(key)));
             return Ok(key.ok_or(CommandError::from(AccessKeyError::DoesNotExist)));
         }

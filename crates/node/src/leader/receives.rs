@@ -47,29 +47,15 @@ enum WaitEnd {
 impl LeaderService {
     /// Executes a receive without waiting. The receive is proposed only if it may find a message, or only the state
     /// machine can answer it, as for a retry or a queue that does not exist.
-    pub(super) async fn receive(
-        &self,
-        request: Box<Request>,
-        is_partition: bool,
-    ) -> Result<LeaderReply, ProposeError> {
-        let Command::ReceiveMessages {
-            queue,
-            wait_time,
-            attempt_id,
-            ..
-        } = &request.command
-        else {
+    pub(super) async fn receive(&self, request: Box<Request>, is_partition: bool) -> Result<LeaderReply, ProposeError> {
+        let Command::ReceiveMessages { queue, wait_time, attempt_id, .. } = &request.command else {
             return Ok(LeaderReply::nothing());
         };
         let (queue, wait_time) = (queue.clone(), self.wait_time(queue, *wait_time));
         let is_long = wait_time > Seconds(0);
         // The receivers of a spread queue wait on their own nodes, which do not know its settings.
         let nothing_yet = || {
-            if is_partition {
-                LeaderReply::NothingWithin(wait_time)
-            } else {
-                LeaderReply::NothingYet
-            }
+            if is_partition { LeaderReply::NothingWithin(wait_time) } else { LeaderReply::NothingYet }
         };
         let follows_send = self.waiters.announcements.follow(&queue);
         // The state machine also decides on queues that do not exist, and on short polls above the in-flight limit.
@@ -88,32 +74,18 @@ impl LeaderService {
                 self.confirm_leadership().await?;
             }
             if !must_be_logged() {
-                return Ok(if is_long {
-                    nothing_yet()
-                } else {
-                    LeaderReply::nothing()
-                });
+                return Ok(if is_long { nothing_yet() } else { LeaderReply::nothing() });
             }
         }
-        let reply = self
-            .group
-            .propose_unread(self.with_byte_limit(request))
-            .await;
+        let reply = self.group.propose_unread(self.with_byte_limit(request)).await;
         let reply = self.after_receive(&queue, reply).await?;
         // A long poll that finds nothing was overtaken by another receiver, and waits on.
-        Ok(if is_long && is_empty(&reply) {
-            nothing_yet()
-        } else {
-            LeaderReply::Done(reply)
-        })
+        Ok(if is_long && is_empty(&reply) { nothing_yet() } else { LeaderReply::Done(reply) })
     }
 
     /// Waits for messages, and receives them.
     pub(super) async fn long_poll(&self, poll: LongPoll) -> Result<LeaderReply, ProposeError> {
-        let Command::ReceiveMessages {
-            queue, wait_time, ..
-        } = &poll.request.command
-        else {
+        let Command::ReceiveMessages { queue, wait_time, .. } = &poll.request.command else {
             return Ok(LeaderReply::nothing());
         };
         // The previous leader may have committed this receive, so its entries must be applied first.
@@ -123,31 +95,18 @@ impl LeaderService {
         {
             return Ok(LeaderReply::Done(reply));
         }
-        let (queue, deadline) = (
-            queue.clone(),
-            self.deadline(queue, *wait_time, poll.waited_millis),
-        );
+        let (queue, deadline) = (queue.clone(), self.deadline(queue, *wait_time, poll.waited_millis));
         let is_repeated = poll.waited_millis >= REPEATED_AFTER_MILLIS;
         let logged_before = is_repeated.then(|| self.group.status().last_log_index);
-        let offer = Arc::new(Offer {
-            poll,
-            deadline,
-            lease: Lease::current(),
-        });
-        let LongPoll {
-            request,
-            node,
-            is_last,
-            ..
-        } = &offer.poll;
+        let offer = Arc::new(Offer { poll, deadline, lease: Lease::current() });
+        let LongPoll { request, node, is_last, .. } = &offer.poll;
         let mut waiter = self.waiters.join(&queue, Some(offer.clone()));
         let mut pace = Pace::since(Instant::now());
         loop {
             let end = if *is_last || self.has_reply(request.id) {
                 WaitEnd::Message(waiter.leave())
             } else {
-                self.wait_in_list(&mut waiter, &queue, deadline, Some(*node))
-                    .await?
+                self.wait_in_list(&mut waiter, &queue, deadline, Some(*node)).await?
             };
             let wakeup = match end {
                 WaitEnd::Message(wakeup) => wakeup,
@@ -161,8 +120,7 @@ impl LeaderService {
             }
             let is_endless = is_injected(Bug::PollWithoutEnd) && self.has_reply(request.id);
             if Instant::now() >= deadline && !is_endless {
-                self.message_counters
-                    .note_receiver(&queue, self.group.time().now());
+                self.message_counters.note_receiver(&queue, self.group.time().now());
                 return Ok(LeaderReply::Done(reply));
             }
             // The state machine has kept the empty reply, and would repeat it whatever arrives.
@@ -177,29 +135,15 @@ impl LeaderService {
             Box::pin(self.group.until_applied(index)).await;
         }
         let reply = self.after_deadline(&queue).await?;
-        Ok(if self.has_reply(request.id) {
-            LeaderReply::Ready
-        } else {
-            reply
-        })
+        Ok(if self.has_reply(request.id) { LeaderReply::Ready } else { reply })
     }
 
     /// Waits until a message may be visible, for a node that then sends its receive.
-    pub(super) async fn wait(
-        &self,
-        receiver: WaitingReceiver,
-    ) -> Result<LeaderReply, ProposeError> {
-        let WaitingReceiver {
-            queue,
-            wait_time,
-            waited_millis,
-        } = receiver;
+    pub(super) async fn wait(&self, receiver: WaitingReceiver) -> Result<LeaderReply, ProposeError> {
+        let WaitingReceiver { queue, wait_time, waited_millis } = receiver;
         let deadline = self.deadline(&queue, wait_time, waited_millis);
         let mut waiter = self.waiters.join(&queue, None);
-        if let WaitEnd::Deadline = self
-            .wait_in_list(&mut waiter, &queue, deadline, None)
-            .await?
-        {
+        if let WaitEnd::Deadline = self.wait_in_list(&mut waiter, &queue, deadline, None).await? {
             return self.after_deadline(&queue).await;
         }
         self.wake_another_soon(&queue);
@@ -218,9 +162,7 @@ impl LeaderService {
                 && let Some((offer, wake)) = self.waiters.take_first(queue)
             {
                 offers_left -= 1;
-                let LongPoll {
-                    by, request, node, ..
-                } = &offer.poll;
+                let LongPoll { by, request, node, .. } = &offer.poll;
                 let is_allowed = |by| self.allows(by, &request.command).is_ok();
                 if let Command::ReceiveMessages { max_messages, .. } = request.command
                     && Instant::now() < offer.deadline
@@ -288,18 +230,11 @@ impl LeaderService {
         let mut leadership = self.group.leadership();
         let known = *leadership.borrow_and_update();
         if known.leader != Some(self.group.me()) {
-            return Err(ProposeError::NotLeader {
-                leader: known.leader,
-            });
+            return Err(ProposeError::NotLeader { leader: known.leader });
         }
         loop {
-            if node.is_some()
-                && self.spread_of(queue).is_some()
-                && !is_injected(Bug::HomeKeepsReceivers)
-            {
-                return Ok(waiter
-                    .leave()
-                    .map_or(WaitEnd::AskAgain, |reply| WaitEnd::Message(Some(reply))));
+            if node.is_some() && self.spread_of(queue).is_some() && !is_injected(Bug::HomeKeepsReceivers) {
+                return Ok(waiter.leave().map_or(WaitEnd::AskAgain, |reply| WaitEnd::Message(Some(reply))));
             }
             // Checked after joining, so that messages from now on wake a receiver.
             match self.readiness(queue) {
@@ -329,12 +264,7 @@ impl LeaderService {
 
     /// Gets the reply to a long poll's receive: from the entry of a send that has proposed it, or else by proposing it
     /// now.
-    async fn complete_receive(
-        &self,
-        poll: &LongPoll,
-        queue: &QueueKey,
-        wakeup: Wakeup,
-    ) -> Result<Reply, ProposeError> {
+    async fn complete_receive(&self, poll: &LongPoll, queue: &QueueKey, wakeup: Wakeup) -> Result<Reply, ProposeError> {
         let command = &poll.request.command;
         let reply = if let Some(pending) = wakeup {
             pending.wait().await
@@ -353,8 +283,7 @@ impl LeaderService {
         if !is_empty(&reply)
             && let Some(counted) = self.counted(command)
         {
-            self.message_counters
-                .count(counted, &reply, self.group.time().now());
+            self.message_counters.count(counted, &reply, self.group.time().now());
         }
         Ok(reply)
     }
@@ -377,16 +306,11 @@ impl LeaderService {
             Readiness::Empty | Readiness::NoQueue => {}
         }
         let reply = self.after_arrival(reply?).await;
-        let _reserved = match reply
-            .as_ref()
-            .map_or(0, |it| it.received_bytes(|it| it.length as usize))
-        {
+        let _reserved = match reply.as_ref().map_or(0, |it| it.received_bytes(|it| it.length as usize)) {
             ..=SMALL_BYTES => None,
             bytes => Some(Box::pin(self.make_room(bytes)).await),
         };
-        Ok(self
-            .encryption
-            .decrypt_reply(self.group.read_bodies(reply).await?))
+        Ok(self.encryption.decrypt_reply(self.group.read_bodies(reply).await?))
     }
 
     /// Reserves memory for the bodies of a large reply, and waits for its turn to read them. One publish can answer a
@@ -398,8 +322,7 @@ impl LeaderService {
     }
 
     async fn after_deadline(&self, queue: &QueueKey) -> Result<LeaderReply, ProposeError> {
-        self.message_counters
-            .note_receiver(queue, self.group.time().now());
+        self.message_counters.note_receiver(queue, self.group.time().now());
         let confirmed = self.confirm_leadership_within(EMPTY_POLL_DELAY).await;
         // One round can answer thousands of receivers.
         self.admission.admitted().await;
@@ -441,12 +364,7 @@ impl LeaderService {
         self.group.read(|state| state.has_reply(id))
     }
 
-    fn deadline(
-        &self,
-        queue: &QueueKey,
-        wait_time: Option<Seconds>,
-        waited_millis: u64,
-    ) -> Instant {
+    fn deadline(&self, queue: &QueueKey, wait_time: Option<Seconds>, waited_millis: u64) -> Instant {
         let already = Duration::from_millis(waited_millis);
         let wait_time = Duration::from_secs(self.wait_time(queue, wait_time).0.into());
         Instant::now() + wait_time.saturating_sub(already)
@@ -464,8 +382,7 @@ impl LeaderService {
     }
 
     fn wake_another_soon(&self, queue: &QueueKey) {
-        self.waiters
-            .wake_another_soon(self.group.time().now(), queue);
+        self.waiters.wake_another_soon(self.group.time().now(), queue);
     }
 }
 

@@ -37,12 +37,7 @@ impl Session {
     pub(crate) fn new(id: u64) -> Session {
         Session {
             id: SessionId(id),
-            numbers: Mutex::new(Numbers {
-                next: 1,
-                open: VecDeque::new(),
-                lone_sessions: 0,
-                unused: Vec::new(),
-            }),
+            numbers: Mutex::new(Numbers { next: 1, open: VecDeque::new(), lone_sessions: 0, unused: Vec::new() }),
         }
     }
 
@@ -71,10 +66,7 @@ impl Session {
         });
         let sequence = numbers.next;
         numbers.next += 1;
-        LoneTicket {
-            owner: self.clone(),
-            id: RequestId { session, sequence },
-        }
+        LoneTicket { owner: self.clone(), id: RequestId { session, sequence } }
     }
 
     /// Numbers a new request, which is open until the ticket is dropped.
@@ -83,12 +75,7 @@ impl Session {
         let sequence = numbers.next;
         numbers.next += 1;
         numbers.open.push_back(sequence);
-        Ticket {
-            session: self.clone(),
-            sequence,
-            foreign_id: None,
-            attempts: AtomicU32::new(0),
-        }
+        Ticket { session: self.clone(), sequence, foreign_id: None, attempts: AtomicU32::new(0) }
     }
 }
 
@@ -143,10 +130,7 @@ impl Ticket {
         if let Some(id) = self.foreign_id {
             return request(id, id.sequence, command);
         }
-        let id = RequestId {
-            session: self.session.id,
-            sequence: self.sequence,
-        };
+        let id = RequestId { session: self.session.id, sequence: self.sequence };
         // This ticket is open, so there is a lowest open number.
         let lowest = self.session.numbers.lock().open.front().copied();
         request(id, lowest.unwrap_or(self.sequence), command)
@@ -165,14 +149,7 @@ impl Drop for Ticket {
 }
 
 fn request(id: RequestId, finished_below: u64, command: Command) -> Box<Request> {
-    Box::new(Request {
-        id,
-        finished_below,
-        requester: None,
-        max_bytes: None,
-        decisions: None,
-        command,
-    })
+    Box::new(Request { id, finished_below, requester: None, max_bytes: None, decisions: None, command })
 }
 
 #[cfg(test)]
@@ -193,9 +170,7 @@ mod tests {
     }
 
     fn finished_below(ticket: &Ticket) -> u64 {
-        ticket
-            .request(Command::AdvanceClock { millis: 0 })
-            .finished_below
+        ticket.request(Command::AdvanceClock { millis: 0 }).finished_below
     }
 
     #[test]

@@ -42,9 +42,7 @@ pub(super) struct WatchedSend {
 impl SendLoad {
     pub(super) fn begin(&self, command: &Command) -> Option<Box<WatchedSend>> {
         match command {
-            Command::SendMessages { queue, messages }
-                if self.is_watched.load(Relaxed) && !queue.is_fifo() =>
-            {
+            Command::SendMessages { queue, messages } if self.is_watched.load(Relaxed) && !queue.is_fifo() => {
                 let bytes: usize = messages.iter().map(|it| it.content.size_bytes()).sum();
                 Some(Box::new(WatchedSend {
                     queue: queue.clone(),
@@ -77,11 +75,7 @@ impl Streaks {
     /// Returns the queues to spread after a period. With `together`, the queues that are not busy alone are also judged
     /// by their sum. That is for the cluster's own group, which every node stores. A period without commits, as during
     /// an election, does not count.
-    pub(crate) fn judge(
-        &mut self,
-        waited: BTreeMap<QueueKey, Duration>,
-        together: bool,
-    ) -> Vec<QueueKey> {
+    pub(crate) fn judge(&mut self, waited: BTreeMap<QueueKey, Duration>, together: bool) -> Vec<QueueKey> {
         if waited.is_empty() {
             return Vec::new();
         }
@@ -111,9 +105,7 @@ mod tests {
 
     /// The names of the queues to spread after a period in which this many sends have waited for each.
     fn judge(streaks: &mut Streaks, waiting: &[(&str, u32)], together: bool) -> Vec<String> {
-        let waited = waiting
-            .iter()
-            .map(|(name, sends)| (queue_key(name), PERIOD * *sends));
+        let waited = waiting.iter().map(|(name, sends)| (queue_key(name), PERIOD * *sends));
         let spread = streaks.judge(waited.collect(), together).into_iter();
         spread.map(|queue| queue.name).collect()
     }

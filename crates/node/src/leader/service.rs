@@ -84,10 +84,7 @@ pub(crate) struct LeaderService {
 impl LeaderService {
     /// Executes a request, and counts the messages in it. Fails if the request needs the leader, and this node does not
     /// lead or stops leading.
-    pub(crate) async fn serve(
-        &self,
-        mut request: LeaderRequest,
-    ) -> Result<LeaderReply, ProposeError> {
+    pub(crate) async fn serve(&self, mut request: LeaderRequest) -> Result<LeaderReply, ProposeError> {
         if let Some(cluster) = &self.cluster_group {
             if let LeaderRequest::CatchUp(index) = request {
                 self.awaited_entry.fetch_max(index, Relaxed);
@@ -169,10 +166,7 @@ impl LeaderService {
         }
         self.topic_counts.forget_if_deleted_by(&request.command);
         let counted = self.counted(&request.command);
-        let watched = known
-            .is_none()
-            .then(|| self.send_load.begin(&request.command))
-            .flatten();
+        let watched = known.is_none().then(|| self.send_load.begin(&request.command)).flatten();
         let reply = self.execute(request, known.is_some()).await?;
         if let Some(send) = watched {
             self.send_load.end(*send);
@@ -215,9 +209,7 @@ impl LeaderService {
     }
 
     pub(super) fn counted(&self, command: &Command) -> Option<CountedRequest> {
-        self.message_counters.request(command, |queue| {
-            self.group.read(|state| state.visibility_timeout(queue))
-        })
+        self.message_counters.request(command, |queue| self.group.read(|state| state.visibility_timeout(queue)))
     }
 
     /// Whether the cluster has queue groups. A new leader knows that only after it has applied the entries of its
@@ -246,11 +238,7 @@ impl LeaderService {
     }
 
     /// Starts `work` whenever this node begins to lead, and cancels it when it stops. Returns when the group ends.
-    pub(crate) async fn while_leading<F: Future<Output = ()>>(
-        &self,
-        me: u64,
-        work: impl Fn() -> F,
-    ) {
+    pub(crate) async fn while_leading<F: Future<Output = ()>>(&self, me: u64, work: impl Fn() -> F) {
         let mut leadership = self.group.leadership();
         let leads = |now: &Leadership| now.leader == Some(me);
         while leadership.wait_for(leads).await.is_ok() {
@@ -264,11 +252,7 @@ impl LeaderService {
 
     /// Wakes receivers and the tasks of channels as batches are applied and as time passes. While this node leads, also
     /// counts messages that queues get from topics and from each other.
-    pub(crate) async fn wake_receivers(
-        self: Arc<Self>,
-        me: u64,
-        events: mpsc::Receiver<EntryEvents>,
-    ) {
+    pub(crate) async fn wake_receivers(self: Arc<Self>, me: u64, events: mpsc::Receiver<EntryEvents>) {
         let leadership = self.group.leadership();
         let count = |entry: &mut EntryEvents| {
             if entry.is_proposed_here {
@@ -314,11 +298,7 @@ impl LeaderService {
         let refusal = self.allows(by, command).err()?;
         // Another group has the policy that may allow it.
         let is_misdirected = self.group.read(|state| state.is_misdirected(command));
-        Some(if is_misdirected {
-            CommandError::NeedsDirectory
-        } else {
-            refusal
-        })
+        Some(if is_misdirected { CommandError::NeedsDirectory } else { refusal })
     }
 
     /// Calls `read` with the state of this group, and the state of the cluster's own group, which has the access keys.
@@ -338,8 +318,7 @@ impl LeaderService {
     /// Proposes a command of this node about the group or its channels to other groups, and ignores its result.
     pub(crate) async fn maintain(&self, command: GroupCommand) -> Result<(), ProposeError> {
         let ticket = self.session.begin();
-        let offers_copies =
-            matches!(&command, GroupCommand::Acknowledge(it) if !it.refused.is_empty());
+        let offers_copies = matches!(&command, GroupCommand::Acknowledge(it) if !it.refused.is_empty());
         let mut request = ticket.request(Command::Group(Box::new(command)));
         if offers_copies {
             self.add_denials(&mut request).await?;
@@ -349,18 +328,11 @@ impl LeaderService {
 
     /// Checks a command's permissions and referenced queues without executing it. Only a confirmed leader knows all of
     /// them.
-    async fn check(
-        &self,
-        by: Option<Box<Requester>>,
-        command: Box<Command>,
-    ) -> Result<LeaderReply, ProposeError> {
+    async fn check(&self, by: Option<Box<Requester>>, command: Box<Command>) -> Result<LeaderReply, ProposeError> {
         self.confirm_leadership().await?;
         let allowed = by.map_or(Ok(()), |by| self.allows(&by, &command));
         let now = self.group.time().now();
-        let checked = || {
-            self.group
-                .read(|state| state.check_references(&command, now))
-        };
+        let checked = || self.group.read(|state| state.check_references(&command, now));
         Ok(LeaderReply::Done(allowed.and_then(|()| checked())))
     }
 
@@ -374,15 +346,9 @@ impl LeaderService {
         Ok(sending.outcome)
     }
 
-    async fn execute(
-        &self,
-        request: Box<Request>,
-        is_partition: bool,
-    ) -> Result<LeaderReply, ProposeError> {
+    async fn execute(&self, request: Box<Request>, is_partition: bool) -> Result<LeaderReply, ProposeError> {
         match &request.command {
-            Command::Deliver(delivery)
-                if delivery.has_copies() && delivery.contents().next().is_none() =>
-            {
+            Command::Deliver(delivery) if delivery.has_copies() && delivery.contents().next().is_none() => {
                 let reply = self.group.propose(request).await;
                 self.move_task_started.notify_one();
                 reply.map(LeaderReply::Done)
@@ -398,12 +364,8 @@ impl LeaderService {
             }
             // Boxed, so that the future of a send is smaller than that of a receive.
             Command::ReceiveMessages { .. } => Box::pin(self.receive(request, is_partition)).await,
-            Command::DeleteMessages { .. } if request.id.is_resumable() => {
-                Box::pin(self.fence(request)).await
-            }
-            command if !command.changes_state() => {
-                Box::pin(self.read(request)).await.map(LeaderReply::Done)
-            }
+            Command::DeleteMessages { .. } if request.id.is_resumable() => Box::pin(self.fence(request)).await,
+            command if !command.changes_state() => Box::pin(self.read(request)).await.map(LeaderReply::Done),
             Command::CreateQueue { .. } | Command::Topic(_) => {
                 self.bootstrap_barrier.wait(&self.group).await;
                 if request.command.topic().is_some() {
@@ -414,9 +376,7 @@ impl LeaderService {
                 Box::pin(self.spread_if_all_are(queue)).await?;
                 Ok(LeaderReply::Done(reply))
             }
-            command if command.is_copied() => Box::pin(self.change_queue(request))
-                .await
-                .map(LeaderReply::Done),
+            command if command.is_copied() => Box::pin(self.change_queue(request)).await.map(LeaderReply::Done),
             Command::Group(command) if let GroupCommand::Spread(queue) = &**command => {
                 let spreading = self.spread_on_request(queue.clone(), request);
                 Box::pin(spreading).await.map(LeaderReply::Done)
@@ -426,9 +386,7 @@ impl LeaderService {
                 Ok(LeaderReply::Done(Box::pin(self.after_arrival(reply)).await))
             }
             _ => match self.group.propose(request).await? {
-                reply @ Ok(Outcome::Sending(_)) => {
-                    Ok(LeaderReply::Done(Box::pin(self.after_copies(reply)).await))
-                }
+                reply @ Ok(Outcome::Sending(_)) => Ok(LeaderReply::Done(Box::pin(self.after_copies(reply)).await)),
                 reply => Ok(LeaderReply::Done(reply)),
             },
         }
@@ -436,10 +394,7 @@ impl LeaderService {
 
     /// Encrypts the messages in a command where encryption applies, and proposes it together with the receives that
     /// wait for them.
-    pub(super) async fn propose_encrypted(
-        &self,
-        mut request: Box<Request>,
-    ) -> Result<Reply, ProposeError> {
+    pub(super) async fn propose_encrypted(&self, mut request: Box<Request>) -> Result<Reply, ProposeError> {
         if let Err(why) = self.encryption.encrypt(&mut request.command, &self.group) {
             return Ok(Err(why.into()));
         }
@@ -466,10 +421,7 @@ impl LeaderService {
 
     /// Like [`confirm_leadership`](Self::confirm_leadership), for a request that may wait up to `delay` to share the round
     /// of heartbeats with others.
-    pub(super) async fn confirm_leadership_within(
-        &self,
-        delay: Duration,
-    ) -> Result<(), ProposeError> {
+    pub(super) async fn confirm_leadership_within(&self, delay: Duration) -> Result<(), ProposeError> {
         // Boxed, since a waiting receiver does not need it yet.
         if Box::pin(self.group.confirm_leadership_within(delay)).await {
             Ok(())

@@ -35,12 +35,8 @@ impl LeaderService {
 
     /// Spreads a queue that was just created or changed, if all queues are to be spread. Waiting for the first send is
     /// not enough, because messages from topics and from other queues arrive without one.
-    pub(super) async fn spread_if_all_are(
-        &self,
-        queue: Option<QueueKey>,
-    ) -> Result<(), ProposeError> {
-        let is_wanted =
-            |it: &QueueKey| self.spreading() == Spreading::All && self.spreads_before_send(it);
+    pub(super) async fn spread_if_all_are(&self, queue: Option<QueueKey>) -> Result<(), ProposeError> {
+        let is_wanted = |it: &QueueKey| self.spreading() == Spreading::All && self.spreads_before_send(it);
         match queue.filter(is_wanted) {
             Some(queue) => self.spread(queue).await,
             None => Ok(()),
@@ -60,10 +56,7 @@ impl LeaderService {
             });
             open.map(|(queue, it)| (queue.clone(), it.id)).collect()
         });
-        let open: BTreeSet<_> = open
-            .into_iter()
-            .filter(|(it, _)| !self.is_set_back(it))
-            .collect();
+        let open: BTreeSet<_> = open.into_iter().filter(|(it, _)| !self.is_set_back(it)).collect();
         empty_since.retain(|queue, _| open.contains(queue));
         if open.is_empty() {
             return Ok(());
@@ -73,13 +66,10 @@ impl LeaderService {
         let state = self.group.read(State::clone);
         let now = state.queue_time(self.group.time().now());
         for queue in open {
-            let has_ended = state
-                .spread_of(&queue.0)
-                .is_some_and(|it| !it.is_handing_over);
+            let has_ended = state.spread_of(&queue.0).is_some_and(|it| !it.is_handing_over);
             let since = empty_since.get(&queue);
             if has_ended || since.is_some_and(|it| *it + DEDUPLICATION_INTERVAL <= now) {
-                self.maintain(GroupCommand::EndHandOver(queue.0, queue.1))
-                    .await?;
+                self.maintain(GroupCommand::EndHandOver(queue.0, queue.1)).await?;
             } else if since.is_none() && !state.holds_groups_of_others(&queue.0) {
                 empty_since.insert(queue, now);
             }
@@ -89,7 +79,5 @@ impl LeaderService {
 }
 
 pub(crate) fn is_spreadable(state: &State, queue: &QueueKey) -> bool {
-    state.directory().is_in_force()
-        && state.spread_of(queue).is_none()
-        && state.can_be_spread(queue)
+    state.directory().is_in_force() && state.spread_of(queue).is_none() && state.can_be_spread(queue)
 }

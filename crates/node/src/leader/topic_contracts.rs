@@ -57,10 +57,7 @@ impl ContractChecker {
 
     /// A checker with records of its own, since each group knows only its own topics.
     pub(super) fn for_another_group(&self) -> ContractChecker {
-        ContractChecker {
-            by_topic: Arc::default(),
-            ..self.clone()
-        }
+        ContractChecker { by_topic: Arc::default(), ..self.clone() }
     }
 
     /// Drops the records of deleted topics.
@@ -73,12 +70,7 @@ impl ContractChecker {
     }
 
     /// Validates messages and records violations. Returns the reason if they must be rejected.
-    pub(crate) async fn check(
-        &self,
-        topic: &TopicKey,
-        contract: String,
-        messages: &[Publication],
-    ) -> Option<String> {
+    pub(crate) async fn check(&self, topic: &TopicKey, contract: String, messages: &[Publication]) -> Option<String> {
         // The semaphore is never closed, so this cannot fail.
         let _permit = self.checking.acquire().await;
         let (contracts, messages) = (self.contracts.clone(), messages.to_vec());
@@ -94,8 +86,7 @@ impl ContractChecker {
             }
         }
         let ContractViolation { version, mode, why } = first;
-        (mode == Mode::Enforce)
-            .then(|| format!("{why} (contract of {}, version {version})", topic.name))
+        (mode == Mode::Enforce).then(|| format!("{why} (contract of {}, version {version})", topic.name))
     }
 
     pub(crate) fn of(&self, topic: &TopicKey) -> TopicViolations {

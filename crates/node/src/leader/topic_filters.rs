@@ -60,9 +60,7 @@ impl Reasons {
 
     fn take(&mut self, origin: &(RequestId, usize)) -> Omissions {
         let found = self.newer.remove(origin);
-        found
-            .or_else(|| self.older.remove(origin))
-            .unwrap_or_default()
+        found.or_else(|| self.older.remove(origin)).unwrap_or_default()
     }
 }
 
@@ -78,10 +76,7 @@ impl FilterEvaluator {
 
     /// An evaluator with a gate of its own, so that a group without a majority holds up no other.
     pub(super) fn for_another_group(&self) -> FilterEvaluator {
-        FilterEvaluator {
-            gate: Arc::default(),
-            ..self.clone()
-        }
+        FilterEvaluator { gate: Arc::default(), ..self.clone() }
     }
 
     /// Evaluates the policies for the messages of a request. `None` if the node is stopping.
@@ -114,10 +109,7 @@ impl FilterEvaluator {
         work: impl FnOnce() -> T + Send + 'static,
     ) -> Option<T> {
         let count = u32::try_from(bytes.div_ceil(BYTES_PER_PERMIT)).unwrap_or(u32::MAX);
-        let permit = self
-            .threads
-            .clone()
-            .acquire_many_owned(count.clamp(1, MAX_CONCURRENT));
+        let permit = self.threads.clone().acquire_many_owned(count.clamp(1, MAX_CONCURRENT));
         let permit = permit.await.ok()?;
         // The thread holds the permit, since it goes on if this future is dropped.
         let (result, _permit) = self.world.compute(move || (work(), permit)).await?;
@@ -156,10 +148,7 @@ mod tests {
 
     #[test]
     fn reasons_without_a_report_are_dropped_after_two_generations() {
-        let request = |sequence: usize| RequestId {
-            session: SessionId(1),
-            sequence: sequence as u64,
-        };
+        let request = |sequence: usize| RequestId { session: SessionId(1), sequence: sequence as u64 };
         let one = Omissions::from([(SubscriptionId(1), Omission::NoJson)]);
         let mut reasons = Reasons::default();
         for sequence in 0..=2 * REASONS_PER_GENERATION {

@@ -16,8 +16,7 @@ use crate::config::{Member, NodeConfig};
 use crate::folder_marks::FolderMark;
 
 /// The placeholder for an address that is not known. No node listens on port 0.
-pub(crate) const UNKNOWN: SocketAddr =
-    SocketAddr::new(std::net::IpAddr::V4(Ipv4Addr::UNSPECIFIED), 0);
+pub(crate) const UNKNOWN: SocketAddr = SocketAddr::new(std::net::IpAddr::V4(Ipv4Addr::UNSPECIFIED), 0);
 
 /// Whether a node trusts the addresses in the replicated state, and connects to them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -44,9 +43,7 @@ impl Trust {
 
 /// Whether the stored peer address of member `id` is the configured one.
 pub(crate) fn agrees(configured: &[Member], id: u64, stored: &NodeAddresses) -> bool {
-    configured
-        .iter()
-        .any(|it| it.id == id && it.peer.to_string() == stored.peer)
+    configured.iter().any(|it| it.id == id && it.peer.to_string() == stored.peer)
 }
 
 /// Whether the members are known, and none has its configured peer address, as in data from another cluster.

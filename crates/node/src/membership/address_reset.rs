@@ -20,9 +20,7 @@ const PAUSE: Duration = Duration::from_millis(200);
 /// Waits until this node distrusts the stored addresses, which it usually never does, and then replaces them.
 pub(crate) async fn run(node: Arc<MembershipContext>) {
     node.member_list.until_distrusted().await;
-    tracing::info!(
-        "the data may be a copy: only the nodes in --member are called, until it has a leader"
-    );
+    tracing::info!("the data may be a copy: only the nodes in --member are called, until it has a leader");
     let (disk, data, group) = (node.world.disk(), &node.config.data, node.groups.cluster());
     if let Err(error) = FolderMark::Copied.set(disk, data).await {
         tracing::warn!(%error, "the data folder cannot be marked as a copy");
@@ -31,8 +29,7 @@ pub(crate) async fn run(node: Arc<MembershipContext>) {
         sleep(PAUSE).await;
     }
     node.member_list.trust();
-    node.member_list
-        .update(&group.read(|state| state.members().clone()), &node.router);
+    node.member_list.update(&group.read(|state| state.members().clone()), &node.router);
     // Take a snapshot before the marker file is removed, so that a restart does not replay the old addresses from the log.
     let applied = group.applied_index();
     while group.status().snapshot_index < applied {
@@ -53,34 +50,19 @@ async fn reset(node: &MembershipContext) -> Option<()> {
         return Some(());
     }
     let record = |node_id, addresses| async move {
-        let command = Command::Member(Box::new(MemberCommand::Move {
-            node: node_id,
-            addresses,
-        }));
+        let command = Command::Member(Box::new(MemberCommand::Move { node: node_id, addresses }));
         // A rejection is ignored, since the node may have been removed meanwhile.
         node.router.execute(command, None).await.ok().map(drop)
     };
     let others = members.nodes().iter();
-    let others =
-        others.filter(|(id, it)| **id != me.id && !agrees(configured, **id, &it.addresses));
+    let others = others.filter(|(id, it)| **id != me.id && !agrees(configured, **id, &it.addresses));
     // Erase the other nodes' addresses first. Each node that runs then records its own again.
     let erased = others.map(|(id, it)| {
         let zone = it.addresses.zone.clone();
-        record(
-            *id,
-            NodeAddresses {
-                zone,
-                api: UNKNOWN.to_string(),
-                peer: UNKNOWN.to_string(),
-            },
-        )
+        record(*id, NodeAddresses { zone, api: UNKNOWN.to_string(), peer: UNKNOWN.to_string() })
     });
     join_all(erased).await.into_iter().collect::<Option<()>>()?;
-    if members
-        .nodes()
-        .get(&me.id)
-        .is_some_and(|it| it.addresses != addresses_of(me))
-    {
+    if members.nodes().get(&me.id).is_some_and(|it| it.addresses != addresses_of(me)) {
         record(me.id, addresses_of(me)).await?;
     }
     node.router.until_cluster_is_current().await.ok()

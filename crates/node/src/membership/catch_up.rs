@@ -30,10 +30,7 @@ impl CatchUp {
             self.log_lengths.pop_front();
         }
         // On a new leader, the oldest sample is younger than `MAX_LAG`, and is used all the same.
-        let due = self
-            .log_lengths
-            .front()
-            .map_or(length, |(_, length)| *length);
+        let due = self.log_lengths.front().map_or(length, |(_, length)| *length);
         let keeps_up = |node: &u64| durable.iter().any(|(it, has)| it == node && *has >= due);
         self.keeps_up_since.retain(|node, _| keeps_up(node));
         for (node, _) in durable.iter().filter(|(node, _)| keeps_up(node)) {
@@ -62,10 +59,7 @@ mod tests {
             catch_up.has_kept_up(now, 4)
         };
         assert!(!record(0, 100, 0));
-        assert!(
-            !record(1, 200, 200),
-            "it has what the leader had a second ago"
-        );
+        assert!(!record(1, 200, 200), "it has what the leader had a second ago");
         assert!(!record(5, 900, 200));
         assert!(record(6, 990, 900));
         assert!(!record(7, 999, 900), "it has fallen behind");

@@ -15,18 +15,11 @@ pub(crate) async fn remove(router: &Router, destroyed: &BTreeSet<u64>) -> Result
     let current = router.until_cluster_is_current().await;
     current.map_err(|error| error.to_string())?;
     let members = router.groups.members();
-    let voters = members
-        .nodes()
-        .values()
-        .filter(|it| it.wanted == NodeRole::Voter);
+    let voters = members.nodes().values().filter(|it| it.wanted == NodeRole::Voter);
     if voters.count() >= SAFE_COPIES {
         // Record that the cluster has had `SAFE_COPIES` voters, since the smaller member list will no longer show that the
         // operator wants that many.
-        execute(
-            router,
-            Command::AccessKey(Box::new(AccessKeyCommand::note_replication())),
-        )
-        .await?;
+        execute(router, Command::AccessKey(Box::new(AccessKeyCommand::note_replication()))).await?;
     }
     let nodes = members.nodes().iter().map(|(id, member)| MemberStatus {
         id: *id,
@@ -35,10 +28,7 @@ pub(crate) async fn remove(router: &Router, destroyed: &BTreeSet<u64>) -> Result
         answers: !destroyed.contains(id),
     });
     let wanted = without_destroyed(&nodes.collect::<Vec<_>>(), destroyed);
-    let change = MemberCommand::Change {
-        revision: members.revision(),
-        wanted,
-    };
+    let change = MemberCommand::Change { revision: members.revision(), wanted };
     execute(router, Command::Member(Box::new(change))).await
 }
 

@@ -11,9 +11,7 @@ use tokio::time::timeout;
 use zonemq_admin::diagnosis::diagnose;
 use zonemq_admin::refusals::RefusalCode;
 use zonemq_admin::requests::{MemberChange, NewNode};
-use zonemq_admin::responses::{
-    AcceptedChange, Joined, MemberInfo, MemberStanding, PeerInfo, Status, WantedRole,
-};
+use zonemq_admin::responses::{AcceptedChange, Joined, MemberInfo, MemberStanding, PeerInfo, Status, WantedRole};
 use zonemq_queue::cluster::members::{MemberCommand, NodeAddresses, NodeRole};
 use zonemq_queue::command::{Command, Outcome};
 use zonemq_raft::CopyState;
@@ -34,9 +32,7 @@ const MEMBERS: &str = "/admin/members";
 const MAX_ZONE_LENGTH: usize = 32;
 
 pub(crate) fn routes(node: &Arc<MembershipContext>) -> Router {
-    Router::new()
-        .route(MEMBERS, get(list).post(change))
-        .with_state(node.clone())
+    Router::new().route(MEMBERS, get(list).post(change)).with_state(node.clone())
 }
 
 async fn list(
@@ -47,15 +43,8 @@ async fn list(
     let members = node.groups.cluster().members();
     let desired = node.groups.members();
     let queue_groups = |id: u64| {
-        let reports = node
-            .groups
-            .queue_groups()
-            .iter()
-            .filter_map(Route::last_report);
-        reports
-            .filter(|it| it.members.is_voter(id))
-            .map(|it| it.group)
-            .collect()
+        let reports = node.groups.queue_groups().iter().filter_map(Route::last_report);
+        reports.filter(|it| it.members.is_voter(id)).map(|it| it.group).collect()
     };
     let statuses = seen.iter().filter_map(|(.., status)| status.as_ref());
     let last_log_index = statuses.map(|it| it.last_log_index).max().unwrap_or(0);
@@ -68,10 +57,7 @@ async fn list(
         now: if members.is_voter(member.id) {
             Some(MemberStanding::Voter)
         } else {
-            members
-                .learners
-                .contains(&member.id)
-                .then_some(MemberStanding::Learner)
+            members.learners.contains(&member.id).then_some(MemberStanding::Learner)
         },
         answers: status.is_some(),
         applied_index: status.as_ref().map(|it| it.applied_index),
@@ -90,11 +76,7 @@ async fn list(
         api: String::new(),
         peer: String::new(),
         wanted: WantedRole::Removed,
-        now: Some(if members.is_voter(id) {
-            MemberStanding::Voter
-        } else {
-            MemberStanding::Learner
-        }),
+        now: Some(if members.is_voter(id) { MemberStanding::Voter } else { MemberStanding::Learner }),
         answers: node.groups.cluster().answers(id),
         applied_index: None,
         last_log_index,
@@ -120,13 +102,8 @@ async fn query_members(node: &Arc<MembershipContext>) -> Vec<(Member, NodeRole, 
                 Some(status_of(&node.status))
             } else {
                 // An overview contains the status.
-                let answer = node
-                    .peer_client
-                    .query_peer(&member, &Inspection::NODE_STATE)
-                    .await;
-                answer
-                    .ok()
-                    .and_then(|json| serde_json::from_str(&json).ok())
+                let answer = node.peer_client.query_peer(&member, &Inspection::NODE_STATE).await;
+                answer.ok().and_then(|json| serde_json::from_str(&json).ok())
             };
             // Ignore the answer of another node that uses this member's address now.
             let status = status.filter(|it| it.id == member.id);
@@ -142,23 +119,13 @@ async fn change(
     State(node): State<Arc<MembershipContext>>,
     OperatorRequest(request): OperatorRequest,
 ) -> Result<Response, Refusal> {
-    let change_request: MemberChange =
-        serde_json::from_slice(request.body()).map_err(Refusal::bad_request)?;
-    if let MemberChange::Join(NewNode {
-        id: Some(id), zone, ..
-    }) = &change_request
-    {
+    let change_request: MemberChange = serde_json::from_slice(request.body()).map_err(Refusal::bad_request)?;
+    if let MemberChange::Join(NewNode { id: Some(id), zone, .. }) = &change_request {
         return rejoin(&node, *id, zone).await;
     }
     // Wait for a leader and a complete replica, since an election may be in progress.
-    let is_served = node
-        .groups
-        .cluster()
-        .wait_for(|now| now.has_working_leader() && now.copy == CopyState::Complete);
-    if timeout(node.config.request_timeout, is_served)
-        .await
-        .is_err()
-    {
+    let is_served = node.groups.cluster().wait_for(|now| now.has_working_leader() && now.copy == CopyState::Complete);
+    if timeout(node.config.request_timeout, is_served).await.is_err() {
         let (code, why) = if node.groups.cluster().status().hears_leader == Some(true) {
             let why = "this node is still receiving its data, and does not know all members yet: send the request to another node";
             (RefusalCode::CatchingUp, why)
@@ -182,11 +149,8 @@ async fn change(
         // Refuse while a group needs recovery: the change would never end, and might remove the last node with that group's
         // data.
         let diagnosis = diagnose(&survey::ask_all(&node.status).await);
-        if let Some((group, step)) = diagnosis
-            .outages()
-            .next()
-            .zip(diagnosis.next_steps.first())
-            .filter(|_| diagnosis.needs_recovery())
+        if let Some((group, step)) =
+            diagnosis.outages().next().zip(diagnosis.next_steps.first()).filter(|_| diagnosis.needs_recovery())
         {
             let why = format!("members cannot be changed while {group}. {step}");
             return Err(Refusal::conflict(why).with_code(RefusalCode::NeedsRecovery, []));
@@ -214,13 +178,7 @@ async fn rejoin(node: &Arc<MembershipContext>, id: u64, zone: &str) -> Result<Re
 }
 
 async fn join(node: &Arc<MembershipContext>, new_node: NewNode) -> Result<Response, Refusal> {
-    let NewNode {
-        disk,
-        zone,
-        api,
-        peer,
-        ..
-    } = new_node;
+    let NewNode { disk, zone, api, peer, .. } = new_node;
     let addresses = NodeAddresses { zone, api, peer };
     let Ok(disk) = u128::from_str_radix(&disk, 16) else {
         return Err(Refusal::bad_request("disk must be 32 hexadecimal digits"));
@@ -228,9 +186,7 @@ async fn join(node: &Arc<MembershipContext>, new_node: NewNode) -> Result<Respon
     let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'-' || byte == b'_';
     let zone = &addresses.zone;
     if zone.is_empty() || zone.len() > MAX_ZONE_LENGTH || !zone.bytes().all(is_plain) {
-        return Err(Refusal::bad_request(
-            "a zone's name has 1 to 32 letters, digits, hyphens or underscores",
-        ));
+        return Err(Refusal::bad_request("a zone's name has 1 to 32 letters, digits, hyphens or underscores"));
     }
     let is_wrong = |address: &&String| address.parse::<Address>().is_err();
     if let Some(wrong) = [&addresses.api, &addresses.peer].into_iter().find(is_wrong) {
@@ -259,11 +215,7 @@ async fn join(node: &Arc<MembershipContext>, new_node: NewNode) -> Result<Respon
 
 /// Finds a running member that uses an address of the new node, and returns its id and that address. A member that is down
 /// is no conflict, since it may have moved.
-async fn address_conflict(
-    node: &MembershipContext,
-    disk: u128,
-    addresses: &NodeAddresses,
-) -> Option<(u64, Address)> {
+async fn address_conflict(node: &MembershipContext, disk: u128, addresses: &NodeAddresses) -> Option<(u64, Address)> {
     let own = [&addresses.api, &addresses.peer].map(|address| address.parse::<Address>().ok());
     let is_same_disk = |id: &u64| {
         node.groups.cluster().read(|state| {
@@ -275,10 +227,7 @@ async fn address_conflict(
         let mut in_use = [&member.api, &member.peer].into_iter();
         if let Some(address) = in_use.find(|at| own.contains(&Some((*at).clone())))
             && !is_same_disk(&member.id)
-            && node
-                .peer_client
-                .responds(member, &Inspection::NODE_STATE)
-                .await
+            && node.peer_client.responds(member, &Inspection::NODE_STATE).await
         {
             return Some((member.id, address.clone()));
         }
@@ -289,19 +238,12 @@ async fn address_conflict(
 fn join_response(node: &MembershipContext, id: u64) -> Response {
     let known = node.member_list.including_leaving();
     let others = known.iter().filter(|member| member.id != id);
-    let joined = Joined {
-        id,
-        cluster: node.config.cluster.clone(),
-        members: others.map(PeerInfo::from).collect(),
-    };
+    let joined = Joined { id, cluster: node.config.cluster.clone(), members: others.map(PeerInfo::from).collect() };
     Json(joined).into_response()
 }
 
 /// Plans a change, and records the desired members.
-async fn apply_change(
-    node: &Arc<MembershipContext>,
-    change: Change,
-) -> Result<AcceptedChange, Refusal> {
+async fn apply_change(node: &Arc<MembershipContext>, change: Change) -> Result<AcceptedChange, Refusal> {
     let revision = node.groups.members().revision();
     let seen = query_members(node).await.into_iter();
     let seen: Vec<MemberStatus> = seen
@@ -313,12 +255,8 @@ async fn apply_change(
         })
         .collect();
     let Plan { wanted, voters } = plan(&seen, change).map_err(|error| match error {
-        PlanError::Unknown(id) => {
-            Refusal::not_found(error).with_code(RefusalCode::UnknownNode, [id])
-        }
-        PlanError::NoMajority { .. } => {
-            Refusal::conflict(error).with_code(RefusalCode::NoMajority, [])
-        }
+        PlanError::Unknown(id) => Refusal::not_found(error).with_code(RefusalCode::UnknownNode, [id]),
+        PlanError::NoMajority { .. } => Refusal::conflict(error).with_code(RefusalCode::NoMajority, []),
         _ => Refusal::conflict(error).with_code(RefusalCode::ImpossibleChange, []),
     })?;
     let is_new = |node: &&u64| {
@@ -329,11 +267,7 @@ async fn apply_change(
     if !wanted.is_empty() {
         execute(node, MemberCommand::Change { revision, wanted }).await?;
     }
-    Ok(AcceptedChange {
-        voters,
-        new_voters,
-        moves_queue_groups: node.groups.is_sharded(),
-    })
+    Ok(AcceptedChange { voters, new_voters, moves_queue_groups: node.groups.is_sharded() })
 }
 
 async fn execute(node: &MembershipContext, command: MemberCommand) -> Result<Outcome, Refusal> {

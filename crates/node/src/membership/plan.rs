@@ -95,10 +95,7 @@ pub(super) fn plan(nodes: &[MemberStatus], change: Change) -> Result<Plan, PlanE
             Some(leaving.ok_or(PlanError::Unknown(id))?)
         }
     };
-    let before: Vec<&MemberStatus> = nodes
-        .iter()
-        .filter(|it| it.wanted == NodeRole::Voter)
-        .collect();
+    let before: Vec<&MemberStatus> = nodes.iter().filter(|it| it.wanted == NodeRole::Voter).collect();
     let (answering, voters) = (answering(&before), before.len());
     if answering * 2 <= voters {
         return Err(PlanError::NoMajority { answering, voters });
@@ -132,10 +129,7 @@ pub(super) fn plan(nodes: &[MemberStatus], change: Change) -> Result<Plan, PlanE
         let mut drained = nodes.iter().filter(|it| it.wanted == NodeRole::Drained);
         return Err(match drained.find(|it| it.answers) {
             Some(&MemberStatus { id: drained, .. }) => PlanError::OnlyDrained { id, drained },
-            None => PlanError::NobodyElse {
-                id,
-                zone: leaving.zone.clone(),
-            },
+            None => PlanError::NobodyElse { id, zone: leaving.zone.clone() },
         });
     }
     check(&before, &after)?;
@@ -143,14 +137,8 @@ pub(super) fn plan(nodes: &[MemberStatus], change: Change) -> Result<Plan, PlanE
 }
 
 /// The role changes that remove destroyed nodes and give their votes to others, however few nodes are left.
-pub(super) fn without_destroyed(
-    nodes: &[MemberStatus],
-    destroyed: &BTreeSet<u64>,
-) -> Vec<(u64, Option<NodeRole>)> {
-    let left: Vec<&MemberStatus> = nodes
-        .iter()
-        .filter(|it| !destroyed.contains(&it.id))
-        .collect();
+pub(super) fn without_destroyed(nodes: &[MemberStatus], destroyed: &BTreeSet<u64>) -> Vec<(u64, Option<NodeRole>)> {
+    let left: Vec<&MemberStatus> = nodes.iter().filter(|it| !destroyed.contains(&it.id)).collect();
     let mut eligible = left.clone();
     eligible.retain(|it| it.wanted != NodeRole::Drained);
     if eligible.is_empty() {
@@ -176,10 +164,7 @@ fn undrain(nodes: &[MemberStatus], id: u64) -> Result<Plan, PlanError> {
         return Err(PlanError::NotDrained(id));
     }
     let voters = nodes.iter().filter(|it| it.wanted == NodeRole::Voter);
-    Ok(Plan {
-        wanted: vec![(id, Some(NodeRole::Learner))],
-        voters: voters.map(|it| it.id).collect(),
-    })
+    Ok(Plan { wanted: vec![(id, Some(NodeRole::Learner))], voters: voters.map(|it| it.id).collect() })
 }
 
 fn answering(nodes: &[&MemberStatus]) -> usize {
@@ -204,23 +189,16 @@ fn crowding(voters: &[&MemberStatus]) -> Option<ZoneRisk> {
 
 /// The number of voters after a change: as before, or more if there are enough nodes and zones. After the removal of
 /// a voter the number is odd.
-fn voters_after(
-    change: Change,
-    before: usize,
-    loses_vote: bool,
-    eligible: &[&MemberStatus],
-) -> usize {
+fn voters_after(change: Change, before: usize, loses_vote: bool, eligible: &[&MemberStatus]) -> usize {
     let zones: BTreeSet<&str> = eligible.iter().map(|node| node.zone.as_str()).collect();
     let best = voters_for_zones(zones.len());
     let odd = |count: usize| count - usize::from(count.is_multiple_of(2) && count > 0);
     match change {
         Change::Grow => before.max(odd(best.min(eligible.len()))),
         Change::Remove(_) if loses_vote => odd((before - 1).max(best.min(eligible.len()))),
-        Change::Replace(_)
-        | Change::Drain(_)
-        | Change::DrainGroups(_)
-        | Change::Undrain(_)
-        | Change::Remove(_) => before,
+        Change::Replace(_) | Change::Drain(_) | Change::DrainGroups(_) | Change::Undrain(_) | Change::Remove(_) => {
+            before
+        }
     }
 }
 
@@ -233,17 +211,11 @@ enum Prefer {
 
 /// Chooses `count` voters greedily. Current voters and zones with few voters come first, in the order that `prefer` says,
 /// and then nodes that respond.
-fn choose<'n>(
-    eligible: &[&'n MemberStatus],
-    count: usize,
-    prefer: Prefer,
-) -> Vec<&'n MemberStatus> {
+fn choose<'n>(eligible: &[&'n MemberStatus], count: usize, prefer: Prefer) -> Vec<&'n MemberStatus> {
     let mut chosen: Vec<&MemberStatus> = Vec::new();
     let mut in_zone: BTreeMap<&str, usize> = BTreeMap::new();
     while chosen.len() < count {
-        let left = eligible
-            .iter()
-            .filter(|node| chosen.iter().all(|it| it.id != node.id));
+        let left = eligible.iter().filter(|node| chosen.iter().all(|it| it.id != node.id));
         let next = left.min_by_key(|node| {
             let voters_in_zone = in_zone.get(node.zone.as_str()).copied().unwrap_or(0);
             let is_new = node.wanted != NodeRole::Voter;
@@ -257,12 +229,7 @@ fn choose<'n>(
     chosen
 }
 
-fn difference(
-    nodes: &[MemberStatus],
-    after: &[&MemberStatus],
-    leaving: Option<&MemberStatus>,
-    change: Change,
-) -> Plan {
+fn difference(nodes: &[MemberStatus], after: &[&MemberStatus], leaving: Option<&MemberStatus>, change: Change) -> Plan {
     let voters: BTreeSet<u64> = after.iter().map(|node| node.id).collect();
     let wanted_of = |node: &MemberStatus| match change {
         Change::Replace(id) | Change::Remove(id) if id == node.id => None,
@@ -274,10 +241,7 @@ fn difference(
     let wanted = nodes.iter().map(|node| (node, wanted_of(node)));
     let wanted = wanted.filter(|(node, wanted)| *wanted != Some(node.wanted));
     debug_assert!(leaving.is_none_or(|it| !voters.contains(&it.id)));
-    Plan {
-        wanted: wanted.map(|(node, wanted)| (node.id, wanted)).collect(),
-        voters,
-    }
+    Plan { wanted: wanted.map(|(node, wanted)| (node.id, wanted)).collect(), voters }
 }
 
 #[cfg(test)]
@@ -347,31 +311,17 @@ mod tests {
         let to_a_dead_one = voters("1a 2b! 3c 4b?!", Change::Replace(2));
         assert_matches!(to_a_dead_one, Err(PlanError::NobodyElse { .. }));
         assert_eq!(voters("1a 2b", Change::Remove(2)), Ok(vec![1]));
-        assert_eq!(
-            voters("1a 2b? 3c", Change::Remove(2)),
-            Ok(vec![1, 3]),
-            "it has no vote"
-        );
+        assert_eq!(voters("1a 2b? 3c", Change::Remove(2)), Ok(vec![1, 3]), "it has no vote");
     }
 
     #[test]
     fn there_are_five_voters_with_five_zones_and_three_with_fewer() {
         assert_eq!(voters("1a 2b 3c 4d?", Change::Grow), Ok(vec![1, 2, 3]));
-        assert_eq!(
-            voters("1a 2b 3c 4d? 5e?", Change::Grow),
-            Ok(vec![1, 2, 3, 4, 5])
-        );
-        assert_eq!(
-            voters("1a 2b 3c 4d 5e", Change::Remove(5)),
-            Ok(vec![1, 2, 3])
-        );
+        assert_eq!(voters("1a 2b 3c 4d? 5e?", Change::Grow), Ok(vec![1, 2, 3, 4, 5]));
+        assert_eq!(voters("1a 2b 3c 4d 5e", Change::Remove(5)), Ok(vec![1, 2, 3]));
         assert_eq!(voters("1a 2b? 3c?", Change::Grow), Ok(vec![1, 2, 3]));
         assert_eq!(voters("1a 2b?", Change::Grow), Ok(vec![1]));
-        assert_eq!(
-            voters("1a 2b? 3c?!", Change::Grow),
-            Ok(vec![1]),
-            "it is not there yet"
-        );
+        assert_eq!(voters("1a 2b? 3c?!", Change::Grow), Ok(vec![1]), "it is not there yet");
     }
 
     #[test]
@@ -379,10 +329,7 @@ mod tests {
         let drained = plan(&nodes("1a 2b 3c 4b?"), Change::Drain(2)).unwrap();
         let wanted = [(2, Some(NodeRole::Drained)), (4, Some(NodeRole::Voter))];
         assert_eq!(drained.wanted, wanted);
-        assert_eq!(
-            voters("1a 2b- 3c 4b 5d?", Change::Remove(4)),
-            Ok(vec![1, 3, 5])
-        );
+        assert_eq!(voters("1a 2b- 3c 4b 5d?", Change::Remove(4)), Ok(vec![1, 3, 5]));
         let twice = voters("1a 2b- 3c 4b", Change::Drain(2));
         assert_eq!(twice, Err(PlanError::HasNoVote(2)));
     }
@@ -407,10 +354,7 @@ mod tests {
         assert_matches!(dead, Err(PlanError::NoMajorityLeft { .. }));
         let unbalanced = voters("1a 2b 3c 4a?", Change::Replace(3));
         assert_matches!(unbalanced, Err(PlanError::Unbalanced(_)));
-        assert_eq!(
-            voters("1a 2b 3c", Change::Remove(9)),
-            Err(PlanError::Unknown(9))
-        );
+        assert_eq!(voters("1a 2b 3c", Change::Remove(9)), Err(PlanError::Unknown(9)));
     }
 
     #[test]
@@ -419,9 +363,6 @@ mod tests {
         assert_eq!(voters(six, Change::Remove(6)), Ok(vec![1, 2, 3, 4, 5]));
         let more = format!("{six} 7a?");
         assert_eq!(voters(&more, Change::Grow), Ok(vec![1, 2, 3, 4, 5, 6]));
-        assert_eq!(
-            voters(&more, Change::Replace(4)),
-            Ok(vec![1, 2, 3, 5, 6, 7])
-        );
+        assert_eq!(voters(&more, Change::Replace(4)), Ok(vec![1, 2, 3, 5, 6, 7]));
     }
 }

@@ -77,10 +77,7 @@ impl Reconciler {
         }
         let me = node.config.id;
         // A removed node stops only once no group relies on it. If it leads, it first removes itself from the voters.
-        if members.have_removed(me)
-            && !node.groups.cluster().may_lead()
-            && !node.groups.may_need(me, &members)
-        {
+        if members.have_removed(me) && !node.groups.cluster().may_lead() && !node.groups.may_need(me, &members) {
             node.router.peers.note_removal();
             return Round::Idle;
         }
@@ -88,18 +85,14 @@ impl Reconciler {
         let leads = status.role == Role::Leader && status.applied_term == status.term;
         if let Some(command) = changed_address(node, &members) {
             // A failure is ignored: the next round tries again while the stored address differs.
-            let _ = node
-                .router
-                .execute(Command::Member(Box::new(command)), None)
-                .await;
+            let _ = node.router.execute(Command::Member(Box::new(command)), None).await;
             return Round::Idle;
         }
         if !leads || !members.are_known() {
             self.catch_up = CatchUp::default();
             return Round::Idle;
         }
-        let votes =
-            |id: &u64| matches!(members.nodes().get(id), Some(it) if it.wanted == NodeRole::Voter);
+        let votes = |id: &u64| matches!(members.nodes().get(id), Some(it) if it.wanted == NodeRole::Voter);
         let silent: Vec<u64> = node.groups.cluster().silent().filter(votes).collect();
         for node in self.unresponsive.record(Instant::now(), &silent) {
             tracing::warn!("n{node} does not answer: `zonemq status` shows what to do");
@@ -132,10 +125,7 @@ impl Reconciler {
         }
         let revision = members.revision();
         let change = MemberCommand::Change { revision, wanted };
-        let _ = node
-            .router
-            .execute(Command::Member(Box::new(change)), None)
-            .await;
+        let _ = node.router.execute(Command::Member(Box::new(change)), None).await;
         Round::Changed
     }
 
@@ -147,9 +137,7 @@ impl Reconciler {
         let members = group.members();
         // Peers refuse a node once it has left the cluster's own group, so its queue groups must have moved away first.
         let leaving = |id: &u64| {
-            members.learners.contains(id)
-                && !wanted.learners.contains(id)
-                && !node.groups.may_need(*id, desired)
+            members.learners.contains(id) && !wanted.learners.contains(id) && !node.groups.may_need(*id, desired)
         };
         self.leaving_since.retain(|node, _| leaving(node));
         for node in members.learners.iter().filter(|node| leaving(node)) {
@@ -183,12 +171,8 @@ fn changed_address(node: &MembershipContext, members: &Members) -> Option<Member
     let addresses = addresses_of(node.config.own()?);
     let known = members.nodes().get(&node.config.id)?;
     // In copied data, the addresses of the other nodes must be erased first (see `address_reset.rs`).
-    (known.addresses != addresses && !node.member_list.is_distrusted()).then_some(
-        MemberCommand::Move {
-            node: node.config.id,
-            addresses,
-        },
-    )
+    (known.addresses != addresses && !node.member_list.is_distrusted())
+        .then_some(MemberCommand::Move { node: node.config.id, addresses })
 }
 
 fn desired_members(members: &Members) -> WantedMembers {
@@ -197,10 +181,7 @@ fn desired_members(members: &Members) -> WantedMembers {
         let those = nodes.filter(move |(_, it)| (it.wanted == NodeRole::Voter) == is_voter);
         those.map(|(id, _)| *id).collect()
     };
-    WantedMembers {
-        voters: those(true),
-        learners: those(false),
-    }
+    WantedMembers { voters: those(true), learners: those(false) }
 }
 
 /// A step, described for the log.
@@ -208,20 +189,14 @@ fn describe(step: &Step) -> String {
     match step {
         Step::Settled => "the cluster has the desired members".to_owned(),
         Step::EndJoint(voters) => {
-            format!(
-                "completing an interrupted change of voters: {} vote",
-                names(voters)
-            )
+            format!("completing an interrupted change of voters: {} vote", names(voters))
         }
         Step::AddLearner(node) => format!("n{node} gets a replica of all data"),
         Step::WaitFor(nodes) => format!("{} gets a vote once it keeps up", names(nodes)),
         Step::HandOver(_) => "handing over leadership: this node loses its vote".to_owned(),
         Step::ChangeVoters(voters) => format!("from now on {} vote", names(voters)),
         Step::LetFinish(nodes) => {
-            format!(
-                "{} has lost its vote: it finishes its requests and stops",
-                names(nodes)
-            )
+            format!("{} has lost its vote: it finishes its requests and stops", names(nodes))
         }
         Step::Remove(nodes) => format!("{} was removed from the cluster", names(nodes)),
     }

@@ -64,12 +64,7 @@ impl RulesUpgrade {
         let (cluster, is_new, are_known, cluster_id) = group.read(|state| {
             let are_known = state.members().are_known();
             let cluster_id = state.access_keys().cluster_id();
-            (
-                state.cluster().clone(),
-                state.is_new(),
-                are_known,
-                cluster_id,
-            )
+            (state.cluster().clone(), state.is_new(), are_known, cluster_id)
         });
         if let Some(cluster_id) = cluster_id {
             node.router.peers.know_cluster_id(cluster_id);
@@ -80,10 +75,7 @@ impl RulesUpgrade {
         }
         let registered = cluster.nodes.get(&self.me);
         if registered.is_none_or(|registered| registered.build != self.build) {
-            return Some(Command::RegisterNode {
-                node: self.me,
-                build: self.build.clone(),
-            });
+            return Some(Command::RegisterNode { node: self.me, build: self.build.clone() });
         }
         let replicas = node.member_list.replicas(&group.members());
         let raised = self.raised(&cluster, &replicas, is_new, now);
@@ -92,8 +84,7 @@ impl RulesUpgrade {
         let keyring = node.encryption.keyring_without_key();
         let has_initial_data = keyring.is_none() && are_known;
         let is_settled = raised.is_none() && (are_registered || !is_new) && has_initial_data;
-        self.settled
-            .send_if_modified(|known| std::mem::replace(known, is_settled) != is_settled);
+        self.settled.send_if_modified(|known| std::mem::replace(known, is_settled) != is_settled);
         let leads = group.status().role == Role::Leader;
         if let Some(keyring) = keyring.filter(|_| leads) {
             let command = keyring.new_key(node.world.random())?;
@@ -112,21 +103,12 @@ impl RulesUpgrade {
             return Some(Command::Member(Box::new(initial_members)));
         }
         let to = raised.filter(|_| leads)?;
-        tracing::info!(
-            rules = to.0,
-            "all nodes support the next rules: they are put in force"
-        );
+        tracing::info!(rules = to.0, "all nodes support the next rules: they are put in force");
         Some(Command::RaiseRules { to })
     }
 
     /// The next rules version, if it may be put in force now. A new cluster does not wait, since nobody would downgrade it.
-    fn raised(
-        &self,
-        cluster: &Cluster,
-        replicas: &BTreeSet<u64>,
-        is_new: bool,
-        now: Millis,
-    ) -> Option<RulesVersion> {
+    fn raised(&self, cluster: &Cluster, replicas: &BTreeSet<u64>, is_new: bool, now: Millis) -> Option<RulesVersion> {
         let holding_back = cluster.holding_back(replicas).count();
         let is_minority = || holding_back * 2 < replicas.len();
         if holding_back > 0 && !(is_injected(Bug::RaisedByMajority) && is_minority()) {
@@ -135,11 +117,7 @@ impl RulesUpgrade {
         let latest = cluster.nodes.values().map(|node| node.since).max()?;
         let known_for = Duration::from_millis(now.millis_since(latest));
         let is_due = is_new || self.raise_after.is_some_and(|after| known_for >= after);
-        let known = replicas
-            .iter()
-            .filter_map(|node| cluster.nodes.get(node))
-            .map(|it| it.build.knows)
-            .min()?;
+        let known = replicas.iter().filter_map(|node| cluster.nodes.get(node)).map(|it| it.build.knows).min()?;
         is_due.then(|| cluster.rules.step_towards(known))
     }
 }
@@ -153,17 +131,11 @@ mod tests {
 
     fn cluster(knows: [u16; 3]) -> Cluster {
         let registered = |(node, knows)| {
-            let build = Build {
-                release: "1".to_owned(),
-                knows: RulesVersion(knows),
-            };
+            let build = Build { release: "1".to_owned(), knows: RulesVersion(knows) };
             let since = Millis(1_000 * node);
             (node, RegisteredBuild { build, since })
         };
-        Cluster {
-            rules: RulesVersion(1),
-            nodes: (1..).zip(knows).map(registered).collect(),
-        }
+        Cluster { rules: RulesVersion(1), nodes: (1..).zip(knows).map(registered).collect() }
     }
 
     #[test]

@@ -35,8 +35,7 @@ pub fn zone_risk<'a>(nodes: impl IntoIterator<Item = &'a str>) -> Option<ZoneRis
     let majority = nodes / 2 + 1;
     let mut fullest: Vec<(&str, usize)> = counts.into_iter().collect();
     fullest.sort_by_key(|(_, count)| Reverse(*count));
-    let names =
-        |zones: &[(&str, usize)]| zones.iter().map(|(zone, _)| (*zone).to_owned()).collect();
+    let names = |zones: &[(&str, usize)]| zones.iter().map(|(zone, _)| (*zone).to_owned()).collect();
 
     // The smallest number of zones that can contain a majority of the nodes.
     let mut held = 0;
@@ -46,10 +45,7 @@ pub fn zone_risk<'a>(nodes: impl IntoIterator<Item = &'a str>) -> Option<ZoneRis
     };
     let fewest = fullest.iter().position(holds_one)? + 1;
     if fewest <= fullest.len() / 2 {
-        return Some(ZoneRisk::Crowded {
-            zones: names(&fullest[..fewest]),
-            of: fullest.len(),
-        });
+        return Some(ZoneRisk::Crowded { zones: names(&fullest[..fewest]), of: fullest.len() });
     }
     let needed = fullest.partition_point(|(_, count)| nodes - count < majority);
     let zones = names(&fullest[..needed]);
@@ -115,10 +111,7 @@ mod tests {
         assert_eq!(risk(&[1, 2]), Some(crowded(&["b"], 2)));
         assert_eq!(risk(&[1, 2, 1, 2, 1]), Some(crowded(&["b", "d"], 5)));
         let reported = risk(&[3, 1, 1]).expect("a risk").to_string();
-        assert!(
-            reported.starts_with("zone a has too many nodes"),
-            "{reported}"
-        );
+        assert!(reported.starts_with("zone a has too many nodes"), "{reported}");
     }
 
     #[test]
@@ -134,19 +127,11 @@ mod tests {
     fn every_majority_of_nodes_in_a_minority_of_zones_is_reported() {
         for layout in 0..4_usize.pow(5) {
             let counts: Vec<usize> = (0..5).map(|zone| layout / 4_usize.pow(zone) % 4).collect();
-            let (zones, nodes): (usize, usize) = (
-                counts.iter().filter(|count| **count > 0).count(),
-                counts.iter().sum(),
-            );
+            let (zones, nodes): (usize, usize) =
+                (counts.iter().filter(|count| **count > 0).count(), counts.iter().sum());
             let is_crowded = (0..1_u32 << 5).any(|chosen| {
-                let chosen = counts
-                    .iter()
-                    .enumerate()
-                    .filter(|(zone, _)| chosen >> zone & 1 == 1);
-                let chosen: Vec<usize> = chosen
-                    .map(|(_, count)| *count)
-                    .filter(|count| *count > 0)
-                    .collect();
+                let chosen = counts.iter().enumerate().filter(|(zone, _)| chosen >> zone & 1 == 1);
+                let chosen: Vec<usize> = chosen.map(|(_, count)| *count).filter(|count| *count > 0).collect();
                 2 * chosen.len() <= zones && 2 * chosen.iter().sum::<usize>() > nodes
             });
             let reported = matches!(risk(&counts), Some(ZoneRisk::Crowded { .. }));

@@ -28,10 +28,7 @@ pub(crate) struct MetricsContext {
 }
 
 /// `GET /metrics`, in Prometheus' text format. `?queue=NAME` requests the series of a queue.
-pub(crate) async fn metrics(
-    State(node): State<Arc<MetricsContext>>,
-    RawQuery(query): RawQuery,
-) -> Response {
+pub(crate) async fn metrics(State(node): State<Arc<MetricsContext>>, RawQuery(query): RawQuery) -> Response {
     let config = &node.config;
     let named = match NamedQueues::in_query(query.as_deref().unwrap_or_default()) {
         Ok(_) if config.metrics_all_queues => NamedQueues::all(),
@@ -47,23 +44,13 @@ pub(crate) async fn metrics(
 
 /// All metrics in Prometheus' text format.
 async fn text(node: Arc<MetricsContext>, named: NamedQueues) -> Result<Bytes, ScrapeError> {
-    let diagnosis = node
-        .status
-        .diagnosis
-        .get(2 * survey::RESPONSE_TIMEOUT)
-        .await;
+    let diagnosis = node.status.diagnosis.get(2 * survey::RESPONSE_TIMEOUT).await;
     let context = node.clone();
     let make = move |named: &NamedQueues| {
         let faults = context.config.faults.as_ref();
         let faults = faults.map_or(0, |faults| faults.active().len());
         let usage = context.world.usage();
-        context.metrics.render(
-            &context.groups,
-            diagnosis.as_deref(),
-            named,
-            faults,
-            usage.as_ref(),
-        )
+        context.metrics.render(&context.groups, diagnosis.as_deref(), named, faults, usage.as_ref())
     };
     node.metrics.scrapes.render(&node.world, named, make).await
 }

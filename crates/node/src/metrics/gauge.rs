@@ -3,23 +3,14 @@
 use prometheus_client::registry::{Metric, Registry, Unit};
 
 /// Creates a metric, and adds it to the registry.
-pub(super) fn metric<M: Metric + Clone + Default>(
-    registry: &mut Registry,
-    name: &str,
-    help: &str,
-) -> M {
+pub(super) fn metric<M: Metric + Clone + Default>(registry: &mut Registry, name: &str, help: &str) -> M {
     let metric = M::default();
     registry.register(name, help, metric.clone());
     metric
 }
 
 /// Like [`metric`], with a unit, which is appended to the name.
-pub(super) fn metric_in<M: Metric + Clone + Default>(
-    unit: Unit,
-    registry: &mut Registry,
-    name: &str,
-    help: &str,
-) -> M {
+pub(super) fn metric_in<M: Metric + Clone + Default>(unit: Unit, registry: &mut Registry, name: &str, help: &str) -> M {
     let metric = M::default();
     registry.register_with_unit(name, help, unit, metric.clone());
     metric

@@ -25,10 +25,7 @@ impl MemoryMetrics {
         let mut bytes = |name, help| metric_in(Unit::Bytes, registry, name, help);
         MemoryMetrics {
             budget: bytes("memory_budget", "Memory that this node may use"),
-            capacity: bytes(
-                "memory_capacity",
-                "The part of the budget for stored messages",
-            ),
+            capacity: bytes("memory_capacity", "The part of the budget for stored messages"),
             used: bytes("memory_used", "Estimated use of that capacity"),
             refuses_sends: metric(
                 registry,
@@ -57,14 +54,8 @@ impl MemoryMetrics {
         self.refuses_sends.set(memory.refuses_sends().into());
         self.largest_queues.clear();
         for queue in memory.largest_queues.iter().cloned() {
-            let labels = [
-                ("account", queue.account),
-                ("region", queue.region),
-                ("queue", queue.name),
-            ];
-            self.largest_queues
-                .get_or_create(&labels)
-                .set(gauge_value(queue.bytes));
+            let labels = [("account", queue.account), ("region", queue.region), ("queue", queue.name)];
+            self.largest_queues.get_or_create(&labels).set(gauge_value(queue.bytes));
         }
     }
 }

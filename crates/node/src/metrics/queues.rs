@@ -67,14 +67,8 @@ struct Others {
 impl Queue {
     /// How busy the queue is: the messages that it holds, plus all that were sent, received and deleted.
     fn weight(&self) -> u64 {
-        let Counts {
-            sent,
-            received,
-            deleted,
-        } = self.moved;
-        [sent, received, deleted, self.holds.messages()]
-            .iter()
-            .fold(0, |sum, count| sum.saturating_add(*count))
+        let Counts { sent, received, deleted } = self.moved;
+        [sent, received, deleted, self.holds.messages()].iter().fold(0, |sum, count| sum.saturating_add(*count))
     }
 
     /// The length of this queue's series in the text, in bytes.
@@ -82,9 +76,7 @@ impl Queue {
         let labels: usize = labels(&self.key).iter().map(|(_, value)| value.len()).sum();
         let moved = [self.moved.sent, self.moved.received, self.moved.deleted];
         let states = self.holds.by_state().into_iter().map(|(_, count)| count);
-        let values = states
-            .chain([self.holds.noisy_groups, self.oldest_seconds])
-            .chain(moved);
+        let values = states.chain([self.holds.noisy_groups, self.oldest_seconds]).chain(moved);
         let digits = values.map(|value| value.checked_ilog10().unwrap_or(0) as usize + 1);
         EMPTY_SERIES_BYTES + SERIES * labels + digits.sum::<usize>()
     }
@@ -97,9 +89,7 @@ impl Snapshot {
         let mut others = Others::default();
         if all.iter().map(Queue::series_bytes).sum::<usize>() > max_bytes {
             // The sort is stable, so the same queues are selected each time among equally busy ones.
-            all.sort_by_cached_key(|queue| {
-                (!named.contain(&queue.key.name), Reverse(queue.weight()))
-            });
+            all.sort_by_cached_key(|queue| (!named.contain(&queue.key.name), Reverse(queue.weight())));
             let (mut bytes, mut ranked) = (0, Vec::with_capacity(all.len()));
             for queue in all {
                 bytes += queue.series_bytes();
@@ -117,12 +107,7 @@ impl Snapshot {
                 others.oldest_seconds = others.oldest_seconds.max(queue.oldest_seconds);
             }
         }
-        Snapshot {
-            shown: all,
-            others,
-            moved,
-            uncounted_groups: 0,
-        }
+        Snapshot { shown: all, others, moved, uncounted_groups: 0 }
     }
 }
 
@@ -136,34 +121,26 @@ impl QueueMetrics {
     /// Reads the current values of all queues. The `named` queues get their own series even if they are idle, within
     /// [`MAX_QUEUES`].
     pub(super) fn read(&self, groups: &Groups, named: &NamedQueues) {
-        let all = read_all_queues(&groups.with_queues())
-            .into_iter()
-            .map(|reading| Queue {
-                oldest_seconds: reading.oldest_age_millis.unwrap_or(0) / 1000,
-                key: reading.key,
-                holds: reading.holds,
-                moved: reading.moved,
-            });
+        let all = read_all_queues(&groups.with_queues()).into_iter().map(|reading| Queue {
+            oldest_seconds: reading.oldest_age_millis.unwrap_or(0) / 1000,
+            key: reading.key,
+            holds: reading.holds,
+            moved: reading.moved,
+        });
         let mut moved = Counts::default();
         for counts in groups.replicas().map(|it| it.message_counters.total()) {
             moved.add(counts);
         }
         let read = Snapshot::of(all.collect(), named, MAX_SERIES_BYTES, moved);
         let uncounted_groups = groups.of_cluster().partition_readings.uncounted_groups() as u64;
-        *self.0.lock() = Snapshot {
-            uncounted_groups,
-            ..read
-        };
+        *self.0.lock() = Snapshot { uncounted_groups, ..read };
     }
 }
 
 impl Collector for QueueMetrics {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
         let read = self.0.lock();
-        let mut series = SeriesEncoder {
-            encoder: &mut encoder,
-            shown: &read.shown,
-        };
+        let mut series = SeriesEncoder { encoder: &mut encoder, shown: &read.shown };
         series.messages()?;
         series.gauge(
             "noisy_groups",
@@ -187,11 +164,7 @@ impl Collector for QueueMetrics {
             "Messages delivered to receivers while this node led; repeated deliveries count again",
             |queue| queue.moved.received,
         )?;
-        series.counter(
-            "messages_deleted",
-            "Messages deleted while this node led",
-            |queue| queue.moved.deleted,
-        )?;
+        series.counter("messages_deleted", "Messages deleted while this node led", |queue| queue.moved.deleted)?;
         read.encode_sums(&mut encoder)
     }
 }
@@ -205,31 +178,19 @@ struct SeriesEncoder<'e, 'd, 'r> {
 impl SeriesEncoder<'_, '_, '_> {
     fn messages(&mut self) -> fmt::Result {
         let help = "Messages in a queue, by state, as applied on this node";
-        let mut metric =
-            self.encoder
-                .encode_descriptor("messages", help, None, MetricType::Gauge)?;
+        let mut metric = self.encoder.encode_descriptor("messages", help, None, MetricType::Gauge)?;
         for queue in self.shown {
             for (state, count) in queue.holds.by_state() {
                 let [account, region, name] = labels(&queue.key);
                 let labels = [account, region, name, ("state", state)];
-                metric
-                    .encode_family(&labels)?
-                    .encode_gauge(&gauge_value(count))?;
+                metric.encode_family(&labels)?.encode_gauge(&gauge_value(count))?;
             }
         }
         Ok(())
     }
 
-    fn gauge(
-        &mut self,
-        name: &str,
-        help: &str,
-        unit: Option<&Unit>,
-        value: fn(&Queue) -> u64,
-    ) -> fmt::Result {
-        let mut metric = self
-            .encoder
-            .encode_descriptor(name, help, unit, MetricType::Gauge)?;
+    fn gauge(&mut self, name: &str, help: &str, unit: Option<&Unit>, value: fn(&Queue) -> u64) -> fmt::Result {
+        let mut metric = self.encoder.encode_descriptor(name, help, unit, MetricType::Gauge)?;
         self.shown.iter().try_for_each(|queue| {
             let labels = labels(&queue.key);
             let mut series = metric.encode_family(&labels)?;
@@ -238,9 +199,7 @@ impl SeriesEncoder<'_, '_, '_> {
     }
 
     fn counter(&mut self, name: &str, help: &str, value: fn(&Queue) -> u64) -> fmt::Result {
-        let mut metric = self
-            .encoder
-            .encode_descriptor(name, help, None, MetricType::Counter)?;
+        let mut metric = self.encoder.encode_descriptor(name, help, None, MetricType::Counter)?;
         self.shown.iter().try_for_each(|queue| {
             let labels = labels(&queue.key);
             let mut series = metric.encode_family(&labels)?;
@@ -250,11 +209,7 @@ impl SeriesEncoder<'_, '_, '_> {
 }
 
 fn labels(key: &QueueKey) -> [(&'static str, &str); 3] {
-    [
-        ("account", &key.account),
-        ("region", &key.region),
-        ("queue", &key.name),
-    ]
+    [("account", &key.account), ("region", &key.region), ("queue", &key.name)]
 }
 
 impl Snapshot {
@@ -262,8 +217,7 @@ impl Snapshot {
     fn encode_sums(&self, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {
         let others = &self.others;
         let help = "Messages in queues without their own series, by state";
-        let mut metric =
-            encoder.encode_descriptor("other_queues_messages", help, None, MetricType::Gauge)?;
+        let mut metric = encoder.encode_descriptor("other_queues_messages", help, None, MetricType::Gauge)?;
         for (state, count) in others.holds.by_state() {
             let labels = [("state", state)];
             let mut series = metric.encode_family(&labels)?;
@@ -292,21 +246,13 @@ impl Snapshot {
             ConstGauge::new(gauge_value(value)).encode(metric)?;
         }
         for (name, help, value) in [
-            (
-                "all_queues_messages_sent",
-                "Messages sent to all queues while this node led",
-                self.moved.sent,
-            ),
+            ("all_queues_messages_sent", "Messages sent to all queues while this node led", self.moved.sent),
             (
                 "all_queues_messages_received",
                 "Messages delivered from all queues while this node led",
                 self.moved.received,
             ),
-            (
-                "all_queues_messages_deleted",
-                "Messages deleted from all queues while this node led",
-                self.moved.deleted,
-            ),
+            ("all_queues_messages_deleted", "Messages deleted from all queues while this node led", self.moved.deleted),
         ] {
             let metric = encoder.encode_descriptor(name, help, None, MetricType::Counter)?;
             ConstCounter::new(value).encode(metric)?;
@@ -324,30 +270,17 @@ mod tests {
 
     fn queue(number: u64, messages: u64, sent: u64) -> Queue {
         Queue {
-            key: QueueKey {
-                account: "0".to_owned(),
-                region: "r".to_owned(),
-                name: format!("q{number}"),
-            },
-            holds: QueueStatistics {
-                visible: messages,
-                ..QueueStatistics::default()
-            },
+            key: QueueKey { account: "0".to_owned(), region: "r".to_owned(), name: format!("q{number}") },
+            holds: QueueStatistics { visible: messages, ..QueueStatistics::default() },
             oldest_seconds: number * 10,
-            moved: Counts {
-                sent,
-                ..Counts::default()
-            },
+            moved: Counts { sent, ..Counts::default() },
         }
     }
 
     fn text(all: Vec<Queue>, query: &str, max_bytes: usize) -> String {
         let mut registry = Registry::default();
         let metrics = QueueMetrics::new(registry.sub_registry_with_prefix(PREFIX));
-        let moved = Counts {
-            sent: 77,
-            ..Counts::default()
-        };
+        let moved = Counts { sent: 77, ..Counts::default() };
         let named = NamedQueues::in_query(query).expect("valid");
         *metrics.0.lock() = Snapshot::of(all, &named, max_bytes, moved);
         let mut text = String::new();
@@ -357,12 +290,7 @@ mod tests {
 
     /// The first holds messages, and the others are empty.
     fn four_queues() -> Vec<Queue> {
-        vec![
-            queue(1, 5, 0),
-            queue(2, 0, 60),
-            queue(3, 0, 70),
-            queue(4, 0, 0),
-        ]
+        vec![queue(1, 5, 0), queue(2, 0, 60), queue(3, 0, 70), queue(4, 0, 0)]
     }
 
     /// Those of the four queues that have series of their own if there is room for the two busiest.
@@ -378,10 +306,7 @@ mod tests {
         assert_eq!(shown("queue=q4&queue=absent"), [1, 3, 4]);
         assert_eq!(shown("queue=*"), [1, 2, 3, 4]);
         let series = text(four_queues(), "", MAX_SERIES_BYTES);
-        assert!(
-            series.lines().any(|line| line == "zonemq_other_queues 0"),
-            "{series}"
-        );
+        assert!(series.lines().any(|line| line == "zonemq_other_queues 0"), "{series}");
     }
 
     #[test]
@@ -389,9 +314,7 @@ mod tests {
         let with_messages = (1..=20_002).map(|number| queue(number, number, 0));
         let all = with_messages.chain([queue(0, 0, 1_000_000)]).collect();
         let series = text(all, "", MAX_SERIES_BYTES);
-        let of_queues = series
-            .lines()
-            .filter(|it| it.starts_with("zonemq_oldest_message_seconds{"));
+        let of_queues = series.lines().filter(|it| it.starts_with("zonemq_oldest_message_seconds{"));
         assert_eq!(of_queues.count(), 20_000);
         for line in [
             r#"zonemq_messages{account="0",region="r",queue="q3",state="visible"} 3"#,

@@ -101,11 +101,7 @@ fn request_buckets() -> Histogram {
 impl Metrics {
     /// Registers all metrics. `shown` is the TLS certificate, if any, and `started` the start time since the Unix epoch.
     #[expect(clippy::too_many_lines, reason = "a flat list of the metrics")]
-    pub(crate) fn new(
-        config: &NodeConfig,
-        shown: Option<&ShownCertificate>,
-        started: Duration,
-    ) -> Metrics {
+    pub(crate) fn new(config: &NodeConfig, shown: Option<&ShownCertificate>, started: Duration) -> Metrics {
         let mut all = Registry::default();
         let process = ProcessMetrics::new(&mut all, started, config.open_files);
         let registry = all.sub_registry_with_prefix(PREFIX);
@@ -123,17 +119,8 @@ impl Metrics {
             seconds.clone(),
         );
         Metrics {
-            waiting_receivers: metric(
-                registry,
-                "waiting_receivers",
-                "Waiting long polls on this node",
-            ),
-            disk_free: metric_in(
-                Unit::Bytes,
-                registry,
-                "disk_free",
-                "Free space on the disk of the data folder",
-            ),
+            waiting_receivers: metric(registry, "waiting_receivers", "Waiting long polls on this node"),
+            disk_free: metric_in(Unit::Bytes, registry, "disk_free", "Free space on the disk of the data folder"),
             disk_reserve: metric_in(
                 Unit::Bytes,
                 registry,
@@ -155,11 +142,7 @@ impl Metrics {
                 "group_state",
                 "1 for the state of each group of the cluster, as `zonemq status` shows it",
             ),
-            channel_messages: metric(
-                registry,
-                "channel_messages",
-                "Messages that wait for another group",
-            ),
+            channel_messages: metric(registry, "channel_messages", "Messages that wait for another group"),
             channel_dropped: metric(
                 registry,
                 "channel_dropped_messages",
@@ -170,11 +153,7 @@ impl Metrics {
                 "webhook_dropped_messages",
                 "Messages that neither their HTTP endpoint nor a dead-letter queue has taken",
             ),
-            channel_age: metric(
-                registry,
-                "channel_oldest_message_seconds",
-                "Age of the oldest of them",
-            ),
+            channel_age: metric(registry, "channel_oldest_message_seconds", "Age of the oldest of them"),
             is_leader: metric(registry, "raft_is_leader", "1 if this node leads"),
             term: metric(registry, "raft_term", "Raft's term"),
             hears_majority: metric(
@@ -188,32 +167,16 @@ impl Metrics {
                 "Nodes that do not respond to this leader; 0 on followers",
             ),
             last_log_index: metric(registry, "raft_last_log_index", "The last entry in the log"),
-            committed_index: metric(
-                registry,
-                "raft_committed_index",
-                "The last entry known to be committed",
-            ),
+            committed_index: metric(registry, "raft_committed_index", "The last entry known to be committed"),
             applied_index: metric(registry, "raft_applied_index", "The last entry applied"),
-            scrub_passes: metric(
-                registry,
-                "scrub_passes",
-                "Completed scrubs of all stored data since the start",
-            ),
+            scrub_passes: metric(registry, "scrub_passes", "Completed scrubs of all stored data since the start"),
             scrub_damaged: metric(
                 registry,
                 "scrub_damaged",
                 "Damaged message bodies, log entries and snapshots found since the start",
             ),
-            remembered_replies: metric(
-                registry,
-                "remembered_replies",
-                "Replies kept for requests that may be retried",
-            ),
-            snapshot_index: metric(
-                registry,
-                "raft_snapshot_index",
-                "The last entry in the snapshot",
-            ),
+            remembered_replies: metric(registry, "remembered_replies", "Replies kept for requests that may be retried"),
+            snapshot_index: metric(registry, "raft_snapshot_index", "The last entry in the snapshot"),
             registry: all,
             requests,
             seconds,
@@ -224,26 +187,18 @@ impl Metrics {
 
     /// Adds metrics of the log's disk writes.
     pub(crate) fn add_log(&mut self, stats: Arc<Stats>) {
-        self.registry
-            .sub_registry_with_prefix(PREFIX)
-            .register_collector(Box::new(LogCollector(stats)));
+        self.registry.sub_registry_with_prefix(PREFIX).register_collector(Box::new(LogCollector(stats)));
     }
 
     /// Adds metrics of client connections.
     pub(crate) fn add_connections(&mut self, usage: ConnectionUsage) {
-        self.registry
-            .sub_registry_with_prefix(PREFIX)
-            .register_collector(Box::new(ConnectionsCollector(usage)));
+        self.registry.sub_registry_with_prefix(PREFIX).register_collector(Box::new(ConnectionsCollector(usage)));
     }
 
     /// Counts a request with its response.
     pub(crate) fn answered(&self, operation: &'static str, outcome: &'static str, took: Duration) {
-        self.requests
-            .get_or_create(&RequestLabels { operation, outcome })
-            .inc();
-        self.seconds
-            .get_or_create(&OperationLabels { operation })
-            .observe(took.as_secs_f64());
+        self.requests.get_or_create(&RequestLabels { operation, outcome }).inc();
+        self.seconds.get_or_create(&OperationLabels { operation }).observe(took.as_secs_f64());
     }
 
     /// Reads all gauges, and renders the text. `usage`, the resource usage of the process, is `None` in the simulator.
@@ -263,13 +218,8 @@ impl Metrics {
         self.group_state.clear();
         for group in diagnosis.iter().flat_map(|it| &it.groups) {
             for state in GroupState::ALL {
-                let labels = StateLabels {
-                    group: group.group,
-                    state: state.as_str(),
-                };
-                self.group_state
-                    .get_or_create(&labels)
-                    .set(i64::from(state == group.state));
+                let labels = StateLabels { group: group.group, state: state.as_str() };
+                self.group_state.get_or_create(&labels).set(i64::from(state == group.state));
             }
         }
         self.queues.read(groups, named);
@@ -281,18 +231,12 @@ impl Metrics {
         let reserve = gauge_value(disk.reserve_bytes());
         self.disk_reserve.set(reserve);
         let slowed = groups.of_cluster().slowdown.slowed();
-        self.memory
-            .read(&groups.of_cluster().memory.own.lock(), slowed);
+        self.memory.read(&groups.of_cluster().memory.own.lock(), slowed);
         self.active_faults.set(gauge_value(active_faults as u64));
         // Each group has its own clock, so report the largest offset.
-        let offsets = groups
-            .replicas()
-            .filter_map(|it| it.group.time().wall_clock_ahead_millis());
+        let offsets = groups.replicas().filter_map(|it| it.group.time().wall_clock_ahead_millis());
         let ahead_millis = offsets.max_by_key(|millis| millis.unsigned_abs());
-        #[expect(
-            clippy::cast_precision_loss,
-            reason = "no clock is wrong by 300,000 years"
-        )]
+        #[expect(clippy::cast_precision_loss, reason = "no clock is wrong by 300,000 years")]
         let offset = ahead_millis.unwrap_or(0) as f64 / 1000.0;
         self.clock_offset.set(offset);
         if let Some(usage) = usage {
@@ -326,9 +270,7 @@ impl Metrics {
     }
 
     fn read_group(&self, group: &Group) {
-        let labels = GroupLabels {
-            group: group.id().0,
-        };
+        let labels = GroupLabels { group: group.id().0 };
         let status = group.status();
         let set = |family: &Family<GroupLabels, Gauge>, value: u64| {
             family.get_or_create(&labels).set(gauge_value(value));
@@ -343,15 +285,9 @@ impl Metrics {
         set(&self.snapshot_index, status.snapshot_index);
         set(&self.scrub_passes, group.scrubbed().passes());
         set(&self.scrub_damaged, group.scrubbed().damaged());
-        set(
-            &self.channel_messages,
-            group.read(QueueState::messages_in_channels),
-        );
+        set(&self.channel_messages, group.read(QueueState::messages_in_channels));
         let oldest = group.read(QueueState::oldest_in_channels);
-        set(
-            &self.channel_age,
-            oldest.map_or(0, |since| group.time().now().millis_since(since) / 1_000),
-        );
+        set(&self.channel_age, oldest.map_or(0, |since| group.time().now().millis_since(since) / 1_000));
         let replies = group.read(QueueState::remembered_replies);
         set(&self.remembered_replies, replies as u64);
     }
@@ -372,12 +308,7 @@ impl Collector for LogCollector {
                 Some(&Unit::Seconds),
                 MetricType::Histogram,
             )?
-            .encode_histogram::<NoLabelSet>(
-                times.total.as_secs_f64(),
-                count,
-                &times.buckets,
-                None,
-            )?;
+            .encode_histogram::<NoLabelSet>(times.total.as_secs_f64(), count, &times.buckets, None)?;
         ConstCounter::new(self.0.written_bytes()).encode(encoder.encode_descriptor(
             "log_written",
             "Records written to the log, including headers",
@@ -394,16 +325,8 @@ struct ConnectionsCollector(ConnectionUsage);
 impl Collector for ConnectionsCollector {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> Result<(), fmt::Error> {
         for (name, help, value) in [
-            (
-                "client_connections",
-                "Open client connections",
-                self.0.open(),
-            ),
-            (
-                "client_connections_max",
-                "Limit of client connections",
-                self.0.limit(),
-            ),
+            ("client_connections", "Open client connections", self.0.open()),
+            ("client_connections_max", "Limit of client connections", self.0.limit()),
         ] {
             let gauge = ConstGauge::new(gauge_value(value as u64));
             gauge.encode(encoder.encode_descriptor(name, help, None, MetricType::Gauge)?)?;

@@ -66,10 +66,7 @@ impl IntoResponse for ScrapeError {
 
 impl Default for ScrapeLimiter {
     fn default() -> ScrapeLimiter {
-        ScrapeLimiter {
-            waiting: Semaphore::new(MAX_WAITING),
-            last: Mutex::default(),
-        }
+        ScrapeLimiter { waiting: Semaphore::new(MAX_WAITING), last: Mutex::default() }
     }
 }
 
@@ -100,11 +97,7 @@ impl ScrapeLimiter {
         let rendered = world.compute(move || (make(&named), named)).await;
         let (text, named) = rendered.ok_or(ScrapeError::Failed)?;
         let text = Bytes::from(text);
-        last.text = Some(Rendered {
-            begun,
-            named,
-            text: text.clone(),
-        });
+        last.text = Some(Rendered { begun, named, text: text.clone() });
         last.next = Some(Instant::now() + MAX_PAUSE.min(begun.elapsed() * PAUSE_FACTOR));
         Ok(text)
     }
@@ -131,17 +124,11 @@ mod tests {
             self.render_with(limiter, "").await
         }
 
-        async fn render_with(
-            &self,
-            limiter: &ScrapeLimiter,
-            query: &str,
-        ) -> Result<Bytes, ScrapeError> {
+        async fn render_with(&self, limiter: &ScrapeLimiter, query: &str) -> Result<Bytes, ScrapeError> {
             let count = self.0.clone();
             let number = move |_: &NamedQueues| count.fetch_add(1, Ordering::Relaxed).to_string();
             let named = NamedQueues::in_query(query).expect("valid");
-            limiter
-                .render(&AnyWorld::new(RealWorld::default()), named, number)
-                .await
+            limiter.render(&AnyWorld::new(RealWorld::default()), named, number).await
         }
     }
 
@@ -151,16 +138,10 @@ mod tests {
         let all = join_all((0..MAX_WAITING).map(|_| made.render(&limiter))).await;
         // The first rendering may have begun before the others asked.
         for text in &all {
-            assert!(
-                text.as_ref().is_ok_and(|text| text == "0" || text == "1"),
-                "{all:?}"
-            );
+            assert!(text.as_ref().is_ok_and(|text| text == "0" || text == "1"), "{all:?}");
         }
         let later = made.render(&limiter).await;
-        assert!(
-            later.is_ok_and(|text| !all.contains(&Ok(text))),
-            "a text of before"
-        );
+        assert!(later.is_ok_and(|text| !all.contains(&Ok(text))), "a text of before");
     }
 
     #[tokio::test]
@@ -177,18 +158,9 @@ mod tests {
         let (limiter, made) = (ScrapeLimiter::default(), Made::default());
         // While a text is rendered, no caller can finish and make room.
         let rendering = limiter.last.lock().await;
-        let mut waiting: Vec<_> = (0..MAX_WAITING)
-            .map(|_| Box::pin(made.render(&limiter)))
-            .collect();
-        assert!(
-            waiting
-                .iter_mut()
-                .all(|caller| caller.now_or_never().is_none())
-        );
-        assert_eq!(
-            made.render(&limiter).now_or_never(),
-            Some(Err(ScrapeError::TooManyCallers))
-        );
+        let mut waiting: Vec<_> = (0..MAX_WAITING).map(|_| Box::pin(made.render(&limiter))).collect();
+        assert!(waiting.iter_mut().all(|caller| caller.now_or_never().is_none()));
+        assert_eq!(made.render(&limiter).now_or_never(), Some(Err(ScrapeError::TooManyCallers)));
         drop(rendering);
         assert!(join_all(waiting).await.iter().all(Result::is_ok));
     }

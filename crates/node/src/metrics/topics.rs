@@ -55,45 +55,29 @@ impl TopicMetrics {
                 let published = traffic.published.total;
                 all.push((topic.clone(), published, None));
                 let subscriptions = traffic.subscriptions.iter();
-                all.extend(
-                    subscriptions
-                        .map(|(id, it)| (topic.clone(), published, Some((*id, it.counts)))),
-                );
+                all.extend(subscriptions.map(|(id, it)| (topic.clone(), published, Some((*id, it.counts)))));
             });
         }
         // Subscriptions that have dropped messages come first, then topics, and then the other subscriptions.
         all.sort_by_key(|(_, published, it)| {
-            Reverse((
-                it.is_some_and(|it| it.1.dropped > 0),
-                it.is_none(),
-                *published,
-            ))
+            Reverse((it.is_some_and(|it| it.1.dropped > 0), it.is_none(), *published))
         });
         self.published.clear();
         self.copies.clear();
         let (mut bytes, mut left_out) = (0, 0);
         for (topic, published, subscription) in all {
             let series = subscription.map_or(1, |(_, counts)| by_result(counts).len());
-            bytes += series
-                * (EMPTY_SERIES_BYTES
-                    + topic.account.len()
-                    + topic.region.len()
-                    + topic.name.len());
+            bytes += series * (EMPTY_SERIES_BYTES + topic.account.len() + topic.region.len() + topic.name.len());
             if bytes > MAX_SERIES_BYTES {
                 left_out += series as u64;
             } else if let Some((id, counts)) = subscription {
                 for (result, count) in by_result(counts) {
                     let mut labels = labels(&topic);
-                    labels.extend([
-                        ("subscription", id.to_string()),
-                        ("result", result.to_owned()),
-                    ]);
+                    labels.extend([("subscription", id.to_string()), ("result", result.to_owned())]);
                     self.copies.get_or_create(&labels).inc_by(count);
                 }
             } else {
-                self.published
-                    .get_or_create(&labels(&topic))
-                    .inc_by(published);
+                self.published.get_or_create(&labels(&topic)).inc_by(published);
             }
         }
         self.left_out.set(gauge_value(left_out));
@@ -101,11 +85,7 @@ impl TopicMetrics {
 }
 
 fn labels(topic: &TopicKey) -> Labels {
-    let TopicKey {
-        account,
-        region,
-        name,
-    } = topic.clone();
+    let TopicKey { account, region, name } = topic.clone();
     vec![("account", account), ("region", region), ("topic", name)]
 }
 

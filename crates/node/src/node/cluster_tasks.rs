@@ -30,10 +30,5 @@ pub(super) fn start(node: &Contexts, settled: watch::Sender<bool>, background: &
 }
 
 fn rules_upgrade(config: &NodeConfig, settled: watch::Sender<bool>) -> RulesUpgrade {
-    RulesUpgrade {
-        me: config.id,
-        build: config.build.clone(),
-        raise_after: config.raise_rules_after,
-        settled,
-    }
+    RulesUpgrade { me: config.id, build: config.build.clone(), raise_after: config.raise_rules_after, settled }
 }

@@ -17,13 +17,8 @@ use crate::leader::protocol::{LeaderReply, LeaderRequest, LongPoll};
 
 async fn single_node(folder: &Path) -> Node {
     let free_port = "127.0.0.1:0".parse().unwrap();
-    let config = NodeConfig {
-        queue_groups: 0,
-        ..config::config(1, &[[free_port; 2]], folder)
-    };
-    let node = Node::start(AnyWorld::new(RealWorld::new()), config)
-        .await
-        .unwrap();
+    let config = NodeConfig { queue_groups: 0, ..config::config(1, &[[free_port; 2]], folder) };
+    let node = Node::start(AnyWorld::new(RealWorld::new()), config).await.unwrap();
     let group = &node.groups.of_cluster().group;
     let mut leadership = group.leadership();
     leadership.wait_for(|it| it.leader.is_some()).await.unwrap();
@@ -44,10 +39,7 @@ async fn execute(node: &Node, command: Command) {
 }
 
 fn with_policy(policy: Change<String>) -> AttributeChanges {
-    AttributeChanges {
-        policy: Some(policy),
-        ..AttributeChanges::default()
-    }
+    AttributeChanges { policy: Some(policy), ..AttributeChanges::default() }
 }
 
 /// A send, a short poll and a long poll without a signature. Each has its own session, from this one on.
@@ -57,10 +49,8 @@ fn requests_of_a_guest(session: u64) -> [LeaderRequest; 3] {
         verified: Some(VerifiedIdentity::Anonymous),
         ..Requester::default()
     });
-    let send = Command::SendMessages {
-        queue: queue_key("orders"),
-        messages: vec![message("first"), message("second")],
-    };
+    let send =
+        Command::SendMessages { queue: queue_key("orders"), messages: vec![message("first"), message("second")] };
     let poll = |session| Box::new(request(session, 1, 1, receive(queue_key("orders"), 1)));
     [
         LeaderRequest::ExecuteFor(guest.clone(), Box::new(request(session, 1, 1, send))),
@@ -88,20 +78,15 @@ async fn revoked_permission_denies_new_requests_but_not_repeated_ones_that_have_
     }
     assert!(replies[1].has_messages() && replies[2].has_messages());
 
-    let revoke = Command::SetQueueAttributes {
-        queue: queue_key("orders"),
-        changes: Box::new(with_policy(Change::Remove)),
-    };
+    let revoke =
+        Command::SetQueueAttributes { queue: queue_key("orders"), changes: Box::new(with_policy(Change::Remove)) };
     execute(&node, revoke).await;
     for (repeated, first_reply) in requests_of_a_guest(10).into_iter().zip(replies) {
         assert_eq!(reply_to(&node, repeated).await, Ok(first_reply));
     }
 
     // A long poll is checked when there is a message for it.
-    let send = Command::SendMessages {
-        queue: queue_key("orders"),
-        messages: vec![message("third")],
-    };
+    let send = Command::SendMessages { queue: queue_key("orders"), messages: vec![message("third")] };
     execute(&node, send).await;
     for request in requests_of_a_guest(20) {
         let reply = reply_to(&node, request).await;

@@ -161,7 +161,8 @@ fn wire_format_of_queries_and_answers_is_stable() {
 
 #[test]
 fn wire_format_of_requests_within_queries_is_stable() {
-    let message = r#"{"topic":{"account":"a","region":"r","name":"t"},"message":"m","attributes":{"k":["String","v"]}}"#;
+    let message =
+        r#"{"topic":{"account":"a","region":"r","name":"t"},"message":"m","attributes":{"k":["String","v"]}}"#;
     serde_json::from_str::<topics::TestMessage>(message).unwrap();
     let question = r#"{"account":"a","user":"u","address":"127.0.0.1","tls":true,"action":"sqs:SendMessage",
         "queue":"q","queue_account":"b","region":"r"}"#;

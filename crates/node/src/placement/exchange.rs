@@ -29,12 +29,7 @@ pub(super) async fn run(node: Arc<PlacementContext>) {
         let mut others = node.member_list.replicas(&node.groups.cluster().members());
         others.remove(&node.config.id);
         let send_to_all = async {
-            join_all(
-                others
-                    .iter()
-                    .map(|other| send_report(&node, *other, encoded.clone())),
-            )
-            .await;
+            join_all(others.iter().map(|other| send_report(&node, *other, encoded.clone()))).await;
             std::future::pending::<()>().await;
         };
         // A disk that is nearly full is reported more often.
@@ -56,10 +51,7 @@ pub(super) async fn look_for_detours(node: Arc<PlacementContext>) {
     let (groups, config) = (&node.groups, &node.config);
     while config.takes_detours && !groups.is_sharded() {
         let is_wanted = !groups.cluster().status().has_working_leader()
-            && !config
-                .faults
-                .as_ref()
-                .is_some_and(ActiveFaults::forbid_detours);
+            && !config.faults.as_ref().is_some_and(ActiveFaults::forbid_detours);
         if is_wanted {
             let encoded = node.router.reports.encoded();
             let others = node.member_list.replicas(&groups.cluster().members());
@@ -77,12 +69,7 @@ pub(super) async fn look_for_detours(node: Arc<PlacementContext>) {
 }
 
 async fn send_report(node: &PlacementContext, other: u64, report: Bytes) {
-    if let Ok(answer) = node
-        .router
-        .peers
-        .forward(other, Forwarded::Report.id(), report)
-        .await
-    {
+    if let Ok(answer) = node.router.peers.forward(other, Forwarded::Report.id(), report).await {
         node.router.reports.store(&answer, true);
     }
 }

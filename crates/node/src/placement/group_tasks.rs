@@ -32,15 +32,8 @@ pub(crate) fn start(
     tasks.spawn(note_terms(me, world.clone(), service.clone()));
     service.begin_history();
     let has_led = Arc::new(Notify::new());
-    tasks.spawn(queue_readings::keep_history(
-        service.clone(),
-        has_led.clone(),
-    ));
-    tasks.spawn(history_exchange::run(
-        router.peers.clone(),
-        service.clone(),
-        has_led,
-    ));
+    tasks.spawn(queue_readings::keep_history(service.clone(), has_led.clone()));
+    tasks.spawn(history_exchange::run(router.peers.clone(), service.clone(), has_led));
     let ticks = router.peers.ticks();
     tasks.spawn(message_moves::run(me, ticks, service.clone()));
     tasks.spawn(expirations::run(me, ticks, service.clone()));

@@ -52,9 +52,7 @@ async fn check(node: &PlacementContext, service: &LeaderService) {
             "a recovery has undone changes of access keys: check with `zonemq keys list` whether deleted ones are back"
         );
         let (from, to) = (required.keys, known.keys);
-        let _ = service
-            .maintain(GroupCommand::RequireKeys { from, to })
-            .await;
+        let _ = service.maintain(GroupCommand::RequireKeys { from, to }).await;
     }
 }
 

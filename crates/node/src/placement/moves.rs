@@ -59,13 +59,7 @@ impl Mover<'_> {
             match first.map(|first| (first, self.next_step(&members, keeps_up))) {
                 Some((first, Step::Settled)) if first != router.me => {
                     if keeps_up(first)
-                        && !router
-                            .groups
-                            .of_cluster()
-                            .memory
-                            .levels
-                            .borrow()
-                            .is_short(first)
+                        && !router.groups.of_cluster().memory.levels.borrow().is_short(first)
                         && self.slow_zones.may_return(group, first)
                         && self.may_hand_over()
                     {
@@ -88,10 +82,7 @@ impl Mover<'_> {
 
     fn next_step(&self, members: &Members, keeps_up: impl Fn(u64) -> bool) -> Step {
         let (me, now) = (self.router.me, self.group.members());
-        let placed: BTreeSet<u64> = wanted_voters(members, self.group.id())
-            .iter()
-            .copied()
-            .collect();
+        let placed: BTreeSet<u64> = wanted_voters(members, self.group.id()).iter().copied().collect();
         let zone_of = |id| Some(members.nodes().get(&id)?.addresses.zone.as_str());
         let is_silent = |id| id != me && !self.group.answers(id);
         let mut voters = next_voters(&now.all_voters(), &placed, zone_of, is_silent);
@@ -100,13 +91,7 @@ impl Mover<'_> {
         }
         let learners = placed.difference(&voters).copied().collect();
         // A leaving replica is never waited for: its node can serve its clients without it, so it has nothing to finish.
-        Step::next(
-            me,
-            &now,
-            &WantedMembers { voters, learners },
-            keeps_up,
-            |_| true,
-        )
+        Step::next(me, &now, &WantedMembers { voters, learners }, keeps_up, |_| true)
     }
 
     /// Takes a step that was planned from `revision` of the placement. First checks that this is still the latest revision,

@@ -24,10 +24,7 @@ pub(super) struct Candidate<'m> {
 /// nodes) in as many zones as possible, and replicas and leaders are spread evenly. An empty list in `before` is a new
 /// group.
 pub(super) fn plan(before: &Placement, nodes: &[Candidate<'_>], voters: usize) -> Placement {
-    let mut plan = Plan {
-        groups: before.clone(),
-        nodes,
-    };
+    let mut plan = Plan { groups: before.clone(), nodes };
     for group in &mut plan.groups {
         group.retain(|id| nodes.iter().any(|node| node.id == *id));
         group.truncate(voters);
@@ -69,11 +66,7 @@ pub(super) fn next_voters<'z>(
     if now.len() >= wanted.len() {
         next.remove(&leaving);
     }
-    let voters_in_zone = |node: &u64| {
-        next.iter()
-            .filter(|it| zone_of(**it) == zone_of(*node))
-            .count()
-    };
+    let voters_in_zone = |node: &u64| next.iter().filter(|it| zone_of(**it) == zone_of(*node)).count();
     match wanted.difference(now).copied().min_by_key(voters_in_zone) {
         Some(coming) => next.into_iter().chain([coming]).collect(),
         None => wanted.clone(),
@@ -121,18 +114,13 @@ impl Plan<'_> {
 
     /// The move that helps most: a group, the position of a voter in it, and the node that replaces it.
     fn better_replica(&self) -> Option<(usize, usize, u64)> {
-        let loads: Vec<(u64, usize)> = self
-            .nodes
-            .iter()
-            .map(|it| (it.id, self.replicas_on(it.id)))
-            .collect();
+        let loads: Vec<(u64, usize)> = self.nodes.iter().map(|it| (it.id, self.replicas_on(it.id))).collect();
         let load = |id: u64| loads.iter().find(|it| it.0 == id).map_or(0, |it| it.1);
         let mut best = None;
         for group in 0..self.groups.len() {
             for (at, from) in self.inside(group).enumerate() {
                 for to in self.outside(group).filter(|node| node.is_ready) {
-                    let voters_in_zone =
-                        |node: &Candidate<'_>| self.voters_in_zone(group, node.zone, from.id);
+                    let voters_in_zone = |node: &Candidate<'_>| self.voters_in_zone(group, node.zone, from.id);
                     let Some(safer) = voters_in_zone(from).checked_sub(voters_in_zone(to)) else {
                         continue;
                     };
@@ -150,23 +138,14 @@ impl Plan<'_> {
     /// The nodes in between keep their number of groups. Each transfer is a group and the position of its next leader.
     fn leader_transfers(&self, busy: u64) -> Option<Vec<(usize, usize)>> {
         let most = self.led_by(busy).checked_sub(2)?;
-        let (mut reached, mut chains) =
-            (BTreeSet::from([busy]), VecDeque::from([(busy, Vec::new())]));
+        let (mut reached, mut chains) = (BTreeSet::from([busy]), VecDeque::from([(busy, Vec::new())]));
         while let Some((node, chain)) = chains.pop_front() {
             if self.led_by(node) <= most {
                 return Some(chain);
             }
-            let led = self
-                .groups
-                .iter()
-                .enumerate()
-                .filter(|(_, it)| it.first() == Some(&node));
+            let led = self.groups.iter().enumerate().filter(|(_, it)| it.first() == Some(&node));
             for (group, voters) in led {
-                for (at, next) in voters
-                    .iter()
-                    .enumerate()
-                    .filter(|(_, it)| reached.insert(**it))
-                {
+                for (at, next) in voters.iter().enumerate().filter(|(_, it)| reached.insert(**it)) {
                     chains.push_back((*next, [&chain[..], &[(group, at)]].concat()));
                 }
             }
@@ -186,11 +165,7 @@ mod tests {
     }
 
     fn nodes(ids: impl IntoIterator<Item = u64>) -> Vec<Candidate<'static>> {
-        let candidate = |id| Candidate {
-            id,
-            zone: zone(id),
-            is_ready: true,
-        };
+        let candidate = |id| Candidate { id, zone: zone(id), is_ready: true };
         ids.into_iter().map(candidate).collect()
     }
 
@@ -205,8 +180,7 @@ mod tests {
     }
 
     fn moves(before: &Placement, after: &Placement) -> usize {
-        let new =
-            |(old, new): (&Vec<u64>, &Vec<u64>)| new.iter().filter(|it| !old.contains(it)).count();
+        let new = |(old, new): (&Vec<u64>, &Vec<u64>)| new.iter().filter(|it| !old.contains(it)).count();
         before.iter().zip(after).map(new).sum()
     }
 
@@ -219,14 +193,8 @@ mod tests {
                 let zones: BTreeSet<&str> = voters.iter().copied().map(zone).collect();
                 assert_eq!((voters.len(), zones.len()), (3, 3));
             }
-            let placed = Plan {
-                groups,
-                nodes: &nodes,
-            };
-            for (least, most) in [
-                spread(&nodes, |id| placed.replicas_on(id)),
-                spread(&nodes, |id| placed.led_by(id)),
-            ] {
+            let placed = Plan { groups, nodes: &nodes };
+            for (least, most) in [spread(&nodes, |id| placed.replicas_on(id)), spread(&nodes, |id| placed.led_by(id))] {
                 assert!(most <= least + 1, "{:?}", placed.groups);
             }
             assert_eq!(plan(&placed.groups, &nodes, 3), placed.groups);
@@ -271,12 +239,7 @@ mod tests {
     fn voters_are_replaced_one_at_a_time_within_their_zone_unresponsive_ones_first() {
         let next = |now: &[u64], wanted: &[u64]| {
             let [now, wanted] = [now, wanted].map(|it| it.iter().copied().collect());
-            Vec::from_iter(next_voters(
-                &now,
-                &wanted,
-                |id| Some(zone(id)),
-                |id| id == 2,
-            ))
+            Vec::from_iter(next_voters(&now, &wanted, |id| Some(zone(id)), |id| id == 2))
         };
         assert_eq!(next(&[1, 2, 3], &[4, 5, 6]), [1, 3, 5]);
         assert_eq!(next(&[1, 3, 5], &[4, 5, 6]), [3, 4, 5]);

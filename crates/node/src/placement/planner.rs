@@ -42,11 +42,7 @@ pub(crate) async fn run(node: Arc<PlacementContext>) {
         }
         node.router.peers.ticks().sleep(pause).await;
         let is_urgent = members.is_bootstrapping() || node.router.awaits_queue_groups();
-        pause = (pause * 2).min(if is_urgent {
-            BOOTSTRAP_PAUSE
-        } else {
-            LONGEST_PAUSE
-        });
+        pause = (pause * 2).min(if is_urgent { BOOTSTRAP_PAUSE } else { LONGEST_PAUSE });
     }
 }
 
@@ -71,18 +67,12 @@ fn publish(node: &PlacementContext, members: &Members) -> bool {
 }
 
 /// The next command for the cluster's own group, if any.
-async fn next(
-    node: &PlacementContext,
-    members: &Members,
-    warnings: &LogThrottle,
-) -> Option<Command> {
+async fn next(node: &PlacementContext, members: &Members, warnings: &LogThrottle) -> Option<Command> {
     let spreading = node.groups.cluster().read(State::spreading);
     if let Some(wanted) = node.config.spreading
         && spreading.is_none()
     {
-        return Some(Command::Group(Box::new(GroupCommand::InitSpreading(
-            wanted,
-        ))));
+        return Some(Command::Group(Box::new(GroupCommand::InitSpreading(wanted))));
     }
     let placement = if members.placement().is_empty() {
         if node.config.queue_groups == 0 || !members.are_known() {
@@ -93,10 +83,7 @@ async fn next(
                 tracing::warn!("{why}");
             }
         };
-        return bootstrap_command(node, members, node.config.queue_groups)
-            .await
-            .inspect_err(warn)
-            .ok();
+        return bootstrap_command(node, members, node.config.queue_groups).await.inspect_err(warn).ok();
     } else if node.groups.cluster().led_term().is_none() || !members.are_known() {
         return None;
     } else if members.is_bootstrapping() {
@@ -118,10 +105,7 @@ async fn next(
 
 fn place(members: &Members, placement: Placement) -> Command {
     let revision = members.revision();
-    Command::Member(Box::new(MemberCommand::Place {
-        revision,
-        placement,
-    }))
+    Command::Member(Box::new(MemberCommand::Place { revision, placement }))
 }
 
 /// The command that creates `groups` queue groups. Fails unless all nodes respond.
@@ -131,9 +115,7 @@ pub(crate) async fn bootstrap_command(
     groups: u32,
 ) -> Result<Command, String> {
     let all = node.member_list.current();
-    let asked = all
-        .iter()
-        .map(|it| node.peer_client.responds(it, &Inspection::Status));
+    let asked = all.iter().map(|it| node.peer_client.responds(it, &Inspection::Status));
     let answers = join_all(asked).await;
     if let Some((silent, _)) = all.iter().zip(answers).find(|(_, responds)| !responds) {
         return Err(format!(
@@ -149,10 +131,7 @@ pub(crate) async fn bootstrap_command(
 /// the cluster's own group has.
 fn placed(before: &Placement, members: &Members, is_ready: impl Fn(u64) -> bool) -> Placement {
     let all = members.nodes();
-    let voters = all
-        .values()
-        .filter(|it| it.wanted == NodeRole::Voter)
-        .count();
+    let voters = all.values().filter(|it| it.wanted == NodeRole::Voter).count();
     // With fewer than three voters, learners get no replicas: each further node with data would be one more that must not
     // fail.
     let eligible = all.iter().filter(|(_, it)| match it.wanted {
@@ -160,11 +139,8 @@ fn placed(before: &Placement, members: &Members, is_ready: impl Fn(u64) -> bool)
         NodeRole::Learner => voters >= 3,
         NodeRole::Drained => false,
     });
-    let nodes = eligible.map(|(id, member)| Candidate {
-        id: *id,
-        zone: &member.addresses.zone,
-        is_ready: is_ready(*id),
-    });
+    let nodes =
+        eligible.map(|(id, member)| Candidate { id: *id, zone: &member.addresses.zone, is_ready: is_ready(*id) });
     let nodes: Vec<Candidate<'_>> = nodes.collect();
     let zones: BTreeSet<&str> = nodes.iter().map(|node| node.zone).collect();
     plan(before, &nodes, voters.min(voters_for_zones(zones.len())))

@@ -14,9 +14,7 @@ use tokio::task::JoinSet;
 use tokio::time::interval;
 use zonemq_queue::cluster::members::Members;
 use zonemq_queue::ids;
-use zonemq_raft::{
-    EntryEvents, Group, GroupError, GroupId, Host, Leadership, StopReason, is_replica,
-};
+use zonemq_raft::{EntryEvents, Group, GroupError, GroupId, Host, Leadership, StopReason, is_replica};
 use zonemq_wal::RecoveredGroup;
 
 use super::context::PlacementContext;
@@ -46,10 +44,7 @@ impl Replicas {
         let mut placed = node.groups.placed.subscribe();
         let mut leaders = (1..).map(GroupId).zip(self.leaders).peekable();
         let is_stored = |(id, _): &(GroupId, _)| self.stored.contains_key(id);
-        let stored = leaders
-            .clone()
-            .filter(is_stored)
-            .map(|(id, _)| id.0 as usize);
+        let stored = leaders.clone().filter(is_stored).map(|(id, _)| id.0 as usize);
         let stored = stored.max().unwrap_or(0);
         let (mut tasks, mut detours) = (JoinSet::new(), JoinSet::new());
         detours.spawn(exchange::look_for_detours(node.clone()));
@@ -59,19 +54,9 @@ impl Replicas {
                 tasks.spawn(exchange::run(node.clone()));
             }
             while let Some((id, leader)) = leaders.next_if(|(id, _)| id.0 as usize <= groups) {
-                let supervisor = ReplicaSupervisor {
-                    node: node.clone(),
-                    host: self.host.clone(),
-                    id,
-                    leader,
-                };
-                let (log, ended) = (
-                    self.stored.remove(&id).unwrap_or_default(),
-                    self.ended.clone(),
-                );
-                tasks.spawn(
-                    async move { drop(ended.send_replace(Some(supervisor.run(log).await))) },
-                );
+                let supervisor = ReplicaSupervisor { node: node.clone(), host: self.host.clone(), id, leader };
+                let (log, ended) = (self.stored.remove(&id).unwrap_or_default(), self.ended.clone());
+                tasks.spawn(async move { drop(ended.send_replace(Some(supervisor.run(log).await))) });
             }
             // The wait cannot fail, because the sender lives as long as the node.
             let _ = placed.changed().await;
@@ -109,10 +94,7 @@ impl ReplicaSupervisor {
         let group = tokio::select! { biased; group = self.start_or_begin_anew(log, events) => Arc::new(group?),
             never = self.publish_leader(None) => match never {},
         };
-        let service = node
-            .groups
-            .of_cluster()
-            .for_queue_group(group.clone(), route.session.clone());
+        let service = node.groups.of_cluster().for_queue_group(group.clone(), route.session.clone());
         let service = Arc::new(service);
         let mut running = JoinSet::new();
         group_tasks::start(&node.world, &node.router, &service, applied, &mut running);
@@ -127,15 +109,10 @@ impl ReplicaSupervisor {
             committed = self.until_moved(&group) => committed,
             never = self.publish_leader(Some(&group)) => match never {},
         };
-        route
-            .absence
-            .send_replace(Absence::GivenUp { index: committed });
+        route.absence.send_replace(Absence::GivenUp { index: committed });
         node.groups.set_replica(route, None);
         running.shutdown().await;
-        tracing::info!(
-            group = self.id.0,
-            "a queue group has moved to other nodes: its data here is dropped"
-        );
+        tracing::info!(group = self.id.0, "a queue group has moved to other nodes: its data here is dropped");
         let removed = group.remove_replica(committed).await;
         removed.map_err(|error| StopReason::Failed(error.to_string()))
     }
@@ -163,19 +140,12 @@ impl ReplicaSupervisor {
         self.start(RecoveredGroup::default(), events).await
     }
 
-    async fn start(
-        &self,
-        log: RecoveredGroup,
-        events: mpsc::Sender<EntryEvents>,
-    ) -> Result<Group, StopReason> {
+    async fn start(&self, log: RecoveredGroup, events: mpsc::Sender<EntryEvents>) -> Result<Group, StopReason> {
         let node = &self.node;
         let mut config = node.config.of_group(self.id);
         (config.bootstrap, config.voters) = match self.initial_voters().await {
             Some(voters) => (true, voters.into_iter().collect()),
-            None => (
-                false,
-                node.member_list.replicas(&node.groups.cluster().members()),
-            ),
+            None => (false, node.member_list.replicas(&node.groups.cluster().members())),
         };
         let group = Box::pin(Group::start(&node.world, &self.host, config, log, events)).await;
         group.map_err(|error| match error {
@@ -190,8 +160,7 @@ impl ReplicaSupervisor {
         let node = &self.node;
         let voters = |members: &Members| {
             let voters = wanted_voters(members, self.id);
-            let is_bootstrap_node =
-                members.is_bootstrapping() && voters.first() == Some(&node.config.id);
+            let is_bootstrap_node = members.is_bootstrapping() && voters.first() == Some(&node.config.id);
             is_bootstrap_node.then(|| voters.to_vec())
         };
         let voters = || node.groups.cluster().read(|state| voters(state.members()));
@@ -239,8 +208,7 @@ impl ReplicaSupervisor {
             let report = self.route().current_report();
             if let Some(report) = report.filter(|it| it.members.standing(me).is_none()) {
                 let (own, placed) = (group.status(), self.node.groups.placed.borrow().clone());
-                let is_later =
-                    report.term >= own.term && report.committed_index >= own.last_log_index;
+                let is_later = report.term >= own.term && report.committed_index >= own.last_log_index;
                 let is_placed = wanted_voters(&placed, self.id).contains(&me);
                 if is_later && !is_placed && report.settled_at >= Some(placed.revision()) {
                     return report.committed_index;
@@ -261,15 +229,11 @@ impl ReplicaSupervisor {
             let reported = reports
                 .borrow_and_update()
                 .as_ref()
-                .map(|(_, report)| Leadership {
-                    term: report.term,
-                    leader: Some(report.leader),
-                });
+                .map(|(_, report)| Leadership { term: report.term, leader: Some(report.leader) });
             let known = reported.into_iter().chain([*own.borrow_and_update()]);
             let latest = known.max_by_key(|it| (it.term, it.leader.is_some()));
             let latest = latest.unwrap_or_default();
-            self.leader
-                .send_if_modified(|now| std::mem::replace(now, latest) != latest);
+            self.leader.send_if_modified(|now| std::mem::replace(now, latest) != latest);
             tokio::select! {
                 _ = reports.changed() => {}
                 Ok(()) = own.changed() => self.node.groups.news.send_replace(()),

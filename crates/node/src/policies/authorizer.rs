@@ -50,12 +50,8 @@ const OWNER_ONLY: [&str; 19] = [
     "sqs:UntagQueue",
 ];
 /// With these actions the root user can repair a policy that locks out everybody.
-const POLICY_REPAIR_ACTIONS: [&str; 4] = [
-    "sqs:GetQueueAttributes",
-    "sqs:SetQueueAttributes",
-    "sns:GetTopicAttributes",
-    "sns:SetTopicAttributes",
-];
+const POLICY_REPAIR_ACTIONS: [&str; 4] =
+    ["sqs:GetQueueAttributes", "sqs:SetQueueAttributes", "sns:GetTopicAttributes", "sns:SetTopicAttributes"];
 
 /// Evaluates policies, and caches them in parsed form. Clones share the cache.
 #[derive(Clone, Debug, Default)]
@@ -109,10 +105,7 @@ pub(crate) struct States<'s> {
 impl<'s> From<&'s State> for States<'s> {
     /// Uses one state for both, as for a queue or topic in the cluster's own group.
     fn from(state: &'s State) -> States<'s> {
-        States {
-            resources: state,
-            keys: state,
-        }
+        States { resources: state, keys: state }
     }
 }
 
@@ -128,10 +121,7 @@ impl Authorizer {
         let Some(who) = &by.verified else {
             return Ok(());
         };
-        let States {
-            resources: state,
-            keys,
-        } = states.into();
+        let States { resources: state, keys } = states.into();
         let key_policy = match who {
             VerifiedIdentity::User(_) => {
                 // The node that received the request may not know yet that the key was disabled.
@@ -145,25 +135,15 @@ impl Authorizer {
             }
             VerifiedIdentity::Root | VerifiedIdentity::Anonymous => None,
         };
-        let context = RequestContext {
-            state,
-            by,
-            who,
-            command: Some(command),
-            now,
-        };
+        let context = RequestContext { state, by, who, command: Some(command), now };
         for requested in requested_actions(state, by, command) {
             let action = display_name(&requested.action);
             let allows = |(topic, queue)| self.allows_topic(state, topic, queue, now);
             let why = match self.decide(&requested, &context, key_policy).0 {
                 Decision::Allowed => continue,
                 _ if requested.delivery.is_some_and(allows) => continue,
-                Decision::Denied(Kind::Resource) => {
-                    "with an explicit deny in a resource-based policy".to_owned()
-                }
-                Decision::Denied(Kind::Identity) => {
-                    "with an explicit deny in an identity-based policy".to_owned()
-                }
+                Decision::Denied(Kind::Resource) => "with an explicit deny in a resource-based policy".to_owned(),
+                Decision::Denied(Kind::Identity) => "with an explicit deny in an identity-based policy".to_owned(),
                 Decision::NotAllowed(Kind::Resource) => {
                     format!("because no resource-based policy allows the {action} action")
                 }
@@ -202,31 +182,23 @@ impl Authorizer {
         };
         let age = requested.of.map_or(Age::Current, |of| age_of(state, of));
         let identity_decision = |key_policy: AttachedPolicy<'_>| {
-            let own_decision = says(
-                Kind::Identity,
-                key_policy.text,
-                key_policy.age,
-                &requested.action,
-            );
+            let own_decision = says(Kind::Identity, key_policy.text, key_policy.age, &requested.action);
             match requested.legacy_action {
-                Some(action)
-                    if own_decision == PolicyDecision::Nothing && key_policy.age == Age::Legacy =>
-                {
+                Some(action) if own_decision == PolicyDecision::Nothing && key_policy.age == Age::Legacy => {
                     says(Kind::Identity, key_policy.text, key_policy.age, action)
                 }
                 _ => own_decision,
             }
         };
         let results = PolicyResults {
-            resource: requested.policy.map_or(PolicyDecision::Nothing, |text| {
-                says(Kind::Resource, text, age, &requested.action)
-            }),
+            resource: requested
+                .policy
+                .map_or(PolicyDecision::Nothing, |text| says(Kind::Resource, text, age, &requested.action)),
             identity: key_policy.map(identity_decision),
         };
         let is_owner = **who != VerifiedIdentity::Anonymous && by.account == requested.owner;
-        let is_root_repair = is_owner
-            && **who == VerifiedIdentity::Root
-            && POLICY_REPAIR_ACTIONS.contains(&&*requested.action);
+        let is_root_repair =
+            is_owner && **who == VerifiedIdentity::Root && POLICY_REPAIR_ACTIONS.contains(&&*requested.action);
         let is_owner_only = OWNER_ONLY.contains(&&*requested.action);
         let identity_allows = matches!(results.identity, None | Some(PolicyDecision::Allow(_)));
         let decision = match (&results.resource, &results.identity) {
@@ -235,9 +207,7 @@ impl Authorizer {
             (_, Some(PolicyDecision::Deny(_))) => Decision::Denied(Kind::Identity),
             // Within one account, either policy is sufficient.
             (PolicyDecision::Allow(_), _) if is_owner => Decision::Allowed,
-            (PolicyDecision::Allow(_) | PolicyDecision::AllowAccount(_), _)
-                if !is_owner && !is_owner_only =>
-            {
+            (PolicyDecision::Allow(_) | PolicyDecision::AllowAccount(_), _) if !is_owner && !is_owner_only => {
                 if identity_allows {
                     Decision::Allowed
                 } else {
@@ -260,41 +230,21 @@ impl Authorizer {
         queue: &QueueKey,
         now: Millis,
     ) -> Option<String> {
-        let States {
-            resources: state,
-            keys: cluster,
-        } = states.into();
+        let States { resources: state, keys: cluster } = states.into();
         let who = by.verified.as_ref().unwrap_or(&VerifiedIdentity::Anonymous);
         let mut requested = RequestedAction::of_queue(state, queue, "")?;
         action.clone_into(&mut requested.action);
-        let context = RequestContext {
-            state,
-            by,
-            who,
-            command: None,
-            now,
-        };
+        let context = RequestContext { state, by, who, command: None, now };
         let keys = cluster.access_keys().iter();
-        let keys = keys.filter(|(_, key)| {
-            key.account == by.account && *who == VerifiedIdentity::User(key.user.clone())
-        });
-        let decisions: Vec<(&str, String)> = keys
-            .map(|(id, _)| {
-                (
-                    id,
-                    self.explain_to(&requested, &context, attached_policy(cluster, id)),
-                )
-            })
-            .collect();
+        let keys =
+            keys.filter(|(_, key)| key.account == by.account && *who == VerifiedIdentity::User(key.user.clone()));
+        let decisions: Vec<(&str, String)> =
+            keys.map(|(id, _)| (id, self.explain_to(&requested, &context, attached_policy(cluster, id)))).collect();
         Some(match &decisions[..] {
             [] => self.explain_to(&requested, &context, None),
-            [(_, first), others @ ..] if others.iter().all(|(_, other)| other == first) => {
-                first.clone()
-            }
+            [(_, first), others @ ..] if others.iter().all(|(_, other)| other == first) => first.clone(),
             decisions => {
-                let lines = decisions
-                    .iter()
-                    .map(|(id, decision)| format!("{id}: {decision}"));
+                let lines = decisions.iter().map(|(id, decision)| format!("{id}: {decision}"));
                 lines.collect::<Vec<_>>().join("\n")
             }
         })
@@ -306,8 +256,7 @@ impl Authorizer {
         context: &RequestContext<'_>,
         key_policy: Option<AttachedPolicy<'_>>,
     ) -> String {
-        let (decision, PolicyResults { resource, identity }) =
-            self.decide(requested, context, key_policy);
+        let (decision, PolicyResults { resource, identity }) = self.decide(requested, context, key_policy);
         let named = |sid: Option<String>| match sid {
             Some(sid) => format!("the statement {sid:?}"),
             None => "a statement without a Sid".to_owned(),
@@ -321,18 +270,11 @@ impl Authorizer {
             (Decision::Allowed, PolicyDecision::Deny(_), _) => {
                 "allowed: the operator can always repair a policy".to_owned()
             }
-            (
-                Decision::Allowed,
-                PolicyDecision::Allow(sid) | PolicyDecision::AllowAccount(sid),
-                _,
-            ) => {
+            (Decision::Allowed, PolicyDecision::Allow(sid) | PolicyDecision::AllowAccount(sid), _) => {
                 format!("allowed: {} allows it", named(sid))
             }
             (Decision::Allowed, PolicyDecision::Nothing, Some(PolicyDecision::Allow(sid))) => {
-                format!(
-                    "allowed: {} of the access key's policy allows it",
-                    named(sid)
-                )
+                format!("allowed: {} of the access key's policy allows it", named(sid))
             }
             (Decision::Allowed, PolicyDecision::Nothing, _) => {
                 "allowed: the queue is of the same account, and no statement denies it".to_owned()
@@ -345,10 +287,7 @@ impl Authorizer {
             }
             (Decision::Denied(_), _, Some(PolicyDecision::Deny(sid))) => {
                 match parse_error(Kind::Identity, key_policy) {
-                    None => format!(
-                        "denied: {} of the access key's policy denies it",
-                        named(sid)
-                    ),
+                    None => format!("denied: {} of the access key's policy denies it", named(sid)),
                     Some(why) => {
                         format!("denied: the policy of the access key is invalid: {why}")
                     }
@@ -357,11 +296,9 @@ impl Authorizer {
             (Decision::NotAllowed(Kind::Identity), ..) => {
                 "denied: the policy of the access key does not allow it".to_owned()
             }
-            (
-                Decision::NotAllowed(_),
-                PolicyDecision::Allow(_) | PolicyDecision::AllowAccount(_),
-                _,
-            ) => "denied: this is for the queue's own account, whatever a policy says".to_owned(),
+            (Decision::NotAllowed(_), PolicyDecision::Allow(_) | PolicyDecision::AllowAccount(_), _) => {
+                "denied: this is for the queue's own account, whatever a policy says".to_owned()
+            }
             _ => "denied: no statement allows it".to_owned(),
         };
         explanation + &absent_keys(requested.policy, key_policy)
@@ -391,22 +328,11 @@ impl Authorizer {
 
 /// The suffix of an explanation. It names the condition keys in either policy that are never present in a request.
 fn absent_keys(of_resource: Option<&str>, of_access_key: Option<&str>) -> String {
-    let policies = [
-        (Kind::Resource, of_resource),
-        (Kind::Identity, of_access_key),
-    ];
+    let policies = [(Kind::Resource, of_resource), (Kind::Identity, of_access_key)];
     let policies = policies.map(|(kind, text)| Policy::read(kind, text?).ok());
-    let keys: BTreeSet<&str> = policies
-        .iter()
-        .flatten()
-        .flat_map(Policy::absent_keys)
-        .collect();
+    let keys: BTreeSet<&str> = policies.iter().flatten().flat_map(Policy::absent_keys).collect();
     keys.iter().fold(String::new(), |mut text, key| {
-        let _ = write!(
-            text,
-            "; the condition key {} is never present",
-            key.escape_debug()
-        );
+        let _ = write!(text, "; the condition key {} is never present", key.escape_debug());
         text
     })
 }
@@ -435,12 +361,7 @@ fn display_name(action: &str) -> String {
     }
 }
 
-fn refusal(
-    by: &Requester,
-    who: &VerifiedIdentity,
-    requested: &RequestedAction<'_>,
-    why: impl Display,
-) -> CommandError {
+fn refusal(by: &Requester, who: &VerifiedIdentity, requested: &RequestedAction<'_>, why: impl Display) -> CommandError {
     let message = if *who == VerifiedIdentity::Anonymous && requested.action == "sns:Unsubscribe" {
         "This subscription may only be deleted by an authorized user.".to_owned()
     } else if *who == VerifiedIdentity::Anonymous {

@@ -37,17 +37,11 @@ pub(super) struct RequestContext<'r> {
 
 impl RequestContext<'_> {
     /// The value of a condition key, for one of the actions that the request needs.
-    pub(super) fn value(
-        &self,
-        requested: &RequestedAction<'_>,
-        key: &ConditionKey,
-    ) -> Option<ContextValue> {
+    pub(super) fn value(&self, requested: &RequestedAction<'_>, key: &ConditionKey) -> Option<ContextValue> {
         let (by, who) = (self.by, self.who);
         let is_signed = *who != VerifiedIdentity::Anonymous;
         match key {
-            ConditionKey::PrincipalAccount | ConditionKey::UserId if !is_signed => {
-                Some(ANONYMOUS.into())
-            }
+            ConditionKey::PrincipalAccount | ConditionKey::UserId if !is_signed => Some(ANONYMOUS.into()),
             ConditionKey::PrincipalAccount => Some(by.account.clone().into()),
             ConditionKey::PrincipalArn => is_signed.then(|| arn(by, who, requested).into()),
             ConditionKey::PrincipalIsAwsService => is_signed.then(|| false.into()),
@@ -92,16 +86,10 @@ impl RequestContext<'_> {
         let Some(Command::Topic(command)) = self.command else {
             return None;
         };
-        let existing = |topic, id| {
-            self.state
-                .topics()
-                .subscriber(topic, id)
-                .map(|it| endpoint_of(&it))
-        };
+        let existing = |topic, id| self.state.topics().subscriber(topic, id).map(|it| endpoint_of(&it));
         match &**command {
             TopicCommand::Subscribe { queue, .. } => Some(("sqs", queue.arn())),
-            TopicCommand::SubscribeWith { subscriber, .. }
-            | TopicCommand::SubscribeHttpEndpoint { subscriber, .. } => {
+            TopicCommand::SubscribeWith { subscriber, .. } | TopicCommand::SubscribeHttpEndpoint { subscriber, .. } => {
                 Some(match &subscriber.endpoint {
                     Endpoint::Queue(queue) => ("sqs", queue.arn()),
                     Endpoint::Http(url) => match function_in(url) {
@@ -111,35 +99,17 @@ impl RequestContext<'_> {
                     Endpoint::Email(protocol, address) => (protocol.as_str(), address.clone()),
                 })
             }
-            TopicCommand::Unsubscribe {
-                topic,
-                subscription,
-            }
-            | TopicCommand::DescribeSubscription {
-                topic,
-                subscription,
-            }
-            | TopicCommand::SetSubscription {
-                topic,
-                subscription,
-                ..
-            } => existing(topic, *subscription),
+            TopicCommand::Unsubscribe { topic, subscription }
+            | TopicCommand::DescribeSubscription { topic, subscription }
+            | TopicCommand::SetSubscription { topic, subscription, .. } => existing(topic, *subscription),
             _ => None,
         }
     }
 }
 
 /// The ARN of the caller, in the AWS partition (such as `aws` or `aws-cn`) of the resource.
-pub(super) fn arn(
-    by: &Requester,
-    who: &VerifiedIdentity,
-    requested: &RequestedAction<'_>,
-) -> String {
-    let partition = requested
-        .resource
-        .split(':')
-        .nth(1)
-        .unwrap_or(AWS_PARTITION);
+pub(super) fn arn(by: &Requester, who: &VerifiedIdentity, requested: &RequestedAction<'_>) -> String {
+    let partition = requested.resource.split(':').nth(1).unwrap_or(AWS_PARTITION);
     let account = &by.account;
     match who {
         VerifiedIdentity::User(name) => format!("arn:{partition}:iam::{account}:user/{name}"),
@@ -156,11 +126,7 @@ pub(crate) fn with_headers(by: Requester, headers: &HeaderMap) -> Requester {
         let value = &value[..value.len().min(HEADER_BYTES)];
         Some(String::from_utf8_lossy(value).into_owned())
     };
-    Requester {
-        user_agent: value(USER_AGENT),
-        referer: value(REFERER),
-        ..by
-    }
+    Requester { user_agent: value(USER_AGENT), referer: value(REFERER), ..by }
 }
 
 /// The value of a condition key when a topic delivers to a queue.
@@ -175,12 +141,8 @@ pub(super) fn delivery_value(
         // A delivery counts as secure transport, because it stays inside the cluster.
         ConditionKey::PrincipalIsAwsService | ConditionKey::SecureTransport => Some(true.into()),
         ConditionKey::PrincipalServiceName => Some(SNS_PRINCIPAL.into()),
-        ConditionKey::PrincipalServiceNamesList => {
-            Some(ContextValue::Many(vec![SNS_PRINCIPAL.to_owned()]))
-        }
-        ConditionKey::SourceAccount | ConditionKey::SourceOwner => {
-            Some(topic.account.clone().into())
-        }
+        ConditionKey::PrincipalServiceNamesList => Some(ContextValue::Many(vec![SNS_PRINCIPAL.to_owned()])),
+        ConditionKey::SourceAccount | ConditionKey::SourceOwner => Some(topic.account.clone().into()),
         ConditionKey::SourceArn => Some(topic.arn().into()),
         key => common_value(state, requested, now, key),
     }

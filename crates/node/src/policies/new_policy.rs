@@ -11,20 +11,12 @@ const MAX_WARNINGS: usize = 20;
 
 /// Returns a warning for each action in a policy that matches no request to zonemq, up to twenty.
 pub fn unknown_actions(policy: &str) -> Vec<String> {
-    let of_queues = zonemq_sqs::OperationName::ALL
-        .iter()
-        .map(|it| format!("sqs:{}", it.as_str()));
-    let of_topics = zonemq_sns::Operation::ALL
-        .iter()
-        .map(|it| format!("sns:{it}"));
+    let of_queues = zonemq_sqs::OperationName::ALL.iter().map(|it| format!("sqs:{}", it.as_str()));
+    let of_topics = zonemq_sns::Operation::ALL.iter().map(|it| format!("sns:{it}"));
     // Batch operations are no actions: they need the action of their entries. `sns:Receive` is in AWS's default topic
     // policy.
-    let operations = of_queues
-        .chain(of_topics)
-        .filter(|it| !it.ends_with("Batch"));
-    let known: Vec<String> = operations
-        .chain(["sns:Receive", "sts:GetCallerIdentity"].map(str::to_owned))
-        .collect();
+    let operations = of_queues.chain(of_topics).filter(|it| !it.ends_with("Batch"));
+    let known: Vec<String> = operations.chain(["sns:Receive", "sts:GetCallerIdentity"].map(str::to_owned)).collect();
     let sentence = |action: String| {
         let hint = if action.to_ascii_lowercase().starts_with("cloudwatch:") {
             ": metrics need sqs:GetQueueAttributes and sqs:ListQueues".to_owned()
@@ -37,11 +29,7 @@ pub fn unknown_actions(policy: &str) -> Vec<String> {
     let mut unknown = Vec::from_iter(Policy::actions_besides(policy, &known));
     // Actions of other services are rarely mistakes, so they come last.
     unknown.sort_by_key(|it| !it.starts_with("sqs:") && !it.starts_with("sns:"));
-    unknown
-        .into_iter()
-        .take(MAX_WARNINGS)
-        .map(sentence)
-        .collect()
+    unknown.into_iter().take(MAX_WARNINGS).map(sentence).collect()
 }
 
 /// A policy that a command sets.
@@ -56,28 +44,22 @@ pub(crate) struct NewPolicy<'c> {
 impl<'c> NewPolicy<'c> {
     pub(crate) fn of(command: &'c Command) -> Option<NewPolicy<'c>> {
         let (kind, text, owner) = match command {
-            Command::CreateQueue {
-                queue,
-                attributes: changes,
-                ..
-            }
+            Command::CreateQueue { queue, attributes: changes, .. }
             | Command::SetQueueAttributes { queue, changes } => match &changes.policy {
                 Some(Change::Set(text)) => (Kind::Resource, text, &queue.name),
                 _ => return None,
             },
             Command::Topic(command) => match &**command {
-                TopicCommand::Create {
-                    topic, attributes, ..
-                } => (Kind::Resource, attributes.get("Policy")?, &topic.name),
+                TopicCommand::Create { topic, attributes, .. } => {
+                    (Kind::Resource, attributes.get("Policy")?, &topic.name)
+                }
                 TopicCommand::SetAttribute { topic, name, value } if name == "Policy" => {
                     (Kind::Resource, value.as_ref()?, &topic.name)
                 }
                 _ => return None,
             },
             Command::AccessKey(command) => match &**command {
-                AccessKeyCommand::CreateWithPolicy { policy, user, .. } => {
-                    (Kind::Identity, policy, user)
-                }
+                AccessKeyCommand::CreateWithPolicy { policy, user, .. } => (Kind::Identity, policy, user),
                 _ => return None,
             },
             _ => return None,

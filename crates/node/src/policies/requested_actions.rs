@@ -37,17 +37,12 @@ pub(super) fn requested_actions<'r>(
             ..RequestedAction::in_account(by, "sqs:TagQueue", queue.arn())
         }],
         // Moving messages means to receive, delete and send them.
-        Command::StartMessageMoveTask {
-            source,
-            destination,
-            ..
-        } => {
+        Command::StartMessageMoveTask { source, destination, .. } => {
             let taken = ["ReceiveMessage", "DeleteMessage", "GetQueueAttributes"];
             let taken = taken.map(|action| (source, action));
             let others = destination.as_deref().map(|queue| (queue, "SendMessage"));
             let each = taken.into_iter().chain(others);
-            each.filter_map(|(queue, action)| RequestedAction::of_queue(state, queue, action))
-                .collect()
+            each.filter_map(|(queue, action)| RequestedAction::of_queue(state, queue, action)).collect()
         }
         Command::Topic(on_topic) => match &**on_topic {
             TopicCommand::Create { topic, tags, .. } if !tags.is_empty() => vec![RequestedAction {
@@ -58,8 +53,7 @@ pub(super) fn requested_actions<'r>(
             on_topic => {
                 let queues = command.referenced_queues().into_iter();
                 let queues = queues.filter(|queue| state.is_home_of(queue));
-                let to_deliver =
-                    |queue| Some(RequestedAction::to_deliver(state, on_topic.topic()?, queue));
+                let to_deliver = |queue| Some(RequestedAction::to_deliver(state, on_topic.topic()?, queue));
                 queues.filter_map(to_deliver).collect()
             }
         },
@@ -68,11 +62,7 @@ pub(super) fn requested_actions<'r>(
     first.into_iter().chain(others)
 }
 
-fn main_action<'r>(
-    state: &'r State,
-    by: &'r Requester,
-    command: &'r Command,
-) -> Option<RequestedAction<'r>> {
+fn main_action<'r>(state: &'r State, by: &'r Requester, command: &'r Command) -> Option<RequestedAction<'r>> {
     let action = match command {
         Command::SendMessages { .. } => "SendMessage",
         Command::ReceiveMessages { .. } => "ReceiveMessage",
@@ -95,15 +85,9 @@ fn main_action<'r>(
         Command::ReturnDeadLetters { .. } => "StartMessageMoveTask",
 
         Command::CreateQueue { queue, .. } => {
-            return Some(RequestedAction::in_account(
-                by,
-                "sqs:CreateQueue",
-                queue.arn(),
-            ));
+            return Some(RequestedAction::in_account(by, "sqs:CreateQueue", queue.arn()));
         }
-        Command::ListQueues {
-            account, region, ..
-        } => {
+        Command::ListQueues { account, region, .. } => {
             let all = format!("arn:{}:sqs:{region}:{account}:", partition_of(region));
             return Some(RequestedAction::in_account(by, "sqs:ListQueues", all));
         }
@@ -125,11 +109,7 @@ fn main_action<'r>(
 }
 
 impl<'r> RequestedAction<'r> {
-    pub(super) fn of_queue(
-        state: &'r State,
-        queue: &'r QueueKey,
-        action: &str,
-    ) -> Option<RequestedAction<'r>> {
+    pub(super) fn of_queue(state: &'r State, queue: &'r QueueKey, action: &str) -> Option<RequestedAction<'r>> {
         Some(RequestedAction {
             action: format!("sqs:{action}"),
             resource: queue.arn(),
@@ -142,11 +122,7 @@ impl<'r> RequestedAction<'r> {
     }
 
     /// The action that a topic needs to send to a queue, which need not exist yet.
-    pub(super) fn to_deliver(
-        state: &'r State,
-        topic: &'r TopicKey,
-        queue: &'r QueueKey,
-    ) -> RequestedAction<'r> {
+    pub(super) fn to_deliver(state: &'r State, topic: &'r TopicKey, queue: &'r QueueKey) -> RequestedAction<'r> {
         RequestedAction {
             action: "sqs:SendMessage".to_owned(),
             resource: queue.arn(),
@@ -172,18 +148,11 @@ impl<'r> RequestedAction<'r> {
         }
     }
 
-    fn of_topics(
-        state: &'r State,
-        by: &'r Requester,
-        command: &'r TopicCommand,
-    ) -> Option<RequestedAction<'r>> {
+    fn of_topics(state: &'r State, by: &'r Requester, command: &'r TopicCommand) -> Option<RequestedAction<'r>> {
         let action = format!("sns:{}", command.name());
         match command {
             // An HTTP endpoint confirms by the link that it received. The token in the link is the proof.
-            TopicCommand::ConfirmWith {
-                authenticated_by: None,
-                ..
-            } if is_anonymous(by) => None,
+            TopicCommand::ConfirmWith { authenticated_by: None, .. } if is_anonymous(by) => None,
             // Everybody with the token may confirm, if the policy of the access key allows it for the token's topic.
             TopicCommand::ConfirmWith { topic, token, .. } => {
                 let topic = state.topics().topic_of_token(*token).unwrap_or(topic);
@@ -194,10 +163,7 @@ impl<'r> RequestedAction<'r> {
             }
             // Only old logs have this command.
             TopicCommand::Confirm { .. } => None,
-            TopicCommand::Unsubscribe {
-                topic,
-                subscription,
-            } => {
+            TopicCommand::Unsubscribe { topic, subscription } => {
                 if is_anonymous(by) && can_unsubscribe_by_link(state, topic, *subscription) {
                     return None;
                 }
@@ -206,29 +172,18 @@ impl<'r> RequestedAction<'r> {
                     ..RequestedAction::of_subscription(state, by, topic, *subscription, action)?
                 })
             }
-            TopicCommand::DescribeSubscription {
-                topic,
-                subscription,
+            TopicCommand::DescribeSubscription { topic, subscription }
+            | TopicCommand::SetSubscription { topic, subscription, .. } => {
+                RequestedAction::of_subscription(state, by, topic, *subscription, action)
             }
-            | TopicCommand::SetSubscription {
-                topic,
-                subscription,
-                ..
-            } => RequestedAction::of_subscription(state, by, topic, *subscription, action),
-            TopicCommand::List {
-                account, region, ..
-            }
-            | TopicCommand::ListSubscriptions {
-                of: SubscriptionsOf::Account { account, region },
-                ..
-            } => {
+            TopicCommand::List { account, region, .. }
+            | TopicCommand::ListSubscriptions { of: SubscriptionsOf::Account { account, region }, .. } => {
                 let all = format!("arn:{}:sns:{region}:{account}:*", partition_of(region));
                 Some(RequestedAction::in_account(by, &action, all))
             }
-            TopicCommand::ListSubscriptions {
-                of: SubscriptionsOf::Topic(topic),
-                ..
-            } => RequestedAction::of_topic(state, topic, "sns:ListSubscriptionsByTopic".to_owned()),
+            TopicCommand::ListSubscriptions { of: SubscriptionsOf::Topic(topic), .. } => {
+                RequestedAction::of_topic(state, topic, "sns:ListSubscriptionsByTopic".to_owned())
+            }
             TopicCommand::Create { topic, .. } if state.topics().get(topic).is_none() => {
                 Some(RequestedAction::in_account(by, &action, topic.arn()))
             }
@@ -252,11 +207,7 @@ impl<'r> RequestedAction<'r> {
         RequestedAction::of_topic(state, topic, action)
     }
 
-    fn of_topic(
-        state: &'r State,
-        topic: &'r TopicKey,
-        action: String,
-    ) -> Option<RequestedAction<'r>> {
+    fn of_topic(state: &'r State, topic: &'r TopicKey, action: String) -> Option<RequestedAction<'r>> {
         Some(RequestedAction {
             action,
             resource: topic.arn(),

@@ -139,9 +139,7 @@ impl Nodes {
                 let (head, body) = link.exchange(request, &caller).await?.into_parts();
                 match body {
                     LinkBody::Small(body) => Ok(Response::from_parts(head, Content::Whole(body))),
-                    LinkBody::Large(body) => {
-                        Box::pin(self.pull(Response::from_parts(head, body))).await
-                    }
+                    LinkBody::Large(body) => Box::pin(self.pull(Response::from_parts(head, body))).await,
                 }
             }
             Way::Http(connection) => {
@@ -155,20 +153,14 @@ impl Nodes {
     async fn pull(&self, response: Response<LargeBody>) -> Result<Response<Content>, NoResponse> {
         let (mut head, body) = response.into_parts();
         let length = body.length();
-        let room = self
-            .responses
-            .room_for(length as u64, body.obeys_windows)
-            .await;
+        let room = self.responses.room_for(length as u64, body.obeys_windows).await;
         let content = match room.ok_or(NoResponse::NoMemory)? {
             Room::Whole(reserved) => Content::Whole(reserved.keep_with(body.whole().await?)),
             Room::Window(reserved) => {
                 head.headers.insert(CONTENT_LENGTH, length.into());
                 let parts = stream::unfold(body, async |mut body| {
                     let part = body.next_part(WINDOW_BYTES).await?;
-                    Some((
-                        part.map_err(|_| io::Error::other("the node has failed")),
-                        body,
-                    ))
+                    Some((part.map_err(|_| io::Error::other("the node has failed")), body))
                 });
                 Content::streamed(parts, Some(reserved))
             }

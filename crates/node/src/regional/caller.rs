@@ -135,21 +135,10 @@ impl Caller {
         };
         let port = words.next()?.parse().ok()?;
         let mut number = || words.next()?.parse::<u64>().ok();
-        let grant = number().and_then(|lease| {
-            Some(RouterGrant {
-                lease,
-                at_millis: number()?,
-                valid_millis: number()?,
-            })
-        });
+        let grant =
+            number().and_then(|lease| Some(RouterGrant { lease, at_millis: number()?, valid_millis: number()? }));
         let identity = Identity::from_numbers([(); 4].map(|()| number().unwrap_or(0)));
-        Some(Caller {
-            address,
-            transport,
-            port,
-            grant,
-            identity,
-        })
+        Some(Caller { address, transport, port, grant, identity })
     }
 
     /// Makes a request look as it did before the router. The router must have proved that it has the cluster key.
@@ -185,11 +174,7 @@ pub(crate) fn restore<B>(
     };
     let caller = Caller::read(header, keys);
     if let Some(caller) = caller {
-        request.extensions_mut().insert(Routed {
-            peer,
-            grant: caller.grant,
-            identity: caller.identity,
-        });
+        request.extensions_mut().insert(Routed { peer, grant: caller.grant, identity: caller.identity });
     }
     if keys.is_empty() {
         // This only takes permissions away, so it needs no signature.

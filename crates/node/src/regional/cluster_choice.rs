@@ -32,33 +32,19 @@ fn identity(observation: &Observation) -> Option<Identity> {
     let Observation::Reported(report) = observation else {
         return None;
     };
-    Some(
-        report
-            .cluster
-            .clone()
-            .map_or(Identity::Unnamed, Identity::Named),
-    )
+    Some(report.cluster.clone().map_or(Identity::Unnamed, Identity::Named))
 }
 
 impl ClusterChoice {
     pub(super) fn new(mut configured: Vec<Address>) -> ClusterChoice {
         configured.sort();
         configured.dedup();
-        ClusterChoice {
-            configured,
-            latest: BTreeMap::new(),
-            chosen: None,
-        }
+        ClusterChoice { configured, latest: BTreeMap::new(), chosen: None }
     }
 
     /// Records the result of a probe. `is_member` says whether the chosen cluster lists this node. Returns whether the
     /// router has changed from one cluster to another.
-    pub(super) fn note(
-        &mut self,
-        node: &Address,
-        observation: &Observation,
-        is_member: bool,
-    ) -> bool {
+    pub(super) fn note(&mut self, node: &Address, observation: &Observation, is_member: bool) -> bool {
         let reported = identity(observation);
         if is_member && reported.is_some() && self.chosen == Some(Identity::Unnamed) {
             self.chosen.clone_from(&reported);
@@ -72,8 +58,7 @@ impl ClusterChoice {
             return false;
         };
         let (most, all) = (votes(best), self.configured.len());
-        let is_ahead =
-            answers().all(|it| it == best || *it == Identity::Unnamed || votes(it) < most);
+        let is_ahead = answers().all(|it| it == best || *it == Identity::Unnamed || votes(it) < most);
         let wins = match &self.chosen {
             None => 2 * most > all || (self.latest.len() == all && is_ahead),
             Some(chosen) => most == all && best != chosen && *best != Identity::Unnamed,
@@ -87,8 +72,7 @@ impl ClusterChoice {
         let why = match (identity(&observation), &self.chosen) {
             _ if is_injected(Bug::RouterMixesClusters) => return observation,
             (Some(_), None) => "the configured addresses do not agree on a cluster yet".to_owned(),
-            (Some(Identity::Named(name)), Some(chosen)) if !matches!(chosen, Identity::Named(it) if *it == name) =>
-            {
+            (Some(Identity::Named(name)), Some(chosen)) if !matches!(chosen, Identity::Named(it) if *it == name) => {
                 format!(
                     "it belongs to another cluster, {name}; to use that, as after a restore, restart the router with its addresses"
                 )
@@ -115,10 +99,9 @@ mod tests {
     fn answer(cluster: char) -> Observation {
         match cluster {
             '-' => Observation::Silent(String::new()),
-            _ => Observation::Reported(Report {
-                cluster: (cluster != '?').then(|| cluster.into()),
-                ..Report::default()
-            }),
+            _ => {
+                Observation::Reported(Report { cluster: (cluster != '?').then(|| cluster.into()), ..Report::default() })
+            }
         }
     }
 
@@ -128,26 +111,17 @@ mod tests {
         for (port, cluster) in (1..=3).cycle().zip(answers.replace(' ', "").chars()) {
             choice.note(&node(port), &answer(cluster), is_member);
         }
-        "ab?"
-            .chars()
-            .filter(|it| choice.admit(answer(*it), is_member) == answer(*it))
-            .collect()
+        "ab?".chars().filter(|it| choice.admit(answer(*it), is_member) == answer(*it)).collect()
     }
 
     #[test]
     fn a_new_router_takes_the_cluster_of_most_addresses_and_none_in_a_tie() {
-        assert_eq!(
-            ["b", "baa", "aa", "a--", "ab-", "?a-"].map(|it| admitted(it, false)),
-            ["", "a", "a", "a", "", "a"]
-        );
+        assert_eq!(["b", "baa", "aa", "a--", "ab-", "?a-"].map(|it| admitted(it, false)), ["", "a", "a", "a", "", "a"]);
     }
 
     #[test]
     fn a_router_changes_its_cluster_only_when_all_addresses_answer_as_one_other() {
-        assert_eq!(
-            ["aaa aab", "aaa -bb", "aaa bbc", "aaa bbb"].map(|it| admitted(it, false)),
-            ["a", "a", "a", "b"]
-        );
+        assert_eq!(["aaa aab", "aaa -bb", "aaa bbc", "aaa bbb"].map(|it| admitted(it, false)), ["a", "a", "a", "b"]);
     }
 
     #[test]

@@ -75,8 +75,7 @@ impl Forwarder {
             let forwarding = forwarding.forward(caller.ip().to_canonical(), request.map(Body::new));
             let response = Box::pin(forwarding).await;
             if let Some((traffic, call)) = self.traffic.as_ref().zip(response.extensions().get()) {
-                let _ =
-                    Box::pin(traffic.send(Traffic::OtherService(ServiceCall::clone(call)))).await;
+                let _ = Box::pin(traffic.send(Traffic::OtherService(ServiceCall::clone(call)))).await;
             }
             return response;
         }
@@ -88,8 +87,7 @@ impl Forwarder {
                 reserved
             }
             Err(why) => {
-                let response = Failure::not_read(&request, why)
-                    .into_response(&request_id(self.world.random()));
+                let response = Failure::not_read(&request, why).into_response(&request_id(self.world.random()));
                 return response.map(Body::from);
             }
         };
@@ -134,34 +132,19 @@ impl Forwarder {
         let _open = self.standby.end_for_request();
         let is_api = needed == Reach::Majority;
         let has_chaos = || self.nodes.choice.borrow().has_chaos;
-        let mut attempts = is_api
-            .then(|| self.sessions.begin(request, has_chaos()))
-            .flatten();
-        let mut may_use_link =
-            is_api && is_for_queues_or_topics(request) && frame::can_carry(request);
+        let mut attempts = is_api.then(|| self.sessions.begin(request, has_chaos())).flatten();
+        let mut may_use_link = is_api && is_for_queues_or_topics(request) && frame::can_carry(request);
         // Why the latest attempt has failed that may have had an effect.
         let mut failure: Option<String> = None;
         let mut failed_node = None;
         loop {
-            let connected = (self
-                .nodes
-                .connect(needed, may_use_link, failed_node.as_ref()))
-            .await;
+            let connected = (self.nodes.connect(needed, may_use_link, failed_node.as_ref())).await;
             let (node, way) = connected.map_err(|why| failure.take().unwrap_or(why))?;
             let identity = attempts.as_ref().map(Attempts::identity);
-            let caller = Caller {
-                address,
-                transport: transport(request),
-                port: self.port,
-                grant: node.grant(),
-                identity,
-            };
+            let caller =
+                Caller { address, transport: transport(request), port: self.port, grant: node.grant(), identity };
             let at = &node.address;
-            let why = match self
-                .nodes
-                .attempt(&node, way, request, caller, needed)
-                .await
-            {
+            let why = match self.nodes.attempt(&node, way, request, caller, needed).await {
                 Ok(response) if identity.is_some() && is_shutdown_response(&response) => {
                     format!(
                         "The node at {at} has given up this request. It was not acknowledged, but may still take \
@@ -192,10 +175,7 @@ impl Forwarder {
                      still take effect; it may be sent again."
                 ),
             };
-            if !attempts
-                .as_mut()
-                .is_some_and(|it| it.go_on_after(&node, has_chaos()))
-            {
+            if !attempts.as_mut().is_some_and(|it| it.go_on_after(&node, has_chaos())) {
                 return Err(why);
             }
             failed_node = Some(node);
@@ -218,8 +198,5 @@ fn may_deny_effect(status: StatusCode, identity: Option<Identity>) -> bool {
 /// Whether a response is a 503 that also closes the connection, as a node sends when it shuts down.
 fn is_shutdown_response<B>(response: &Response<B>) -> bool {
     response.status() == StatusCode::SERVICE_UNAVAILABLE
-        && response
-            .headers()
-            .get(CONNECTION)
-            .is_some_and(|it| it == "close")
+        && response.headers().get(CONNECTION).is_some_and(|it| it == "close")
 }

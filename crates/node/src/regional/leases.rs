@@ -43,12 +43,7 @@ impl RouterLeases {
         let hash = Sha1::digest(session.to_be_bytes());
         let random = u64::from_be_bytes(std::array::from_fn(|at| hash[at]));
         // Only 52 random bits are used, so that the clock fits into a JSON number without rounding.
-        RouterLeases {
-            started: clock.elapsed(),
-            clock,
-            first_reading: random >> 12,
-            by_number: Mutex::default(),
-        }
+        RouterLeases { started: clock.elapsed(), clock, first_reading: random >> 12, by_number: Mutex::default() }
     }
 
     pub(super) fn clock_millis(&self) -> u64 {
@@ -74,13 +69,9 @@ impl RouterLeases {
 
     /// Renews a lease, unless the grant's time is implausible.
     pub(crate) fn renew_this(&self, lease: &Lease, grant: RouterGrant) {
-        if (self.first_reading..=self.clock_millis() + MAX_CLOCK_LEAD_MILLIS)
-            .contains(&grant.at_millis)
-        {
+        if (self.first_reading..=self.clock_millis() + MAX_CLOCK_LEAD_MILLIS).contains(&grant.at_millis) {
             lease.renew(Grant {
-                at: lease.now().min(
-                    self.started + Duration::from_millis(grant.at_millis - self.first_reading),
-                ),
+                at: lease.now().min(self.started + Duration::from_millis(grant.at_millis - self.first_reading)),
                 valid_for: Duration::from_millis(grant.valid_millis).min(Lease::LIMIT),
             });
         }
@@ -110,13 +101,7 @@ mod tests {
     fn only_a_recent_grant_for_the_same_lease_and_process_renews() {
         let clock = ManualClock::default();
         let leases = RouterLeases::new(AnyClock::new(clock.clone()), 1 << 60);
-        let grant = |lease, at_millis| {
-            leases.renew(RouterGrant {
-                lease,
-                at_millis,
-                valid_millis: 500,
-            })
-        };
+        let grant = |lease, at_millis| leases.renew(RouterGrant { lease, at_millis, valid_millis: 500 });
         let sent = leases.clock_millis();
         *clock.0.lock() += Duration::from_secs(2);
         let (late, now) = (grant(1, sent), leases.clock_millis());

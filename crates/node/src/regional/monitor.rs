@@ -80,9 +80,8 @@ impl Monitor {
         let (mut nodes, ticks) = (Nodes::new(), self.ticks);
         let (mut members, mut cluster) = (Vec::new(), ClusterChoice::new(self.first_nodes.clone()));
         loop {
-            let wanted: BTreeSet<&Address> = (self.first_nodes.iter())
-                .chain(members.iter().take(MAX_MEMBERS))
-                .collect();
+            let wanted: BTreeSet<&Address> =
+                (self.first_nodes.iter()).chain(members.iter().take(MAX_MEMBERS)).collect();
             for (_, (node, tasks)) in nodes.extract_if(.., |it, _| !wanted.contains(it)) {
                 tasks.iter().for_each(AbortHandle::abort);
                 node.set_left(Some(Reach::Nowhere));
@@ -110,16 +109,13 @@ impl Monitor {
                 return;
             };
             if cluster.note(&address, &observation, members.contains(&address)) {
-                tracing::warn!(
-                    "all configured addresses belong to another cluster now, so requests go there"
-                );
+                tracing::warn!("all configured addresses belong to another cluster now, so requests go there");
                 (ranking, members) = Default::default();
             }
             let observation = cluster.admit(observation, members.contains(&address));
             // Only nodes of the chosen cluster get valid grants. So a foreign node at a member's former address executes no
             // request that was meant for that member.
-            if let (Observation::Reported(_), Some((node, _))) = (&observation, nodes.get(&address))
-            {
+            if let (Observation::Reported(_), Some((node, _))) = (&observation, nodes.get(&address)) {
                 node.set_probed(details);
             }
             ranking.note(address, observation, Instant::now());
@@ -132,10 +128,7 @@ impl Monitor {
         let first = order.first().copied();
         let report = first.and_then(|it| ranking.report_of(it));
         let choice = Choice {
-            nodes: (order
-                .iter()
-                .filter_map(|it| Some(nodes.get(*it)?.0.clone())))
-            .collect(),
+            nodes: (order.iter().filter_map(|it| Some(nodes.get(*it)?.0.clone()))).collect(),
             problems: ranking.problems(),
             failing_services: report.map_or_default(|it| it.failing_services.clone()),
             has_chaos: report.is_some_and(|it| it.has_chaos),
@@ -149,10 +142,7 @@ impl Monitor {
             tracing::info!(%node, "requests go to this node");
         }
         if first.is_none() && has_started && before.problems != ranking.problems() {
-            tracing::warn!(
-                problems = ranking.problems(),
-                "no node accepts this router yet"
-            );
+            tracing::warn!(problems = ranking.problems(), "no node accepts this router yet");
         }
         for (address, (node, _)) in nodes {
             let left = ranking.left(address, now);
@@ -175,9 +165,7 @@ async fn keep_probing(
     let mut connection = None;
     // An error means that the monitor has ended, which ends this task too.
     let announce = async |observation, probed| {
-        let _ = observe
-            .send((node.address.clone(), observation, probed))
-            .await;
+        let _ = observe.send((node.address.clone(), observation, probed)).await;
     };
     loop {
         let mut probe = pin!(probe(&node, &mut connection, &keys));
@@ -194,11 +182,7 @@ async fn keep_probing(
         }
         ticks.sleep(PROBE_PAUSE).await;
         // The probe is due at the end of the longer pause too.
-        let _ = timeout_at(
-            ticks.next(STANDBY_PAUSE),
-            standby.until_needed(&node.address),
-        )
-        .await;
+        let _ = timeout_at(ticks.next(STANDBY_PAUSE), standby.until_needed(&node.address)).await;
     }
 }
 
@@ -211,8 +195,7 @@ async fn probe(
     let mut key = 0;
     loop {
         let began = Instant::now();
-        let (report, headers): (Report, _) = match get(node, kept, keys.get(key), REPORT_PATH).await
-        {
+        let (report, headers): (Report, _) = match get(node, kept, keys.get(key), REPORT_PATH).await {
             Err(Observation::Refused(_)) if key + 1 < keys.len() => {
                 key += 1;
                 continue;
@@ -224,9 +207,7 @@ async fn probe(
             clock: report.clock_millis.map(RemoteClock::new),
             round_trip: began.elapsed(),
             accepts_link: report.accepts.link == Some(handshake::VERSION),
-            free_connections: headers
-                .get(FREE_CONNECTIONS)
-                .and_then(|it| it.to_str().ok()?.parse().ok()),
+            free_connections: headers.get(FREE_CONNECTIONS).and_then(|it| it.to_str().ok()?.parse().ok()),
         };
         return Ok((report, probed));
     }
@@ -265,11 +246,7 @@ async fn get<T: DeserializeOwned>(
     let read = serde_json::from_slice(&body).ok().zip(Some(head.headers));
     read.filter(|_| head.status.is_success()).ok_or_else(|| {
         let text: String = String::from_utf8_lossy(&body).chars().take(200).collect();
-        Observation::Refused(format!(
-            "it answers {path} with {}: {}",
-            head.status,
-            text.trim()
-        ))
+        Observation::Refused(format!("it answers {path} with {}: {}", head.status, text.trim()))
     })
 }
 
@@ -280,9 +257,8 @@ pub(super) async fn fetch_certificate(
     names: Vec<String>,
     shown: ShownCertificate,
 ) {
-    let query = form_urlencoded::Serializer::new(String::new())
-        .extend_pairs(names.iter().map(|it| ("name", it)))
-        .finish();
+    let query =
+        form_urlencoded::Serializer::new(String::new()).extend_pairs(names.iter().map(|it| ("name", it))).finish();
     let (path, mut logged) = (format!("{CERTIFICATE_PATH}?{query}"), None);
     loop {
         let first = choice.borrow().nodes.first().cloned();

@@ -14,15 +14,9 @@ pub(super) fn is_receive(request: &Request<Bytes>) -> bool {
     } else if request.body().len() as u64 > SMALL_BYTES {
         return false;
     }
-    let forms = [
-        request.uri().query().unwrap_or_default().as_bytes(),
-        request.body(),
-    ];
-    let mut actions = forms
-        .into_iter()
-        .flat_map(form_urlencoded::parse)
-        .filter(|(name, _)| name == "Action")
-        .peekable();
+    let forms = [request.uri().query().unwrap_or_default().as_bytes(), request.body()];
+    let mut actions =
+        forms.into_iter().flat_map(form_urlencoded::parse).filter(|(name, _)| name == "Action").peekable();
     actions.peek().is_some() && actions.all(|(_, action)| action == "ReceiveMessage")
 }
 

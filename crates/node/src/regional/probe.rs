@@ -82,56 +82,33 @@ impl SealedCertificate {
     }
 }
 
-pub(crate) fn routes(
-    status: &Arc<StatusContext>,
-    secrets: &Arc<SecretsContext>,
-    leases: &Arc<RouterLeases>,
-) -> Router {
+pub(crate) fn routes(status: &Arc<StatusContext>, secrets: &Arc<SecretsContext>, leases: &Arc<RouterLeases>) -> Router {
     Router::new()
-        .route(
-            REPORT_PATH,
-            get(report).with_state((status.clone(), leases.clone())),
-        )
-        .route(
-            CERTIFICATE_PATH,
-            get(certificate).with_state(secrets.clone()),
-        )
+        .route(REPORT_PATH, get(report).with_state((status.clone(), leases.clone())))
+        .route(CERTIFICATE_PATH, get(certificate).with_state(secrets.clone()))
 }
 
 /// Responds to a router's probe. Injected faults on clients' requests apply, so a node that is cut off from its clients is
 /// cut off from routers too. Faults on responses do not: the router must keep using the node, so that they reach the
 /// clients whose retries they are meant to test.
-async fn report(
-    State((node, leases)): State<(Arc<StatusContext>, Arc<RouterLeases>)>,
-) -> impl IntoResponse {
+async fn report(State((node, leases)): State<(Arc<StatusContext>, Arc<RouterLeases>)>) -> impl IntoResponse {
     apply_request_faults(node.config.faults.as_ref()).await;
-    let (status, members) = (
-        node.groups.cluster().status(),
-        node.groups.cluster().members(),
-    );
+    let (status, members) = (node.groups.cluster().status(), node.groups.cluster().members());
     let answers = |id: &u64| node.router.peers.answers_pings(*id, PING_TIMEOUT);
     let mut reached = members.all_voters();
     reached.retain(|id| *id == node.config.id || answers(id));
     let (current, leaving) = (node.member_list.current(), node.member_list.leaving());
     let addresses = current.iter().chain(&leaving).map(|it| it.api.to_string());
-    let (failing_services, has_chaos) =
-        (node.config.faults.as_ref()).map_or_default(ActiveFaults::for_probe);
+    let (failing_services, has_chaos) = (node.config.faults.as_ref()).map_or_default(ActiveFaults::for_probe);
     let report = Report {
         reaches_majority: members.is_majority(|id| reached.contains(&id)),
         can_serve: health::can_serve(&node, &status),
         term: status.term,
         leads: status.hears_majority == Some(true),
         members: addresses.collect(),
-        cluster: node
-            .router
-            .peers
-            .cluster_id()
-            .map(|id| format!("{} ({id:032x})", node.config.cluster)),
+        cluster: node.router.peers.cluster_id().map(|id| format!("{} ({id:032x})", node.config.cluster)),
         clock_millis: Some(leases.clock_millis()),
-        accepts: Accepts {
-            repeats: true,
-            link: (!node.config.cluster_keys.is_empty()).then_some(handshake::VERSION),
-        },
+        accepts: Accepts { repeats: true, link: (!node.config.cluster_keys.is_empty()).then_some(handshake::VERSION) },
         failing_services,
         has_chaos,
     };
@@ -147,21 +124,12 @@ async fn certificate(
     RawQuery(query): RawQuery,
 ) -> Result<Json<SealedCertificate>, Refusal> {
     let query = query.unwrap_or_default();
-    let asked = form_urlencoded::parse(query.as_bytes())
-        .take(MAX_NAMES)
-        .map(|(_, name)| name.into_owned());
-    let of_members = node
-        .config
-        .members
-        .iter()
-        .filter_map(|it| match &it.api.host {
-            Host::Name(name) => Some(name.clone()),
-            Host::Ip(_) => None,
-        });
-    let names = asked
-        .chain(of_members)
-        .chain(routed.map(|it| it.peer.ip().to_canonical().to_string()))
-        .collect();
+    let asked = form_urlencoded::parse(query.as_bytes()).take(MAX_NAMES).map(|(_, name)| name.into_owned());
+    let of_members = node.config.members.iter().filter_map(|it| match &it.api.host {
+        Host::Name(name) => Some(name.clone()),
+        Host::Ip(_) => None,
+    });
+    let names = asked.chain(of_members).chain(routed.map(|it| it.peer.ip().to_canonical().to_string())).collect();
     let pem = issue_for_router(&node, names).await?;
     let seal = |key: &ClusterKey| {
         let nonce = nonce(node.world.random());

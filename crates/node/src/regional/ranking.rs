@@ -75,11 +75,7 @@ impl Ranking {
             Observation::Silent(_) => before.as_ref().is_some_and(|it| it.is_ours),
             Observation::Refused(_) => false,
         };
-        let known = Known {
-            latest,
-            is_ours,
-            worse_since: before.and_then(|it| it.worse_since),
-        };
+        let known = Known { latest, is_ours, worse_since: before.and_then(|it| it.worse_since) };
         self.0.insert(node, known);
         let best = self.0.values().map(Known::reach).max();
         for known in self.0.values_mut() {
@@ -131,11 +127,8 @@ impl Ranking {
     /// nodes that are already known are kept too.
     pub(super) fn members(&self) -> Option<Vec<Address>> {
         let report = self.0.get(*self.order().first()?)?.report()?;
-        let known = self
-            .0
-            .iter()
-            .filter(|(_, it)| it.is_ours && !report.reaches_majority)
-            .map(|(node, _)| node.clone());
+        let known =
+            self.0.iter().filter(|(_, it)| it.is_ours && !report.reaches_majority).map(|(node, _)| node.clone());
         let reported = report.members.iter().filter_map(|it| it.parse().ok());
         Some(reported.chain(known).collect())
     }
@@ -150,15 +143,10 @@ impl Ranking {
 
     /// Why nodes do not report, for an error message.
     pub(super) fn problems(&self) -> String {
-        let problems = self
-            .0
-            .iter()
-            .filter_map(|(node, known)| match &known.latest {
-                Observation::Reported(_) => None,
-                Observation::Silent(why) | Observation::Refused(why) => {
-                    Some(format!("{node}: {why}"))
-                }
-            });
+        let problems = self.0.iter().filter_map(|(node, known)| match &known.latest {
+            Observation::Reported(_) => None,
+            Observation::Silent(why) | Observation::Refused(why) => Some(format!("{node}: {why}")),
+        });
         problems.collect::<Vec<_>>().join("; ")
     }
 }
@@ -172,26 +160,15 @@ mod tests {
     }
 
     fn follower(term: u64) -> Report {
-        Report {
-            reaches_majority: true,
-            can_serve: true,
-            term,
-            ..Report::default()
-        }
+        Report { reaches_majority: true, can_serve: true, term, ..Report::default() }
     }
 
     fn leader(term: u64) -> Report {
-        Report {
-            leads: true,
-            ..follower(term)
-        }
+        Report { leads: true, ..follower(term) }
     }
 
     fn cut_off() -> Observation {
-        Observation::Reported(Report {
-            reaches_majority: false,
-            ..leader(1)
-        })
+        Observation::Reported(Report { reaches_majority: false, ..leader(1) })
     }
 
     fn silent() -> Observation {

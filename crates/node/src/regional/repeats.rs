@@ -42,10 +42,7 @@ pub(super) struct Sessions {
 impl Sessions {
     pub(super) fn new(random: &impl Random, repeats: bool) -> Sessions {
         let session = || Arc::new(Session::new(random.next_u64()));
-        Sessions {
-            of_receives: session(),
-            of_others: repeats.then(session),
-        }
+        Sessions { of_receives: session(), of_others: repeats.then(session) }
     }
 
     /// Numbers a request of SQS or SNS. Returns `None` if it gets only one attempt.
@@ -56,11 +53,7 @@ impl Sessions {
             return None;
         }
         let is_receive = is_receive(request);
-        let session = if is_receive {
-            &self.of_receives
-        } else {
-            self.of_others.as_ref()?
-        };
+        let session = if is_receive { &self.of_receives } else { self.of_others.as_ref()? };
         (!is_injected(Bug::LateRequestExecuted)).then(|| Attempts {
             ticket: session.begin_alone(),
             is_receive,
@@ -105,11 +98,8 @@ impl Attempts {
     pub(super) fn go_on_after(&mut self, node: &Upstream, has_chaos: bool) -> bool {
         self.failed += 1;
         self.first_lease_ends.get_or_insert(node.leased_until());
-        let (most, longest) = if self.is_receive {
-            (Resumable::MAX_MOVES, LONGEST_RECEIVE)
-        } else {
-            (MAX_REPEATS, LONGEST_OTHER)
-        };
+        let (most, longest) =
+            if self.is_receive { (Resumable::MAX_MOVES, LONGEST_RECEIVE) } else { (MAX_REPEATS, LONGEST_OTHER) };
         self.failed <= most && self.began.elapsed() <= longest && !(self.is_receive && has_chaos)
     }
 }

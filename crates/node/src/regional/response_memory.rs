@@ -55,19 +55,13 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn body_that_does_not_fit_is_passed_on_in_parts_and_no_wait_is_endless() {
-        let memory = ResponseMemory {
-            pools: BodyMemory::new(4 * MEDIUM_BYTES),
-            is_observed: false,
-        };
+        let memory = ResponseMemory { pools: BodyMemory::new(4 * MEDIUM_BYTES), is_observed: false };
         let began = Instant::now();
         let mut rooms = Vec::new();
         for _ in 0..3 {
             rooms.push(memory.room_for(3 * MEDIUM_BYTES, true).await.unwrap());
         }
-        assert!(matches!(
-            rooms[..],
-            [Room::Whole(_), Room::Window(_), Room::Window(_)]
-        ));
+        assert!(matches!(rooms[..], [Room::Whole(_), Room::Window(_), Room::Window(_)]));
         assert!(began.elapsed().is_zero());
         assert!(memory.room_for(3 * MEDIUM_BYTES, true).await.is_none());
         assert_eq!(began.elapsed(), MEMORY_TIMEOUT);

@@ -74,10 +74,7 @@ pub struct RegionalRouter {
 
 impl RegionalRouter {
     /// Starts the router. Requests wait briefly for the first node to answer a probe, and then get 503 until one does.
-    pub fn start(
-        world: AnyWorld,
-        config: RouterConfig,
-    ) -> BoxFuture<'static, Result<RegionalRouter, StartError>> {
+    pub fn start(world: AnyWorld, config: RouterConfig) -> BoxFuture<'static, Result<RegionalRouter, StartError>> {
         // Boxed, so that the large future is compiled in this crate, and not in each caller.
         Box::pin(RegionalRouter::assemble(world, config))
     }
@@ -103,12 +100,7 @@ impl RegionalRouter {
             let mut names = config.host_names;
             names.extend((!address.ip().is_unspecified()).then(|| address.ip().to_string()));
             let shown = ShownCertificate::default();
-            background.spawn(fetch_certificate(
-                choice.clone(),
-                config.keys,
-                names,
-                shown.clone(),
-            ));
+            background.spawn(fetch_certificate(choice.clone(), config.keys, names, shown.clone()));
             TlsServer::new(shown).map_err(StartError::Tls)
         });
         let tls = tls.transpose()?;
@@ -123,17 +115,12 @@ impl RegionalRouter {
                 started: Instant::now(),
                 keys,
                 choice,
-                responses: ResponseMemory {
-                    pools: responses.clone(),
-                    is_observed: config.traffic.is_some(),
-                },
+                responses: ResponseMemory { pools: responses.clone(), is_observed: config.traffic.is_some() },
             },
             request_bodies: RequestBodies::new(bodies_bytes),
             traffic: config.traffic,
             emulator_connections: EmulatorConnections::default(),
-            other_services: config
-                .other_services
-                .map(|(to, names)| (to, OriginCheck::of_router(address.ip(), names))),
+            other_services: config.other_services.map(|(to, names)| (to, OriginCheck::of_router(address.ip(), names))),
         });
         let answer = move |caller, request, guard| forwarder.clone().answer(caller, request, guard);
         let clients = FileDescriptors::clients_of_router(config.open_files);
@@ -149,12 +136,7 @@ impl RegionalRouter {
             ticks,
             stopping,
         ));
-        Ok(RegionalRouter {
-            address,
-            stop,
-            serving,
-            _background: background,
-        })
+        Ok(RegionalRouter { address, stop, serving, _background: background })
     }
 
     /// The address on which the router listens.

@@ -46,25 +46,15 @@ pub(super) struct Pending {
 
 impl Pending {
     /// Reports that a request has arrived. Waits while the channel is full, and does nothing if its receiver is gone.
-    pub(super) async fn begin(
-        traffic: &mpsc::Sender<Traffic>,
-        request: &Request<Bytes>,
-    ) -> Pending {
+    pub(super) async fn begin(traffic: &mpsc::Sender<Traffic>, request: &Request<Bytes>) -> Pending {
         // Tools such as the CDK ask for their identity long before the application runs.
         if signed_service(request) != Some("sts") {
             let user_agent = request.headers().get(USER_AGENT).cloned();
             let _ = traffic.send(Traffic::Began { user_agent }).await;
         }
-        let exchange = Exchange {
-            request: request.clone(),
-            began: Instant::now(),
-            took: Duration::ZERO,
-            response: None,
-        };
-        Pending {
-            exchange: Some(Box::new(exchange)),
-            traffic: traffic.clone(),
-        }
+        let exchange =
+            Exchange { request: request.clone(), began: Instant::now(), took: Duration::ZERO, response: None };
+        Pending { exchange: Some(Box::new(exchange)), traffic: traffic.clone() }
     }
 
     fn take(&mut self, response: Option<(StatusCode, Bytes)>) -> Option<Traffic> {

@@ -36,17 +36,9 @@ impl Router {
         if !self.groups.is_sharded() {
             return Ok(());
         }
-        let index = self
-            .catch_up(self.groups.route(GroupId::CLUSTER), 0)
-            .await?;
-        let each = self
-            .groups
-            .routes_to_queues()
-            .map(|it| self.catch_up(it, index));
-        join_all(each)
-            .await
-            .into_iter()
-            .try_for_each(|it| it.map(drop))
+        let index = self.catch_up(self.groups.route(GroupId::CLUSTER), 0).await?;
+        let each = self.groups.routes_to_queues().map(|it| self.catch_up(it, index));
+        join_all(each).await.into_iter().try_for_each(|it| it.map(drop))
     }
 
     /// Waits until this node's replica of a group has applied all that was committed before this call. Fails if the
@@ -54,8 +46,7 @@ impl Router {
     pub(crate) async fn until_current(&self, service: &LeaderService) -> Result<(), Unavailable> {
         let route = self.groups.route(GroupId(service.group.id().0));
         let index = self.catch_up(route, 0).await?;
-        let applied =
-            tokio::time::timeout(self.request_timeout, service.group.until_applied(index));
+        let applied = tokio::time::timeout(self.request_timeout, service.group.until_applied(index));
         let is_behind = || Unavailable::because("This node is behind the leader: try again.");
         applied.await.map_err(|_| is_behind())
     }

@@ -40,20 +40,12 @@ pub(super) fn crowded(groups: &[Group], disks: &BTreeMap<u64, DiskSpace>) -> BTr
     let backlog = |group: &Group| group.voters.iter().map(|it| stored[it]).max().unwrap_or(0);
     let space = |group: &Group| {
         let own = group.voters.iter().filter_map(|it| disks.get(it));
-        own.map(|it| it.free_bytes.saturating_sub(it.reserve_bytes))
-            .fold(AMPLE_BYTES, u64::min)
+        own.map(|it| it.free_bytes.saturating_sub(it.reserve_bytes)).fold(AMPLE_BYTES, u64::min)
     };
     let most_space = groups.iter().map(space).max().unwrap_or(0);
     let has_space = |group: &&Group| space(group) >= most_space / 2;
-    let least = groups
-        .iter()
-        .filter(has_space)
-        .map(backlog)
-        .min()
-        .unwrap_or(0);
-    let is_crowded = |group: &&Group| {
-        !has_space(group) || backlog(group) > least + least / 10 + TOLERATED_MESSAGES
-    };
+    let least = groups.iter().filter(has_space).map(backlog).min().unwrap_or(0);
+    let is_crowded = |group: &&Group| !has_space(group) || backlog(group) > least + least / 10 + TOLERATED_MESSAGES;
     groups.iter().filter(is_crowded).map(|it| it.id).collect()
 }
 
@@ -64,18 +56,9 @@ mod tests {
     /// Groups 1 and 2 share their nodes.
     fn crowded_with(messages: [u64; 3], free_bytes_of_n6: u64) -> Vec<u32> {
         let groups = (1..).zip([[1, 2, 3], [1, 2, 3], [4, 5, 6]]).zip(messages);
-        let groups: Vec<_> = groups
-            .map(|((id, voters), messages)| Group {
-                id,
-                voters: voters.into(),
-                messages,
-            })
-            .collect();
-        let disk = DiskSpace {
-            free_bytes: free_bytes_of_n6,
-            reserve_bytes: 0,
-            is_full: false,
-        };
+        let groups: Vec<_> =
+            groups.map(|((id, voters), messages)| Group { id, voters: voters.into(), messages }).collect();
+        let disk = DiskSpace { free_bytes: free_bytes_of_n6, reserve_bytes: 0, is_full: false };
         crowded(&groups, &[(6, disk)].into()).into_iter().collect()
     }
 

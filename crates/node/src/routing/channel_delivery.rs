@@ -60,9 +60,7 @@ pub(crate) async fn run(router: Router, from: Arc<LeaderService>) {
     let (router, from) = (&router, &*from);
     let directory = router.groups.until_directory().await;
     // A group also has a channel to itself, for messages that it passes on to its own partition of a spread queue.
-    let channels = directory
-        .all_groups()
-        .map(|to| Channel { router, from, to });
+    let channels = directory.all_groups().map(|to| Channel { router, from, to });
     let channels: Vec<Channel<'_>> = channels.collect();
     let lead = || async {
         let all = join_all(channels.iter().map(Channel::run));
@@ -80,9 +78,7 @@ async fn find_missing_queues(router: &Router, service: &LeaderService) {
             missing.map(|(key, named)| (key.clone(), named)).collect()
         });
         for (queue, is_named) in missing {
-            let question = Command::GetQueueUrl {
-                queue: queue.clone(),
-            };
+            let question = Command::GetQueueUrl { queue: queue.clone() };
             if !is_named || matches!(router.execute(question, None).await, Ok(Ok(_))) {
                 // If this fails, the queue is still missing at the next search.
                 let _ = service.maintain(GroupCommand::QueueFound(queue)).await;
@@ -115,9 +111,7 @@ impl Channel<'_> {
             if let Some(delayed) = delayed.as_mut().filter(|_| group.are_channels_held()) {
                 delayed.due = Instant::now() + ACKNOWLEDGEMENT_DELAY;
             }
-            if let Some(DelayedAcknowledgement { answer, .. }) =
-                delayed.take_if(|it| it.due <= Instant::now())
-            {
+            if let Some(DelayedAcknowledgement { answer, .. }) = delayed.take_if(|it| it.due <= Instant::now()) {
                 if is_injected(Bug::AcknowledgementRepeated) {
                     delayed = Some(DelayedAcknowledgement {
                         answer: answer.clone(),
@@ -128,8 +122,7 @@ impl Channel<'_> {
                 let _ = self.acknowledge(answer).await;
             }
             let end = delayed.as_ref().map_or(0, |it| it.answer.end);
-            let (acknowledged, next) =
-                group.read(|state| (state.acknowledged_by(to), state.next_delivery(to, end)));
+            let (acknowledged, next) = group.read(|state| (state.acknowledged_by(to), state.next_delivery(to, end)));
             arrivals.note_left(to, acknowledged, || Some(group.read(State::channel_ends)));
             let Some(mut next) = next else {
                 match &delayed {
@@ -146,8 +139,7 @@ impl Channel<'_> {
                 result = self.deliver(next, &mut unreadable_since) => result,
                 never = self.report_lag(last_progress) => match never {},
             };
-            max_bytes = if began.elapsed() > self.router.request_timeout * SLOW_DELIVERY_TENTHS / 10
-            {
+            max_bytes = if began.elapsed() > self.router.request_timeout * SLOW_DELIVERY_TENTHS / 10 {
                 (bytes / 2).max(MIN_DELIVERY_BYTES)
             } else {
                 max_bytes.max(2 * bytes)
@@ -160,10 +152,7 @@ impl Channel<'_> {
                 }
                 Err(why) => {
                     tracing::debug!(from = group.id().0, to = to.0, %why, "a channel is stalled");
-                    arrivals.note_refused(
-                        to,
-                        matches!(why, Stalled::Refused(CommandError::StorageFull)),
-                    );
+                    arrivals.note_refused(to, matches!(why, Stalled::Refused(CommandError::StorageFull)));
                     let _ = timeout(RETRY_PAUSE, self.report_lag(last_progress)).await;
                 }
             }

@@ -23,8 +23,7 @@ impl Router {
         let route = self.groups.route(delivery.to);
         let command = Command::Deliver(Box::new(delivery));
         let reply = self.execute_borrowed(&command, None).await?;
-        let (Err(CommandError::QueueDoesNotExist), Command::Deliver(delivery)) = (&reply, &command)
-        else {
+        let (Err(CommandError::QueueDoesNotExist), Command::Deliver(delivery)) = (&reply, &command) else {
             return Ok(reply);
         };
         let sender = self.groups.route(delivery.from).local_service();
@@ -36,9 +35,7 @@ impl Router {
             if home.id == route.id && sender.iter().any(|it| it.spread_of(queue).is_none()) {
                 continue;
             }
-            if !self.knows_as_spread(route, queue).await?
-                && self.knows_as_spread(home, queue).await?
-            {
+            if !self.knows_as_spread(route, queue).await? && self.knows_as_spread(home, queue).await? {
                 return Ok(reply);
             }
         }
@@ -46,15 +43,9 @@ impl Router {
     }
 
     /// Whether the confirmed leader of a group knows a queue as spread.
-    pub(super) async fn knows_as_spread(
-        &self,
-        route: &Route,
-        queue: &QueueKey,
-    ) -> Result<bool, Unavailable> {
+    pub(super) async fn knows_as_spread(&self, route: &Route, queue: &QueueKey) -> Result<bool, Unavailable> {
         let queue = queue.clone();
-        let known = self
-            .check(route, &Command::GetQueueUrl { queue }, None)
-            .await?;
+        let known = self.check(route, &Command::GetQueueUrl { queue }, None).await?;
         Ok(matches!(known, Err(CommandError::IsSpread(_))))
     }
 
@@ -62,9 +53,7 @@ impl Router {
     /// of a spread queue does that itself.
     pub(super) fn may_overtake(&self, command: &Command) -> bool {
         match command {
-            Command::SendMessages { queue, .. } => {
-                queue.is_fifo() && !self.groups.lagging_routes().is_empty()
-            }
+            Command::SendMessages { queue, .. } => queue.is_fifo() && !self.groups.lagging_routes().is_empty(),
             Command::PurgeQueue { .. } => self.known_spread(command).is_none(),
             _ => false,
         }
@@ -77,25 +66,13 @@ impl Router {
         let (queue, routes, groups) = match command {
             Command::SendMessages { queue, messages } => {
                 let groups = messages.iter().filter_map(|it| it.message_group.clone());
-                (
-                    queue,
-                    self.groups.lagging_routes(),
-                    Some(groups.collect::<Vec<_>>()),
-                )
+                (queue, self.groups.lagging_routes(), Some(groups.collect::<Vec<_>>()))
             }
-            Command::PurgeQueue { queue, .. } => {
-                (queue, self.groups.routes_to_queues().collect(), None)
-            }
+            Command::PurgeQueue { queue, .. } => (queue, self.groups.routes_to_queues().collect(), None),
             _ => return Ok(()),
         };
         let groups = groups.as_deref();
-        try_join_all(
-            routes
-                .into_iter()
-                .map(|it| self.await_channels_of(it, queue, groups, false)),
-        )
-        .await
-        .map(drop)
+        try_join_all(routes.into_iter().map(|it| self.await_channels_of(it, queue, groups, false))).await.map(drop)
     }
 
     /// Waits until the messages for a queue, or for some of its message `groups`, have left the channels of the Raft

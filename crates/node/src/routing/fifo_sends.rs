@@ -24,20 +24,14 @@ impl Partitions<'_> {
     /// Splits a batch by owner, and sends the parts. The batch fails as a whole if a partition is unavailable, since
     /// SDKs do not retry single entries. If there are several parts, none is sent while a needed partition is known to
     /// be down, because the accepted parts would be deduplicated for only five minutes.
-    pub(super) async fn send_to_owners(
-        self,
-        command: &Command,
-        messages: &[NewMessage],
-    ) -> Result<Reply, Unavailable> {
+    pub(super) async fn send_to_owners(self, command: &Command, messages: &[NewMessage]) -> Result<Reply, Unavailable> {
         let groups = &self.router.groups;
         let owner_of = |at: usize| {
             let group = messages[at].message_group.as_deref();
             groups.directory().owner_of(group.unwrap_or_default())
         };
         let mut each = vec![Err(CommandError::IsSpread(Box::new(self.spread))); messages.len()];
-        let without_id = messages
-            .iter()
-            .filter(|it| it.content.deduplication_id.is_none());
+        let without_id = messages.iter().filter(|it| it.content.deduplication_id.is_none());
         let asked: Vec<&Route> = if self.spread.deduplicates_across_partitions {
             self.all().collect()
         } else if (1..messages.len()).contains(&without_id.count()) {
@@ -47,9 +41,7 @@ impl Partitions<'_> {
         } else {
             Vec::new()
         };
-        let checks = asked
-            .into_iter()
-            .map(|it| self.router.check(it, command, self.by));
+        let checks = asked.into_iter().map(|it| self.router.check(it, command, self.by));
         let all: Vec<usize> = (0..messages.len()).collect();
         for known in try_join_all(checks).await? {
             if let Err(error) = merge_results(&mut each, &all, known) {
@@ -64,9 +56,7 @@ impl Partitions<'_> {
         {
             return Ok(Err(error));
         }
-        let owners = parts
-            .iter()
-            .map(|(owner, positions)| (groups.route(*owner), pick(messages, positions)));
+        let owners = parts.iter().map(|(owner, positions)| (groups.route(*owner), pick(messages, positions)));
         let replies = self.send_parts(&owners.collect::<Vec<_>>()).await?;
         let is_stored_in_part = replies.iter().any(has_stored);
         for (reply, positions) in replies.into_iter().zip(parts.values()) {
@@ -82,18 +72,12 @@ impl Partitions<'_> {
     /// Sends each part of a batch to its owner. Under overload, one partition may accept its part while another
     /// refuses, and the client would send all parts again. So refused parts are retried here, for up to half of the
     /// request timeout, and new batches with several parts are refused meanwhile.
-    async fn send_parts(
-        self,
-        parts: &[(&Route, Vec<NewMessage>)],
-    ) -> Result<Vec<Reply>, Unavailable> {
+    async fn send_parts(self, parts: &[(&Route, Vec<NewMessage>)]) -> Result<Vec<Reply>, Unavailable> {
         let unfinished = &self.router.groups.unfinished_batches;
         if parts.len() > 1 && unfinished.exist_for(self.queue) {
             return Ok(vec![Err(CommandError::Overloaded)]);
         }
-        let (end, refused) = (
-            Instant::now() + self.router.request_timeout / 2,
-            &AtomicUsize::new(0),
-        );
+        let (end, refused) = (Instant::now() + self.router.request_timeout / 2, &AtomicUsize::new(0));
         let sends = parts.iter().map(|(owner, messages)| async move {
             loop {
                 let reply = self.send_to_owner(owner, messages.clone()).await?;
@@ -115,15 +99,8 @@ impl Partitions<'_> {
         join_all(sends).await.into_iter().collect()
     }
 
-    async fn send_to_owner(
-        self,
-        owner: &Route,
-        messages: Vec<NewMessage>,
-    ) -> Result<Reply, Unavailable> {
-        let send = |messages| Command::SendMessages {
-            queue: self.queue.clone(),
-            messages,
-        };
+    async fn send_to_owner(self, owner: &Route, messages: Vec<NewMessage>) -> Result<Reply, Unavailable> {
+        let send = |messages| Command::SendMessages { queue: self.queue.clone(), messages };
         if !self.spread.is_handing_over || owner.id == self.home().id {
             return self.execute(owner, &send(messages)).await;
         }
@@ -135,9 +112,7 @@ impl Partitions<'_> {
         if passed_on.is_empty() {
             return Ok(Ok(Outcome::Sent(each)));
         }
-        let mut reply = self
-            .execute(owner, &send(pick(&messages, &passed_on)))
-            .await?;
+        let mut reply = self.execute(owner, &send(pick(&messages, &passed_on))).await?;
         if each.iter().any(Result::is_ok) {
             reply = Unavailable::if_throttled(reply)?;
         }
@@ -151,17 +126,11 @@ fn lacks_result(sent: &SendResult) -> bool {
 
 /// The positions of the messages without a result.
 fn without_result(each: &[SendResult]) -> Vec<usize> {
-    (0..each.len())
-        .filter(|at| lacks_result(&each[*at]))
-        .collect()
+    (0..each.len()).filter(|at| lacks_result(&each[*at])).collect()
 }
 
 /// Copies the results of `reply` to these `positions` of `each`, except where a message already has a result.
-fn merge_results(
-    each: &mut [SendResult],
-    positions: &[usize],
-    reply: Reply,
-) -> Result<(), CommandError> {
+fn merge_results(each: &mut [SendResult], positions: &[usize], reply: Reply) -> Result<(), CommandError> {
     if let Outcome::Sent(results) = reply? {
         for (at, result) in positions.iter().zip(results) {
             if lacks_result(&each[*at]) {

@@ -38,9 +38,7 @@ pub(super) async fn to_leader(
     request: LeaderRequest,
     relays: u8,
 ) -> Result<LeaderReply, String> {
-    Lease::until_valid()
-        .await
-        .map_err(|error| error.to_string())?;
+    Lease::until_valid().await.map_err(|error| error.to_string())?;
     // Use a detour if there is one, and the request may pass another node.
     let relay = groups.relay_to(route).zip(relays.checked_sub(1));
     let (node, to, encoded) = match (relay, leader) {
@@ -51,20 +49,13 @@ pub(super) async fn to_leader(
         // There is no leader to try. The caller waits for a change.
         (None, None) => return std::future::pending().await,
         (None, Some(node)) if node == groups.cluster().me() => {
-            let replica = route
-                .local_service()
-                .ok_or("this node has no replica any more")?;
-            return replica
-                .serve(request)
-                .await
-                .map_err(|error| error.to_string());
+            let replica = route.local_service().ok_or("this node has no replica any more")?;
+            return replica.serve(request).await.map_err(|error| error.to_string());
         }
         (None, Some(node)) => (node, route.id, codec::encode(&request)),
     };
     let reply = Box::pin(peers.forward(node, to, encoded.into())).await;
-    match codec::decode(&reply.map_err(|error| error.to_string())?)
-        .map_err(|error| error.to_string())?
-    {
+    match codec::decode(&reply.map_err(|error| error.to_string())?).map_err(|error| error.to_string())? {
         ForwardReply::Served(reply) => Ok(reply),
         ForwardReply::TryAgain { reason } => Err(reason),
     }
@@ -81,10 +72,7 @@ async fn relay(groups: &Groups, peers: &Peers, encoded: &[u8]) -> Result<LeaderR
         poll.node = groups.cluster().me();
     }
     let mut leadership = route.leadership.clone();
-    let (leader, via) = (
-        leadership.borrow_and_update().leader,
-        route.detour.borrow().map(|it| it.via),
-    );
+    let (leader, via) = (leadership.borrow_and_update().leader, route.detour.borrow().map(|it| it.via));
     tokio::select! {
         biased;
         reply = to_leader((groups, peers), route, leader, request, relays) => reply,
@@ -100,14 +88,7 @@ pub(crate) async fn serve(
     reports: Arc<Reports>,
     mut forwarded: mpsc::Receiver<ForwardedRequest>,
 ) {
-    while let Some(ForwardedRequest {
-        group,
-        request,
-        mut reply,
-        lease,
-        ..
-    }) = forwarded.recv().await
-    {
+    while let Some(ForwardedRequest { group, request, mut reply, lease, .. }) = forwarded.recv().await {
         let groups = groups.clone();
         let relaying = match Forwarded::of(group) {
             Some(Forwarded::Report) => {
@@ -146,9 +127,7 @@ pub(crate) async fn serve(
             };
             let encoded = codec::encode(&answer);
             drop(answer);
-            reply
-                .send(groups.of_cluster().replies.count_briefly(encoded.into()))
-                .await;
+            reply.send(groups.of_cluster().replies.count_briefly(encoded.into())).await;
         });
     }
 }
@@ -156,14 +135,10 @@ pub(crate) async fn serve(
 async fn answer(groups: &Groups, group: GroupId, encoded: Bytes) -> Result<LeaderReply, String> {
     let leader = groups.get(group).and_then(Route::local_service);
     let leader = leader.ok_or_else(|| format!("the node has no replica of group {}", group.0))?;
-    let request = codec::decode(&encoded).map_err(|error| {
-        format!("the leader runs another release, and cannot decode the request: {error}")
-    })?;
+    let request = codec::decode(&encoded)
+        .map_err(|error| format!("the leader runs another release, and cannot decode the request: {error}"))?;
     drop(encoded);
-    leader
-        .serve(request)
-        .await
-        .map_err(|error| error.to_string())
+    leader.serve(request).await.map_err(|error| error.to_string())
 }
 
 #[cfg(test)]
@@ -200,15 +175,9 @@ mod tests {
         samples.section("requests to a leader");
         samples.add::<LeaderRequest>("request");
         samples.add::<ForwardReply>("reply");
-        samples.section(&format!(
-            "relayed requests, to group {}",
-            Forwarded::Relay.id().0
-        ));
+        samples.section(&format!("relayed requests, to group {}", Forwarded::Relay.id().0));
         samples.add::<(u32, u8, LeaderRequest)>("request");
-        samples.section(&format!(
-            "recovery orders, to group {}",
-            Forwarded::RecoveryOrder.id().0
-        ));
+        samples.section(&format!("recovery orders, to group {}", Forwarded::RecoveryOrder.id().0));
         samples.add::<(u32, Continuation)>("request");
         samples.add::<Result<(), String>>("reply");
         samples.section(&format!("reports, to group {}", Forwarded::Report.id().0));
@@ -241,10 +210,7 @@ mod tests {
     fn encoding_of_forwarded_requests_is_stable() {
         let request = || {
             Box::new(Request {
-                id: RequestId {
-                    session: SessionId(3),
-                    sequence: 4,
-                },
+                id: RequestId { session: SessionId(3), sequence: 4 },
                 finished_below: 2,
                 requester: None,
                 max_bytes: None,
@@ -253,28 +219,15 @@ mod tests {
             })
         };
         let waiting = Box::new(WaitingReceiver {
-            queue: QueueKey {
-                account: "0".to_owned(),
-                region: "r".to_owned(),
-                name: "q".to_owned(),
-            },
+            queue: QueueKey { account: "0".to_owned(), region: "r".to_owned(), name: "q".to_owned() },
             wait_time: Some(Seconds(20)),
             waited_millis: 5,
         });
-        let by = Box::new(Requester {
-            account: "0".to_owned(),
-            ..Requester::default()
-        });
+        let by = Box::new(Requester { account: "0".to_owned(), ..Requester::default() });
         let asked: [(LeaderRequest, &[u8]); 3] = [
             (LeaderRequest::Execute(request()), &[0, 3, 4, 2, 11, 9]),
-            (
-                LeaderRequest::Wait(waiting),
-                &[1, 1, b'0', 1, b'r', 1, b'q', 1, 20, 5],
-            ),
-            (
-                LeaderRequest::ExecuteFor(by, request()),
-                &[2, 1, 0, 1, b'0', 3, 4, 2, 11, 9],
-            ),
+            (LeaderRequest::Wait(waiting), &[1, 1, b'0', 1, b'r', 1, b'q', 1, 20, 5]),
+            (LeaderRequest::ExecuteFor(by, request()), &[2, 1, 0, 1, b'0', 3, 4, 2, 11, 9]),
         ];
         for (request, bytes) in asked {
             assert_eq!(codec::encode(&request), bytes);

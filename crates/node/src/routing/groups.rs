@@ -56,20 +56,12 @@ impl Groups {
     /// published.
     pub(crate) fn new(cluster: Arc<LeaderService>) -> (Groups, Vec<watch::Sender<Leadership>>) {
         let session = &cluster.session;
-        let own = Route::new(
-            GroupId::CLUSTER,
-            session.clone(),
-            cluster.group.leadership(),
-        );
+        let own = Route::new(GroupId::CLUSTER, session.clone(), cluster.group.leadership());
         own.set_replica(Some(cluster.clone()));
         let (mut routes, mut leaders) = (vec![own], Vec::new());
         for id in (1..=MAX_QUEUE_GROUPS).map(GroupId) {
             let (leader, leadership) = watch::channel(Leadership::default());
-            routes.push(Route::new(
-                id,
-                Arc::new(session.for_another_group()),
-                leadership,
-            ));
+            routes.push(Route::new(id, Arc::new(session.for_another_group()), leadership));
             leaders.push(leader);
         }
         let groups = Groups {
@@ -108,11 +100,7 @@ impl Groups {
 
     /// The directory that maps queues and topics to groups, as far as this node knows it.
     pub(crate) fn directory(&self) -> &Directory {
-        let in_force = |state: &State| {
-            Some(state.directory())
-                .filter(|it| it.is_in_force())
-                .cloned()
-        };
+        let in_force = |state: &State| Some(state.directory()).filter(|it| it.is_in_force()).cloned();
         let known = self.directory.get().or_else(|| {
             let found = self.cluster().read(in_force)?;
             Some(self.directory.get_or_init(|| found))
@@ -150,9 +138,7 @@ impl Groups {
 
     /// Whether each queue group has a [current report](Route::current_report) of a leader with a majority.
     pub(crate) fn have_leaders(&self) -> bool {
-        self.queue_groups()
-            .iter()
-            .all(|route| route.current_report().is_some())
+        self.queue_groups().iter().all(|route| route.current_report().is_some())
     }
 
     /// Whether a group has a leader with a majority, as far as this node can tell.
@@ -181,14 +167,10 @@ impl Groups {
 
     /// The history of a queue's metrics from each replica on this node, in periods of `seconds`.
     pub(crate) fn periods_of(&self, queue: &QueueKey, seconds: u64) -> Vec<ReplicaPeriods> {
-        let replicas = self
-            .routes_to_partitions(queue)
-            .into_iter()
-            .filter_map(Route::local_service);
+        let replicas = self.routes_to_partitions(queue).into_iter().filter_map(Route::local_service);
         let periods = replicas.map(|it| {
             let created_at = it.group.read(|state| state.created_at(queue));
-            it.queue_history
-                .periods(it.group.id().0, queue, created_at, seconds)
+            it.queue_history.periods(it.group.id().0, queue, created_at, seconds)
         });
         periods.collect()
     }
@@ -197,13 +179,8 @@ impl Groups {
     /// node knows that the queue is spread, that is the only route.
     pub(crate) fn routes_to_partitions(&self, queue: &QueueKey) -> Vec<&Route> {
         let is_spread = self.replicas().any(|it| it.spread_of(queue).is_some());
-        let groups = self
-            .directory()
-            .partitions_of(queue)
-            .map(|group| self.route(group));
-        groups
-            .take(if is_spread { usize::MAX } else { 1 })
-            .collect()
+        let groups = self.directory().partitions_of(queue).map(|group| self.route(group));
+        groups.take(if is_spread { usize::MAX } else { 1 }).collect()
     }
 
     /// The routes to the groups that hold queues and topics.
@@ -228,9 +205,7 @@ impl Groups {
 
     /// The replicas on this node that hold queues and topics.
     pub(crate) fn with_queues(&self) -> Vec<Arc<LeaderService>> {
-        self.routes_to_queues()
-            .filter_map(Route::local_service)
-            .collect()
+        self.routes_to_queues().filter_map(Route::local_service).collect()
     }
 
     /// All replicas on this node, beginning with the replica of the cluster's own group.
@@ -247,9 +222,7 @@ impl Groups {
                 0
             } else {
                 let all = replica.waiters.by_queue().into_iter();
-                all.filter(|(queue, _)| replica.spread_of(queue).is_some())
-                    .map(|(_, count)| count)
-                    .sum()
+                all.filter(|(queue, _)| replica.spread_of(queue).is_some()).map(|(_, count)| count).sum()
             };
             replica.waiters.count().saturating_sub(nodes)
         };

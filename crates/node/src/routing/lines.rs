@@ -71,12 +71,7 @@ impl Lines {
                 }
             });
         }
-        let line = Arc::new(Line {
-            queue: queue.clone(),
-            lines: self.clone(),
-            signals,
-            _waits: waits,
-        });
+        let line = Arc::new(Line { queue: queue.clone(), lines: self.clone(), signals, _waits: waits });
         lines.insert(queue.clone(), Arc::downgrade(&line));
         Place(line)
     }
@@ -91,10 +86,7 @@ impl Drop for Line {
     fn drop(&mut self) {
         let mut lines = self.lines.0.lock();
         // A new line may have taken its place.
-        if lines
-            .get(&self.queue)
-            .is_some_and(|it| it.strong_count() == 0)
-        {
+        if lines.get(&self.queue).is_some_and(|it| it.strong_count() == 0) {
             lines.remove(&self.queue);
         }
     }

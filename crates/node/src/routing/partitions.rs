@@ -64,19 +64,12 @@ impl<'r> Partitions<'r> {
     /// partition is missing, the command is repeated there until the request timeout, under the same id, since an
     /// earlier attempt may still take effect. A receive without an earlier attempt gets `NothingYet` instead: a missing
     /// partition has no messages, and under overload it can take longer to arrive than a receive may last.
-    pub(super) async fn attempt(
-        self,
-        route: &Route,
-        command: &Command,
-    ) -> Result<LeaderReply, Unavailable> {
+    pub(super) async fn attempt(self, route: &Route, command: &Command) -> Result<LeaderReply, Unavailable> {
         let (router, since) = (self.router, Instant::now());
-        let request =
-            RoutedRequest::ToPartition(self.spread, command, self.by, route.session.begin());
+        let request = RoutedRequest::ToPartition(self.spread, command, self.by, route.session.begin());
         loop {
             match router.retry_until_reply(route, &request).await? {
-                LeaderReply::Done(Err(
-                    CommandError::QueueDoesNotExist | CommandError::NeedsDirectory,
-                )) => {}
+                LeaderReply::Done(Err(CommandError::QueueDoesNotExist | CommandError::NeedsDirectory)) => {}
                 reply => return Ok(reply),
             }
             let queue = self.queue.clone();
@@ -112,12 +105,7 @@ impl<'r> Partitions<'r> {
         let lost = async {
             // Give an election a moment. It has failed once the group's last report has expired. The cluster's own
             // group sends no reports, so it gets that whole time up front.
-            sleep(if route.id.0 == 0 {
-                REPORT_TTL
-            } else {
-                REACH_CHECK_PAUSE
-            })
-            .await;
+            sleep(if route.id.0 == 0 { REPORT_TTL } else { REACH_CHECK_PAUSE }).await;
             while !is_avoidable() || route.current_report().is_some() {
                 sleep(REACH_CHECK_PAUSE).await;
             }
@@ -136,10 +124,7 @@ impl<'r> Partitions<'r> {
     /// Waits until this node reaches all of these partitions, and fails after the request timeout. The reply is
     /// `StorageFull` if one of them has last reported that it refuses sends. So a batch that needs several partitions
     /// changes none of them while one is known to be down.
-    pub(super) async fn until_all_take_sends(
-        self,
-        routes: &[&Route],
-    ) -> Result<Reply, Unavailable> {
+    pub(super) async fn until_all_take_sends(self, routes: &[&Route]) -> Result<Reply, Unavailable> {
         let deadline = Instant::now() + self.router.request_timeout;
         while let Some(lost) = routes.iter().find(|it| !self.router.groups.reaches(it)) {
             if Instant::now() >= deadline {
@@ -150,14 +135,8 @@ impl<'r> Partitions<'r> {
             }
             sleep(RETRY_PAUSE).await;
         }
-        let is_full = routes
-            .iter()
-            .any(|it| it.last_report().is_some_and(|it| it.refuses_sends));
-        Ok(if is_full {
-            Err(CommandError::StorageFull)
-        } else {
-            Ok(Outcome::Done)
-        })
+        let is_full = routes.iter().any(|it| it.last_report().is_some_and(|it| it.refuses_sends));
+        Ok(if is_full { Err(CommandError::StorageFull) } else { Ok(Outcome::Done) })
     }
 
     /// Whether a partition was at its limit of messages in flight a moment ago.
@@ -166,11 +145,7 @@ impl<'r> Partitions<'r> {
     }
 
     /// Executes a command that is not a receive in one partition.
-    pub(super) async fn execute(
-        self,
-        route: &Route,
-        command: &Command,
-    ) -> Result<Reply, Unavailable> {
+    pub(super) async fn execute(self, route: &Route, command: &Command) -> Result<Reply, Unavailable> {
         done(self.attempt(route, command).await?)
     }
 

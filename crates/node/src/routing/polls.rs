@@ -48,35 +48,21 @@ impl Router {
     /// Whether a partition may have a message, after waiting up to `wait_time` for one. `false` if the request fails.
     /// This writes no log entry.
     async fn may_have_message(&self, route: &Route, queue: &QueueKey, wait_time: Seconds) -> bool {
-        let routed = RoutedRequest::Wait {
-            queue,
-            wait_time: Some(wait_time),
-            since: Instant::now(),
-        };
+        let routed = RoutedRequest::Wait { queue, wait_time: Some(wait_time), since: Instant::now() };
         self.retry_until_reply(route, &routed).await == Ok(LeaderReply::Ready)
     }
 }
 
 impl<'r> Partitions<'r> {
     /// Executes a receive that arrived at `since`.
-    pub(super) async fn receive(
-        self,
-        command: &Command,
-        since: Instant,
-    ) -> Result<Reply, Unavailable> {
+    pub(super) async fn receive(self, command: &Command, since: Instant) -> Result<Reply, Unavailable> {
         if Resumable::is_resumed()
             && let Some(reply) = Box::pin(self.reply_of_earlier_attempt(command)).await?
         {
             return Ok(reply);
         }
         let mut routes = self.in_turn();
-        if matches!(
-            command,
-            Command::ReceiveMessages {
-                attempt_id: Some(_),
-                ..
-            }
-        ) {
+        if matches!(command, Command::ReceiveMessages { attempt_id: Some(_), .. }) {
             self.put_earlier_attempt_first(command, &mut routes).await?;
         }
         let mut first_reply = self.attempt_while_served(routes[0], command).await?;
@@ -96,9 +82,7 @@ impl<'r> Partitions<'r> {
                 }
                 self.long_poll(command, deadline).await
             }
-            reply if reply == LeaderReply::nothing() => {
-                self.short_poll(command, &routes[1..]).await
-            }
+            reply if reply == LeaderReply::nothing() => self.short_poll(command, &routes[1..]).await,
             LeaderReply::Done(Err(CommandError::OverLimit))
                 if !routes[1..].iter().all(|it| self.is_at_in_flight_limit(it)) =>
             {
@@ -110,13 +94,9 @@ impl<'r> Partitions<'r> {
 
     /// The reply with the messages that an earlier attempt of a [resumed](super::resumable) receive has taken, if any.
     /// Fails if none is found and an unreachable partition may have them.
-    async fn reply_of_earlier_attempt(
-        self,
-        command: &Command,
-    ) -> Result<Option<Reply>, Unavailable> {
-        let may_serve = move |it: &Route| {
-            it.id.0 == 0 || it.current_report().is_some() || self.router.groups.reaches(it)
-        };
+    async fn reply_of_earlier_attempt(self, command: &Command) -> Result<Option<Reply>, Unavailable> {
+        let may_serve =
+            move |it: &Route| it.id.0 == 0 || it.current_report().is_some() || self.router.groups.reaches(it);
         let execute = |route: &'r Route, fence| async move {
             while !may_serve(route) {
                 if !route.is_new() {
@@ -129,22 +109,15 @@ impl<'r> Partitions<'r> {
             done(own.attempt_while_served(route, &fence).await?)
         };
         let routes: Vec<&Route> = self.all().collect();
-        let Some((attempt, route)) = Resumable::fence_earlier(self.queue, &routes, execute).await?
-        else {
+        let Some((attempt, route)) = Resumable::fence_earlier(self.queue, &routes, execute).await? else {
             return Ok(None);
         };
-        Resumable::scope(Some(attempt), self.execute(route, command))
-            .await
-            .map(Some)
+        Resumable::scope(Some(attempt), self.execute(route, command)).await.map(Some)
     }
 
     /// Moves the partition that has already answered this receive's attempt id, if any, to the front of `routes`. Waits
     /// for the answer of each partition, unless it is unreachable.
-    async fn put_earlier_attempt_first(
-        self,
-        command: &Command,
-        routes: &mut [&Route],
-    ) -> Result<(), Unavailable> {
+    async fn put_earlier_attempt_first(self, command: &Command, routes: &mut [&Route]) -> Result<(), Unavailable> {
         let all = routes.to_vec();
         let checks = all.iter().enumerate().map(|(at, route)| async move {
             tokio::select! {
@@ -183,11 +156,10 @@ impl<'r> Partitions<'r> {
     async fn long_poll(self, command: &Command, deadline: Instant) -> Result<Reply, Unavailable> {
         let (router, mut stopping) = (self.router, self.router.stopping.clone());
         let shared = Arc::new((router.clone(), self.queue.clone()));
-        let place = router.groups.polls.join(
-            self.queue,
-            router.groups.directory().partitions_of(self.queue),
-            move |group| until_ready(shared.0.clone(), shared.1.clone(), group),
-        );
+        let place =
+            router.groups.polls.join(self.queue, router.groups.directory().partitions_of(self.queue), move |group| {
+                until_ready(shared.0.clone(), shared.1.clone(), group)
+            });
         let mut attempts = Pace::since(Instant::now());
         loop {
             let group = tokio::select! {
@@ -214,20 +186,14 @@ impl<'r> Partitions<'r> {
             attempts.after_empty_attempt().await;
         }
         if !self.all().any(|it| router.groups.reaches(it)) {
-            return Err(Unavailable::because(
-                "This node hears no leader of any partition of the queue. Try again.",
-            ));
+            return Err(Unavailable::because("This node hears no leader of any partition of the queue. Try again."));
         }
         done(LeaderReply::nothing())
     }
 
     /// Receives from one partition. Returns `None` if it has no message, is at its limit of messages in flight, or is
     /// missing.
-    async fn try_partition(
-        self,
-        route: &Route,
-        command: &Command,
-    ) -> Result<Option<Reply>, Unavailable> {
+    async fn try_partition(self, route: &Route, command: &Command) -> Result<Option<Reply>, Unavailable> {
         match self.attempt_while_served(route, command).await? {
             LeaderReply::NothingYet
             | LeaderReply::NothingWithin(_)

@@ -43,10 +43,7 @@ impl Preference {
     /// number of open requests.
     pub(super) fn of(open_requests: usize, distance: impl FnOnce() -> Distance) -> Preference {
         let is_busy = open_requests >= BUSY_REQUESTS;
-        Preference(
-            if is_busy { Distance::Far } else { distance() },
-            open_requests,
-        )
+        Preference(if is_busy { Distance::Far } else { distance() }, open_requests)
     }
 }
 
@@ -57,32 +54,15 @@ impl Router {
             let report = route.current_report()?;
             // A report can be up to `REPORT_TTL` old, so add this node's sends since then. If there is a local replica,
             // add no more than the queue's visible messages there: the others were consumed.
-            let waiting = route.local_service().map_or(u64::MAX, |it| {
-                it.group.read(|state| state.visible_messages(queue))
-            });
+            let waiting =
+                route.local_service().map_or(u64::MAX, |it| it.group.read(|state| state.visible_messages(queue)));
             let messages = report.messages + route.sent_since_report.load(Relaxed).min(waiting);
-            Some(Group {
-                id: route.id.0,
-                voters: report.members.all_voters(),
-                messages,
-            })
+            Some(Group { id: route.id.0, voters: report.members.all_voters(), messages })
         };
         let mut known = self.groups.balance.lock();
-        if known
-            .computed_at
-            .is_none_or(|at| at.elapsed() >= UPDATE_PAUSE)
-            && !is_injected(Bug::NearestPartitionFills)
-        {
-            let groups: Vec<Group> = self
-                .groups
-                .queue_groups()
-                .iter()
-                .filter_map(estimate)
-                .collect();
-            *known = Balance {
-                crowded: crowded(&groups, &self.reports.disks()),
-                computed_at: Some(Instant::now()),
-            };
+        if known.computed_at.is_none_or(|at| at.elapsed() >= UPDATE_PAUSE) && !is_injected(Bug::NearestPartitionFills) {
+            let groups: Vec<Group> = self.groups.queue_groups().iter().filter_map(estimate).collect();
+            *known = Balance { crowded: crowded(&groups, &self.reports.disks()), computed_at: Some(Instant::now()) };
         }
         known.crowded.clone()
     }
@@ -92,9 +72,7 @@ impl Router {
         let zone_of = |node| Some(&members.nodes().get(&node)?.addresses.zone);
         match route.leader() {
             Some(leader) if leader == self.me => Distance::ThisNode,
-            Some(leader)
-                if zone_of(leader) == zone_of(self.me) && route.current_detour().is_none() =>
-            {
+            Some(leader) if zone_of(leader) == zone_of(self.me) && route.current_detour().is_none() => {
                 Distance::ThisZone
             }
             _ => Distance::Far,

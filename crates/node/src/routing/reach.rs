@@ -43,9 +43,7 @@ impl Groups {
 
     fn is_direct(&self, route: &Route, ways: &Ways) -> bool {
         // Without queue groups, followers send no reports that a leader could answer.
-        let answers = |it| {
-            it == self.cluster().me() || !self.is_sharded() || ways.answers(it, Instant::now())
-        };
+        let answers = |it| it == self.cluster().me() || !self.is_sharded() || ways.answers(it, Instant::now());
         self.serves(route) && route.leader().is_some_and(answers)
     }
 
@@ -74,12 +72,7 @@ impl Groups {
                 _ => ways.of(next, group).is_some_and(|it| it.lags),
             };
             let age_millis = u64::try_from(since.elapsed().as_millis()).ok()?;
-            Some(Way {
-                group,
-                age_millis,
-                links,
-                lags,
-            })
+            Some(Way { group, age_millis, links, lags })
         };
         let all = self.directory().all_groups().map(|it| self.route(it));
         all.filter_map(way_to).collect()
@@ -100,12 +93,10 @@ impl Groups {
             ways.store(node, heard, is_answer, now);
         }
         for route in self.directory().all_groups().map(|it| self.route(it)) {
-            let detour = (!self.is_direct(route, &ways))
-                .then(|| ways.detour(route.id.0, now))
-                .flatten();
-            route.detour.send_if_modified(|known| {
-                std::mem::replace(known, detour).map(|it| it.via) != detour.map(|it| it.via)
-            });
+            let detour = (!self.is_direct(route, &ways)).then(|| ways.detour(route.id.0, now)).flatten();
+            route
+                .detour
+                .send_if_modified(|known| std::mem::replace(known, detour).map(|it| it.via) != detour.map(|it| it.via));
         }
         // Pass new lag on at once: a node that is cut off from that leader must learn of it before the publish is
         // answered.
@@ -116,20 +107,14 @@ impl Groups {
 
     /// Ends the detour to the cluster's own group, for a node that stops asking for ways.
     pub(crate) fn forget_detour(&self) {
-        self.all_routes()[0]
-            .detour
-            .send_if_modified(|it| it.take().is_some());
+        self.all_routes()[0].detour.send_if_modified(|it| it.take().is_some());
     }
 
     /// Sends a report at once if a group that this node leads has begun to lag, provided that the cluster's rules
     /// version has reports of lag.
     pub(crate) fn announce_lag(&self, led: &LeaderService) {
         let id = led.group.id().0;
-        let is_known = self
-            .lagging
-            .borrow()
-            .get(&id)
-            .is_some_and(|until| Instant::now() + LAG_TTL / 4 < *until);
+        let is_known = self.lagging.borrow().get(&id).is_some_and(|until| Instant::now() + LAG_TTL / 4 < *until);
         if led.lags() && !is_known {
             self.news.send_replace(());
         }

@@ -42,8 +42,7 @@ impl Router {
             match self.large_response(queue, max_messages) {
                 Some(bytes) => {
                     let dispatch = move || self.dispatch(command, requester, None);
-                    Box::pin(self.with_response_memory((queue, max_messages), bytes, dispatch))
-                        .await
+                    Box::pin(self.with_response_memory((queue, max_messages), bytes, dispatch)).await
                 }
                 None => self.dispatch(command, requester, None).await,
             }
@@ -97,15 +96,9 @@ impl Router {
                 let routed = RoutedRequest::Execute(&fence, None, session.begin());
                 self.until_done(route, &routed).await
             };
-            if let Some((attempt, _)) =
-                Box::pin(Resumable::fence_earlier(queue, &[route], execute)).await?
-            {
+            if let Some((attempt, _)) = Box::pin(Resumable::fence_earlier(queue, &[route], execute)).await? {
                 let routed = RoutedRequest::Execute(command, requester, session.begin());
-                return Box::pin(Resumable::scope(
-                    Some(attempt),
-                    self.until_done(route, &routed),
-                ))
-                .await;
+                return Box::pin(Resumable::scope(Some(attempt), self.until_done(route, &routed))).await;
             }
         }
         if should_wait_first(route, command, requester) {
@@ -138,10 +131,7 @@ impl Router {
                 ticket: &ticket,
                 node: self.me,
                 since,
-                last_until: self
-                    .stopping
-                    .borrow()
-                    .then(|| Instant::now() + LAST_ATTEMPT),
+                last_until: self.stopping.borrow().then(|| Instant::now() + LAST_ATTEMPT),
             };
             match self.retry_until_reply(route, &routed).await? {
                 LeaderReply::Done(reply) => return Ok(reply),
@@ -158,19 +148,11 @@ impl Router {
 /// replica that knows of no visible message. A receiver that the replica's policies deny does not wait, so that it is
 /// rejected at once.
 fn should_wait_first(route: &Route, command: &Command, requester: Option<&Requester>) -> bool {
-    let Command::ReceiveMessages {
-        queue,
-        wait_time: Some(Seconds(1..)),
-        attempt_id: None,
-        ..
-    } = command
-    else {
+    let Command::ReceiveMessages { queue, wait_time: Some(Seconds(1..)), attempt_id: None, .. } = command else {
         return false;
     };
     route.local_service().is_some_and(|replica| {
-        matches!(
-            replica.readiness(queue),
-            Readiness::Empty | Readiness::At(_)
-        ) && requester.is_none_or(|by| replica.allows(by, command).is_ok())
+        matches!(replica.readiness(queue), Readiness::Empty | Readiness::At(_))
+            && requester.is_none_or(|by| replica.allows(by, command).is_ok())
     })
 }

@@ -26,11 +26,8 @@ pub(super) async fn give(
         let Some(peers) = peers else {
             return carry_out(groups.clone(), &order).await;
         };
-        let reply = peers
-            .forward(node, Forwarded::RecoveryOrder.id(), order.into())
-            .await;
-        codec::decode(&reply.map_err(|error| error.to_string())?)
-            .map_err(|error| error.to_string())?
+        let reply = peers.forward(node, Forwarded::RecoveryOrder.id(), order.into()).await;
+        codec::decode(&reply.map_err(|error| error.to_string())?).map_err(|error| error.to_string())?
     };
     let reply = timeout(REPLY_TIMEOUT, reply).await;
     reply.unwrap_or_else(|_| Err(format!("n{node} is still writing its snapshot")))
@@ -38,8 +35,7 @@ pub(super) async fn give(
 
 /// Carries out an encoded order. Once it has begun, it runs to its end even if this future is dropped.
 pub(super) async fn carry_out(groups: Arc<Groups>, order: &[u8]) -> Result<(), String> {
-    let (group, how): (u32, Continuation) =
-        codec::decode(order).map_err(|error| error.to_string())?;
+    let (group, how): (u32, Continuation) = codec::decode(order).map_err(|error| error.to_string())?;
     let route = groups.get(GroupId(group)).ok_or("there is no such group")?;
     let started = async {
         loop {
@@ -54,6 +50,5 @@ pub(super) async fn carry_out(groups: Arc<Groups>, order: &[u8]) -> Result<(), S
     let started = timeout(REPLY_TIMEOUT / 2, started).await;
     let replica = started.map_err(|_| "its replica has not started yet")?;
     let done = tokio::spawn(async move { replica.group.continue_alone(how).await }).await;
-    done.map_err(|error| error.to_string())?
-        .map_err(|error| error.to_string())
+    done.map_err(|error| error.to_string())?.map_err(|error| error.to_string())
 }

@@ -22,9 +22,7 @@ impl Router {
         by: Option<&Requester>,
     ) -> Result<Option<CommandError>, Unavailable> {
         let referenced = command.referenced_queues().into_iter();
-        let mut others: Vec<&Route> = referenced
-            .map(|it| self.groups.route_to_queue(it))
-            .collect();
+        let mut others: Vec<&Route> = referenced.map(|it| self.groups.route_to_queue(it)).collect();
         others.retain(|other| other.id != home.id);
         let is_move = matches!(command, Command::StartMessageMoveTask { .. });
         if others.is_empty() && !is_move {
@@ -94,18 +92,14 @@ impl Router {
     async fn exists(&self, queue: &QueueKey) -> Result<bool, Unavailable> {
         let (route, queue) = (self.groups.route_to_queue(queue), queue.clone());
         let question = Command::GetQueueUrl { queue };
-        Ok(self
-            .execute_single_group(route, &question, None)
-            .await?
-            .is_ok())
+        Ok(self.execute_single_group(route, &question, None).await?.is_ok())
     }
 
     /// Whether the source of a move task is the dead-letter queue of any queue. Only the answer `false` needs all
     /// groups to respond.
     async fn has_sources_anywhere(&self, command: &Command) -> Result<bool, Unavailable> {
         let groups = self.groups.routes_to_queues();
-        let mut answers: FuturesUnordered<_> =
-            groups.map(|it| self.check(it, command, None)).collect();
+        let mut answers: FuturesUnordered<_> = groups.map(|it| self.check(it, command, None)).collect();
         let mut found = Ok(false);
         while let Some(answer) = answers.next().await {
             match answer {

@@ -49,9 +49,7 @@ impl Repeatable {
     pub(crate) fn id_for(&self, command: &Command) -> Option<RequestId> {
         let takes_id = matches!(
             command,
-            Command::SendMessages { .. }
-                | Command::Publish { .. }
-                | Command::ChangeMessageVisibilities { .. }
+            Command::SendMessages { .. } | Command::Publish { .. } | Command::ChangeMessageVisibilities { .. }
         );
         takes_id.then_some(self.id)
     }
@@ -71,9 +69,7 @@ impl Router {
             && !is_injected(Bug::LateAttemptLeavesTheHome)
         {
             let admitted = self.groups.spread_sightings.admit(spread.id, &lease).await;
-            admitted.map_err(|_| {
-                Unavailable::because("The regional router has given up this request.")
-            })?;
+            admitted.map_err(|_| Unavailable::because("The regional router has given up this request."))?;
         }
         self.execute_spread(command, requester, spread, since).await
     }

@@ -92,10 +92,8 @@ impl Reports {
             }
             if status.hears_majority == Some(true) {
                 let mut commits = self.commits.lock();
-                let required_index = commits
-                    .entry(id)
-                    .or_default()
-                    .required_index(Instant::now(), status.committed_index);
+                let required_index =
+                    commits.entry(id).or_default().required_index(Instant::now(), status.committed_index);
                 led.push(self.of_group(&replica, &members, required_index));
             }
         }
@@ -109,23 +107,12 @@ impl Reports {
     }
 
     /// The report on a group that this node leads. Members that lack the entry `required_index` are listed as behind.
-    fn of_group(
-        &self,
-        replica: &LeaderService,
-        members: &Members,
-        required_index: u64,
-    ) -> GroupReport {
+    fn of_group(&self, replica: &LeaderService, members: &Members, required_index: u64) -> GroupReport {
         let (group, status) = (&replica.group, replica.group.status());
         let placed = wanted_voters(members, group.id());
-        let placed = GroupMembers {
-            voters: vec![placed.iter().copied().collect()],
-            learners: BTreeSet::new(),
-        };
+        let placed = GroupMembers { voters: vec![placed.iter().copied().collect()], learners: BTreeSet::new() };
         let is_settled = group.committed_members() == Some(placed);
-        let lagging = group
-            .durable_indexes()
-            .into_iter()
-            .filter(|(_, has)| *has < required_index);
+        let lagging = group.durable_indexes().into_iter().filter(|(_, has)| *has < required_index);
         GroupReport {
             group: group.id().0,
             leader: self.me,
@@ -133,10 +120,7 @@ impl Reports {
             committed_index: status.committed_index,
             members: GroupMembers::clone(&group.members()),
             settled_at: is_settled.then(|| members.revision()),
-            behind: lagging
-                .map(|(node, _)| node)
-                .chain(group.silent())
-                .collect(),
+            behind: lagging.map(|(node, _)| node).chain(group.silent()).collect(),
             messages: group.read(State::messages),
             refuses_sends: replica.refuses_sends(),
         }
@@ -152,8 +136,7 @@ impl Reports {
         heard.insert(report.node, (Instant::now(), report));
         heard.retain(|_, (at, _)| at.elapsed() < REPORT_TTL);
         // Without queue groups, no further report may come that would clear the flag again.
-        let is_any_full =
-            heard.values().any(|(_, it)| it.disk.is_full) && !self.groups.queue_groups().is_empty();
+        let is_any_full = heard.values().any(|(_, it)| it.disk.is_full) && !self.groups.queue_groups().is_empty();
         self.disk_monitor.note_any_full(is_any_full);
     }
 
@@ -206,10 +189,7 @@ struct Commits {
 
 impl Commits {
     fn required_index(&mut self, now: Instant, committed: u64) -> u64 {
-        if let Some((_, index)) = self
-            .next
-            .take_if(|(at, _)| now.duration_since(*at) >= MAX_LAG)
-        {
+        if let Some((_, index)) = self.next.take_if(|(at, _)| now.duration_since(*at) >= MAX_LAG) {
             self.required_index = index;
         }
         self.next.get_or_insert((now, committed));
@@ -231,17 +211,8 @@ mod tests {
     #[test]
     fn member_is_behind_only_if_it_lacks_what_was_committed_a_second_ago() {
         let (start, mut commits) = (Instant::now(), Commits::default());
-        let required = [
-            (0, 10),
-            (5, 11),
-            (999, 20),
-            (1_000, 21),
-            (1_005, 22),
-            (2_000, 30),
-        ]
-        .map(|(millis, committed)| {
-            commits.required_index(start + Duration::from_millis(millis), committed)
-        });
+        let required = [(0, 10), (5, 11), (999, 20), (1_000, 21), (1_005, 22), (2_000, 30)]
+            .map(|(millis, committed)| commits.required_index(start + Duration::from_millis(millis), committed));
         assert_eq!(required, [0, 0, 0, 10, 10, 21]);
     }
 }

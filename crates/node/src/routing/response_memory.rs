@@ -28,15 +28,12 @@ impl Router {
     /// The size of the response that the replicas on this node predict for a receive, or `None` if it is small or
     /// unknown, or if this node is short of memory.
     pub(super) fn large_response(&self, queue: &QueueKey, max_messages: u64) -> Option<u64> {
-        let bytes_in = |group: &zonemq_raft::Group| {
-            group.read(|state| state.next_receive_bytes(queue, max_messages))
+        let bytes_in = |group: &zonemq_raft::Group| group.read(|state| state.next_receive_bytes(queue, max_messages));
+        let bytes = if self.groups.is_sharded() && self.groups.of_cluster().spread_of(queue).is_some() {
+            self.groups.replicas().map(|it| bytes_in(&it.group)).max()?
+        } else {
+            bytes_in(&self.groups.route_to_queue(queue).local_service()?.group)
         };
-        let bytes =
-            if self.groups.is_sharded() && self.groups.of_cluster().spread_of(queue).is_some() {
-                self.groups.replicas().map(|it| bytes_in(&it.group)).max()?
-            } else {
-                bytes_in(&self.groups.route_to_queue(queue).local_service()?.group)
-            };
         // A node that is short of memory may get no entries, and know messages that are long gone.
         let memory = &self.groups.of_cluster().memory;
         let is_short = || memory.levels.borrow().is_short(self.me);
@@ -64,12 +61,7 @@ impl Router {
 
     /// Keeps the reservation only while a large response is still likely. If other receivers were faster, this one may
     /// wait for a long time, and must not hold up the next. Never returns.
-    async fn keep_while_likely(
-        &self,
-        reserved: Reservation,
-        queue: &QueueKey,
-        max_messages: u64,
-    ) -> Infallible {
+    async fn keep_while_likely(&self, reserved: Reservation, queue: &QueueKey, max_messages: u64) -> Infallible {
         let end = Instant::now() + LONGEST_RESERVATION;
         while self.large_response(queue, max_messages).is_some() && Instant::now() < end {
             sleep(RESERVATION_CHECK_INTERVAL).await;

@@ -43,10 +43,7 @@ impl Resumable {
     pub(crate) const MAX_MOVES: u64 = RequestId::PER_RESUMABLE / Resumable::IDS_PER_ATTEMPT - 1;
 
     /// Runs `request` with this identity, which all its receives that may wait then share.
-    pub(crate) fn scope<F: Future>(
-        receive: Option<Resumable>,
-        request: F,
-    ) -> impl Future<Output = F::Output> {
+    pub(crate) fn scope<F: Future>(receive: Option<Resumable>, request: F) -> impl Future<Output = F::Output> {
         CURRENT.scope(receive, request)
     }
 
@@ -68,11 +65,7 @@ impl Resumable {
 
     /// Fences the earlier attempts of the running receive in these groups. `execute` commits one fence. Returns the
     /// attempt that has taken messages, and its group. Fails if none is found, and some group could not be fenced.
-    pub(super) async fn fence_earlier<
-        'r,
-        E: From<NotFenced>,
-        F: Future<Output = Result<Reply, E>>,
-    >(
+    pub(super) async fn fence_earlier<'r, E: From<NotFenced>, F: Future<Output = Result<Reply, E>>>(
         queue: &QueueKey,
         routes: &[&'r Route],
         execute: impl Fn(&'r Route, Command) -> F,

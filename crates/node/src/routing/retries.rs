@@ -38,9 +38,7 @@ impl Router {
             // Most attempts end within `SLOW_ATTEMPT`, and so never pay for watching the detour.
             let is_late = async {
                 sleep_until(deadline.min(Instant::now() + SLOW_ATTEMPT)).await;
-                Box::pin(timeout_at(deadline, route.until_detour_is_not(via)))
-                    .await
-                    .is_err()
+                Box::pin(timeout_at(deadline, route.until_detour_is_not(via))).await.is_err()
                     || Instant::now() >= deadline
             };
             let mut bytes_to_reserve = None;
@@ -85,16 +83,9 @@ impl Router {
     /// Ends the wait of a receiver when the node shuts down.
     async fn stopped(&self, routed: &RoutedRequest<'_>) -> Result<LeaderReply, Unavailable> {
         // An error means that the node is gone.
-        let is_gone = self
-            .stopping
-            .clone()
-            .wait_for(|stopping| *stopping)
-            .await
-            .is_err();
+        let is_gone = self.stopping.clone().wait_for(|stopping| *stopping).await.is_err();
         match routed {
-            RoutedRequest::LongPoll {
-                last_until: None, ..
-            } if !is_gone => Ok(LeaderReply::Ready),
+            RoutedRequest::LongPoll { last_until: None, .. } if !is_gone => Ok(LeaderReply::Ready),
             RoutedRequest::LongPoll { last_until, .. } => {
                 sleep_until(last_until.unwrap_or_else(Instant::now)).await;
                 // An empty result would deny that the leader has handed out messages.
@@ -126,27 +117,12 @@ impl Router {
             request => request,
         };
         Resumable::identify(&mut request);
-        forwarding::to_leader(
-            (&self.groups, &self.peers),
-            route,
-            leader,
-            request,
-            MAX_RELAYS,
-        )
-        .await
+        forwarding::to_leader((&self.groups, &self.peers), route, leader, request, MAX_RELAYS).await
     }
 
-    fn unavailable(
-        &self,
-        route: &Route,
-        leader: Option<u64>,
-        last_error: Option<String>,
-    ) -> Unavailable {
+    fn unavailable(&self, route: &Route, leader: Option<u64>, last_error: Option<String>) -> Unavailable {
         let (voters, nodes) = match route.id.0.checked_sub(1) {
-            None => (
-                self.groups.cluster().members().all_voters().len(),
-                "the cluster's nodes".to_owned(),
-            ),
+            None => (self.groups.cluster().members().all_voters().len(), "the cluster's nodes".to_owned()),
             Some(at) => {
                 let placed = self.groups.placed.borrow();
                 let voters = placed.placement().get(at as usize).map_or(0, Vec::len);
@@ -156,21 +132,15 @@ impl Router {
         let majority = voters / 2 + 1;
         let seconds = self.request_timeout.as_secs_f64();
         // The last leader that this node has heard of may be long gone.
-        let is_current =
-            route.id.0 == 0 || route.current_report().is_some() || leader == Some(self.me);
-        let late = if leader.is_some() {
-            " It may still take effect."
-        } else {
-            ""
-        };
+        let is_current = route.id.0 == 0 || route.current_report().is_some() || leader == Some(self.me);
+        let late = if leader.is_some() { " It may still take effect." } else { "" };
         let reason = match leader.filter(|_| is_current) {
             None => format!(
                 "There is no leader: for {seconds} s this node (n{}) has not heard of a majority ({majority} of {voters}) of {nodes}. The request was not acknowledged; it may be sent again.{late}",
                 self.me
             ),
             Some(leader) => {
-                let why =
-                    last_error.map_or_else(String::new, |why| format!(" The last try: {why}."));
+                let why = last_error.map_or_else(String::new, |why| format!(" The last try: {why}."));
                 format!(
                     "The leader (n{leader}) got no confirmation from a majority ({majority} of {voters}) of {nodes} within {seconds} s.{why} The request was not acknowledged, but may still take effect."
                 )

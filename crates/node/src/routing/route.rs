@@ -92,11 +92,7 @@ pub(crate) struct Route {
 }
 
 impl Route {
-    pub(crate) fn new(
-        id: GroupId,
-        session: Arc<Session>,
-        leadership: watch::Receiver<Leadership>,
-    ) -> Route {
+    pub(crate) fn new(id: GroupId, session: Arc<Session>, leadership: watch::Receiver<Leadership>) -> Route {
         Route {
             id,
             session,
@@ -156,13 +152,9 @@ impl Route {
     /// Stores a report, unless the current report has a higher term. An expired report is replaced whatever its term,
     /// because a recovery can set terms back.
     pub(crate) fn store(&self, report: GroupReport) {
-        if self
-            .current_report()
-            .is_none_or(|it| it.term <= report.term)
-        {
+        if self.current_report().is_none_or(|it| it.term <= report.term) {
             self.sent_since_report.store(0, Ordering::Relaxed);
-            self.report
-                .send_replace(Some((Instant::now(), Arc::new(report))));
+            self.report.send_replace(Some((Instant::now(), Arc::new(report))));
         }
     }
 }

@@ -56,43 +56,29 @@ impl RoutedRequest<'_> {
             }
             RoutedRequest::ToPartition(spread, command, requester, ticket) => {
                 let request = ticket.request((*command).clone());
-                LeaderRequest::ToPartition(
-                    Box::new(*spread),
-                    requester.cloned().map(Box::new),
-                    request,
-                )
+                LeaderRequest::ToPartition(Box::new(*spread), requester.cloned().map(Box::new), request)
             }
             RoutedRequest::CatchUp(index) => LeaderRequest::CatchUp(*index),
             RoutedRequest::AwaitChannels(queue, groups) => {
                 LeaderRequest::AwaitChannels(Box::new((*queue).clone()), groups.map(<[_]>::to_vec))
             }
-            RoutedRequest::Check(command, requester) => LeaderRequest::Check(
-                requester.cloned().map(Box::new),
-                Box::new((*command).clone()),
-            ),
-            RoutedRequest::Wait {
-                queue,
-                wait_time,
-                since,
-            } => LeaderRequest::Wait(Box::new(WaitingReceiver {
+            RoutedRequest::Check(command, requester) => {
+                LeaderRequest::Check(requester.cloned().map(Box::new), Box::new((*command).clone()))
+            }
+            RoutedRequest::Wait { queue, wait_time, since } => LeaderRequest::Wait(Box::new(WaitingReceiver {
                 queue: (*queue).clone(),
                 wait_time: *wait_time,
                 waited_millis: millis_since(*since),
             })),
-            RoutedRequest::LongPoll {
-                command,
-                requester,
-                ticket,
-                node,
-                since,
-                last_until,
-            } => LeaderRequest::LongPoll(Box::new(LongPoll {
-                by: requester.cloned().map(Box::new),
-                request: ticket.request((*command).clone()),
-                node: *node,
-                waited_millis: millis_since(*since),
-                is_last: last_until.is_some(),
-            })),
+            RoutedRequest::LongPoll { command, requester, ticket, node, since, last_until } => {
+                LeaderRequest::LongPoll(Box::new(LongPoll {
+                    by: requester.cloned().map(Box::new),
+                    request: ticket.request((*command).clone()),
+                    node: *node,
+                    waited_millis: millis_since(*since),
+                    is_last: last_until.is_some(),
+                }))
+            }
         }
     }
 
@@ -107,22 +93,13 @@ impl RoutedRequest<'_> {
 
     /// Whether this is a receiver that waits for messages.
     pub(super) fn waits(&self) -> bool {
-        matches!(
-            self,
-            RoutedRequest::Wait { .. } | RoutedRequest::LongPoll { .. }
-        )
+        matches!(self, RoutedRequest::Wait { .. } | RoutedRequest::LongPoll { .. })
     }
 
     /// The remaining wait time of a waiting receive, which is added to the request timeout. Zero for other requests.
     pub(super) fn extra_time(&self) -> Duration {
-        let (RoutedRequest::Wait {
-            wait_time, since, ..
-        }
-        | RoutedRequest::LongPoll {
-            command: Command::ReceiveMessages { wait_time, .. },
-            since,
-            ..
-        }) = self
+        let (RoutedRequest::Wait { wait_time, since, .. }
+        | RoutedRequest::LongPoll { command: Command::ReceiveMessages { wait_time, .. }, since, .. }) = self
         else {
             return Duration::ZERO;
         };

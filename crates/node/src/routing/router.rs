@@ -76,9 +76,7 @@ impl Unavailable {
     }
 
     pub(super) fn unexpected(reply: &LeaderReply) -> Unavailable {
-        Unavailable::because(&format!(
-            "The leader has given an unexpected reply: {reply:?}."
-        ))
+        Unavailable::because(&format!("The leader has given an unexpected reply: {reply:?}."))
     }
 }
 
@@ -134,18 +132,9 @@ impl Router {
     ) -> impl Future<Output = Result<Reply, Unavailable>> {
         // Not `async`, because another level of futures would enlarge that of a send.
         match command {
-            Command::ReceiveMessages {
-                queue,
-                wait_time,
-                max_messages,
-                ..
-            } => Either::Left(self.receive(
-                command,
-                requester,
-                queue,
-                *wait_time,
-                u64::from(*max_messages),
-            )),
+            Command::ReceiveMessages { queue, wait_time, max_messages, .. } => {
+                Either::Left(self.receive(command, requester, queue, *wait_time, u64::from(*max_messages)))
+            }
             _ => Either::Right(self.dispatch(command, requester, id)),
         }
     }
@@ -163,9 +152,7 @@ impl Router {
         id: Option<RequestId>,
     ) -> Result<Reply, Unavailable> {
         let requester = requester.filter(|by| by.verified.is_some() || command.changes_queues());
-        if matches!(command, Command::CreateQueue { .. } | Command::Topic(_))
-            && self.awaits_queue_groups()
-        {
+        if matches!(command, Command::CreateQueue { .. } | Command::Topic(_)) && self.awaits_queue_groups() {
             let _ = Box::pin(timeout(BOOTSTRAP_WAIT, self.groups.until_directory())).await;
         }
         let since = Resumable::start();
@@ -191,18 +178,10 @@ impl Router {
             // The leader may know more than this node: that the queue is spread, or that there are queue groups.
             match (Spread::told_by(&reply), directory.is_in_force()) {
                 (Some(spread), true) => {
-                    let again =
-                        Box::pin(self.execute_outside_home(command, requester, id, spread, since))
-                            .await?;
-                    return if has_stored(&reply) {
-                        Unavailable::if_throttled(again)
-                    } else {
-                        Ok(again)
-                    };
+                    let again = Box::pin(self.execute_outside_home(command, requester, id, spread, since)).await?;
+                    return if has_stored(&reply) { Unavailable::if_throttled(again) } else { Ok(again) };
                 }
-                (None, is_in_force)
-                    if is_in_force || !matches!(reply, Err(CommandError::NeedsDirectory)) =>
-                {
+                (None, is_in_force) if is_in_force || !matches!(reply, Err(CommandError::NeedsDirectory)) => {
                     return Ok(reply);
                 }
                 _ => {}
@@ -220,9 +199,9 @@ impl Router {
 
     /// Whether this is a new cluster that is about to get queue groups.
     pub(crate) fn awaits_queue_groups(&self) -> bool {
-        self.groups.cluster().read(|state| {
-            state.is_new() && (self.wants_queue_groups || state.members().is_bootstrapping())
-        })
+        self.groups
+            .cluster()
+            .read(|state| state.is_new() && (self.wants_queue_groups || state.members().is_bootstrapping()))
     }
 
     /// Executes a command that also concerns other groups than its own (`home`): a listing, or one that refers to their
@@ -238,9 +217,7 @@ impl Router {
         }
         match self.check_references(home, command, requester).await? {
             Some(error) => Ok(Err(error)),
-            None if self.has_running_part(command).await? => {
-                Ok(Err(CommandError::MoveTaskIsRunning))
-            }
+            None if self.has_running_part(command).await? => Ok(Err(CommandError::MoveTaskIsRunning)),
             None => self.execute_group_part(home, command, requester).await,
         }
     }
@@ -275,9 +252,7 @@ impl Router {
         requester: Option<&Requester>,
     ) -> impl Future<Output = Result<Reply, Unavailable>> {
         match command {
-            Command::ReceiveMessages { .. } => {
-                Either::Left(self.receive_in_group(route, command, requester))
-            }
+            Command::ReceiveMessages { .. } => Either::Left(self.receive_in_group(route, command, requester)),
             _ => Either::Right(async move {
                 let ticket = route.session.begin().with_id(id);
                 let routed = RoutedRequest::Execute(command, requester, ticket);
@@ -293,16 +268,11 @@ impl Router {
         command: &Command,
         requester: Option<&Requester>,
     ) -> Result<Reply, Unavailable> {
-        self.until_done(route, &RoutedRequest::Check(command, requester))
-            .await
+        self.until_done(route, &RoutedRequest::Check(command, requester)).await
     }
 
     /// Retries a request that does not wait for messages until there is a reply, or the request timeout has passed.
-    pub(super) async fn until_done(
-        &self,
-        route: &Route,
-        routed: &RoutedRequest<'_>,
-    ) -> Result<Reply, Unavailable> {
+    pub(super) async fn until_done(&self, route: &Route, routed: &RoutedRequest<'_>) -> Result<Reply, Unavailable> {
         match self.retry_until_reply(route, routed).await? {
             LeaderReply::Done(reply) => Ok(reply),
             other => Err(Unavailable::unexpected(&other)),
@@ -312,22 +282,14 @@ impl Router {
     /// Has the leader of a group [catch up](crate::leader::protocol::LeaderRequest::CatchUp) with an entry of the
     /// cluster's own group. Returns the index of the last entry that the leader has applied in the group of `route`.
     pub(super) async fn catch_up(&self, route: &Route, index: u64) -> Result<u64, Unavailable> {
-        match self
-            .retry_until_reply(route, &RoutedRequest::CatchUp(index))
-            .await?
-        {
+        match self.retry_until_reply(route, &RoutedRequest::CatchUp(index)).await? {
             LeaderReply::Applied(index) => Ok(index),
             other => Err(Unavailable::unexpected(&other)),
         }
     }
 
     /// Lets a group continue from its replica on a node, or returns why it does not yet.
-    pub(crate) async fn continue_group(
-        &self,
-        group: u32,
-        node: u64,
-        how: Continuation,
-    ) -> Result<(), String> {
+    pub(crate) async fn continue_group(&self, group: u32, node: u64, how: Continuation) -> Result<(), String> {
         let peers = (node != self.me).then_some(&self.peers);
         recovery_orders::give(&self.groups, peers, node, (group, how)).await
     }

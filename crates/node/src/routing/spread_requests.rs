@@ -25,8 +25,9 @@ fn keys_of(command: &Command) -> impl Iterator<Item = MessageKey> {
     let key_at = move |at: usize| match command {
         Command::DeleteMessages { handles, .. } => Some(handles.get(at)?.message),
         Command::ChangeMessageVisibilities { changes, .. } => Some(changes.get(at)?.0.message),
-        Command::DeleteMessagesById { messages, .. }
-        | Command::ReturnDeadLetters { messages, .. } => Some(messages.get(at)?.0),
+        Command::DeleteMessagesById { messages, .. } | Command::ReturnDeadLetters { messages, .. } => {
+            Some(messages.get(at)?.0)
+        }
         _ => None,
     };
     (0..).map_while(key_at)
@@ -38,8 +39,9 @@ fn part_of(command: &Command, positions: &[usize]) -> Command {
     match &mut part {
         Command::DeleteMessages { handles, .. } => *handles = pick(handles, positions),
         Command::ChangeMessageVisibilities { changes, .. } => *changes = pick(changes, positions),
-        Command::DeleteMessagesById { messages, .. }
-        | Command::ReturnDeadLetters { messages, .. } => *messages = pick(messages, positions),
+        Command::DeleteMessagesById { messages, .. } | Command::ReturnDeadLetters { messages, .. } => {
+            *messages = pick(messages, positions)
+        }
         _ => {}
     }
     part
@@ -56,12 +58,8 @@ impl Router {
             | Command::PurgeQueue { queue, .. }
             | Command::DeleteQueue { queue }
             | Command::ListMessageMoveTasks { source: queue, .. }
-            | Command::CancelMessageMoveTask { source: queue, .. } => {
-                self.groups.of_cluster().spread_of(queue)
-            }
-            Command::GetQueueUrl { queue }
-                if !self.groups.reaches(self.groups.route_to_queue(queue)) =>
-            {
+            | Command::CancelMessageMoveTask { source: queue, .. } => self.groups.of_cluster().spread_of(queue),
+            Command::GetQueueUrl { queue } if !self.groups.reaches(self.groups.route_to_queue(queue)) => {
                 self.groups.of_cluster().spread_of(queue)
             }
             _ => None,
@@ -81,18 +79,11 @@ impl Router {
         };
         let mut is_stored_in_part = false;
         loop {
-            let partitions = Partitions {
-                router: self,
-                queue,
-                spread,
-                by,
-            };
+            let partitions = Partitions { router: self, queue, spread, by };
             let mut reply = partitions.serve(command, since).await?;
             if reply == Err(CommandError::QueueDoesNotExist) {
                 // There may be another queue of this name by now.
-                reply = self
-                    .execute_single_group(partitions.home(), command, by)
-                    .await?;
+                reply = self.execute_single_group(partitions.home(), command, by).await?;
             }
             // Only FIFO sends are refused in part. When they are repeated, their accepted messages count as
             // duplicates.
@@ -114,12 +105,7 @@ impl Router {
         if let Some((queue, spread)) = command.queue().zip(self.known_spread(command))
             && self.groups.is_sharded()
         {
-            let partitions = Partitions {
-                router: self,
-                queue,
-                spread,
-                by,
-            };
+            let partitions = Partitions { router: self, queue, spread, by };
             let reply = partitions.execute(partitions.home(), command).await?;
             if reply != Err(CommandError::QueueDoesNotExist) {
                 return Ok(reply);
@@ -138,12 +124,8 @@ impl Router {
         let Some(spread) = self.known_spread(&list) else {
             return Ok(false);
         };
-        let listed = self
-            .execute_spread(&list, None, spread, Instant::now())
-            .await?;
-        Ok(
-            matches!(listed, Ok(Outcome::MoveTasks(tasks)) if tasks.iter().any(MoveTask::is_running)),
-        )
+        let listed = self.execute_spread(&list, None, spread, Instant::now()).await?;
+        Ok(matches!(listed, Ok(Outcome::MoveTasks(tasks)) if tasks.iter().any(MoveTask::is_running)))
     }
 
     /// Whether a command names a message of another partition than the home.
@@ -154,8 +136,7 @@ impl Router {
     /// The partition that a message key names, if that group exists. A forged receipt handle can name any group.
     fn partition_of(&self, key: MessageKey) -> Option<GroupId> {
         let mut groups = self.groups.directory().all_groups();
-        key.partition()
-            .filter(|group| groups.any(|it| it == *group))
+        key.partition().filter(|group| groups.any(|it| it == *group))
     }
 
     /// Executes a command in the partitions that its messages name. Each of these commands can be repeated, so it fails
@@ -167,27 +148,17 @@ impl Router {
         by: Option<&Requester>,
     ) -> Result<Reply, Unavailable> {
         let keys: Vec<MessageKey> = keys_of(command).collect();
-        let parts = split(0..keys.len(), |at| {
-            self.partition_of(keys[at]).unwrap_or(GroupId(home.id.0))
-        });
+        let parts = split(0..keys.len(), |at| self.partition_of(keys[at]).unwrap_or(GroupId(home.id.0)));
         let replies = parts.iter().map(|(group, positions)| async move {
             let part = part_of(command, positions);
-            match self
-                .execute_single_group(self.groups.route(*group), &part, by)
-                .await?
-            {
+            match self.execute_single_group(self.groups.route(*group), &part, by).await? {
                 // That group has no partition of the queue. The home returns the proper error.
-                Err(CommandError::NeedsDirectory) => {
-                    self.execute_single_group(home, &part, by).await
-                }
+                Err(CommandError::NeedsDirectory) => self.execute_single_group(home, &part, by).await,
                 reply => Ok(reply),
             }
         });
         // `join_all`, so that the available partitions finish their parts even if another one fails.
-        let replies: Vec<Reply> = join_all(replies)
-            .await
-            .into_iter()
-            .collect::<Result<_, _>>()?;
+        let replies: Vec<Reply> = join_all(replies).await.into_iter().collect::<Result<_, _>>()?;
         let (mut each, mut merged) = (vec![Ok(()); keys.len()], None::<Outcome>);
         for (reply, positions) in replies.into_iter().zip(parts.values()) {
             match (reply, &mut merged) {
@@ -245,21 +216,14 @@ impl Partitions<'_> {
                 },
             )
         };
-        let choose = || {
-            self.in_turn()
-                .into_iter()
-                .min_by_key(cost)
-                .unwrap_or(self.home())
-        };
+        let choose = || self.in_turn().into_iter().min_by_key(cost).unwrap_or(self.home());
         if is_injected(Bug::RetryInAnotherPartition)
             && let Ok(reply) = timeout(LONGEST_WAIT / 4, self.execute(choose(), command)).await
         {
             return reply;
         }
         let route = choose();
-        route
-            .sent_since_report
-            .fetch_add(command.new_messages() as u64, Relaxed);
+        route.sent_since_report.fetch_add(command.new_messages() as u64, Relaxed);
         done(self.attempt_while_served(route, command).await?)
     }
 
@@ -280,9 +244,7 @@ impl Partitions<'_> {
             router.await_channels_of(origin, self.queue, None, is_partition)
         });
         try_join_all(origins).await?;
-        let others = self
-            .all()
-            .skip(1 + usize::from(is_injected(Bug::PurgeSkipsAPartition)));
+        let others = self.all().skip(1 + usize::from(is_injected(Bug::PurgeSkipsAPartition)));
         match self.execute_in(others, &self.purge_of_part()).await? {
             Some(Err(error)) => Ok(Err(error)),
             _ if is_home_last => self.execute(self.home(), command).await,
@@ -291,19 +253,13 @@ impl Partitions<'_> {
     }
 
     fn purge_of_part(self) -> Command {
-        Command::PurgeQueue {
-            queue: self.queue.clone(),
-            cooldown: Cooldown::Off,
-        }
+        Command::PurgeQueue { queue: self.queue.clone(), cooldown: Cooldown::Off }
     }
 
     /// Deletes the queue at its home, which tells the partitions. That notice may wait behind messages for a group
     /// whose disks are full. So if the notice is late, the partitions are purged to free space.
     async fn delete(self, command: &Command) -> Result<Reply, Unavailable> {
-        let reply = self
-            .router
-            .execute_single_group(self.home(), command, self.by)
-            .await?;
+        let reply = self.router.execute_single_group(self.home(), command, self.by).await?;
         if reply == Err(CommandError::CopiesPending) {
             let (allowed, purge) = (Partitions { by: None, ..self }, self.purge_of_part());
             let purges = self.all().skip(1).map(|it| allowed.execute(it, &purge));
@@ -331,11 +287,7 @@ impl Partitions<'_> {
             moved += match reply {
                 Ok(Outcome::MoveTaskCancelled { moved }) => moved,
                 _ => match allowed.execute(route, &list).await? {
-                    Ok(Outcome::MoveTasks(parts)) => parts
-                        .iter()
-                        .filter(|it| it.id == *task)
-                        .map(|it| it.moved)
-                        .sum(),
+                    Ok(Outcome::MoveTasks(parts)) => parts.iter().filter(|it| it.id == *task).map(|it| it.moved).sum(),
                     _ => 0,
                 },
             };

@@ -24,9 +24,6 @@ impl UnfinishedBatches {
     }
 
     pub(super) fn exist_for(&self, queue: &QueueKey) -> bool {
-        self.0
-            .lock()
-            .get(queue)
-            .is_some_and(|until| Instant::now() < *until)
+        self.0.lock().get(queue).is_some_and(|until| Instant::now() < *until)
     }
 }

@@ -70,11 +70,7 @@ impl Ways {
         let all = self.0.iter().filter_map(|(node, neighbour)| {
             let (way, since) = *neighbour.ways.get(&group)?;
             let is_usable = way.links <= MAX_RELAYS && now < since + REPORT_TTL;
-            (is_usable && self.answers(*node, now)).then_some(Detour {
-                via: *node,
-                links: way.links + 1,
-                since,
-            })
+            (is_usable && self.answers(*node, now)).then_some(Detour { via: *node, links: way.links + 1, since })
         });
         all.min_by_key(|it| it.links)
     }
@@ -87,15 +83,8 @@ mod tests {
     #[test]
     fn detour_is_the_shortest_recent_way_through_a_node_that_answers() {
         let (mut ways, start) = (Ways::default(), Instant::now() + REPORT_TTL);
-        for (node, links, age_millis, is_answer) in
-            [(1, 0, 0, false), (2, 1, 2_500, true), (3, 2, 0, true)]
-        {
-            let way = Way {
-                group: 7,
-                age_millis,
-                links,
-                lags: false,
-            };
+        for (node, links, age_millis, is_answer) in [(1, 0, 0, false), (2, 1, 2_500, true), (3, 2, 0, true)] {
+            let way = Way { group: 7, age_millis, links, lags: false };
             ways.store(node, &[way], is_answer, start);
         }
         let via = |millis| Some(ways.detour(7, start + Duration::from_millis(millis))?.via);

@@ -24,19 +24,14 @@ use crate::tls::certificate_authority::{Authority, AuthorityError, PATH, subject
 /// Name of the authority among the shared secrets.
 const SECRET: &str = "the authority for certificates of nodes";
 /// The error message while the cluster has no certificate authority.
-const NOT_YET: &str =
-    "the cluster has no certificate authority yet: it is created once there is a majority";
+const NOT_YET: &str = "the cluster has no certificate authority yet: it is created once there is a majority";
 /// The first pause between attempts to get a certificate. It doubles each time, up to [`LONGEST_PAUSE`].
 const SHORTEST_PAUSE: Duration = Duration::from_millis(10);
 const LONGEST_PAUSE: Duration = Duration::from_secs(1);
 
 /// The names for a certificate: the host names and addresses by which clients reach this node, and those in `more`.
 fn names(config: &NodeConfig, more: Vec<String>) -> Vec<SanType> {
-    let mut names = vec![
-        "localhost".to_owned(),
-        Ipv4Addr::LOCALHOST.to_string(),
-        Ipv6Addr::LOCALHOST.to_string(),
-    ];
+    let mut names = vec!["localhost".to_owned(), Ipv4Addr::LOCALHOST.to_string(), Ipv6Addr::LOCALHOST.to_string()];
     if !config.api.ip().is_unspecified() {
         names.push(config.api.ip().to_string());
     }
@@ -65,9 +60,7 @@ async fn cluster_authority(node: &SecretsContext) -> Result<Option<Authority>, A
     let cluster = &node.config.cluster;
     let new = Authority::make(cluster)?;
     let secret = cluster_secrets::secret(node, SECRET, || new).await;
-    secret
-        .map(|secret| Authority::read(cluster, secret.expose()))
-        .transpose()
+    secret.map(|secret| Authority::read(cluster, secret.expose())).transpose()
 }
 
 /// Issues a certificate for this node, and serves it.
@@ -101,9 +94,7 @@ pub(crate) async fn issue_own_certificate(node: Arc<SecretsContext>, served: Sho
 
 /// `GET /admin/ca`: the root certificate.
 pub(crate) fn routes(node: &Arc<SecretsContext>) -> Router {
-    Router::new()
-        .route(PATH, get(root_certificate))
-        .with_state(node.clone())
+    Router::new().route(PATH, get(root_certificate)).with_state(node.clone())
 }
 
 async fn root_certificate(State(node): State<Arc<SecretsContext>>) -> Response {
@@ -113,10 +104,7 @@ async fn root_certificate(State(node): State<Arc<SecretsContext>>) -> Response {
 }
 
 /// A certificate with the names of a router and of this node, and its private key, in PEM form.
-pub(crate) async fn issue_for_router(
-    node: &SecretsContext,
-    of_router: Vec<String>,
-) -> Result<Secret<String>, Refusal> {
+pub(crate) async fn issue_for_router(node: &SecretsContext, of_router: Vec<String>) -> Result<Secret<String>, Refusal> {
     let authority = served_authority(node).await?;
     let issued = authority.issue_pem("router", names(&node.config, of_router));
     issued.map_err(Refusal::internal)
@@ -124,8 +112,7 @@ pub(crate) async fn issue_for_router(
 
 async fn served_authority(node: &SecretsContext) -> Result<Authority, Refusal> {
     if !matches!(node.config.tls, ClientTls::Auto) {
-        let why =
-            "this node has no certificate of the cluster's own authority: start it with --tls auto";
+        let why = "this node has no certificate of the cluster's own authority: start it with --tls auto";
         return Err(Refusal::not_found(why));
     }
     let authority = cluster_authority(node).await.map_err(Refusal::internal)?;

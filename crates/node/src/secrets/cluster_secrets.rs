@@ -51,8 +51,7 @@ pub(crate) async fn ensure_key(node: &SecretsContext) {
     }
     if let Some(command) = node.keyring.new_key(node.world.random()) {
         let command = Command::AccessKey(Box::new(command));
-        if let Ok(Ok(Outcome::WrappedKeys(wrapped_keys))) = node.router.execute(command, None).await
-        {
+        if let Ok(Ok(Outcome::WrappedKeys(wrapped_keys))) = node.router.execute(command, None).await {
             node.keyring.unwrap_key(&wrapped_keys);
         }
     }
@@ -76,10 +75,7 @@ pub(crate) async fn wrap_for_all_keys(node: Arc<SecretsContext>) {
             tracing::error!("this node lacks {missing}: {effect}");
         }
         reported = missing;
-        let has_key = node
-            .groups
-            .cluster()
-            .read(|state: &State| !state.access_keys().wrapped_keys().is_empty());
+        let has_key = node.groups.cluster().read(|state: &State| !state.access_keys().wrapped_keys().is_empty());
         let command = has_key.then(|| node.keyring.wrap_for_missing_key(node.world.random()));
         if let Some(command) = command.flatten() {
             // If this fails, the next round tries again.

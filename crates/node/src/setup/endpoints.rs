@@ -19,9 +19,7 @@ pub const SETUP_PATH: &str = "/admin/setup";
 
 pub(crate) fn routes(node: &Arc<ApiContext>) -> Router {
     let path = post(apply_file).put(report);
-    Router::new()
-        .route(SETUP_PATH, path)
-        .with_state(node.clone())
+    Router::new().route(SETUP_PATH, path).with_state(node.clone())
 }
 
 /// `POST /admin/setup`: applies the queue file. The response lists the stored queues, topics and settings that are not in
@@ -37,10 +35,7 @@ async fn apply_file(State(node): State<Arc<ApiContext>>) -> Result<String, Refus
 }
 
 /// `PUT /admin/setup`: stores the progress of the setup, unless that is already done.
-async fn report(
-    State(node): State<Arc<ApiContext>>,
-    Json(progress): Json<SetupProgress>,
-) -> Result<(), Refusal> {
+async fn report(State(node): State<Arc<ApiContext>>, Json(progress): Json<SetupProgress>) -> Result<(), Refusal> {
     if node.readiness.progress.borrow().stage == SetupStage::Done {
         return Err(nothing_pending());
     }

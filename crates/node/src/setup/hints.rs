@@ -55,9 +55,7 @@ pub(crate) async fn run(router: Router) {
             _ => None,
         };
         // Never suggest the looked-up queue itself, which the client may have created before the search reaches its group.
-        let except = wanted
-            .as_ref()
-            .filter(|_| matches!(mistake, Mistake::Lookup(_)));
+        let except = wanted.as_ref().filter(|_| matches!(mistake, Mistake::Lookup(_)));
         let found = match &wanted {
             Some(wanted) => nearest(&router, wanted, except).await,
             None => None,
@@ -91,19 +89,13 @@ fn describe(mistake: &Mistake, operation: &str, has_near_match: bool) -> String 
                 Rejection::Unknown if has_near_match => Rejection::NoQueue,
                 _ => *why,
             };
-            format!(
-                "a message of the topic {} is dropped: the subscribed queue {} {why}",
-                topic.name, queue.name
-            )
+            format!("a message of the topic {} is dropped: the subscribed queue {} {why}", topic.name, queue.name)
         }
         Mistake::Undelivered(topic, id, why) => format!(
             "a message of the topic {} is dropped: it was not delivered to the HTTP endpoint of the subscription {id}: {why}",
             topic.name
         ),
-        Mistake::NotCalled(topic, why) => format!(
-            "an HTTP endpoint of the topic {} is not called: {why}",
-            topic.name
-        ),
+        Mistake::NotCalled(topic, why) => format!("an HTTP endpoint of the topic {} is not called: {why}", topic.name),
         Mistake::NotNotified(topic, sentence) => format!("topic {}: {sentence}", topic.name),
         Mistake::NotReturned(queue) => format!(
             "a message is dropped: the queue {} has not taken it, and its source was purged or deleted meanwhile",

@@ -38,12 +38,7 @@ pub(super) async fn of(node: &ApiContext, file: &Definitions) -> Result<Vec<Stri
         names.retain(|name| !file.queues.contains_key(name) && file.templates.is_none());
         lines.extend(line("queues", &names));
     }
-    let topics = TopicCommand::List {
-        account: account.clone(),
-        region: region.clone(),
-        after: None,
-        limit: u16::MAX,
-    };
+    let topics = TopicCommand::List { account: account.clone(), region: region.clone(), after: None, limit: u16::MAX };
     // A file of ElasticMQ cannot define topics, so none can have been removed from it.
     if !file.is_of_elasticmq
         && let Some(TopicOutcome::Topics { mut names, .. }) = ask_topics(node, topics).await?
@@ -63,15 +58,9 @@ fn line(owner: &str, names: &[String]) -> Option<String> {
     }
 }
 
-async fn of_queue(
-    node: &ApiContext,
-    queue: QueueKey,
-    wanted: &QueueDefinition,
-) -> Result<Vec<String>, Unavailable> {
+async fn of_queue(node: &ApiContext, queue: QueueKey, wanted: &QueueDefinition) -> Result<Vec<String>, Unavailable> {
     let mut left = Vec::new();
-    let describe = Command::GetQueueAttributes {
-        queue: queue.clone(),
-    };
+    let describe = Command::GetQueueAttributes { queue: queue.clone() };
     if let Ok(Outcome::Described(stored)) = node.router.describe_settings(&describe, None).await? {
         let has = |name: &str| wanted.attributes.contains_key(name);
         let is_wanted = |name: &&str| match *name {
@@ -91,20 +80,14 @@ async fn of_queue(
     Ok(left)
 }
 
-async fn of_topic(
-    node: &ApiContext,
-    name: &str,
-    wanted: &TopicDefinition,
-) -> Result<Vec<String>, Unavailable> {
+async fn of_topic(node: &ApiContext, name: &str, wanted: &TopicDefinition) -> Result<Vec<String>, Unavailable> {
     let topic = TopicKey {
         account: node.defaults.account.clone(),
         region: node.defaults.region.clone(),
         name: name.to_owned(),
     };
     let (mut left, mut lines) = (Vec::new(), Vec::new());
-    let describe = TopicCommand::Describe {
-        topic: topic.clone(),
-    };
+    let describe = TopicCommand::Describe { topic: topic.clone() };
     if let Some(TopicOutcome::Described { attributes, .. }) = ask_topics(node, describe).await? {
         let names = attributes.into_keys();
         left.extend(names.filter(|name| !wanted.attributes.contains_key(name)));
@@ -118,15 +101,10 @@ async fn of_topic(
             None => (&queue.name, **queue == node.default_queue(&queue.name)),
         };
         let shown = zonemq_sns::without_password(subscriber);
-        match wanted
-            .subscribers
-            .get(subscriber)
-            .filter(|_| can_be_in_file)
-        {
-            Some(wanted) => lines.extend(line(
-                &format!("subscription of {shown} to {name}"),
-                &of_subscription(&stored, wanted),
-            )),
+        match wanted.subscribers.get(subscriber).filter(|_| can_be_in_file) {
+            Some(wanted) => {
+                lines.extend(line(&format!("subscription of {shown} to {name}"), &of_subscription(&stored, wanted)))
+            }
             None => left.push(format!("subscription of {shown}")),
         }
     }
@@ -143,7 +121,5 @@ fn of_subscription(stored: &Subscriber, wanted: &Attributes) -> Vec<String> {
         ("RedrivePolicy", stored.dead_letter_queue.is_some()),
     ];
     let left = settings.into_iter();
-    left.filter(|(name, is_set)| *is_set && !wanted.contains_key(*name))
-        .map(|(name, _)| name.to_owned())
-        .collect()
+    left.filter(|(name, is_set)| *is_set && !wanted.contains_key(*name)).map(|(name, _)| name.to_owned()).collect()
 }

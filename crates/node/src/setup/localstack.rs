@@ -39,25 +39,13 @@ type Contexts = State<(Arc<StatusContext>, Arc<ApiContext>)>;
 pub(crate) fn routes(status: &Arc<StatusContext>, api: &Arc<ApiContext>) -> Router {
     let by_url = async |State(node), request| messages(node, None, request).await;
     let by_path = async |State(node), Path((region, account, name)), request| {
-        messages(
-            node,
-            Some(QueueKey {
-                account,
-                region,
-                name,
-            }),
-            request,
-        )
-        .await
+        messages(node, Some(QueueKey { account, region, name }), request).await
     };
     Router::new()
         .route("/_aws/sqs/messages", get(by_url).post(by_url))
         // Some SDKs add a slash to their endpoint.
         .route("/_aws/sqs/messages/", get(by_url).post(by_url))
-        .route(
-            "/_aws/sqs/messages/{region}/{account}/{name}",
-            get(by_path).post(by_path),
-        )
+        .route("/_aws/sqs/messages/{region}/{account}/{name}", get(by_path).post(by_path))
         .route_layer(from_fn_with_state(api.router.responses.clone(), in_turn))
         .with_state(api.clone())
         .route("/health", get(health_with_services))
@@ -74,9 +62,7 @@ async fn health_with_services(State((status, api)): Contexts) -> Response {
         return own;
     }
     let ((head, own), others) = (own.into_parts(), services(State((status, api))).await);
-    let both = own
-        .into_data_stream()
-        .chain(others.into_body().into_data_stream());
+    let both = own.into_data_stream().chain(others.into_body().into_data_stream());
     Response::from_parts(head, Body::from_stream(both))
 }
 
@@ -95,27 +81,17 @@ pub(crate) fn equivalent_of(path: &str) -> Option<&'static str> {
 async fn services(State((status, api)): Contexts) -> Response {
     let others = of_other_emulator(&api, "/_localstack/health").await;
     let is_healthy = others.is_ok() && health(State(status)).await.status().is_success();
-    let listed = others
-        .as_ref()
-        .ok()
-        .and_then(|it| it["services"].as_object());
+    let listed = others.as_ref().ok().and_then(|it| it["services"].as_object());
     let mut services = listed.cloned().unwrap_or_default();
     let state = if is_healthy { "running" } else { "starting" };
     services.extend(["sns", "sqs", "sts"].map(|name| (name.to_owned(), state.into())));
     let spaced = |word| {
-        let ready = services
-            .iter()
-            .filter(|(_, it)| *it == "running" || *it == "available");
-        let ready: Vec<String> = ready
-            .map(|(name, _)| format!(r#"{}: "{word}""#, json!(name)))
-            .collect();
+        let ready = services.iter().filter(|(_, it)| *it == "running" || *it == "available");
+        let ready: Vec<String> = ready.map(|(name, _)| format!(r#"{}: "{word}""#, json!(name))).collect();
         format!(r#","{word}": {{{}}}"#, ready.join(", "))
     };
     let spellings = is_healthy.then(|| spaced("available") + &spaced("running"));
-    let error = others
-        .as_ref()
-        .err()
-        .map(|why| format!(r#","error":{}"#, json!(why)));
+    let error = others.as_ref().err().map(|why| format!(r#","error":{}"#, json!(why)));
     let rest: String = spellings.into_iter().chain(error).collect();
     let (services, version) = (json!(services), env!("CARGO_PKG_VERSION"));
     let members = format!(r#""edition":"zonemq","services":{services},"version":"{version}""#);
@@ -132,10 +108,7 @@ async fn of_other_emulator(node: &ApiContext, path: &str) -> Result<Value, Strin
 
 /// `GET /_localstack/init`: which stages of the start are completed, and the state of each init script.
 async fn all_stages(node: Contexts) -> Response {
-    init(node, |ready| {
-        format!(r#"{{"BOOT": true, "START": true, "READY": {ready}, "SHUTDOWN": false}}"#)
-    })
-    .await
+    init(node, |ready| format!(r#"{{"BOOT": true, "START": true, "READY": {ready}, "SHUTDOWN": false}}"#)).await
 }
 
 /// `GET /_localstack/init/ready`: whether the server is ready, and the state of each init script.
@@ -147,36 +120,23 @@ async fn init(State((node, api)): Contexts, completed: fn(bool) -> String) -> Re
     let SetupProgress { stage, scripts } = node.readiness.progress.borrow().clone();
     let is_ready = stage == SetupStage::Done
         && health(State(node)).await.status().is_success()
-        && of_other_emulator(&api, "/_localstack/init/ready")
-            .await
-            .is_ok_and(|it| it["completed"] != false);
+        && of_other_emulator(&api, "/_localstack/init/ready").await.is_ok_and(|it| it["completed"] != false);
     let scripts = scripts.iter().map(|(name, state)| {
         let (name, state) = (json!(name), json!(state));
         format!(r#"{{"stage": "READY", "name": {name}, "state": {state}}}"#)
     });
     let (completed, scripts) = (completed(is_ready), scripts.collect::<Vec<_>>().join(", "));
-    document(
-        is_ready,
-        format!(r#"{{"completed": {completed}, "scripts": [{scripts}]}}"#),
-    )
+    document(is_ready, format!(r#"{{"completed": {completed}, "scripts": [{scripts}]}}"#))
 }
 
 /// A JSON response with status 503 until the server is ready, for loops that only use `curl --fail`.
 fn document(is_ready: bool, json: String) -> Response {
-    let status = if is_ready {
-        StatusCode::OK
-    } else {
-        StatusCode::SERVICE_UNAVAILABLE
-    };
+    let status = if is_ready { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
     (status, [(CONTENT_TYPE, "application/json")], json).into_response()
 }
 
 /// `/_aws/sqs/messages`: lists the messages of a queue in the form of a `ReceiveMessage` response, without receiving them.
-async fn messages(
-    node: Arc<ApiContext>,
-    in_path: Option<QueueKey>,
-    request: Request<Body>,
-) -> Response {
+async fn messages(node: Arc<ApiContext>, in_path: Option<QueueKey>, request: Request<Body>) -> Response {
     let request_id = request_id(node.world.random());
     let (head, body) = request.into_parts();
     let Ok(body) = to_bytes(body, MAX_BODY_BYTES).await else {
@@ -198,10 +158,7 @@ async fn messages(
 
 /// Reads the messages of the requested queue, which is looked up as for a real receive. `None` if it does not exist.
 async fn find(node: &ApiContext, peek: &Peek) -> Result<Option<Preview>, String> {
-    let query = PreviewQuery {
-        in_flight: peek.shows_in_flight,
-        delayed: peek.shows_delayed,
-    };
+    let query = PreviewQuery { in_flight: peek.shows_in_flight, delayed: peek.shows_delayed };
     if peek.queue.is_outbox() {
         return Ok(None);
     }

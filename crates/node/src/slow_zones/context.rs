@@ -64,10 +64,8 @@ impl SlowZonesContext {
 
     /// This node's last transfer of leadership because of slowness, for each group.
     pub(crate) fn hand_overs(&self) -> Vec<HandOver> {
-        let with_age = |(at, hand_over): &(Instant, HandOver)| HandOver {
-            seconds_ago: at.elapsed().as_secs(),
-            ..*hand_over
-        };
+        let with_age =
+            |(at, hand_over): &(Instant, HandOver)| HandOver { seconds_ago: at.elapsed().as_secs(), ..*hand_over };
         self.hand_overs.lock().values().map(with_age).collect()
     }
 }

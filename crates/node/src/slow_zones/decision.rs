@@ -81,11 +81,7 @@ impl Voters<'_> {
     /// Chooses a voter that should take over, if any. The best period of the leader is compared with the worst period of
     /// each voter that `keeps_up` with the log. So a difference counts only if it has lasted for the whole window, and
     /// jitter or loss on all links does not count. Among several, the voter that leads the fewest groups wins.
-    pub(super) fn successor(
-        self,
-        leader: Leader,
-        keeps_up: impl Fn(u64) -> bool,
-    ) -> Option<Successor> {
+    pub(super) fn successor(self, leader: Leader, keeps_up: impl Fn(u64) -> bool) -> Option<Successor> {
         if self.has_slowness_followed(leader) {
             return None;
         }
@@ -93,15 +89,10 @@ impl Voters<'_> {
         let own_delay = self.times.get(&leader.id)?.scheduling_delay?.best;
         let margin = MARGIN + own_delay * SCHEDULING_DELAY_FACTOR;
         let faster = self.times.iter().filter_map(|(&id, times)| {
-            let is_able = id != leader.id
-                && self.members.is_voter(id)
-                && times.can_lead.contains(&self.group)
-                && keeps_up(id);
+            let is_able =
+                id != leader.id && self.members.is_voter(id) && times.can_lead.contains(&self.group) && keeps_up(id);
             // A successor must sync its vote before it leads, so its own disk counts even if a majority can do without it.
-            let after = self
-                .worst_commit_time(id)
-                .filter(|_| is_able)?
-                .max(times.sync?.worst);
+            let after = self.worst_commit_time(id).filter(|_| is_able)?.max(times.sync?.worst);
             let is_faster = after.saturating_mul(SLOWNESS_FACTOR).saturating_add(margin) <= before;
             is_faster.then_some((times.leads, after, id))
         });
@@ -121,8 +112,7 @@ impl Voters<'_> {
             let times = time_of(self, wanted).zip(time_of(self, leader));
             times.is_some_and(|(its, own)| its <= own * 3 / 2 + margin)
         };
-        is_close(Self::best_commit_time, delay.best)
-            && is_close(Self::worst_commit_time, delay.worst)
+        is_close(Self::best_commit_time, delay.best) && is_close(Self::worst_commit_time, delay.worst)
     }
 
     /// Whether this leader has recently taken over from a slow one, is under load, and has never been clearly faster. Then
@@ -135,9 +125,7 @@ impl Voters<'_> {
             (it.group, it.to, it.term) == (self.group, leader.id, leader.term)
                 && leader.log_bytes_per_second >= LOAD_BYTES_PER_SECOND
                 && it.seconds_ago < FUTILE_PAUSE_SECONDS
-                && leader
-                    .shortest_round_trip
-                    .is_none_or(|now| now * SLOWNESS_FACTOR > before)
+                && leader.shortest_round_trip.is_none_or(|now| now * SLOWNESS_FACTOR > before)
         })
     }
 
@@ -164,11 +152,7 @@ impl Voters<'_> {
     ) -> Option<Duration> {
         let round_trips = &self.times.get(&leader)?.round_trips;
         time_to_majority(self.members, |node| {
-            let on_link = if node == leader {
-                Duration::ZERO
-            } else {
-                round_trip(*round_trips.get(&node)?)?
-            };
+            let on_link = if node == leader { Duration::ZERO } else { round_trip(*round_trips.get(&node)?)? };
             on_link.checked_add(sync_of(node)?)
         })
     }

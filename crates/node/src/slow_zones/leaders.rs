@@ -44,9 +44,7 @@ pub(crate) async fn run(node: Arc<SlowZonesContext>, log: Arc<Stats>) {
             let Some(number) = group.led_term() else {
                 continue;
             };
-            let known = before
-                .remove(&group.id())
-                .filter(|it| it.leader.term == number);
+            let known = before.remove(&group.id()).filter(|it| it.leader.term == number);
             let mut term = known.unwrap_or_else(|| Term::begin(group, number, &log));
             let written = log.written_bytes() - term.written_before;
             term.leader.log_bytes_per_second = written / term.began.elapsed().as_secs().max(1);
@@ -64,12 +62,7 @@ impl Term {
     fn begin(group: &Group, term: u64, log: &Stats) -> Term {
         let began = Instant::now();
         Term {
-            leader: Leader {
-                id: group.me(),
-                term,
-                shortest_round_trip: None,
-                log_bytes_per_second: 0,
-            },
+            leader: Leader { id: group.me(), term, shortest_round_trip: None, log_bytes_per_second: 0 },
             began,
             written_before: log.written_bytes(),
             stays_until: began + RecentTimes::WINDOW,
@@ -106,17 +99,9 @@ impl Term {
         for (_, successor) in chosen {
             times.entry(successor.id).and_modify(|it| it.leads += 1);
         }
-        let voters = Voters {
-            group: group.id().0,
-            members: &members,
-            times: &times,
-        };
+        let voters = Voters { group: group.id().0, members: &members, times: &times };
         let durable = group.durable_indexes();
-        let keeps_up = |id| {
-            durable
-                .iter()
-                .any(|(it, has)| *it == id && *has >= required)
-        };
+        let keeps_up = |id| durable.iter().any(|(it, has)| *it == id && *has >= required);
         voters.successor(self.leader, keeps_up)
     }
 }
@@ -133,34 +118,18 @@ impl SlowZonesContext {
             seconds_ago: 0,
         };
         let reason = planned.reason();
-        tracing::warn!(
-            group = planned.group,
-            successor = planned.to,
-            reason,
-            "leadership leaves a slow zone"
-        );
-        let words = format!(
-            "n{} hands its leadership to n{}: {reason}",
-            planned.from, planned.to
-        );
+        tracing::warn!(group = planned.group, successor = planned.to, reason, "leadership leaves a slow zone");
+        let words = format!("n{} hands its leadership to n{}: {reason}", planned.from, planned.to);
         let recorder = self.config.recorder.of_group(planned.group);
         recorder.record(EventKind::HandsOver(words.into()));
         // Record the transfer before it is made, since a slow node learns late of its result.
-        self.hand_overs
-            .lock()
-            .insert(group.id(), (Instant::now(), planned));
+        self.hand_overs.lock().insert(group.id(), (Instant::now(), planned));
         group.hand_over_to(|id| id == successor.id).await;
         // Record the real successor. If the chosen one was told too late, the other voters have held an election.
         let now = *group.leadership().borrow();
         if let Some(to) = now.leader.filter(|it| *it != planned.from) {
-            let done = HandOver {
-                to,
-                term: now.term,
-                ..planned
-            };
-            self.hand_overs
-                .lock()
-                .insert(group.id(), (Instant::now(), done));
+            let done = HandOver { to, term: now.term, ..planned };
+            self.hand_overs.lock().insert(group.id(), (Instant::now(), done));
         }
     }
 
@@ -173,19 +142,10 @@ impl SlowZonesContext {
             return true;
         }
         let (members, now) = (group.members(), Instant::now());
-        let voters = Voters {
-            group: group.id().0,
-            members: &members,
-            times: &self.survey(&members.all_voters()),
-        };
+        let voters = Voters { group: group.id().0, members: &members, times: &self.survey(&members.all_voters()) };
         let link = self.router.peers.round_trips(wanted, |it| it.range(now));
-        let is_near = link.is_some_and(|it| {
-            it.worst.max(self.router.peers.large_round_trip(wanted)) < NEAR_ROUND_TRIP
-        });
-        let was_never_slow = voters
-            .times
-            .get(&wanted)
-            .is_some_and(|it| it.hand_overs.is_empty());
+        let is_near = link.is_some_and(|it| it.worst.max(self.router.peers.large_round_trip(wanted)) < NEAR_ROUND_TRIP);
+        let was_never_slow = voters.times.get(&wanted).is_some_and(|it| it.hand_overs.is_empty());
         (is_near && was_never_slow) || voters.is_fast_enough(wanted, group.me())
     }
 }

@@ -60,9 +60,7 @@ pub(crate) async fn run(node: Arc<SlowZonesContext>, log: Arc<Stats>) {
         let is_on = node.is_on();
         let replicas = router.groups.replicas();
         let replicas = replicas.filter(|it| is_wanted || (is_on && it.group.led_term().is_some()));
-        let voters: BTreeSet<u64> = replicas
-            .flat_map(|it| it.group.members().all_voters())
-            .collect();
+        let voters: BTreeSet<u64> = replicas.flat_map(|it| it.group.members().all_voters()).collect();
         let is_large_due = now >= large_due && !voters.is_empty();
         if is_large_due {
             large_due = now + LARGE_PAUSE;
@@ -85,49 +83,24 @@ impl SlowZonesContext {
         let (now, router) = (Instant::now(), &self.router);
         let (peers, groups) = (&router.peers, &router.groups);
         let round_trip = |node| {
-            let (small, large) = (
-                peers.round_trips(node, |it| it.range(now))?,
-                peers.large_round_trip(node),
-            );
-            Some((
-                node,
-                TimeRange {
-                    best: small.best.max(large),
-                    worst: small.worst.max(large),
-                    ..small
-                },
-            ))
+            let (small, large) = (peers.round_trips(node, |it| it.range(now))?, peers.large_round_trip(node));
+            Some((node, TimeRange { best: small.best.max(large), worst: small.worst.max(large), ..small }))
         };
         let is_fit = !router.reports.is_leaving()
-            && !groups
-                .of_cluster()
-                .memory
-                .levels
-                .borrow()
-                .is_short(router.me)
+            && !groups.of_cluster().memory.levels.borrow().is_short(router.me)
             && FreeSpace::from(groups.of_cluster().disk_monitor.disk()) == FreeSpace::Ample;
         let can_lead = |it: &Arc<LeaderService>| is_fit && it.is_complete();
         let (sync, scheduling_delay) = {
             let mut measurements = self.measurements.lock();
             measurements.wanted_until = now + WANTED_FOR;
-            (
-                measurements.sync.range(now),
-                measurements.scheduling_delay.range(now),
-            )
+            (measurements.sync.range(now), measurements.scheduling_delay.range(now))
         };
         NodeTimes {
             round_trips: peers.nodes().into_iter().filter_map(round_trip).collect(),
             sync,
             scheduling_delay,
-            can_lead: groups
-                .replicas()
-                .filter(can_lead)
-                .map(|it| it.group.id().0)
-                .collect(),
-            leads: groups
-                .replicas()
-                .filter_map(|it| it.group.led_term())
-                .count(),
+            can_lead: groups.replicas().filter(can_lead).map(|it| it.group.id().0).collect(),
+            leads: groups.replicas().filter_map(|it| it.group.led_term()).count(),
             hand_overs: self.hand_overs(),
         }
     }

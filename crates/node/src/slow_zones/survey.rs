@@ -32,9 +32,7 @@ impl SlowZonesContext {
         }
         let mut latest = self.answers.latest.lock();
         latest.retain(|_, (at, _)| now - *at < ANSWER_TTL);
-        let others = nodes
-            .iter()
-            .filter_map(|node| Some((*node, latest.get(node)?.1.clone())));
+        let others = nodes.iter().filter_map(|node| Some((*node, latest.get(node)?.1.clone())));
         others.chain([(me, own)]).collect()
     }
 

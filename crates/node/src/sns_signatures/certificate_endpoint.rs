@@ -15,9 +15,7 @@ use super::signer::Signer;
 use crate::http::refusal::Refusal;
 
 pub(crate) fn routes(signer: &Arc<Signer>) -> Router {
-    Router::new()
-        .route("/{certificate}", get(certificate))
-        .with_state(signer.clone())
+    Router::new().route("/{certificate}", get(certificate)).with_state(signer.clone())
 }
 
 async fn certificate(State(signer): State<Arc<Signer>>, Path(name): Path<String>) -> Response {
@@ -26,8 +24,7 @@ async fn certificate(State(signer): State<Arc<Signer>>, Path(name): Path<String>
         return StatusCode::NOT_FOUND.into_response();
     }
     let Some(key) = signer.signing_key().await else {
-        let why =
-            "Messages of topics are not signed here: the cluster has no key, or no majority now.";
+        let why = "Messages of topics are not signed here: the cluster has no key, or no majority now.";
         return Refusal::not_found(why).into_response();
     };
     if path != CERTIFICATE && path != path_of(key) {

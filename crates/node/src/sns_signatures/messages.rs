@@ -50,28 +50,19 @@ impl Signer {
                 let _permit = self.permits.acquire().await.ok();
                 let key = key.clone();
                 let sign = move || key.sign(version, &text);
-                self.node
-                    .world
-                    .compute(sign)
-                    .await
-                    .ok_or(())?
-                    .map_err(log_error)
+                self.node.world.compute(sign).await.ok_or(())?.map_err(log_error)
             })
             .await;
-        Some(Signature {
-            version,
-            text: signature.ok()?.clone(),
-            certificate: path_of(key),
-        })
+        Some(Signature { version, text: signature.ok()?.clone(), certificate: path_of(key) })
     }
 
     /// The topic's signature version. A node without a replica of the topic asks its leader, and caches the answer briefly.
     /// If the leader does not answer, the default version is used.
     async fn signature_version(&self, topic: &TopicKey) -> SignatureVersion {
         if let Some(replica) = self.node.groups.route_to_topic(topic).local_service() {
-            return replica.group.read(|state| {
-                SignatureVersion::of(state.topics().get(topic).and_then(Topic::signature_version))
-            });
+            return replica
+                .group
+                .read(|state| SignatureVersion::of(state.topics().get(topic).and_then(Topic::signature_version)));
         }
         let mut known = self.versions.lock().await;
         known.retain(|_, (at, _)| at.elapsed() < VERSION_TTL);
@@ -79,14 +70,8 @@ impl Signer {
             return *version;
         }
         drop(known);
-        let describe = TopicCommand::Describe {
-            topic: topic.clone(),
-        };
-        let reply = self
-            .node
-            .router
-            .execute(Command::Topic(Box::new(describe)), None)
-            .await;
+        let describe = TopicCommand::Describe { topic: topic.clone() };
+        let reply = self.node.router.execute(Command::Topic(Box::new(describe)), None).await;
         let mut version = SignatureVersion::of(None);
         if let Ok(Ok(Outcome::Topic(outcome))) = reply
             && let TopicOutcome::Described { attributes, .. } = *outcome
@@ -99,9 +84,7 @@ impl Signer {
     }
 
     pub(super) async fn signing_key(&self) -> Option<&Arc<SigningKey>> {
-        if self.node.config.topic_signatures == TopicSignatures::Off
-            || self.node.config.cluster_keys.is_empty()
-        {
+        if self.node.config.topic_signatures == TopicSignatures::Off || self.node.config.cluster_keys.is_empty() {
             return None;
         }
         let key = self.key.get_or_try_init(|| self.find_key()).await;
@@ -116,12 +99,7 @@ impl Signer {
             Vec::new()
         } else {
             let make = move || SigningKey::make(&random);
-            self.node
-                .world
-                .compute(make)
-                .await
-                .ok_or(())?
-                .map_err(log_error)?
+            self.node.world.compute(make).await.ok_or(())?.map_err(log_error)?
         };
         let der = cluster_secrets::secret(&self.node, KEY_NAME, || new).await;
         let key = SigningKey::read(&der.ok_or(())?).map_err(log_error)?;

@@ -55,18 +55,12 @@ mod tests {
         let entry = |text: &str| cache.entry(SignatureVersion::Sha1, text);
         let first = entry("first");
         assert!(Arc::ptr_eq(&first, &entry("first")));
-        assert!(!Arc::ptr_eq(
-            &first,
-            &cache.entry(SignatureVersion::Sha256, "first")
-        ));
+        assert!(!Arc::ptr_eq(&first, &cache.entry(SignatureVersion::Sha256, "first")));
         for number in 0..MAX_ENTRIES {
             entry(&number.to_string());
         }
         assert!(!Arc::ptr_eq(&first, &entry("first")));
         let entries = cache.0.lock();
-        assert_eq!(
-            (entries.by_text.len(), entries.order.len()),
-            (MAX_ENTRIES, MAX_ENTRIES)
-        );
+        assert_eq!((entries.by_text.len(), entries.order.len()), (MAX_ENTRIES, MAX_ENTRIES));
     }
 }

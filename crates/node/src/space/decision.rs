@@ -82,11 +82,7 @@ pub(crate) fn plan(
             (false, able)
         }
     };
-    Plan {
-        refuses_sends,
-        paused,
-        successors,
-    }
+    Plan { refuses_sends, paused, successors }
 }
 
 /// The leader's decision if only the disks are considered.
@@ -103,10 +99,7 @@ enum Decision {
 fn decide(me: u64, members: &GroupMembers, free_space: &BTreeMap<u64, FreeSpace>) -> Decision {
     let space_of = |node: u64| free_space.get(&node).copied();
     let voters = members.all_voters();
-    if !voters
-        .iter()
-        .any(|node| space_of(*node) == Some(FreeSpace::Full))
-    {
+    if !voters.iter().any(|node| space_of(*node) == Some(FreeSpace::Full)) {
         return Decision::AcceptSends;
     }
     if !members.is_majority(|node| space_of(node) > Some(FreeSpace::Full)) {
@@ -116,14 +109,8 @@ fn decide(me: u64, members: &GroupMembers, free_space: &BTreeMap<u64, FreeSpace>
         return Decision::AcceptSends;
     }
     let able = voters.into_iter();
-    let able: BTreeSet<u64> = able
-        .filter(|it| space_of(*it) == Some(FreeSpace::Ample))
-        .collect();
-    if able.is_empty() {
-        Decision::RefuseSends
-    } else {
-        Decision::HandOver(able)
-    }
+    let able: BTreeSet<u64> = able.filter(|it| space_of(*it) == Some(FreeSpace::Ample)).collect();
+    if able.is_empty() { Decision::RefuseSends } else { Decision::HandOver(able) }
 }
 
 /// Followers with full disks that are not needed for a majority. Replication to them is paused, so that they keep
@@ -140,8 +127,7 @@ fn pausable_followers(
     full.sort_by_key(|node| durable.get(node));
     let mut paused = BTreeSet::new();
     for node in full {
-        let confirms =
-            |it: u64| it != node && !paused.contains(&it) && free_space.contains_key(&it);
+        let confirms = |it: u64| it != node && !paused.contains(&it) && free_space.contains_key(&it);
         if members.is_majority(confirms) {
             paused.insert(node);
         }
@@ -166,32 +152,18 @@ mod tests {
 
     #[test]
     fn follower_is_paused_only_if_its_memory_is_much_smaller_than_the_leaders() {
-        let paused = |memory, disks| {
-            planned(memory, disks)
-                .paused
-                .into_keys()
-                .collect::<Vec<_>>()
-        };
+        let paused = |memory, disks| planned(memory, disks).paused.into_keys().collect::<Vec<_>>();
         assert_eq!(paused([10, 100, 10], &[Ample; 3]), [2]);
         assert_matches!(paused([10, 99, 10], &[Ample; 3])[..], []);
-        assert!(
-            paused([400, 400, 410], &[Ample; 3]).is_empty(),
-            "deletes must reach all"
-        );
-        assert!(
-            paused([10, 200, 10], &[Ample; 2]).is_empty(),
-            "it is needed"
-        );
+        assert!(paused([400, 400, 410], &[Ample; 3]).is_empty(), "deletes must reach all");
+        assert!(paused([10, 200, 10], &[Ample; 2]).is_empty(), "it is needed");
         assert_eq!(paused([10, 250, 10], &[Ample; 2]), [2], "it would die");
     }
 
     #[test]
     fn full_disk_beside_a_full_memory_leaves_a_majority_for_deletes() {
         let plan = planned([10, 100, 10], &[Ample, Ample, Full]);
-        assert_eq!(
-            (plan.refuses_sends, plan.paused),
-            (true, [(2, Pause::SmallMemory)].into())
-        );
+        assert_eq!((plan.refuses_sends, plan.paused), (true, [(2, Pause::SmallMemory)].into()));
     }
 
     #[test]
@@ -205,10 +177,7 @@ mod tests {
     fn decided(free_space: &[Option<FreeSpace>]) -> Decision {
         let free_space = (1..).zip(free_space);
         let voters = free_space.clone().map(|(node, _)| node).collect();
-        let members = GroupMembers {
-            voters: vec![voters],
-            learners: BTreeSet::new(),
-        };
+        let members = GroupMembers { voters: vec![voters], learners: BTreeSet::new() };
         let free_space = free_space.filter_map(|(node, space_of)| Some((node, (*space_of)?)));
         decide(1, &members, &free_space.collect())
     }
@@ -253,42 +222,20 @@ mod tests {
 
     #[test]
     fn node_with_a_full_disk_gets_no_entries_while_the_others_form_a_majority() {
-        let members = GroupMembers {
-            voters: vec![BTreeSet::from([1, 2, 3])],
-            learners: BTreeSet::from([4]),
-        };
+        let members = GroupMembers { voters: vec![BTreeSet::from([1, 2, 3])], learners: BTreeSet::from([4]) };
         let paused = |free_space: &[(u64, FreeSpace)]| {
             let durable = BTreeMap::from([(2, 50), (3, 70), (4, 10)]);
             let free_space = free_space.iter().copied().collect();
             pausable_followers(1, &members, &free_space, &durable)
         };
         let with_space = (1, Ample);
-        assert_eq!(
-            paused(&[with_space, (2, Ample), (3, Ample)]),
-            BTreeSet::from([])
-        );
-        assert_eq!(
-            paused(&[with_space, (2, Ample), (3, Full)]),
-            BTreeSet::from([3])
-        );
+        assert_eq!(paused(&[with_space, (2, Ample), (3, Ample)]), BTreeSet::from([]));
+        assert_eq!(paused(&[with_space, (2, Ample), (3, Full)]), BTreeSet::from([3]));
         // Node 3 has more of the log, and continues.
-        assert_eq!(
-            paused(&[with_space, (2, Full), (3, Full)]),
-            BTreeSet::from([2])
-        );
-        assert_eq!(
-            paused(&[with_space, (2, Full)]),
-            BTreeSet::from([]),
-            "node 3 is away"
-        );
-        assert_eq!(
-            paused(&[with_space, (2, Full), (4, Full)]),
-            BTreeSet::from([4])
-        );
-        assert_eq!(
-            paused(&[(1, Full), (2, Ample), (3, Ample)]),
-            BTreeSet::from([])
-        );
+        assert_eq!(paused(&[with_space, (2, Full), (3, Full)]), BTreeSet::from([2]));
+        assert_eq!(paused(&[with_space, (2, Full)]), BTreeSet::from([]), "node 3 is away");
+        assert_eq!(paused(&[with_space, (2, Full), (4, Full)]), BTreeSet::from([4]));
+        assert_eq!(paused(&[(1, Full), (2, Ample), (3, Ample)]), BTreeSet::from([]));
     }
 
     #[test]
@@ -306,13 +253,7 @@ mod tests {
 
     #[test]
     fn free_disk_space_is_classified_relative_to_the_reserve() {
-        let space_of = |free_bytes, is_full| {
-            FreeSpace::from(DiskSpace {
-                free_bytes,
-                reserve_bytes: 100,
-                is_full,
-            })
-        };
+        let space_of = |free_bytes, is_full| FreeSpace::from(DiskSpace { free_bytes, reserve_bytes: 100, is_full });
         assert_eq!(space_of(99, true), Full);
         assert_eq!(space_of(199, false), Low);
         assert_eq!(space_of(200, false), Ample);

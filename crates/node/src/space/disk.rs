@@ -91,8 +91,7 @@ impl DiskMonitor {
     }
 
     pub(crate) fn note_any_full(&self, is_so: bool) {
-        self.is_any_full
-            .send_if_modified(|now| std::mem::replace(now, is_so) != is_so);
+        self.is_any_full.send_if_modified(|now| std::mem::replace(now, is_so) != is_so);
     }
 
     /// Whether sends are rejected, as reported by this node. A follower reports its leader's decision, whatever its
@@ -104,10 +103,7 @@ impl DiskMonitor {
     /// Free space at the last check.
     pub(crate) fn disk(&self) -> DiskSpace {
         let disk = *self.disk.borrow();
-        DiskSpace {
-            is_full: disk.is_full || self.log.lacks_space(),
-            ..disk
-        }
+        DiskSpace { is_full: disk.is_full || self.log.lacks_space(), ..disk }
     }
 
     pub(crate) fn free_bytes(&self) -> u64 {
@@ -177,47 +173,42 @@ impl DiskMonitor {
     ) -> std::io::Result<()> {
         let disk = world.disk().clone();
         let space = self.clone();
-        world
-            .disk()
-            .spawn("disk-space", Urgency::Background, async move {
-                let mut last_snapshot = LastSnapshot::default();
-                let mut log_seen: Option<Instant> = None;
-                while let Some(groups) = replicas() {
-                    let messages = groups.iter().map(|group| group.read(State::messages)).sum();
-                    let for_queue_groups =
-                        groups.len().saturating_sub(1) as u64 * RESERVED_GROUP_BYTES;
-                    let reserve = RESERVED_SEGMENTS * segment_bytes
-                        + messages * SNAPSHOT_MESSAGE_BYTES
-                        + for_queue_groups;
-                    // If free space cannot be read, the disk does not count as full.
-                    let free = disk.free_bytes(&folder).await.unwrap_or(u64::MAX);
-                    space.record(free, reserve);
-                    let is_wanted = space.disk().is_full
-                        || space.decision().has_paused_followers
-                        || !memory.own.lock().paused_nodes.is_empty()
-                        || *space.is_any_full.borrow();
-                    // A request for a snapshot is ignored while another is being written, so check whether the last
-                    // one is current.
-                    let mut statuses = groups.iter().map(|group| group.status());
-                    let is_behind = statuses.any(|it| it.snapshot_index < it.applied_index);
-                    if last_snapshot.is_outdated(is_wanted, is_behind, messages, Instant::now()) {
-                        for group in &groups {
-                            group.take_snapshot().await;
-                        }
+        world.disk().spawn("disk-space", Urgency::Background, async move {
+            let mut last_snapshot = LastSnapshot::default();
+            let mut log_seen: Option<Instant> = None;
+            while let Some(groups) = replicas() {
+                let messages = groups.iter().map(|group| group.read(State::messages)).sum();
+                let for_queue_groups = groups.len().saturating_sub(1) as u64 * RESERVED_GROUP_BYTES;
+                let reserve = RESERVED_SEGMENTS * segment_bytes + messages * SNAPSHOT_MESSAGE_BYTES + for_queue_groups;
+                // If free space cannot be read, the disk does not count as full.
+                let free = disk.free_bytes(&folder).await.unwrap_or(u64::MAX);
+                space.record(free, reserve);
+                let is_wanted = space.disk().is_full
+                    || space.decision().has_paused_followers
+                    || !memory.own.lock().paused_nodes.is_empty()
+                    || *space.is_any_full.borrow();
+                // A request for a snapshot is ignored while another is being written, so check whether the last
+                // one is current.
+                let mut statuses = groups.iter().map(|group| group.status());
+                let is_behind = statuses.any(|it| it.snapshot_index < it.applied_index);
+                if last_snapshot.is_outdated(is_wanted, is_behind, messages, Instant::now()) {
+                    for group in &groups {
+                        group.take_snapshot().await;
                     }
-                    if let Some(group) = groups.first() {
-                        group.note_lack_of_space(is_wanted);
-                    }
-                    drop(groups);
-                    if log_seen.is_none_or(|at| at.elapsed() >= CHECK_PAUSES[0]) {
-                        // Problems are reported as a failure of the log.
-                        let _ = wal.check_files().await;
-                        log_seen = Some(Instant::now());
-                    }
-                    let pause = check_pause(space.disk());
-                    sleep(pause).await;
                 }
-            })
+                if let Some(group) = groups.first() {
+                    group.note_lack_of_space(is_wanted);
+                }
+                drop(groups);
+                if log_seen.is_none_or(|at| at.elapsed() >= CHECK_PAUSES[0]) {
+                    // Problems are reported as a failure of the log.
+                    let _ = wal.check_files().await;
+                    log_seen = Some(Instant::now());
+                }
+                let pause = check_pause(space.disk());
+                sleep(pause).await;
+            }
+        })
     }
 
     fn record(&self, free_bytes: u64, reserve_bytes: u64) {
@@ -227,11 +218,7 @@ impl DiskMonitor {
         let was_full = self.disk.borrow().is_full;
         let needed = reserve_bytes + if was_full { hysteresis } else { 0 };
         let is_full = free_bytes < needed;
-        let disk = DiskSpace {
-            free_bytes,
-            reserve_bytes,
-            is_full,
-        };
+        let disk = DiskSpace { free_bytes, reserve_bytes, is_full };
         if self.disk.send_replace(disk).is_full != is_full {
             let (free, reserve) = (free_bytes >> 20, reserve_bytes >> 20);
             if is_full {
@@ -258,19 +245,12 @@ struct LastSnapshot {
 impl LastSnapshot {
     /// Whether to take a snapshot now, which is then recorded as taken. While space `is_wanted`, one is due at once,
     /// then whenever enough messages are deleted, and after a pause if the last snapshot `is_behind` the log.
-    fn is_outdated(
-        &mut self,
-        is_wanted: bool,
-        is_behind: bool,
-        messages: u64,
-        now: Instant,
-    ) -> bool {
+    fn is_outdated(&mut self, is_wanted: bool, is_behind: bool, messages: u64, now: Instant) -> bool {
         let is_outdated = match self.taken {
             _ if !is_wanted => false,
             None => true,
             Some(at) => {
-                let has_shrunk =
-                    self.messages.saturating_sub(messages) > self.messages / SNAPSHOT_FRACTION;
+                let has_shrunk = self.messages.saturating_sub(messages) > self.messages / SNAPSHOT_FRACTION;
                 let keeps_for = SNAPSHOT_PAUSE + Duration::from_millis(messages / 10);
                 has_shrunk || (is_behind && now - at >= keeps_for)
             }
@@ -294,11 +274,7 @@ mod tests {
     #[test]
     fn a_disk_is_checked_more_often_the_less_space_is_free() {
         let pause = |free_bytes, is_full| {
-            let disk = DiskSpace {
-                free_bytes,
-                reserve_bytes: 64 << 20,
-                is_full,
-            };
+            let disk = DiskSpace { free_bytes, reserve_bytes: 64 << 20, is_full };
             check_pause(disk).as_millis()
         };
         assert_eq!(pause(u64::MAX, false), 1000);
@@ -314,10 +290,7 @@ mod tests {
             space.record(free_bytes, 64);
             space.disk().is_full
         };
-        assert_eq!(
-            [64, 63, 79, 80, 64].map(is_full),
-            [false, true, true, false, false]
-        );
+        assert_eq!([64, 63, 79, 80, 64].map(is_full), [false, true, true, false, false]);
     }
 
     #[test]
@@ -336,19 +309,14 @@ mod tests {
         assert!(is_outdated(true, true, 870, 60));
         assert!(!is_outdated(true, true, 870, 65));
         assert!(!is_outdated(false, true, 0, 66));
-        assert!(
-            is_outdated(true, true, 0, 67),
-            "what is deleted takes room until then"
-        );
+        assert!(is_outdated(true, true, 0, 67), "what is deleted takes room until then");
     }
 
     #[test]
     fn the_error_for_a_rejected_send_names_the_full_disks() {
         let space = DiskMonitor::new(Arc::default());
         let rejection_message = |full_disks: &[u64]| {
-            space
-                .decision
-                .send_modify(|now| now.full_disks = full_disks.to_vec());
+            space.decision.send_modify(|now| now.full_disks = full_disks.to_vec());
             space.rejection_message()
         };
         assert!(rejection_message(&[2]).contains("the disk of n2 is full"));

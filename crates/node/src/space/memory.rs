@@ -79,11 +79,7 @@ pub(crate) enum Verdict {
 impl Refused {
     /// Adds the refused queues that the leaders of queue groups report. Queues that this node stores (`is_stored`) are
     /// skipped, since its own state is more current than any report.
-    pub(crate) fn add_reported(
-        &mut self,
-        reports: &MemoryReports,
-        is_stored: impl Fn(&QueueKey) -> bool,
-    ) {
+    pub(crate) fn add_reported(&mut self, reports: &MemoryReports, is_stored: impl Fn(&QueueKey) -> bool) {
         // The partitions of a spread queue have several leaders, and the strictest counts.
         let mut has_room: BTreeMap<&QueueKey, bool> = BTreeMap::new();
         for report in reports.values() {
@@ -110,16 +106,10 @@ impl Refused {
     ) -> Verdict {
         let of_queue = |queue: &QueueKey| {
             let target = state.redrive_target(queue);
-            let causes = [
-                self.queues.get(queue),
-                target.and_then(|it| self.with_sources.get(it)),
-            ];
+            let causes = [self.queues.get(queue), target.and_then(|it| self.with_sources.get(it))];
             if causes == [None, None] {
                 Verdict::Accept
-            } else if causes
-                .into_iter()
-                .flatten()
-                .all(|it| self.with_room.contains(it))
+            } else if causes.into_iter().flatten().all(|it| self.with_room.contains(it))
                 && (self.consumed.contains(queue) || is_consumed(queue))
             {
                 Verdict::SlowDown
@@ -128,11 +118,7 @@ impl Refused {
             }
         };
         match &request.command {
-            Command::SendMessages { .. } | Command::Publish { .. }
-                if self.groups.contains(&group) =>
-            {
-                Verdict::Refuse
-            }
+            Command::SendMessages { .. } | Command::Publish { .. } if self.groups.contains(&group) => Verdict::Refuse,
             Command::SendMessages { queue, .. } => of_queue(queue),
             Command::Publish { topic, .. } if self.topics.contains(&**topic) => Verdict::Refuse,
             Command::Publish { topic, messages } => {
@@ -141,9 +127,7 @@ impl Refused {
                     let mut queues = state.matching_queues(topic, messages, decisions);
                     queues.any(|(queue, _)| of_queue(queue) == *verdict)
                 };
-                let worst = [Verdict::Refuse, Verdict::SlowDown]
-                    .into_iter()
-                    .find(has_copy);
+                let worst = [Verdict::Refuse, Verdict::SlowDown].into_iter().find(has_copy);
                 worst.unwrap_or(Verdict::Accept)
             }
             _ => Verdict::Accept,
@@ -163,11 +147,9 @@ pub(crate) struct MemoryMonitor {
 
 impl MemoryMonitor {
     pub(crate) fn set_refused(&self, refused: Refused) {
-        let is_any =
-            !(refused.queues.is_empty() && refused.topics.is_empty() && refused.groups.is_empty());
+        let is_any = !(refused.queues.is_empty() && refused.topics.is_empty() && refused.groups.is_empty());
         *self.refused.write() = refused;
-        self.is_any_refused
-            .store(is_any && !is_injected(Bug::MemoryNotLimited), Relaxed);
+        self.is_any_refused.store(is_any && !is_injected(Bug::MemoryNotLimited), Relaxed);
     }
 
     /// Whether any queue, topic or group is refused. If not, no request needs a [`verdict`](Self::verdict).
@@ -209,9 +191,7 @@ impl MemoryMonitor {
             .min()?;
         let share = smallest.clamp(RECEIVE_BYTES.start.into(), RECEIVE_BYTES.end.into());
         let bytes = limit(Limit::BytesInAReceive, usize::try_from(share).ok()?);
-        u32::try_from(bytes)
-            .ok()
-            .filter(|it| *it < RECEIVE_BYTES.end)
+        u32::try_from(bytes).ok().filter(|it| *it < RECEIVE_BYTES.end)
     }
 }
 
@@ -234,29 +214,17 @@ mod tests {
     fn verdicts(refused: &Refused, consumed: &[&str]) -> [Verdict; 2] {
         let mut logged = LoggedState::new(RulesVersion::NEWEST);
         let topic = testing::topic_key("news");
-        let create = TopicCommand::Create {
-            topic: topic.clone(),
-            attributes: TopicAttributes::default(),
-            tags: Tags::new(),
-        };
-        let subscribe = |name| TopicCommand::Subscribe {
-            topic: topic.clone(),
-            queue: queue_key(name),
-            wanted: Box::default(),
-        };
+        let create =
+            TopicCommand::Create { topic: topic.clone(), attributes: TopicAttributes::default(), tags: Tags::new() };
+        let subscribe =
+            |name| TopicCommand::Subscribe { topic: topic.clone(), queue: queue_key(name), wanted: Box::default() };
         for command in [create, subscribe("a"), subscribe("b")] {
             logged.execute(Command::Topic(Box::new(command))).unwrap();
         }
         let message = testing::message("body");
-        let send = Command::SendMessages {
-            queue: queue_key("a"),
-            messages: vec![message.clone()],
-        };
+        let send = Command::SendMessages { queue: queue_key("a"), messages: vec![message.clone()] };
         let part = Part::Message;
-        let publish = Command::Publish {
-            topic: Box::new(topic),
-            messages: vec![Publication { message, part }],
-        };
+        let publish = Command::Publish { topic: Box::new(topic), messages: vec![Publication { message, part }] };
         let is_consumed = |queue: &QueueKey| consumed.contains(&queue.name.as_str());
         let requests = [send, publish].map(|it| testing::request(1, 1, 0, it));
         requests.map(|it| refused.verdict(&it, GroupId::CLUSTER, &logged.state, is_consumed))
@@ -264,13 +232,9 @@ mod tests {
 
     #[test]
     fn request_is_slowed_down_if_all_its_full_queues_are_consumed_and_have_room() {
-        let refused = |queues, with_room| Refused {
-            queues: keys(queues),
-            with_room: keys(with_room),
-            ..Refused::default()
-        };
-        let (none, a, b, both): (&[&str], &[&str], &[&str], &[&str]) =
-            (&[], &["a"], &["b"], &["a", "b"]);
+        let refused =
+            |queues, with_room| Refused { queues: keys(queues), with_room: keys(with_room), ..Refused::default() };
+        let (none, a, b, both): (&[&str], &[&str], &[&str], &[&str]) = (&[], &["a"], &["b"], &["a", "b"]);
         assert_eq!(verdicts(&refused(none, none), both), [Accept, Accept]);
         assert_eq!(verdicts(&refused(a, a), a), [SlowDown, SlowDown]);
         assert_eq!(verdicts(&refused(b, b), b), [Accept, SlowDown]);

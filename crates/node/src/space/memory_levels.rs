@@ -87,33 +87,18 @@ impl Levels {
     pub(super) fn is_too_small(&self, node: u64, leader: u64, is_needed: bool) -> bool {
         let (Level { now, peak, held }, own) = (self.of(node), self.of(leader).peak);
         // A follower keeps up if the level that it reports is near the peak, or near the level of the current state.
-        let keeps_up =
-            !is_much_fuller(peak, held) || now.abs_diff(held) <= KEEPS_UP_POINTS + now / 4;
+        let keeps_up = !is_much_fuller(peak, held) || now.abs_diff(held) <= KEEPS_UP_POINTS + now / 4;
         is_much_fuller(peak, own)
-            && if is_needed {
-                peak >= PEAK_PERCENT && own < PEAK_PERCENT && !keeps_up
-            } else {
-                peak >= 100
-            }
+            && if is_needed { peak >= PEAK_PERCENT && own < PEAK_PERCENT && !keeps_up } else { peak >= 100 }
     }
 
     /// The level by which a group refuses sends: that of the fullest node in the emptiest responding majority, or the
     /// leader's if that is higher. A leader that can hand over counts [`HAND_OVER_MARGIN`] points less.
-    pub(crate) fn of_group(
-        &self,
-        leader: Option<u64>,
-        members: &GroupMembers,
-        responds: impl Fn(u64) -> bool,
-    ) -> u64 {
+    pub(crate) fn of_group(&self, leader: Option<u64>, members: &GroupMembers, responds: impl Fn(u64) -> bool) -> u64 {
         let mut voters = members.all_voters();
         voters.retain(|it| responds(*it));
-        let is_enough =
-            |most: &u64| members.is_majority(|it| voters.contains(&it) && self.of(it).now <= *most);
-        let of_majority = voters
-            .iter()
-            .map(|it| self.of(*it).now)
-            .filter(is_enough)
-            .min();
+        let is_enough = |most: &u64| members.is_majority(|it| voters.contains(&it) && self.of(it).now <= *most);
+        let of_majority = voters.iter().map(|it| self.of(*it).now).filter(is_enough).min();
         let of_leader = leader.map(|leader| {
             let can_leave = voters.iter().any(|it| self.relieves(*it, leader));
             self.of(leader).now - if can_leave { HAND_OVER_MARGIN } else { 0 }
@@ -137,10 +122,7 @@ impl Thresholds {
     pub(crate) fn new(sizes: impl Iterator<Item = u64> + Clone, capacity_bytes: u64) -> Thresholds {
         let largest_bytes = sizes.clone().max().unwrap_or(0);
         let small = sizes.filter(|bytes| *bytes < largest_bytes * SMALL_PERCENT / 100);
-        Thresholds {
-            largest_bytes,
-            small_queues_have_room: small.sum::<u64>() * 100 < capacity_bytes * SMALL_PERCENT,
-        }
+        Thresholds { largest_bytes, small_queues_have_room: small.sum::<u64>() * 100 < capacity_bytes * SMALL_PERCENT }
     }
 
     /// The size in bytes from which a queue is refused at this level, or `None` if none is. With 0, even empty queues
@@ -163,22 +145,11 @@ pub(super) mod tests {
     use super::*;
 
     pub(crate) fn levels(each: [u64; 3]) -> Levels {
-        Levels(
-            (1..)
-                .zip(each.map(|now| Level {
-                    now,
-                    peak: now,
-                    held: 0,
-                }))
-                .collect(),
-        )
+        Levels((1..).zip(each.map(|now| Level { now, peak: now, held: 0 })).collect())
     }
 
     pub(crate) fn three() -> GroupMembers {
-        GroupMembers {
-            voters: vec![BTreeSet::from([1, 2, 3])],
-            learners: BTreeSet::new(),
-        }
+        GroupMembers { voters: vec![BTreeSet::from([1, 2, 3])], learners: BTreeSet::new() }
     }
 
     #[test]
@@ -196,14 +167,7 @@ pub(super) mod tests {
     fn needed_follower_that_keeps_up_is_not_paused_however_full_it_is() {
         let is_paused = |(now, held)| {
             let mut levels = levels([30, 0, 0]);
-            levels.0.insert(
-                2,
-                Level {
-                    now,
-                    peak: 340,
-                    held,
-                },
-            );
+            levels.0.insert(2, Level { now, peak: 340, held });
             levels.is_too_small(2, 1, true)
         };
         assert_eq!(
@@ -224,16 +188,10 @@ pub(super) mod tests {
 
     #[test]
     fn small_queues_stay_open_up_to_110_percent_while_they_hold_less_than_a_twentieth() {
-        let from = |level, small: [u64; 2]| {
-            Thresholds::new(small.into_iter().chain([1000]), 1000).refused_from(level)
-        };
+        let from = |level, small: [u64; 2]| Thresholds::new(small.into_iter().chain([1000]), 1000).refused_from(level);
         assert_eq!([100, 110].map(|it| from(it, [30, 19])), [Some(50); 2]);
         assert_eq!(from(111, [0, 0]), Some(0));
         assert_eq!(from(100, [30, 20]), Some(0));
-        assert_eq!(
-            from(99, [30, 20]),
-            Some(50),
-            "below 100, their sum does not matter"
-        );
+        assert_eq!(from(99, [30, 20]), Some(50), "below 100, their sum does not matter");
     }
 }

@@ -26,19 +26,12 @@ const REQUEST_BYTES: usize = 2 << 10;
 /// Whether a queue is being consumed. Only a leader knows the time of the `last_receive`, so a new one goes by the
 /// messages in flight. If it assumed that every queue is consumed, producers could use up the memory before the first
 /// worker has started.
-pub(crate) fn is_consumed(
-    state: &State,
-    queue: &QueueKey,
-    last_receive: Option<Millis>,
-    now: Millis,
-) -> bool {
+pub(crate) fn is_consumed(state: &State, queue: &QueueKey, last_receive: Option<Millis>, now: Millis) -> bool {
     // An outbox is the hidden queue of an HTTP subscription. Its consumer sends no messages, so refusing loses
     // nothing.
     !queue.is_outbox()
         && (last_receive.is_some_and(|at| now.millis_since(at) < CONSUMED_MILLIS)
-            || state
-                .statistics_of(queue)
-                .is_some_and(|it| it.in_flight > 0))
+            || state.statistics_of(queue).is_some_and(|it| it.in_flight > 0))
 }
 
 /// The sends and publishes that wait at all leaders of this node.
@@ -65,13 +58,8 @@ impl Slowdown {
     /// Delays a send or publish, and returns `true`. Returns `false` at once if too many bytes are waiting already.
     pub(crate) async fn wait(&self, command: &Command) -> bool {
         let bytes: usize = match command {
-            Command::SendMessages { messages, .. } => {
-                messages.iter().map(|it| it.content.size_bytes()).sum()
-            }
-            Command::Publish { messages, .. } => messages
-                .iter()
-                .map(|it| it.message.content.size_bytes())
-                .sum(),
+            Command::SendMessages { messages, .. } => messages.iter().map(|it| it.content.size_bytes()).sum(),
+            Command::Publish { messages, .. } => messages.iter().map(|it| it.message.content.size_bytes()).sum(),
             _ => 0,
         };
         let bytes = u32::try_from(bytes + REQUEST_BYTES).unwrap_or(u32::MAX);
@@ -99,23 +87,16 @@ mod tests {
     use super::*;
 
     fn send(bytes: usize) -> Command {
-        Command::SendMessages {
-            queue: testing::queue_key("jobs"),
-            messages: vec![testing::message(vec![b'x'; bytes])],
-        }
+        Command::SendMessages { queue: testing::queue_key("jobs"), messages: vec![testing::message(vec![b'x'; bytes])] }
     }
 
     #[test]
     fn queue_is_consumed_for_a_minute_after_a_receive_and_while_messages_are_in_flight() {
         let mut logged = LoggedState::new(RulesVersion::NEWEST);
         let queue = testing::queue_key("jobs");
-        logged
-            .execute(testing::create_queue(queue.clone()))
-            .unwrap();
+        logged.execute(testing::create_queue(queue.clone())).unwrap();
         logged.execute(send(1)).unwrap();
-        let at = |state: &State, last_receive, now| {
-            is_consumed(state, &queue, last_receive, Millis(now))
-        };
+        let at = |state: &State, last_receive, now| is_consumed(state, &queue, last_receive, Millis(now));
         assert!(!at(&logged.state, None, 1), "a new leader, and no worker");
         assert!(at(&logged.state, Some(Millis(1)), 60_000));
         assert!(!at(&logged.state, Some(Millis(1)), 60_001));

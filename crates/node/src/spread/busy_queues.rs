@@ -25,9 +25,7 @@ pub(crate) async fn run(router: Router, service: Arc<LeaderService>) {
     let watch = || async {
         let (mut streaks, mut empty_since) = (Streaks::default(), BTreeMap::new());
         loop {
-            let is_watched = service.spreading() == Spreading::Busy
-                && groups.is_large()
-                && groups.have_leaders();
+            let is_watched = service.spreading() == Spreading::Busy && groups.is_large() && groups.have_leaders();
             load.is_watched.store(is_watched, Relaxed);
             load.take();
             sleep(PERIOD).await;

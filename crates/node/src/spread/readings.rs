@@ -27,15 +27,10 @@ pub(crate) async fn run(router: Router) {
     loop {
         let queues = groups.spread_queues();
         if queues > 0 {
-            let asked =
-                GroupQuery::Partitions.ask_all(&router, |replicas| ready(read_in(&replicas)));
-            let mut answers: BTreeMap<u32, GroupReadings> =
-                asked.await.into_iter().flatten().flatten().collect();
+            let asked = GroupQuery::Partitions.ask_all(&router, |replicas| ready(read_in(&replicas)));
+            let mut answers: BTreeMap<u32, GroupReadings> = asked.await.into_iter().flatten().flatten().collect();
             let known = &groups.of_cluster().partition_readings;
-            let silent = groups
-                .routes_to_queues()
-                .map(|it| it.id.0)
-                .filter(|it| !answers.contains_key(it));
+            let silent = groups.routes_to_queues().map(|it| it.id.0).filter(|it| !answers.contains_key(it));
             let uncounted: Vec<u32> = silent.filter(|it| known.last_of(*it).is_none()).collect();
             for (group, readings) in last_of_peers(&router, uncounted).await {
                 known.update(group, Some(readings), false);
@@ -43,13 +38,8 @@ pub(crate) async fn run(router: Router) {
             for route in groups.routes_to_queues() {
                 let group = route.id.0;
                 let readings = answers.remove(&group);
-                let at_limit = readings
-                    .iter()
-                    .flatten()
-                    .filter(|(_, it)| it.holds.is_at_in_flight_limit());
-                route
-                    .at_in_flight_limit
-                    .send_replace(at_limit.map(|(queue, _)| queue.clone()).collect());
+                let at_limit = readings.iter().flatten().filter(|(_, it)| it.holds.is_at_in_flight_limit());
+                route.at_in_flight_limit.send_replace(at_limit.map(|(queue, _)| queue.clone()).collect());
                 known.update(group, readings, groups.serves(route));
             }
         }
@@ -63,27 +53,14 @@ async fn last_of_peers(router: &Router, groups: Vec<u32>) -> Vec<(u32, GroupRead
         return Vec::new();
     }
     let query = Inspection::LastReadings(groups);
-    let running = router
-        .reports
-        .disks()
-        .into_keys()
-        .filter(|it| *it != router.me);
+    let running = router.reports.disks().into_keys().filter(|it| *it != router.me);
     let asked = running.map(|node| query_link::<Vec<_>>(&router.peers, node, &query));
-    join_all(asked)
-        .await
-        .into_iter()
-        .flatten()
-        .flatten()
-        .collect()
+    join_all(asked).await.into_iter().flatten().flatten().collect()
 }
 
 /// Reads the partitions in these replicas, by group number. A replica that has just started is left out, since it may have
 /// only a part of its messages.
 pub(crate) fn read_in(replicas: &[Arc<LeaderService>]) -> Vec<(u32, GroupReadings)> {
-    let known = replicas
-        .iter()
-        .filter(|it| it.group.status().knows_committed);
-    known
-        .map(|it| (it.group.id().0, it.read_partitions()))
-        .collect()
+    let known = replicas.iter().filter(|it| it.group.status().knows_committed);
+    known.map(|it| (it.group.id().0, it.read_partitions())).collect()
 }

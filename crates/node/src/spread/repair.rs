@@ -48,20 +48,13 @@ pub(crate) async fn run(router: Router) {
             queues.retain(|_, views| views.values().any(|it| Some(it) != views.values().next()));
             // Repair only differences that have not changed since the last comparison. Others may be changes that are on
             // their way.
-            for (queue, views) in queues
-                .iter()
-                .filter(|(queue, views)| before.get(*queue) == Some(*views))
-            {
+            for (queue, views) in queues.iter().filter(|(queue, views)| before.get(*queue) == Some(*views)) {
                 restore(&router, queue, views, have_all_answered).await;
             }
             before = queues;
         }
     };
-    router
-        .groups
-        .of_cluster()
-        .while_leading(router.me, lead)
-        .await;
+    router.groups.of_cluster().while_leading(router.me, lead).await;
 }
 
 /// Asks all groups for their spread queues. Returns the views of each queue, and whether all groups have answered.
@@ -69,50 +62,31 @@ async fn ask_groups(router: &Router) -> (BTreeMap<QueueKey, Views>, bool) {
     let groups = router.groups.directory().all_groups();
     let asked = groups.map(|group| async move {
         let route = Some(router.groups.route(group)).filter(|it| router.groups.reaches(it))?;
-        let known =
-            GroupQuery::SpreadQueues.ask_with_detour(router, route, |it| known_in(router, it));
+        let known = GroupQuery::SpreadQueues.ask_with_detour(router, route, |it| known_in(router, it));
         Some((group, BTreeMap::from_iter(known.await.ok()??)))
     });
     let answers: Vec<Option<(GroupId, BTreeMap<QueueKey, Spread>)>> = join_all(asked).await;
     let answered = || answers.iter().flatten();
     let queues: BTreeSet<&QueueKey> = answered().flat_map(|(_, it)| it.keys()).collect();
-    let views = |queue| {
-        answered()
-            .map(|(group, it)| (*group, it.get(queue).copied()))
-            .collect()
-    };
-    let queues = queues
-        .into_iter()
-        .map(|queue| (queue.clone(), views(queue)));
+    let views = |queue| answered().map(|(group, it)| (*group, it.get(queue).copied())).collect();
+    let queues = queues.into_iter().map(|queue| (queue.clone(), views(queue)));
     (queues.collect(), answers.iter().all(Option::is_some))
 }
 
 /// The spread queues of a replica, after it has caught up with its leader. An old state could bring a deleted queue back.
-pub(crate) async fn known_in(
-    router: &Router,
-    replica: Arc<LeaderService>,
-) -> Option<Vec<(QueueKey, Spread)>> {
+pub(crate) async fn known_in(router: &Router, replica: Arc<LeaderService>) -> Option<Vec<(QueueKey, Spread)>> {
     router.until_current(&replica).await.ok()?;
     let state = replica.group.read(Clone::clone);
-    Some(
-        state
-            .spread_queues()
-            .map(|(queue, spread)| (queue.clone(), spread))
-            .collect(),
-    )
+    Some(state.spread_queues().map(|(queue, spread)| (queue.clone(), spread)).collect())
 }
 
 /// Makes the groups agree on the newest settings of a queue, or on its deletion if no queue group has it. If this fails,
 /// the next comparison finds the same difference.
 async fn restore(router: &Router, queue: &QueueKey, views: &Views, have_all_answered: bool) {
-    let of_partitions = views
-        .iter()
-        .map(|(group, view)| (*group, view))
-        .filter(|(group, _)| *group != GroupId::CLUSTER);
-    let latest = of_partitions
-        .clone()
-        .filter_map(|(group, view)| Some((view.map(|it| (it.id, it.revision))?, group)))
-        .max();
+    let of_partitions =
+        views.iter().map(|(group, view)| (*group, view)).filter(|(group, _)| *group != GroupId::CLUSTER);
+    let latest =
+        of_partitions.clone().filter_map(|(group, view)| Some((view.map(|it| (it.id, it.revision))?, group))).max();
     let home = router.groups.route_to_queue(queue);
     // The repair goes through the home group, so that group must have answered. Newer settings can be taken from any
     // partition, but the queue counts as deleted only if all groups have answered, and no partition has it.
@@ -138,10 +112,7 @@ async fn restore(router: &Router, queue: &QueueKey, views: &Views, have_all_answ
         queue = queue.name,
         "the groups disagree on a spread queue, as they can after a recovery: all get its newest settings"
     );
-    let command = Command::Group(Box::new(GroupCommand::RestoreSpread(
-        queue.clone(),
-        settings,
-    )));
+    let command = Command::Group(Box::new(GroupCommand::RestoreSpread(queue.clone(), settings)));
     let _ = router.execute_single_group(home, &command, None).await;
     // Restore missing partitions directly only if the home knows the queue. Otherwise it may have been deleted.
     if matches!(views.get(&GroupId(home.id.0)), Some(Some(_))) {

@@ -117,16 +117,9 @@ impl MessageCounters {
             Command::SendMessages { queue, .. } | Command::DeleteMessagesById { queue, .. } => {
                 (queue, RequestDetails::None)
             }
-            Command::ReceiveMessages {
-                queue,
-                visibility_timeout,
-                ..
-            } => {
+            Command::ReceiveMessages { queue, visibility_timeout, .. } => {
                 let timeout = visibility_timeout.or_else(|| default_timeout(queue));
-                (
-                    queue,
-                    RequestDetails::Received(timeout.unwrap_or(Seconds(0))),
-                )
+                (queue, RequestDetails::Received(timeout.unwrap_or(Seconds(0))))
             }
             Command::DeleteMessages { queue, handles } => {
                 let keys = handles.iter().map(|handle| handle.message);
@@ -164,8 +157,7 @@ impl MessageCounters {
         }
         self.total.count(outcome, &request.handles);
         counters.counters.count(outcome, &request.handles);
-        self.events
-            .record(now, &counters.queue, events_of(outcome, &request.handles));
+        self.events.record(now, &counters.queue, events_of(outcome, &request.handles));
     }
 
     /// Notes that a receiver of this queue waited until now.
@@ -185,17 +177,9 @@ impl MessageCounters {
     ) {
         for event in events {
             match event {
-                Event::Published {
-                    queue,
-                    message,
-                    original,
-                    is_dead_letter,
-                } => {
-                    let copied = EventKind::Copied {
-                        original: *original,
-                        copy: *message,
-                        is_dead_letter: *is_dead_letter,
-                    };
+                Event::Published { queue, message, original, is_dead_letter } => {
+                    let copied =
+                        EventKind::Copied { original: *original, copy: *message, is_dead_letter: *is_dead_letter };
                     self.events.record(now, queue, [copied]);
                     // The hidden queues of HTTP subscriptions are not counted.
                     if queue.is_outbox() {
@@ -262,9 +246,7 @@ impl MessageCounters {
 
     pub(crate) fn duplicates(&self, queue: &QueueKey) -> u64 {
         let queues = self.queues.read();
-        queues
-            .get(queue)
-            .map_or(0, |it| it.duplicates.load(Ordering::Relaxed))
+        queues.get(queue).map_or(0, |it| it.duplicates.load(Ordering::Relaxed))
     }
 
     pub(crate) fn total(&self) -> Counts {
@@ -303,9 +285,7 @@ impl Counters {
             (Outcome::Sent(each), _) => (&self.sent, each.iter().flatten().count()),
             (Outcome::Received(messages), _) => (&self.received, messages.len()),
             (Outcome::Notified(messages), _) => (&self.received, messages.len()),
-            (Outcome::Each(each), RequestDetails::Deleted(_)) => {
-                (&self.deleted, each.iter().flatten().count())
-            }
+            (Outcome::Each(each), RequestDetails::Deleted(_)) => (&self.deleted, each.iter().flatten().count()),
             (Outcome::DeletedById(ids), _) => (&self.deleted, ids.len()),
             _ => return,
         };
@@ -334,14 +314,8 @@ fn events_of(outcome: &Outcome, handles: &RequestDetails) -> Vec<EventKind> {
             deleted.map(|(_, key)| EventKind::Deleted(*key)).collect()
         }
         (Outcome::Each(each), RequestDetails::Hidden(changes)) => {
-            let hidden = each
-                .iter()
-                .zip(changes)
-                .filter(|(result, _)| result.is_ok());
-            let hidden = hidden.map(|(_, (key, timeout))| EventKind::Hidden {
-                key: *key,
-                timeout: *timeout,
-            });
+            let hidden = each.iter().zip(changes).filter(|(result, _)| result.is_ok());
+            let hidden = hidden.map(|(_, (key, timeout))| EventKind::Hidden { key: *key, timeout: *timeout });
             hidden.collect()
         }
         (Outcome::DeletedById(ids), _) => ids.iter().copied().map(EventKind::DeletedById).collect(),
@@ -358,10 +332,7 @@ mod tests {
     use super::*;
 
     fn deletes(name: &str) -> Command {
-        Command::DeleteMessages {
-            queue: queue_key(name),
-            handles: Vec::new(),
-        }
+        Command::DeleteMessages { queue: queue_key(name), handles: Vec::new() }
     }
 
     fn count(message_counters: &MessageCounters, name: &str, reply: &Reply) {
@@ -370,44 +341,28 @@ mod tests {
     }
 
     fn deleted(count: u64) -> Counts {
-        Counts {
-            deleted: count,
-            ..Counts::default()
-        }
+        Counts { deleted: count, ..Counts::default() }
     }
 
     #[test]
     fn acknowledged_messages_are_counted_by_queue() {
         let message_counters = MessageCounters::default();
-        let some = Ok(Outcome::Each(vec![
-            Ok(()),
-            Err(CommandError::StorageFull),
-            Ok(()),
-        ]));
+        let some = Ok(Outcome::Each(vec![Ok(()), Err(CommandError::StorageFull), Ok(())]));
         count(&message_counters, "a", &some);
         count(&message_counters, "a", &some);
         count(&message_counters, "a", &Err(CommandError::StorageFull));
         count(&message_counters, "b", &Ok(Outcome::Received(Vec::new())));
         assert_eq!(message_counters.counts(&queue_key("a")), deleted(4));
         assert_eq!(message_counters.counts(&queue_key("b")), Counts::default());
-        let look = Command::GetQueueUrl {
-            queue: queue_key("a"),
-        };
-        assert!(
-            message_counters.request(&look, |_| None).is_none(),
-            "nothing moves"
-        );
+        let look = Command::GetQueueUrl { queue: queue_key("a") };
+        assert!(message_counters.request(&look, |_| None).is_none(), "nothing moves");
     }
 
     #[test]
     fn messages_from_topics_count_as_sent_in_queue_metrics() {
         let message_counters = MessageCounters::default();
         let outbox = QueueKey::outbox(
-            &TopicKey {
-                account: "000000000000".to_owned(),
-                region: "us-east-1".to_owned(),
-                name: "t".to_owned(),
-            },
+            &TopicKey { account: "000000000000".to_owned(), region: "us-east-1".to_owned(), name: "t".to_owned() },
             SubscriptionId(1),
         );
         let published = |queue: &QueueKey| Event::Published {
@@ -419,10 +374,7 @@ mod tests {
         let events = [&queue_key("a"), &outbox, &queue_key("b"), &queue_key("a")].map(published);
         message_counters.count_applied(&events, Millis(1), |_| Vec::new());
         let sent = |queue: &QueueKey| message_counters.counts(queue).sent;
-        assert_eq!(
-            [&queue_key("a"), &queue_key("b"), &outbox].map(sent),
-            [2, 1, 0]
-        );
+        assert_eq!([&queue_key("a"), &queue_key("b"), &outbox].map(sent), [2, 1, 0]);
     }
 
     #[test]
@@ -434,10 +386,7 @@ mod tests {
         }
         count(&message_counters, "late", &one);
         count(&message_counters, "q0", &one);
-        assert_eq!(
-            message_counters.counts(&queue_key("late")),
-            Counts::default()
-        );
+        assert_eq!(message_counters.counts(&queue_key("late")), Counts::default());
         assert_eq!(message_counters.counts(&queue_key("q0")), deleted(2));
         message_counters.retain_queues(&[queue_key("q0"), queue_key("late")]);
         count(&message_counters, "late", &one);

@@ -142,12 +142,7 @@ pub(crate) struct MessageHistory {
 }
 
 impl MessageEvents {
-    pub(crate) fn record(
-        &self,
-        at: Millis,
-        queue: &Arc<QueueKey>,
-        all: impl IntoIterator<Item = EventKind>,
-    ) {
+    pub(crate) fn record(&self, at: Millis, queue: &Arc<QueueKey>, all: impl IntoIterator<Item = EventKind>) {
         let mut buffer = self.0.lock();
         let most = buffer.limit.unwrap_or(MAX_EVENTS);
         for kind in all {
@@ -171,22 +166,13 @@ impl MessageEvents {
 
     /// Records a publish, and the subscribers that get no copy of it. A report leaves out the subscriptions that are
     /// `pending`, which are given by their outboxes.
-    pub(crate) fn record_report(
-        &self,
-        at: Millis,
-        report: &DeliveryReport,
-        pending: Vec<(Arc<QueueKey>, Miss)>,
-    ) {
+    pub(crate) fn record_report(&self, at: Millis, report: &DeliveryReport, pending: Vec<(Arc<QueueKey>, Miss)>) {
         let (message, results) = (report.message, report.results.iter().map(|(_, it)| it));
         let mut buffer = self.0.lock();
         let most = buffer.limit.unwrap_or(MAX_EVENTS);
         if let Some(publish) = &report.published {
-            let is_lost = |it: &&_| {
-                matches!(
-                    it,
-                    CopyResult::Filtered(_) | CopyResult::Duplicate(_) | CopyResult::Dropped
-                )
-            };
+            let is_lost =
+                |it: &&_| matches!(it, CopyResult::Filtered(_) | CopyResult::Duplicate(_) | CopyResult::Dropped);
             let kind = EventKind::Published {
                 message,
                 topic: Arc::clone(&report.topic),
@@ -204,10 +190,7 @@ impl MessageEvents {
         for (id, result) in &report.results {
             let (queue, why) = match result {
                 CopyResult::Filtered(by) => {
-                    let why = report
-                        .published
-                        .as_ref()
-                        .and_then(|it| it.omissions.get(id));
+                    let why = report.published.as_ref().and_then(|it| it.omissions.get(id));
                     let reason = why.and_then(|why| buffer.reasons.explain(at, why));
                     (&by.queue, Miss::Filtered(reason))
                 }
@@ -249,18 +232,11 @@ impl MessageEvents {
                     EventKind::Received { key, .. } => {
                         location = event.queue.clone().map(|queue| (queue, *key));
                     }
-                    EventKind::Copied {
-                        original,
-                        is_dead_letter: true,
-                        ..
-                    } => rejected = Some(*original),
+                    EventKind::Copied { original, is_dead_letter: true, .. } => rejected = Some(*original),
                     _ => {}
                 }
                 events.push(event.clone());
-            } else if let EventKind::NotCopied {
-                original,
-                why: Miss::Rejected(_),
-            } = &event.kind
+            } else if let EventKind::NotCopied { original, why: Miss::Rejected(_) } = &event.kind
                 && rejected == Some(*original)
             {
                 events.push(event.clone());
@@ -294,25 +270,17 @@ impl MessageEvent {
             | EventKind::DeletedById(message)
             | EventKind::PublishedAgain(message)
             | EventKind::Published { message, .. }
-            | EventKind::NotCopied {
-                original: message, ..
-            }
-            | EventKind::Attempted {
-                original: message, ..
-            }
-            | EventKind::Dropped {
-                original: message, ..
-            }
+            | EventKind::NotCopied { original: message, .. }
+            | EventKind::Attempted { original: message, .. }
+            | EventKind::Dropped { original: message, .. }
             | EventKind::Received { message, .. } => *message == id,
-            EventKind::Copied { original, copy, .. }
-            | EventKind::DeadLettered {
-                original,
-                letter: copy,
-                ..
-            } => *original == id || *copy == id,
+            EventKind::Copied { original, copy, .. } | EventKind::DeadLettered { original, letter: copy, .. } => {
+                *original == id || *copy == id
+            }
             EventKind::Moved(moved) => moved.message == id || moved.now == id,
-            EventKind::Hidden { key, .. } | EventKind::Deleted(key) => location
-                .is_some_and(|(queue, known)| known == key && Some(queue) == self.queue.as_ref()),
+            EventKind::Hidden { key, .. } | EventKind::Deleted(key) => {
+                location.is_some_and(|(queue, known)| known == key && Some(queue) == self.queue.as_ref())
+            }
         }
     }
 }
@@ -347,23 +315,14 @@ mod tests {
     }
 
     fn received(message: MessageId, key: MessageKey) -> EventKind {
-        EventKind::Received {
-            message,
-            key,
-            receive_count: 1,
-            timeout: Seconds(30),
-        }
+        EventKind::Received { message, key, receive_count: 1, timeout: Seconds(30) }
     }
 
     #[test]
     fn the_history_of_a_message_includes_requests_that_name_it_by_its_handle() {
         let events = MessageEvents::default();
         let (orders, other) = (queue("orders"), queue("other"));
-        events.record(
-            Millis(10),
-            &orders,
-            [EventKind::Sent(ID), EventKind::Sent(MessageId(8))],
-        );
+        events.record(Millis(10), &orders, [EventKind::Sent(ID), EventKind::Sent(MessageId(8))]);
         events.record(Millis(20), &other, [received(MessageId(9), KEY)]);
         events.record(Millis(30), &orders, [received(ID, KEY)]);
         // Another queue has another message with this key.
@@ -371,25 +330,14 @@ mod tests {
         events.record(Millis(50), &orders, [EventKind::Deleted(KEY)]);
         let history = events.of(ID);
         let found: Vec<&EventKind> = history.events.iter().map(|event| &event.kind).collect();
-        assert_eq!(
-            found,
-            [
-                &EventKind::Sent(ID),
-                &received(ID, KEY),
-                &EventKind::Deleted(KEY)
-            ]
-        );
+        assert_eq!(found, [&EventKind::Sent(ID), &received(ID, KEY), &EventKind::Deleted(KEY)]);
         assert_eq!(history.since, None);
     }
 
     #[test]
     fn old_message_events_are_evicted_and_the_history_reports_its_start() {
         let mut buffer = Buffer::default();
-        let event = |at| MessageEvent {
-            at: Millis(at),
-            queue: Some(queue("orders")),
-            kind: EventKind::Sent(ID),
-        };
+        let event = |at| MessageEvent { at: Millis(at), queue: Some(queue("orders")), kind: EventKind::Sent(ID) };
         for at in [1, 2, 3] {
             buffer.push(event(at), 2);
         }

@@ -61,9 +61,7 @@ impl PartitionReadings {
             group,
             is_available: known.is_none_or(|it| it.is_available),
             is_counted: by_queue.is_some(),
-            reading: by_queue
-                .and_then(|it| it.get(queue).copied())
-                .unwrap_or_default(),
+            reading: by_queue.and_then(|it| it.get(queue).copied()).unwrap_or_default(),
         }
     }
 
@@ -73,24 +71,12 @@ impl PartitionReadings {
 
     /// The number of groups that were asked but have never answered, so that their partitions are missing from all counts.
     pub(crate) fn uncounted_groups(&self) -> usize {
-        self.0
-            .read()
-            .values()
-            .filter(|it| it.by_queue.is_none())
-            .count()
+        self.0.read().values().filter(|it| it.by_queue.is_none()).count()
     }
 
     /// The last readings of a group, however old.
     pub(crate) fn last_of(&self, group: u32) -> Option<GroupReadings> {
-        Some(
-            self.0
-                .read()
-                .get(&group)?
-                .by_queue
-                .clone()?
-                .into_iter()
-                .collect(),
-        )
+        Some(self.0.read().get(&group)?.by_queue.clone()?.into_iter().collect())
     }
 
     /// Stores the result of a poll. A group that has not answered keeps its last readings, since zero would hide its

@@ -109,9 +109,7 @@ impl Holds {
             visible: saturating_u32(holds.visible),
             in_flight: saturating_u32(holds.in_flight),
             delayed: saturating_u32(holds.delayed),
-            waiting_since: record
-                .waiting_since
-                .map_or(0, |at| saturating_u32(at.0 / 1000)),
+            waiting_since: record.waiting_since.map_or(0, |at| saturating_u32(at.0 / 1000)),
         }
     }
 }
@@ -218,22 +216,12 @@ impl QueueHistory {
     /// A window of `intervals` intervals that covers the last hour, or the whole history if that is shorter.
     pub(crate) fn window(&self, now: Millis, intervals: usize) -> Window {
         let step = STEP_MILLIS;
-        let first = self
-            .0
-            .lock()
-            .own
-            .steps
-            .front()
-            .map_or(now, |step| step.first_at);
+        let first = self.0.lock().own.steps.front().map_or(now, |step| step.first_at);
         let hour = step * u64::from(MAX_RECORDS);
         let end = Millis((now.0 / step + 1) * step);
         let reach = end.millis_since(first).min(hour);
         let interval = reach.div_ceil(intervals as u64).next_multiple_of(step);
-        Window {
-            from_millis: end.0.saturating_sub(interval * intervals as u64),
-            interval_millis: interval,
-            intervals,
-        }
+        Window { from_millis: end.0.saturating_sub(interval * intervals as u64), interval_millis: interval, intervals }
     }
 
     pub(crate) fn curves(&self, queue: &QueueKey, window: Window) -> Curves {
@@ -252,16 +240,7 @@ fn saturating_u32(count: u64) -> u32 {
 }
 
 impl History {
-    fn record(
-        &mut self,
-        Moment {
-            at,
-            queue_time,
-            standing,
-        }: Moment,
-        queues: &[QueueRecord],
-        max_points: usize,
-    ) {
+    fn record(&mut self, Moment { at, queue_time, standing }: Moment, queues: &[QueueRecord], max_points: usize) {
         let mut changed = Vec::new();
         for record in queues {
             let reading = &record.reading;
@@ -269,11 +248,7 @@ impl History {
             let known = if let Some(known) = self.queues.get_mut(&reading.key) {
                 known
             } else {
-                let known = KnownQueue {
-                    number: self.next_number,
-                    since: at,
-                    ..KnownQueue::default()
-                };
+                let known = KnownQueue { number: self.next_number, since: at, ..KnownQueue::default() };
                 self.next_number += 1;
                 self.queues.entry(reading.key.clone()).or_insert(known)
             };
@@ -281,8 +256,7 @@ impl History {
                 continue;
             }
             // If a counter has gone down, the queue was deleted and created again, and counts from zero.
-            let since =
-                |now: u64, before: u64| saturating_u32(now.checked_sub(before).unwrap_or(now));
+            let since = |now: u64, before: u64| saturating_u32(now.checked_sub(before).unwrap_or(now));
             changed.push(Point {
                 number: known.number,
                 holds,
@@ -294,11 +268,7 @@ impl History {
             (known.holds, known.moved, known.duplicates) = (holds, moved, duplicates);
         }
         if self.queues.len() > queues.len() {
-            let is_there = |key: &QueueKey| {
-                queues
-                    .binary_search_by(|it| it.reading.key.cmp(key))
-                    .is_ok()
-            };
+            let is_there = |key: &QueueKey| queues.binary_search_by(|it| it.reading.key.cmp(key)).is_ok();
             self.queues.retain(|key, _| is_there(key));
         }
         changed.sort_unstable_by_key(|point| point.number);
@@ -312,11 +282,7 @@ impl History {
             standing,
             changed,
         });
-        while self
-            .steps
-            .front()
-            .is_some_and(|it| self.records - it.records >= MAX_RECORDS)
-        {
+        while self.steps.front().is_some_and(|it| self.records - it.records >= MAX_RECORDS) {
             self.drop_first();
         }
         while self.points > max_points && self.steps.len() > 1 {
@@ -382,11 +348,7 @@ impl History {
             return curves;
         };
         let mut visible = self.before.get(&known.number).map_or(0, |it| it.visible);
-        for (at, point) in self
-            .steps
-            .iter()
-            .flat_map(|it| it.records_of(known.number, STEP_MILLIS))
-        {
+        for (at, point) in self.steps.iter().flat_map(|it| it.records_of(known.number, STEP_MILLIS)) {
             visible = point.map_or(visible, |point| point.holds.visible);
             // A record describes the time before it, so one at the end of an interval belongs to that interval.
             let since = at.0.checked_sub(window.from_millis + 1);

@@ -86,24 +86,11 @@ pub(crate) struct ReplicaPeriods {
 
 /// The period that begins at `start` in each run of a group's replicas, from its most complete copy. The key is `Ok` with
 /// the id of the run, or `Err` with the position in `replicas` for a run without an id.
-fn by_run(
-    replicas: &[ReplicaPeriods],
-    group: u32,
-    start: u64,
-) -> BTreeMap<Result<u64, usize>, &Period> {
-    let fullness = |it: &Period| {
-        (
-            it.moved.sent + it.moved.received + it.moved.deleted,
-            it.until,
-            it.standing.last_term,
-        )
-    };
+fn by_run(replicas: &[ReplicaPeriods], group: u32, start: u64) -> BTreeMap<Result<u64, usize>, &Period> {
+    let fullness =
+        |it: &Period| (it.moved.sent + it.moved.received + it.moved.deleted, it.until, it.standing.last_term);
     let mut runs = BTreeMap::new();
-    for (position, replica) in replicas
-        .iter()
-        .enumerate()
-        .filter(|(_, it)| it.group == group)
-    {
+    for (position, replica) in replicas.iter().enumerate().filter(|(_, it)| it.group == group) {
         let copies = replica.copies.iter().map(|(run, it)| (Ok(*run), it));
         for (run, periods) in copies.chain([(replica.run.ok_or(position), &replica.periods)]) {
             if let Some(period) = periods.get(&start) {
@@ -130,14 +117,7 @@ fn following(replicas: &[ReplicaPeriods], group: u32, start: u64, end: u64) -> V
 /// The period of the replica that knew most at its end. `None` if none had a leader, since all of them may be outdated.
 fn best<'p>(periods: &[&'p Period]) -> Option<&'p Period> {
     let led = periods.iter().copied().filter(|it| it.standing.has_leader);
-    led.max_by_key(|it| {
-        (
-            it.holds.is_some(),
-            it.until,
-            !it.standing.lacks_partitions,
-            it.standing.applied,
-        )
-    })
+    led.max_by_key(|it| (it.holds.is_some(), it.until, !it.standing.lacks_partitions, it.standing.applied))
 }
 
 /// Whether the traffic of a period is complete: the leader of each of its terms has recorded that term to its end, or to
@@ -154,49 +134,33 @@ fn is_complete([before, periods, after]: [&[&Period]; 3], until: u64) -> bool {
     let witnesses = standings().filter(|it| !has_led_at_end || !it.led_terms.is_empty());
     let last = witnesses.map(|it| it.last_term).max().unwrap_or(0);
     let is_counted = |term| {
-        let mut leaders = periods
-            .iter()
-            .filter(|it| it.standing.led_terms.contains(&term));
+        let mut leaders = periods.iter().filter(|it| it.standing.led_terms.contains(&term));
         leaders.any(|it| {
-            it.standing.last_term > term
-                || it.standing.is_last
-                || it.until >= if term == last { until } else { end }
+            it.standing.last_term > term || it.standing.is_last || it.until >= if term == last { until } else { end }
         })
     };
     let first = standings().filter_map(|it| it.first_term).min();
     let has_ended_before = |term| {
         let mut earlier = before.iter().map(|it| &it.standing);
-        term < last
-            && earlier.any(|it| it.led_terms.contains(&term) && (it.last_term > term || it.is_last))
+        term < last && earlier.any(|it| it.led_terms.contains(&term) && (it.last_term > term || it.is_last))
     };
     let begins_after = |term| {
         let mut later = after.iter().map(|it| &it.standing);
-        Some(term) > first
-            && later
-                .any(|it| it.led_terms.contains(&term) && it.first_term.is_some_and(|it| it < term))
+        Some(term) > first && later.any(|it| it.led_terms.contains(&term) && it.first_term.is_some_and(|it| it < term))
     };
-    first.is_some_and(|first| {
-        (first.max(1)..=last).all(|it| is_counted(it) || has_ended_before(it) || begins_after(it))
-    })
+    first
+        .is_some_and(|first| (first.max(1)..=last).all(|it| is_counted(it) || has_ended_before(it) || begins_after(it)))
 }
 
 /// The starts, in seconds, of all periods of length `millis` that have a record, or should have got one in the
 /// [`EXPECTED_MILLIS`] before the time `due`.
 fn starts(replicas: &[ReplicaPeriods], millis: u64, due: u64) -> BTreeSet<u64> {
-    let runs = replicas
-        .iter()
-        .flat_map(|it| it.copies.values().chain([&it.periods]));
+    let runs = replicas.iter().flat_map(|it| it.copies.values().chain([&it.periods]));
     let recorded = runs.flatten().filter(|(_, it)| it.holds.is_some());
     let mut starts: BTreeSet<u64> = recorded.map(|(start, _)| *start).collect();
-    let created = replicas
-        .iter()
-        .filter_map(|it| Some(it.created_at?.0 + LATE_MILLIS));
+    let created = replicas.iter().filter_map(|it| Some(it.created_at?.0 + LATE_MILLIS));
     // After a test has advanced the clock, the time of creation can be in the future.
-    if let Some(since) = created
-        .chain(starts.first().map(|it| it * 1000))
-        .min()
-        .filter(|it| *it < due)
-    {
+    if let Some(since) = created.chain(starts.first().map(|it| it * 1000)).min().filter(|it| *it < due) {
         let first = since.max(due.saturating_sub(EXPECTED_MILLIS)) / millis;
         starts.extend((first..due.div_ceil(millis)).map(|it| it * millis / 1000));
     }
@@ -217,18 +181,12 @@ pub(crate) fn combine(
     let sample = |start: u64| {
         let at_home = best(&of_runs(replicas, home, start))?;
         let [visible, in_flight, delayed, _] = at_home.holds?;
-        let groups: Vec<_> = partitions
-            .iter()
-            .map(|it| of_runs(replicas, *it, start))
-            .collect();
+        let groups: Vec<_> = partitions.iter().map(|it| of_runs(replicas, *it, start)).collect();
         // The depth comes from the home group, which keeps counting an unavailable partition as it has last seen it.
         let known: Vec<&Period> = groups.iter().filter_map(|it| best(it)).collect();
         let ages = known.iter().filter_map(|it| it.holds).map(|[.., age]| age);
         let sum = |of: fn(&Period) -> u64| groups.iter().flatten().map(|it| of(it)).sum::<u64>();
-        let is_counted = groups
-            .iter()
-            .flatten()
-            .any(|it| !it.standing.led_terms.is_empty());
+        let is_counted = groups.iter().flatten().any(|it| !it.standing.led_terms.is_empty());
         Some(Sample {
             start,
             depth: Some(Depth {
@@ -236,8 +194,7 @@ pub(crate) fn combine(
                 in_flight,
                 delayed,
                 oldest_age_seconds: ages.max().unwrap_or(0),
-                is_complete: known.len() == groups.len()
-                    && (groups.len() == 1 || !at_home.standing.lacks_partitions),
+                is_complete: known.len() == groups.len() && (groups.len() == 1 || !at_home.standing.lacks_partitions),
             }),
             flow: is_counted.then(|| Flow {
                 sent: sum(|it| it.moved.sent.saturating_sub(it.duplicates)),
@@ -252,17 +209,9 @@ pub(crate) fn combine(
             }),
         })
     };
-    let missing = |start| {
-        (start * 1000 < due).then_some(Sample {
-            start,
-            depth: None,
-            flow: None,
-        })
-    };
+    let missing = |start| (start * 1000 < due).then_some(Sample { start, depth: None, flow: None });
     let starts = starts(replicas, millis, due).into_iter();
-    starts
-        .filter_map(|start| sample(start).or_else(|| missing(start)))
-        .collect()
+    starts.filter_map(|start| sample(start).or_else(|| missing(start))).collect()
 }
 
 #[cfg(test)]
@@ -283,10 +232,7 @@ mod tests {
             until: 60_000,
             duplicates: 0,
             holds: Some([last_term, 0, 0, 0]),
-            moved: Counts {
-                sent,
-                ..Counts::default()
-            },
+            moved: Counts { sent, ..Counts::default() },
         };
         ReplicaPeriods {
             group: 0,
@@ -300,15 +246,10 @@ mod tests {
     #[test]
     fn counts_are_complete_only_if_each_leader_has_recorded_its_term_to_the_end() {
         let sent = |replicas: &[ReplicaPeriods]| {
-            combine(replicas, 0, &[0], 60, Millis(62_000))[0]
-                .flow
-                .map(|it| (it.sent, it.is_complete))
+            combine(replicas, 0, &[0], 60, Millis(62_000))[0].flow.map(|it| (it.sent, it.is_complete))
         };
         let new = || replica(Some(1), 2, &[2], 4);
-        assert_eq!(
-            sent(&[replica(Some(1), 2, &[1], 3), new()]),
-            Some((7, true))
-        );
+        assert_eq!(sent(&[replica(Some(1), 2, &[1], 3), new()]), Some((7, true)));
         let mut crashed = replica(Some(1), 1, &[1], 3);
         crashed.periods.get_mut(&0).unwrap().until = 55_000;
         assert_eq!(sent(&[crashed, new()]), Some((7, false)));
@@ -329,19 +270,13 @@ mod tests {
     #[test]
     fn transfer_at_the_boundary_of_two_periods_leaves_both_complete() {
         let both = |mut first: ReplicaPeriods, second: ReplicaPeriods| {
-            let period = Period {
-                until: 120_000,
-                ..second.periods[&0].clone()
-            };
+            let period = Period { until: 120_000, ..second.periods[&0].clone() };
             first.periods.insert(60, period);
             first
         };
         let are_complete = |replicas: &[ReplicaPeriods]| -> Vec<bool> {
             let samples = combine(replicas, 0, &[0], 60, Millis(122_000));
-            samples
-                .iter()
-                .map(|it| it.flow.is_some_and(|it| it.is_complete))
-                .collect()
+            samples.iter().map(|it| it.flow.is_some_and(|it| it.is_complete)).collect()
         };
         // The old leader makes its first record after the transfer, and its successor before.
         let old = || both(replica(Some(1), 2, &[1], 3), replica(None, 2, &[], 0));
@@ -360,10 +295,7 @@ mod tests {
         let mut home = replica(Some(1), 1, &[1], 3);
         home.periods = home.periods.into_values().map(|it| (60, it)).collect();
         let samples = combine(&[home], 0, &[0, 1], 60, Millis(130_000));
-        let depths: Vec<_> = samples
-            .iter()
-            .map(|it| it.depth.map(|it| (it.visible, it.is_complete)))
-            .collect();
+        let depths: Vec<_> = samples.iter().map(|it| it.depth.map(|it| (it.visible, it.is_complete))).collect();
         assert_eq!(depths, [None, Some((1, false)), None]);
     }
 }

@@ -53,9 +53,7 @@ mod tests {
     #[test]
     fn reasons_are_bounded_in_each_second_and_in_number() {
         let mut reasons = Reasons::default();
-        let in_use: Vec<_> = (0..=MAX_PER_SECOND)
-            .filter_map(|n| reasons.admit(Millis(0), || n.to_string()))
-            .collect();
+        let in_use: Vec<_> = (0..=MAX_PER_SECOND).filter_map(|n| reasons.admit(Millis(0), || n.to_string())).collect();
         assert_eq!(in_use.len(), MAX_PER_SECOND);
         assert_eq!(reasons.admit(Millis(1_000), || "new".to_owned()), None);
         assert!(reasons.admit(Millis(1_000), || "7".to_owned()).is_some());

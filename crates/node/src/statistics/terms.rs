@@ -46,11 +46,7 @@ impl Terms {
         if known.latest.len() == MAX_TERMS {
             known.latest.pop_front();
         }
-        known.latest.push_back(LedTerm {
-            term,
-            leader,
-            since_millis: now.0,
-        });
+        known.latest.push_back(LedTerm { term, leader, since_millis: now.0 });
     }
 
     /// The latest terms that had a leader, oldest first.
@@ -77,11 +73,7 @@ mod tests {
                 terms.note(1, Leadership { term, leader }, Millis(at));
             }
         }
-        let expected = (6..=20).step_by(2).map(|term| LedTerm {
-            term,
-            leader: term % 3,
-            since_millis: 10 * term + 1,
-        });
+        let expected = (6..=20).step_by(2).map(|term| LedTerm { term, leader: term % 3, since_millis: 10 * term + 1 });
         assert_eq!(terms.latest(), Vec::from_iter(expected));
         assert_eq!(terms.first_led(), Some(Millis(41)));
     }

@@ -47,8 +47,7 @@ impl Rate {
         match self.recent.last_mut() {
             Some((last, count)) if *last >= second => *count += 1,
             _ => {
-                self.recent
-                    .retain(|(at, _)| at + u64::from(RATE_SECONDS) >= second);
+                self.recent.retain(|(at, _)| at + u64::from(RATE_SECONDS) >= second);
                 self.recent.push((second, 1));
             }
         }
@@ -99,15 +98,9 @@ impl fmt::Display for Failure {
 impl SubscriptionTraffic {
     /// Why the subscription does not get its messages, and whether that needs attention. The text quotes no value of a
     /// message. A problem that was repaired meanwhile, by another filter or by creating the queue, needs no attention.
-    pub(crate) fn reason(
-        &self,
-        filter: Option<&Filter>,
-        has_queue: bool,
-    ) -> Option<(String, bool)> {
-        let omission = self
-            .omission
-            .as_ref()
-            .filter(|(_, by)| self.is_filtered_since_delivery && filter == by.filter.as_ref());
+    pub(crate) fn reason(&self, filter: Option<&Filter>, has_queue: bool) -> Option<(String, bool)> {
+        let omission =
+            self.omission.as_ref().filter(|(_, by)| self.is_filtered_since_delivery && filter == by.filter.as_ref());
         let omission = omission.map(|(why, ..)| (why.to_string(), why.is_of_form()));
         let failure = self.failure.as_ref().map(|failure| match failure {
             Failure::Queue(queue, Rejection::NoQueue) if has_queue => {
@@ -116,20 +109,12 @@ impl SubscriptionTraffic {
             _ => (failure.to_string(), true),
         });
         // If both are equally urgent, the filter's reason wins, since the filter stops messages first.
-        failure
-            .into_iter()
-            .chain(omission)
-            .max_by_key(|(_, needs_attention)| *needs_attention)
+        failure.into_iter().chain(omission).max_by_key(|(_, needs_attention)| *needs_attention)
     }
 }
 
 impl TopicTraffic {
-    fn add(
-        &mut self,
-        id: SubscriptionId,
-        result: &CopyResult,
-        now: Millis,
-    ) -> &mut SubscriptionTraffic {
+    fn add(&mut self, id: SubscriptionId, result: &CopyResult, now: Millis) -> &mut SubscriptionTraffic {
         let it = self.subscriptions.entry(id).or_default();
         match result {
             CopyResult::Delivered => {
@@ -168,17 +153,11 @@ impl TopicCounts {
             }
             for (id, result) in &report.results {
                 let it = traffic.add(*id, result, now);
-                if let (CopyResult::Dropped, Some(Failure::Queue(queue, why))) =
-                    (result, &it.failure)
-                {
+                if let (CopyResult::Dropped, Some(Failure::Queue(queue, why))) = (result, &it.failure) {
                     mistakes.note(Mistake::Dropped(report.topic.clone(), queue.clone(), *why));
-                } else if let (CopyResult::Filtered(by), Some(publish)) =
-                    (result, &report.published)
+                } else if let (CopyResult::Filtered(by), Some(publish)) = (result, &report.published)
                     && let Some(why) = publish.omissions.get(id)
-                    && it
-                        .omission
-                        .as_ref()
-                        .is_none_or(|(old, of)| old != why || !Arc::ptr_eq(of, by))
+                    && it.omission.as_ref().is_none_or(|(old, of)| old != why || !Arc::ptr_eq(of, by))
                 {
                     it.omission = Some((why.clone(), Arc::clone(by)));
                 }
@@ -194,11 +173,7 @@ impl TopicCounts {
         result: &CopyResult,
         now: Millis,
     ) {
-        self.0
-            .lock()
-            .entry(topic.clone())
-            .or_default()
-            .add(id, result, now);
+        self.0.lock().entry(topic.clone()).or_default().add(id, result, now);
     }
 
     /// Notes why a call of an HTTP endpoint has failed.
@@ -268,13 +243,8 @@ mod tests {
     fn failure_needs_attention_until_the_next_delivery_or_a_repair() {
         let mut traffic = TopicTraffic::default();
         let rejected = CopyResult::Rejected(Arc::new(queue_key("q")), Rejection::NoQueue);
-        let repaired = traffic
-            .add(SubscriptionId(1), &rejected, Millis(0))
-            .reason(None, true);
-        assert_eq!(
-            repaired,
-            Some(("the queue q did not exist yet".to_owned(), false))
-        );
+        let repaired = traffic.add(SubscriptionId(1), &rejected, Millis(0)).reason(None, true);
+        assert_eq!(repaired, Some(("the queue q did not exist yet".to_owned(), false)));
         let results = [
             rejected,
             CopyResult::Dropped,
@@ -286,14 +256,7 @@ mod tests {
             })),
             CopyResult::Delivered,
         ];
-        let reasons = results.map(|it| {
-            traffic
-                .add(SubscriptionId(1), &it, Millis(0))
-                .reason(None, false)
-        });
-        assert_eq!(
-            reasons.map(|it| it.is_some_and(|it| it.1)),
-            [true, true, true, false]
-        );
+        let reasons = results.map(|it| traffic.add(SubscriptionId(1), &it, Millis(0)).reason(None, false));
+        assert_eq!(reasons.map(|it| it.is_some_and(|it| it.1)), [true, true, true, false]);
     }
 }

@@ -35,11 +35,7 @@ pub(crate) async fn health(State(node): State<Arc<StatusContext>>) -> Response {
     let has_leader = leader_problem(&group, disk_monitor.leader_hears_majority()).is_none();
     let routes = node.groups.queue_groups();
     let reason = problem(&node, &group);
-    let status = if reason.is_some() {
-        StatusCode::SERVICE_UNAVAILABLE
-    } else {
-        StatusCode::OK
-    };
+    let status = if reason.is_some() { StatusCode::SERVICE_UNAVAILABLE } else { StatusCode::OK };
     let mut lines = vec![reason.unwrap_or("ok").to_owned()];
     if disk_monitor.are_sends_refused(group.role == Role::Leader) {
         lines.push(disk_monitor.rejection_message());
@@ -50,17 +46,12 @@ pub(crate) async fn health(State(node): State<Arc<StatusContext>>) -> Response {
     lines.extend(MemoryUse::warnings([(node.config.id, &memory)]));
     let missing_key = node.keyring.missing_key(node.config.last_key.as_ref());
     lines.extend(missing_key.map(|key| format!("this node lacks {key}")));
-    let refuses_sends = routes
-        .iter()
-        .any(|route| route.current_report().is_some_and(|it| it.refuses_sends));
+    let refuses_sends = routes.iter().any(|route| route.current_report().is_some_and(|it| it.refuses_sends));
     if node.router.reports.are_complete()
         && (!has_leader || refuses_sends || !node.groups.have_leaders())
         && let Some(diagnosis) = node.diagnosis.get(DIAGNOSIS_TIMEOUT).await
     {
-        let groups = diagnosis
-            .groups
-            .iter()
-            .filter(|it| it.state != GroupState::Available);
+        let groups = diagnosis.groups.iter().filter(|it| it.state != GroupState::Available);
         lines.extend(groups.map(ToString::to_string));
     }
     (status, lines.join("\n") + "\n").into_response()
@@ -94,10 +85,7 @@ fn problem(node: &StatusContext, group: &GroupStatus) -> Option<&'static str> {
 }
 
 /// Why a node with this status cannot serve requests.
-fn health_problem(
-    status: &GroupStatus,
-    leader_hears_majority: Option<bool>,
-) -> Option<&'static str> {
+fn health_problem(status: &GroupStatus, leader_hears_majority: Option<bool>) -> Option<&'static str> {
     let reason = if status.copy == CopyState::Empty && status.last_log_index > 0 {
         "this node's disk was reset to an older state, or is damaged: the node waits until a majority of the other \
          nodes has a leader"
@@ -118,16 +106,8 @@ fn health_problem(
 }
 
 /// Why a node with this status reaches no leader with a majority.
-fn leader_problem(
-    status: &GroupStatus,
-    leader_hears_majority: Option<bool>,
-) -> Option<&'static str> {
-    match (
-        status.leader,
-        status.hears_majority,
-        status.hears_leader,
-        leader_hears_majority,
-    ) {
+fn leader_problem(status: &GroupStatus, leader_hears_majority: Option<bool>) -> Option<&'static str> {
+    match (status.leader, status.hears_majority, status.hears_leader, leader_hears_majority) {
         (None, ..) => Some("no leader is known"),
         (_, Some(false), ..) => Some("this node leads, and hears no majority"),
         (_, _, Some(false), _) => Some("this node hears nothing of its leader"),
@@ -162,18 +142,10 @@ mod tests {
     #[test]
     fn a_node_is_unhealthy_after_its_start_until_it_has_applied_all_committed_entries() {
         assert_eq!(health_problem(&follower(), Some(true)), None);
-        let started = GroupStatus {
-            knows_committed: false,
-            committed_index: 10,
-            applied_index: 10,
-            ..follower()
-        };
+        let started = GroupStatus { knows_committed: false, committed_index: 10, applied_index: 10, ..follower() };
         let why = health_problem(&started, Some(true)).expect("it knows nothing yet");
         assert!(why.contains("does not know yet"), "{why}");
-        let behind = GroupStatus {
-            applied_index: 10,
-            ..follower()
-        };
+        let behind = GroupStatus { applied_index: 10, ..follower() };
         let why = health_problem(&behind, Some(true));
         assert_eq!(why, Some("this node is catching up"));
     }

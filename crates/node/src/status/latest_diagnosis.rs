@@ -25,8 +25,7 @@ impl LatestDiagnosis {
     pub(crate) async fn get(&self, wait: Duration) -> Option<Arc<Diagnosis>> {
         self.requested.send_replace(Some(Instant::now()));
         let mut latest = self.latest.subscribe();
-        let recent =
-            latest.wait_for(|it| it.as_ref().is_some_and(|(at, _)| at.elapsed() < MAX_AGE));
+        let recent = latest.wait_for(|it| it.as_ref().is_some_and(|(at, _)| at.elapsed() < MAX_AGE));
         let recent = timeout(wait, recent).await.ok()?.ok()?;
         recent.as_ref().map(|(_, diagnosis)| diagnosis.clone())
     }
@@ -43,7 +42,6 @@ impl LatestDiagnosis {
     }
 
     pub(crate) fn set(&self, diagnosis: Diagnosis) {
-        self.latest
-            .send_replace(Some((Instant::now(), Arc::new(diagnosis))));
+        self.latest.send_replace(Some((Instant::now(), Arc::new(diagnosis))));
     }
 }

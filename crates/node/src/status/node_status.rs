@@ -34,10 +34,7 @@ pub(crate) fn status_of(node: &StatusContext) -> Status {
     };
     let replicas = node.member_list.replicas(&raft_members);
     let compared = node.groups.cluster().last_compared();
-    let paused_webhooks = node
-        .groups
-        .cluster()
-        .read(|state| state.access_keys().paused_webhooks());
+    let paused_webhooks = node.groups.cluster().read(|state| state.access_keys().paused_webhooks());
     let disk_monitor = &node.disk_monitor;
     let (copy, filled_at_index) = match group.copy {
         CopyState::Complete if lacks_data(node) => (ReplicaCopy::Filling, None),
@@ -45,19 +42,14 @@ pub(crate) fn status_of(node: &StatusContext) -> Status {
         CopyState::Empty => (ReplicaCopy::Empty, None),
         CopyState::Filling { until } => (ReplicaCopy::Filling, Some(until)),
     };
-    let lags = node
-        .groups
-        .replicas()
-        .filter_map(|it| it.group.time().large_lag());
+    let lags = node.groups.replicas().filter_map(|it| it.group.time().large_lag());
     Status {
         cluster: config.cluster.clone(),
         cluster_fingerprint: node.router.peers.cluster_id().map(|id| (id >> 96) as u32),
         id: config.id,
         zone: config.zone.clone(),
         pid: config.pid,
-        api: config
-            .own()
-            .map_or_else(String::new, |own| own.api.to_string()),
+        api: config.own().map_or_else(String::new, |own| own.api.to_string()),
         members: member_list.iter().map(describe).collect(),
         members_revision: desired.revision(),
         leaving: node.member_list.leaving().iter().map(describe).collect(),
@@ -86,10 +78,7 @@ pub(crate) fn status_of(node: &StatusContext) -> Status {
         bootstraps_queue_groups: desired.is_bootstrapping(),
         spread: spread_queues(node, QueueNames::Hidden),
         is_restored: node.router.peers.is_restored(),
-        was_replicated: node
-            .groups
-            .cluster()
-            .read(|state| state.access_keys().was_replicated()),
+        was_replicated: node.groups.cluster().read(|state| state.access_keys().was_replicated()),
         missing_key: node.keyring.missing_key(config.last_key.as_ref()),
         paused_webhooks: Some(paused_webhooks).filter(|count| *count > 0),
         takes_detours: config.takes_detours,

@@ -27,10 +27,7 @@ pub(crate) fn queue_groups(node: &StatusContext) -> Vec<QueueGroupStatus> {
             messages: report.map_or(0, |it| it.messages),
             refuses_sends: report.is_some_and(|it| it.refuses_sends),
         };
-        QueueGroupStatus {
-            report,
-            applied_index: route.local_service().map(|it| it.group.applied_index()),
-        }
+        QueueGroupStatus { report, applied_index: route.local_service().map(|it| it.group.applied_index()) }
     };
     node.groups.queue_groups().iter().map(status).collect()
 }
@@ -39,20 +36,9 @@ pub(crate) fn queue_groups(node: &StatusContext) -> Vec<QueueGroupStatus> {
 pub(crate) fn members_of(node: &StatusContext, group: u32) -> Result<Vec<Member>, Refusal> {
     let mut members = node.member_list.current().to_vec();
     if group > 0 {
-        let found = queue_groups(node)
-            .into_iter()
-            .map(|it| it.report)
-            .find(|it| it.group == group);
-        let found =
-            found.ok_or_else(|| Refusal::not_found(format!("there is no queue group {group}")))?;
-        members.retain(|it| {
-            found
-                .voters
-                .iter()
-                .chain(&found.learners)
-                .chain(&found.wanted)
-                .any(|id| *id == it.id)
-        });
+        let found = queue_groups(node).into_iter().map(|it| it.report).find(|it| it.group == group);
+        let found = found.ok_or_else(|| Refusal::not_found(format!("there is no queue group {group}")))?;
+        members.retain(|it| found.voters.iter().chain(&found.learners).chain(&found.wanted).any(|id| *id == it.id));
     }
     Ok(members)
 }
@@ -66,14 +52,11 @@ pub(crate) fn health_problem(node: &StatusContext) -> Option<&'static str> {
         report.is_some_and(|report| {
             route.local_service().is_none_or(|replica| {
                 let own = replica.group.status();
-                own.copy != CopyState::Complete
-                    || !own.knows_committed
-                    || report.behind.contains(&me)
+                own.copy != CopyState::Complete || !own.knows_committed || report.behind.contains(&me)
             })
         })
     };
-    let knows_others =
-        || node.member_list.current().len() == 1 || node.router.reports.hears_peers();
+    let knows_others = || node.member_list.current().len() == 1 || node.router.reports.hears_peers();
     let groups = node.groups.queue_groups();
     if node.router.awaits_queue_groups() {
         Some("the queue groups of this new cluster are being bootstrapped")
@@ -91,11 +74,7 @@ pub(crate) fn lacks_data(node: &StatusContext) -> bool {
     let members = node.groups.placed.borrow().clone();
     let mut groups = node.groups.queue_groups().iter();
     groups.any(|route| {
-        let is_whole = || {
-            route
-                .local_service()
-                .is_some_and(|it| it.group.status().copy == CopyState::Complete)
-        };
+        let is_whole = || route.local_service().is_some_and(|it| it.group.status().copy == CopyState::Complete);
         wanted_voters(&members, route.id).contains(&node.config.id) && !is_whole()
     })
 }

@@ -3,8 +3,7 @@
 use std::sync::Arc;
 
 use zonemq_admin::responses::{
-    Contents, LogDamage, PendingChange, PendingChanges, Replica, ReplicaCopy, SomeQueues,
-    SpreadQueues,
+    Contents, LogDamage, PendingChange, PendingChanges, Replica, ReplicaCopy, SomeQueues, SpreadQueues,
 };
 use zonemq_queue::ids::{GroupId, QueueKey};
 use zonemq_queue::state::State;
@@ -30,11 +29,7 @@ pub(crate) enum QueueNames {
 
 impl QueueNames {
     fn first_of(self, names: impl Iterator<Item = String>) -> Vec<String> {
-        let shown = if self == QueueNames::Shown {
-            MAX_QUEUE_NAMES
-        } else {
-            0
-        };
+        let shown = if self == QueueNames::Shown { MAX_QUEUE_NAMES } else { 0 };
         names.take(shown).collect()
     }
 }
@@ -50,31 +45,15 @@ pub(crate) fn replicas(node: &StatusContext, names: QueueNames) -> Vec<Replica> 
             Absence::Opening => (ReplicaCopy::Opening, 0),
             Absence::GivenUp { index } => (ReplicaCopy::Empty, index),
         };
-        Some(Replica {
-            group: route.id.0,
-            copy,
-            last_log: (0, index),
-            ..Replica::default()
-        })
+        Some(Replica { group: route.id.0, copy, last_log: (0, index), ..Replica::default() })
     };
-    node.groups
-        .all_routes()
-        .iter()
-        .filter_map(describe)
-        .collect()
+    node.groups.all_routes().iter().filter_map(describe).collect()
 }
 
 /// The name of a queue, with its region and its account unless they are the node's defaults. Other queues may have that name.
 fn distinct_name(queue: &QueueKey, config: &NodeConfig) -> String {
-    let parts = [
-        (&queue.region, &config.region),
-        (&queue.account, &config.account),
-    ];
-    let others: Vec<&str> = parts
-        .iter()
-        .filter(|(own, usual)| own != usual)
-        .map(|(own, _)| own.as_str())
-        .collect();
+    let parts = [(&queue.region, &config.region), (&queue.account, &config.account)];
+    let others: Vec<&str> = parts.iter().filter(|(own, usual)| own != usual).map(|(own, _)| own.as_str()).collect();
     if others.is_empty() {
         return queue.name.clone();
     }
@@ -84,16 +63,10 @@ fn distinct_name(queue: &QueueKey, config: &NodeConfig) -> String {
 fn contents(state: &State, config: &NodeConfig, names: QueueNames) -> Contents {
     let queues = || state.queue_keys().filter(|queue| !queue.is_outbox());
     let whole = queues().filter(|queue| state.spread_of(queue).is_none());
-    let partitions = || {
-        state
-            .spread_queues()
-            .filter(|(queue, _)| state.visibility_timeout(queue).is_some())
-    };
+    let partitions = || state.spread_queues().filter(|(queue, _)| state.visibility_timeout(queue).is_some());
     let marked = |queue: &QueueKey| distinct_name(queue, config) + Contents::PARTITION_MARK;
     // Spread queues come last, since they are in every group, and must not push out the queues that are only in this one.
-    let all = whole
-        .map(|queue| distinct_name(queue, config))
-        .chain(partitions().map(|(queue, _)| marked(queue)));
+    let all = whole.map(|queue| distinct_name(queue, config)).chain(partitions().map(|(queue, _)| marked(queue)));
     Contents {
         messages: state.messages(),
         queues: queues().count() as u64,
@@ -116,18 +89,12 @@ pub(crate) fn spread_queues(node: &StatusContext, names: QueueNames) -> Option<S
 
 fn spread_from_own_group(state: &State, names: QueueNames) -> Option<SomeQueues> {
     let directory = state.directory();
-    directory
-        .groups()
-        .next()
-        .filter(|first| *first == GroupId::CLUSTER)?;
+    directory.groups().next().filter(|first| *first == GroupId::CLUSTER)?;
     let queues = || {
         let all = state.spread_queues().map(|(queue, _)| queue);
         all.filter(|queue| directory.group_of_queue(queue) == GroupId::CLUSTER)
     };
-    Some(SomeQueues {
-        queues: queues().count(),
-        queue_names: names.first_of(queues().map(|queue| queue.name.clone())),
-    })
+    Some(SomeQueues { queues: queues().count(), queue_names: names.first_of(queues().map(|queue| queue.name.clone())) })
 }
 
 fn pending_changes(service: &LeaderService, names: QueueNames) -> PendingChanges {
@@ -137,8 +104,7 @@ fn pending_changes(service: &LeaderService, names: QueueNames) -> PendingChanges
     }
     // Search a clone of the state, so that entries can be applied meanwhile.
     let state = group.read(Clone::clone);
-    let pending =
-        state.changes_pending_since(Millis(group.time().now().0.saturating_sub(OVERDUE_MILLIS)));
+    let pending = state.changes_pending_since(Millis(group.time().now().0.saturating_sub(OVERDUE_MILLIS)));
     let first = pending.iter().take(MAX_QUEUE_NAMES);
     let changes = first.map(|((queue, kind), groups)| PendingChange {
         queue: (names == QueueNames::Shown).then(|| queue.name.clone()),
@@ -146,10 +112,7 @@ fn pending_changes(service: &LeaderService, names: QueueNames) -> PendingChanges
         home: group.id().0,
         groups: groups.iter().map(|group| group.0).collect(),
     });
-    PendingChanges {
-        count: pending.len(),
-        changes: changes.collect(),
-    }
+    PendingChanges { count: pending.len(), changes: changes.collect() }
 }
 
 fn running(config: &NodeConfig, service: &LeaderService, names: QueueNames) -> Replica {
@@ -184,32 +147,15 @@ fn running(config: &NodeConfig, service: &LeaderService, names: QueueNames) -> R
         leader,
         waits_for_cluster: service.waits_for_cluster(),
         // Counting takes long with many queues, and matters only for a group that does not serve.
-        contents: (leader.is_none() && has_applied_its_log)
-            .then(|| group.read(|state| contents(state, config, names))),
-        pending_changes: if speaks_for_group {
-            pending_changes(service, names)
-        } else {
-            PendingChanges::default()
-        },
+        contents: (leader.is_none() && has_applied_its_log).then(|| group.read(|state| contents(state, config, names))),
+        pending_changes: if speaks_for_group { pending_changes(service, names) } else { PendingChanges::default() },
     }
 }
 
 /// A summary of the queues and messages in each of these replicas, by group number. Replicas that have just started are
 /// left out.
-pub(crate) fn contents_in(
-    replicas: &[Arc<LeaderService>],
-    config: &NodeConfig,
-) -> Vec<(u32, Contents)> {
-    let known = replicas
-        .iter()
-        .filter(|it| it.group.status().knows_committed);
+pub(crate) fn contents_in(replicas: &[Arc<LeaderService>], config: &NodeConfig) -> Vec<(u32, Contents)> {
+    let known = replicas.iter().filter(|it| it.group.status().knows_committed);
     // Count in clones of the states, so that requests are not blocked.
-    known
-        .map(|it| {
-            (
-                it.group.id().0,
-                contents(&it.group.read(Clone::clone), config, QueueNames::Shown),
-            )
-        })
-        .collect()
+    known.map(|it| (it.group.id().0, contents(&it.group.read(Clone::clone), config, QueueNames::Shown))).collect()
 }

@@ -29,9 +29,7 @@ pub struct Validity {
 #[derive(Debug, thiserror::Error)]
 pub enum CertificateError {
     /// The file contains no certificate.
-    #[error(
-        "the certificate file contains no certificate in PEM form, which begins with -----BEGIN CERTIFICATE-----"
-    )]
+    #[error("the certificate file contains no certificate in PEM form, which begins with -----BEGIN CERTIFICATE-----")]
     None,
     /// The certificate is damaged.
     #[error("the certificate cannot be read: {0}")]
@@ -57,12 +55,10 @@ impl Certificate {
         }
         let key = PrivateKeyDer::from_pem_slice(key).map_err(CertificateError::Key)?;
         let certified = CertifiedKey::from_der(chain, key, &cryptography());
-        certified
-            .map(|certified| Certificate(Arc::new(certified)))
-            .map_err(|error| match error {
-                rustls::Error::InconsistentKeys(_) => CertificateError::WrongKey,
-                error => CertificateError::Unusable(error),
-            })
+        certified.map(|certified| Certificate(Arc::new(certified))).map_err(|error| match error {
+            rustls::Error::InconsistentKeys(_) => CertificateError::WrongKey,
+            error => CertificateError::Unusable(error),
+        })
     }
 
     /// The validity of the certificate in the chain that expires first; `None` if no date is found.
@@ -109,10 +105,7 @@ impl ResolvesServerCert for ShownCertificate {
     }
 }
 
-#[expect(
-    deprecated,
-    reason = "the library that knows post-quantum keys takes longer to build than all of zonemq"
-)]
+#[expect(deprecated, reason = "the library that knows post-quantum keys takes longer to build than all of zonemq")]
 pub(crate) fn cryptography() -> CryptoProvider {
     rustls::crypto::ring::default_provider()
 }

@@ -7,8 +7,8 @@
 use std::net::IpAddr;
 
 use rcgen::{
-    BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa,
-    Issuer, KeyPair, KeyUsagePurpose, PKCS_ECDSA_P256_SHA256, SanType,
+    BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
+    KeyUsagePurpose, PKCS_ECDSA_P256_SHA256, SanType,
 };
 use zonemq_keys::Secret;
 
@@ -54,22 +54,14 @@ impl Authority {
         })
     }
 
-    pub(crate) fn issue(
-        &self,
-        node: u64,
-        names: Vec<SanType>,
-    ) -> Result<Certificate, AuthorityError> {
+    pub(crate) fn issue(&self, node: u64, names: Vec<SanType>) -> Result<Certificate, AuthorityError> {
         let pem = self.issue_pem(&format!("n{node}"), names)?;
         let pem = pem.expose().as_bytes();
         Ok(Certificate::from_pem(pem, pem)?)
     }
 
     /// Issues a certificate for these names, and returns it in PEM form, followed by its private key.
-    pub(crate) fn issue_pem(
-        &self,
-        owner: &str,
-        names: Vec<SanType>,
-    ) -> Result<Secret<String>, AuthorityError> {
+    pub(crate) fn issue_pem(&self, owner: &str, names: Vec<SanType>) -> Result<Secret<String>, AuthorityError> {
         let key = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256)?;
         let mut parameters = parameters(format!("zonemq {owner}"));
         parameters.subject_alt_names = names;

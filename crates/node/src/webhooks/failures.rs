@@ -45,20 +45,14 @@ impl Failures {
         let since = last.filter(|it| self.failing_millis.is_some() || it.stamp > began.stamp);
         let since = since.unwrap_or(began);
         let uncounted_from = began.advanced_millis.max(since.advanced_millis);
-        let hanging = if has_response {
-            0
-        } else {
-            now.advanced_millis.saturating_sub(uncounted_from)
-        };
+        let hanging = if has_response { 0 } else { now.advanced_millis.saturating_sub(uncounted_from) };
         let gap = now.stamp.millis_since(since.stamp);
         *self.failing_millis.get_or_insert(0) += gap.min(LONGEST_GAP_MILLIS) + hanging;
     }
 
     /// If the endpoint is dead, returns the time one hour before its last failure. Messages sent up to then are overdue.
     pub(super) fn overdue_until(&self) -> Option<Millis> {
-        let last = self
-            .last_call
-            .filter(|_| self.failing_millis >= Some(HOUR_MILLIS))?;
+        let last = self.last_call.filter(|_| self.failing_millis >= Some(HOUR_MILLIS))?;
         let time = last.stamp.0.saturating_add(last.advanced_millis);
         Some(Millis(time.saturating_sub(HOUR_MILLIS)))
     }
@@ -69,10 +63,7 @@ mod tests {
     use super::*;
 
     fn at(minute: u64) -> Moment {
-        Moment {
-            stamp: Millis(minute * 60_000),
-            advanced_millis: 0,
-        }
+        Moment { stamp: Millis(minute * 60_000), advanced_millis: 0 }
     }
 
     fn failing_in(minutes: impl IntoIterator<Item = u64>) -> Failures {
@@ -101,15 +92,8 @@ mod tests {
 
     #[test]
     fn advance_of_the_clock_counts_in_full_only_while_a_call_hangs() {
-        let advanced = Moment {
-            advanced_millis: 2 * HOUR_MILLIS,
-            ..at(2)
-        };
-        for (began, has_response, is_dead) in [
-            (at(1), false, true),
-            (at(1), true, false),
-            (advanced, false, false),
-        ] {
+        let advanced = Moment { advanced_millis: 2 * HOUR_MILLIS, ..at(2) };
+        for (began, has_response, is_dead) in [(at(1), false, true), (at(1), true, false), (advanced, false, false)] {
             let mut failures = Failures::default();
             failures.succeeded(at(0));
             failures.failed(began, advanced, has_response);
@@ -122,10 +106,7 @@ mod tests {
         let is_dead_after = |calls: u64, step_millis: u64| {
             let mut failures = Failures::default();
             for advanced_millis in (0..calls).map(|call| call * step_millis) {
-                let now = Moment {
-                    advanced_millis,
-                    ..at(0)
-                };
+                let now = Moment { advanced_millis, ..at(0) };
                 failures.failed(now, now, false);
             }
             failures.overdue_until().is_some()

@@ -44,22 +44,10 @@ mod tests {
     fn given_up_message_is_forgotten_only_after_the_longest_retention() {
         let mut messages = GivenUp::default();
         messages.insert(Millis(0), MessageId(1), GiveUpCause::Overdue);
-        messages.insert(
-            Millis(MAX_RETENTION_MILLIS),
-            MessageId(2),
-            GiveUpCause::Overdue,
-        );
+        messages.insert(Millis(MAX_RETENTION_MILLIS), MessageId(2), GiveUpCause::Overdue);
         assert!(messages.cause(Millis(0), MessageId(1)).is_some());
-        messages.insert(
-            Millis(MAX_RETENTION_MILLIS + 1),
-            MessageId(3),
-            GiveUpCause::Overdue,
-        );
+        messages.insert(Millis(MAX_RETENTION_MILLIS + 1), MessageId(3), GiveUpCause::Overdue);
         assert!(messages.cause(Millis(0), MessageId(1)).is_none());
-        assert!(
-            messages
-                .cause(Millis(MAX_RETENTION_MILLIS), MessageId(2))
-                .is_some()
-        );
+        assert!(messages.cause(Millis(MAX_RETENTION_MILLIS), MessageId(2)).is_some());
     }
 }

@@ -53,21 +53,13 @@ impl Hosts {
     pub(super) fn new(open_files: usize, budget: MemoryBudget, tls: Arc<Tls>) -> Hosts {
         let fitting = (open_files / OPEN_FILES_DIVISOR).min(budget.deliveries());
         let limit = fitting.clamp(MIN_REQUESTS, MAX_REQUESTS);
-        Hosts {
-            by_origin: Mutex::default(),
-            open: Arc::new(OpenRequests {
-                requests: Mutex::new(0),
-                limit,
-            }),
-            tls,
-        }
+        Hosts { by_origin: Mutex::default(), open: Arc::new(OpenRequests { requests: Mutex::new(0), limit }), tls }
     }
 
     /// The shared state of the host in `url`, which is created on first use.
     pub(super) fn of(&self, url: &str) -> Arc<Host> {
-        let origin = EndpointUrl::parse(url).map(|EndpointUrl { scheme, host, port }| {
-            format!("{}://{}:{port}", scheme.as_str(), host.to_lowercase())
-        });
+        let origin = EndpointUrl::parse(url)
+            .map(|EndpointUrl { scheme, host, port }| format!("{}://{}:{port}", scheme.as_str(), host.to_lowercase()));
         let mut by_origin = self.by_origin.lock();
         let known = by_origin.entry(origin.unwrap_or_default()).or_default();
         known.upgrade().unwrap_or_else(|| {
@@ -158,10 +150,7 @@ impl Host {
         let count = wanted.min(limit.free()).min(left);
         *open += count;
         let begun = limit.begin(count);
-        let permit = || Permit {
-            host: self.clone(),
-            begun,
-        };
+        let permit = || Permit { host: self.clone(), begun };
         std::iter::repeat_with(permit).take(count).collect()
     }
 
@@ -175,9 +164,7 @@ impl Host {
     ) -> Result<StatusCode, String> {
         let request = server.addressed(request);
         if let Some(idle_connection) = self.idle_connection(&server) {
-            let answered = self
-                .post_on(idle_connection, server.clone(), request.clone())
-                .await;
+            let answered = self.post_on(idle_connection, server.clone(), request.clone()).await;
             // After an error, retry on a new connection: the server may have closed the idle one just now.
             if answered.is_ok() {
                 return answered;
@@ -199,11 +186,7 @@ impl Host {
         let body = connection.read(answer.into_body(), MAX_BODY_BYTES);
         let is_read = matches!(timeout(BODY_TIMEOUT, body).await, Ok(Ok(_)));
         if is_read && connection.is_open() {
-            self.idle.lock().push(IdleConnection {
-                connection,
-                server,
-                since: Instant::now(),
-            });
+            self.idle.lock().push(IdleConnection { connection, server, since: Instant::now() });
         }
         Ok(status)
     }
@@ -213,9 +196,7 @@ impl Host {
         let mut idle = self.idle.lock();
         idle.retain(|it| it.since.elapsed() < IDLE_TIMEOUT);
         loop {
-            let at = idle
-                .iter()
-                .rposition(|it| it.server.shares_connections_with(server))?;
+            let at = idle.iter().rposition(|it| it.server.shares_connections_with(server))?;
             let mut connection = idle.remove(at).connection;
             if connection.is_open() {
                 return Some(connection);
@@ -231,11 +212,7 @@ impl Host {
 
     fn close_unused(&self) {
         let is_idle = self.limit.lock().is_idle();
-        let longest = if is_idle {
-            IDLE_TIMEOUT
-        } else {
-            BUSY_IDLE_TIMEOUT
-        };
+        let longest = if is_idle { IDLE_TIMEOUT } else { BUSY_IDLE_TIMEOUT };
         self.idle.lock().retain(|it| it.since.elapsed() < longest);
     }
 }
@@ -261,12 +238,7 @@ mod tests {
         let open = slow.permits(100).await;
         assert_eq!(open.len(), MIN_REQUESTS);
         assert!(slow.free_permits(1).is_empty());
-        assert!(
-            hosts
-                .of("http://SLOW.example:80/b")
-                .free_permits(1)
-                .is_empty()
-        );
+        assert!(hosts.of("http://SLOW.example:80/b").free_permits(1).is_empty());
 
         let quick = hosts.of("http://quick.example/");
         for _ in 0..3 {
@@ -295,8 +267,7 @@ mod tests {
     async fn post(host: &Host, address: SocketAddr) -> Result<StatusCode, String> {
         let (world, authorities) = (AnyWorld::new(RealWorld::new()), Authorities::default());
         let request = Request::new(Bytes::new());
-        host.post(&world, &authorities, Server::at(address), request)
-            .await
+        host.post(&world, &authorities, Server::at(address), request).await
     }
 
     #[tokio::test]
@@ -320,9 +291,7 @@ mod tests {
             host.close_idle_soon().await;
         };
         let both = async { tokio::join!(server, client(), client()) };
-        timeout(IDLE_TIMEOUT, both)
-            .await
-            .expect("the second was answered");
+        timeout(IDLE_TIMEOUT, both).await.expect("the second was answered");
     }
 
     #[tokio::test]

@@ -27,9 +27,7 @@ pub(super) enum AddressError {
     NoUrl(String),
     #[error("{host} cannot be resolved: {why}")]
     NoAddress { host: String, why: String },
-    #[error(
-        "{host} is on another machine: to allow it, start each node with --webhooks-to and its address or network"
-    )]
+    #[error("{host} is on another machine: to allow it, start each node with --webhooks-to and its address or network")]
     NotAllowed { host: String },
     #[error("{host} is a node of this cluster, not an HTTP endpoint")]
     OwnNode { host: String },
@@ -59,21 +57,13 @@ impl Server {
             let (address, mut headers) = (ministack.address.clone(), HeaderMap::new());
             ministack.add_secret(bridge::HEADER_OF_OWN_PATHS, &mut headers);
             let uri = format!("http://{address}{}function/{arn}", bridge::OWN_PATHS);
-            return Ok(Server {
-                address,
-                tls_name: None,
-                uri: uri.parse().map_err(|_| no_url())?,
-                headers,
-            });
+            return Ok(Server { address, tls_name: None, uri: uri.parse().map_err(|_| no_url())?, headers });
         }
         let uri: Uri = url.parse().map_err(|_| no_url())?;
         let EndpointUrl { scheme, host, port } = EndpointUrl::parse(url).ok_or_else(no_url)?;
         let named: Address = format!("{host}:{port}").parse().map_err(|_| no_url())?;
         let found = world.network().look_up(&named).await;
-        let found = found.map_err(|error| AddressError::NoAddress {
-            host: host.clone(),
-            why: error.to_string(),
-        })?;
+        let found = found.map_err(|error| AddressError::NoAddress { host: host.clone(), why: error.to_string() })?;
         let is_allowed = |address: &SocketAddr| {
             let ip = address.ip();
             let mut networks = config.webhooks_to.iter();
@@ -84,8 +74,7 @@ impl Server {
         };
         let members = node.member_list.current();
         let mut members = members.iter();
-        let is_port_of_ours = members
-            .any(|it| [it.api.port, it.peer.port].contains(&address.port()))
+        let is_port_of_ours = members.any(|it| [it.api.port, it.peer.port].contains(&address.port()))
             || [config.api.port(), config.peers.port()].contains(&address.port());
         if is_port_of_ours && address.ip().to_canonical().is_loopback() {
             return Err(AddressError::OwnNode { host });
@@ -98,12 +87,7 @@ impl Server {
                 Some(ServerName::try_from(name).map_err(|_| no_url())?)
             }
         };
-        Ok(Server {
-            address: address.into(),
-            tls_name,
-            uri,
-            headers: HeaderMap::new(),
-        })
+        Ok(Server { address: address.into(), tls_name, uri, headers: HeaderMap::new() })
     }
 
     #[cfg(test)]
@@ -122,16 +106,13 @@ impl Server {
         let (Host::Ip(ip), listens_at) = (&self.address.host, node.config.api) else {
             return None;
         };
-        let own = node
-            .world
-            .network()
-            .source_address(SocketAddr::new(*ip, self.address.port))?;
-        let is_served = listens_at.ip() == own
-            || (listens_at.ip().is_unspecified() && (own.is_ipv4() || listens_at.is_ipv6()));
+        let own = node.world.network().source_address(SocketAddr::new(*ip, self.address.port))?;
+        let is_served =
+            listens_at.ip() == own || (listens_at.ip().is_unspecified() && (own.is_ipv4() || listens_at.is_ipv6()));
         // The usual addresses of a container's host: the gateway of a bridge, and those of Docker Desktop and slirp4netns.
-        let is_host = matches!(ip, IpAddr::V4(ip) if matches!(ip.octets(), [.., 1] | [192, 168, 65, _] | [10, 0, 2, 2]));
-        (is_served && !is_host && own != *ip && !own.is_loopback())
-            .then(|| SocketAddr::new(own, listens_at.port()))
+        let is_host =
+            matches!(ip, IpAddr::V4(ip) if matches!(ip.octets(), [.., 1] | [192, 168, 65, _] | [10, 0, 2, 2]));
+        (is_served && !is_host && own != *ip && !own.is_loopback()).then(|| SocketAddr::new(own, listens_at.port()))
     }
 
     /// Whether a connection to the other server can be reused for this one.

@@ -19,11 +19,7 @@ use crate::tls::certificate::cryptography;
 pub(super) struct Tls(OnceCell<TlsConnector>);
 
 impl Tls {
-    pub(super) async fn connector(
-        &self,
-        world: &AnyWorld,
-        extra: &Authorities,
-    ) -> Result<&TlsConnector, String> {
+    pub(super) async fn connector(&self, world: &AnyWorld, extra: &Authorities) -> Result<&TlsConnector, String> {
         let find = async || {
             let (own_world, extra) = (world.clone(), extra.clone());
             let trusted = world.compute(move || trusted(&own_world, extra)).await;
@@ -93,32 +89,22 @@ mod tests {
     async fn webhook_server_needs_a_certificate_for_its_name_from_a_trusted_ca() {
         let (own_world, another) = (certified(), certified());
         let acceptor = acceptor(&own_world);
-        for (authority, name, is_believed) in [
-            (&own_world, "localhost", true),
-            (&own_world, "elsewhere.example", false),
-            (&another, "localhost", false),
-        ] {
+        for (authority, name, is_believed) in
+            [(&own_world, "localhost", true), (&own_world, "elsewhere.example", false), (&another, "localhost", false)]
+        {
             let authorities = Authorities::parse(authority.cert.pem().as_bytes()).unwrap();
             let tls = Tls::default();
-            let connector = tls
-                .connector(&AnyWorld::new(RealWorld::new()), &authorities)
-                .await;
+            let connector = tls.connector(&AnyWorld::new(RealWorld::new()), &authorities).await;
             let (here, there) = duplex(1 << 16);
             let name = ServerName::try_from(name).unwrap();
-            let (connected, _) = tokio::join!(
-                connector.unwrap().connect(name.clone(), here),
-                acceptor.accept(there)
-            );
+            let (connected, _) = tokio::join!(connector.unwrap().connect(name.clone(), here), acceptor.accept(there));
             assert_eq!(connected.is_ok(), is_believed, "{name:?}: {connected:?}");
         }
     }
 
     #[test]
     fn a_file_without_certificates_is_rejected() {
-        for wrong in [
-            "",
-            "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n",
-        ] {
+        for wrong in ["", "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n"] {
             assert!(Authorities::parse(wrong.as_bytes()).is_err(), "{wrong}");
         }
     }

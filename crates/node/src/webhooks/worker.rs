@@ -102,10 +102,7 @@ impl Worker {
         if server.is_function() {
             return DeliveryPolicy::of_function();
         }
-        let of_topic = state
-            .topics()
-            .get(&self.topic)
-            .and_then(|it| it.delivery_policy());
+        let of_topic = state.topics().get(&self.topic).and_then(|it| it.delivery_policy());
         DeliveryPolicy::of(of_topic, server.delivery_policy.as_deref())
     }
 
@@ -150,11 +147,7 @@ impl Worker {
         self.service.group.read(|state| {
             let subscriber = state.topics().subscriber(&self.topic, self.subscription)?;
             let server = subscriber.http_endpoint.clone()?;
-            Some(DeliverySettings {
-                policy: self.policy(state, &server),
-                subscriber,
-                server,
-            })
+            Some(DeliverySettings { policy: self.policy(state, &server), subscriber, server })
         })
     }
 
@@ -162,11 +155,9 @@ impl Worker {
     async fn ask_to_confirm(&self, settings: &DeliverySettings) {
         let (id, now) = self.new_id_and_time();
         let (topic, token) = (&self.topic, settings.server.token);
-        let confirmation =
-            |links: &Links| Confirmation::of_subscription(topic, token, id, now, links);
+        let confirmation = |links: &Links| Confirmation::of_subscription(topic, token, id, now, links);
         let what = "was not asked to confirm its subscription";
-        self.notify(&settings.server, &settings.policy, confirmation, what)
-            .await;
+        self.notify(&settings.server, &settings.policy, confirmation, what).await;
     }
 
     /// Sends the endpoint an `UnsubscribeConfirmation`, which says that its subscription has ended.
@@ -175,8 +166,7 @@ impl Worker {
             return;
         };
         let (id, now) = self.new_id_and_time();
-        let confirmation =
-            |links: &Links| Confirmation::of_end(&ended, server.token, id, now, links);
+        let confirmation = |links: &Links| Confirmation::of_end(&ended, server.token, id, now, links);
         let policy = self.service.group.read(|state| self.policy(state, server));
         let what = "was not told that its subscription has ended";
         self.notify(server, &policy, confirmation, what).await;
@@ -215,20 +205,13 @@ impl Worker {
     }
 
     async fn signed(&self, confirmation: &Confirmation) -> Request<Bytes> {
-        let signature = self
-            .node
-            .signer
-            .sign(&self.topic, confirmation.to_sign())
-            .await;
+        let signature = self.node.signer.sign(&self.topic, confirmation.to_sign()).await;
         confirmation.request(self.links.proof(&self.topic.region, signature.as_ref()))
     }
 
     async fn execute(&self, command: Command) -> Result<Option<Outcome>, Unavailable> {
-        let reply = self
-            .node
-            .router
-            .execute_single_group(self.node.groups.route_to_topic(&self.topic), &command, None)
-            .await?;
+        let reply =
+            self.node.router.execute_single_group(self.node.groups.route_to_topic(&self.topic), &command, None).await?;
         Ok(reply.ok())
     }
 
@@ -272,11 +255,7 @@ impl Worker {
     /// Waits until the queue may have a visible message. This writes no log entry, and holds no permit.
     async fn wait_for_messages(&self, queue: &QueueKey) {
         loop {
-            let receiver = WaitingReceiver {
-                queue: queue.clone(),
-                wait_time: Some(MAX_WAIT),
-                waited_millis: 0,
-            };
+            let receiver = WaitingReceiver { queue: queue.clone(), wait_time: Some(MAX_WAIT), waited_millis: 0 };
             let wait = LeaderRequest::Wait(Box::new(receiver));
             match self.service.serve(wait).await {
                 Ok(LeaderReply::Ready) => return,
@@ -288,11 +267,7 @@ impl Worker {
     }
 
     /// The request that delivers a message, unless the message is not for this endpoint.
-    async fn request(
-        &self,
-        message: &Notified,
-        settings: &DeliverySettings,
-    ) -> Option<Request<Bytes>> {
+    async fn request(&self, message: &Notified, settings: &DeliverySettings) -> Option<Request<Bytes>> {
         let (id, mut form) = (self.subscription, settings.subscriber.subscription.form);
         if settings.server.is_function() {
             form = DeliveryFormat::Envelope;
@@ -314,31 +289,17 @@ impl Worker {
 
     /// Adds an event to the history of a published message.
     fn record(&self, settings: &DeliverySettings, event: EventKind) {
-        let (now, outbox) = (
-            self.service.group.time().now(),
-            &settings.subscriber.subscription.queue,
-        );
-        self.service
-            .message_counters
-            .events
-            .record(now, outbox, [event]);
+        let (now, outbox) = (self.service.group.time().now(), &settings.subscriber.subscription.queue);
+        self.service.message_counters.events.record(now, outbox, [event]);
     }
 
     fn count(&self, result: &CopyResult) {
-        let (topic, id, now) = (
-            &self.topic,
-            self.subscription,
-            self.service.group.time().now(),
-        );
-        self.service
-            .topic_counts
-            .count_for_endpoint(topic, id, result, now);
+        let (topic, id, now) = (&self.topic, self.subscription, self.service.group.time().now());
+        self.service.topic_counts.count_for_endpoint(topic, id, result, now);
         if *result == CopyResult::Dropped {
             self.node.dropped_messages.inc();
             let why = self.last_refusal.lock().clone();
-            self.service
-                .mistakes
-                .note(Mistake::Undelivered(topic.clone(), id, why));
+            self.service.mistakes.note(Mistake::Undelivered(topic.clone(), id, why));
         }
     }
 

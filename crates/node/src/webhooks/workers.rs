@@ -28,17 +28,10 @@ type Workers = BTreeMap<(TopicKey, SubscriptionId), (Confirmation, AbortHandle)>
 
 /// Starts and stops workers while this node leads any group. Runs until the cluster's own Raft group has stopped.
 pub(crate) async fn run(node: Arc<WebhookContext>) {
-    let (mut leadership, mut news) = (
-        node.groups.cluster().leadership(),
-        node.groups.news.subscribe(),
-    );
+    let (mut leadership, mut news) = (node.groups.cluster().leadership(), node.groups.news.subscribe());
     let tls = Arc::new(Tls::default());
     loop {
-        let hosts = Hosts::new(
-            node.config.open_files,
-            node.config.memory_budget,
-            tls.clone(),
-        );
+        let hosts = Hosts::new(node.config.open_files, node.config.memory_budget, tls.clone());
         // The workers are aborted when this set is dropped.
         let mut tasks = JoinSet::new();
         let mut workers = Workers::new();
@@ -66,10 +59,7 @@ fn led_groups(node: &WebhookContext) -> impl Iterator<Item = Arc<LeaderService>>
 }
 
 /// Waits for a change of any leader. Returns `false` if the cluster's own group has ended.
-async fn any_change(
-    leadership: &mut watch::Receiver<Leadership>,
-    news: &mut watch::Receiver<()>,
-) -> bool {
+async fn any_change(leadership: &mut watch::Receiver<Leadership>, news: &mut watch::Receiver<()>) -> bool {
     tokio::select! {
         biased;
         changed = leadership.changed() => changed.is_ok(),
@@ -85,34 +75,21 @@ fn is_paused(node: &WebhookContext, url: &str) -> bool {
 }
 
 /// Whether the queue file has made this subscription, which it then confirms too. Unlike a client, it has called no address.
-fn is_of_queue_file(
-    node: &WebhookContext,
-    service: &LeaderService,
-    subscriber: &Subscriber,
-    url: &str,
-) -> bool {
+fn is_of_queue_file(node: &WebhookContext, service: &LeaderService, subscriber: &Subscriber, url: &str) -> bool {
     let (file, topic) = (node.config.setup.file.as_ref(), &subscriber.topic);
     let definition = file.and_then(|it| it.topics.get(&topic.name));
     let has_no_caller = |state: &State| state.topics().called_at(topic, subscriber.id).is_none();
-    definition.is_some_and(|it| it.subscribers.contains_key(url))
-        && service.group.read(has_no_caller)
+    definition.is_some_and(|it| it.subscribers.contains_key(url)) && service.group.read(has_no_caller)
 }
 
 /// Starts workers for new subscriptions, and stops those of deleted ones.
-fn update_workers(
-    node: &Arc<WebhookContext>,
-    hosts: &Hosts,
-    workers: &mut Workers,
-    tasks: &mut JoinSet<()>,
-) {
+fn update_workers(node: &Arc<WebhookContext>, hosts: &Hosts, workers: &mut Workers, tasks: &mut JoinSet<()>) {
     let mut subscribers: Vec<(Arc<LeaderService>, Subscriber)> = Vec::new();
     // A new leader may not have applied a confirmation yet, and would ask for it again.
     let is_current = |it: &Arc<LeaderService>| it.group.status().applied_term == it.group.term();
     for service in led_groups(node).filter(is_current) {
         let of_group = |it| (service.clone(), it);
-        service
-            .group
-            .read(|state| subscribers.extend(state.topics().webhooks().map(of_group)));
+        service.group.read(|state| subscribers.extend(state.topics().webhooks().map(of_group)));
     }
     let mut before = std::mem::take(workers);
     for (service, subscriber) in subscribers {
@@ -120,8 +97,7 @@ fn update_workers(
             continue;
         };
         if is_paused(node, &server.url)
-            || !subscriber.is_confirmed()
-                && is_of_queue_file(node, &service, &subscriber, &server.url)
+            || !subscriber.is_confirmed() && is_of_queue_file(node, &service, &subscriber, &server.url)
         {
             continue;
         }
@@ -136,18 +112,14 @@ fn update_workers(
                 }
                 let host = hosts.of(&server.url);
                 let worker = Worker::new(node.clone(), service, host, &subscriber);
-                workers.insert(
-                    key,
-                    (server.confirmation.clone(), tasks.spawn(worker.run())),
-                );
+                workers.insert(key, (server.confirmation.clone(), tasks.spawn(worker.run())));
             }
         }
     }
     for ((topic, id), (_, task)) in before {
         task.abort();
         let ended = |state: &State| state.topics().ended(&topic, id);
-        let ended =
-            led_groups(node).find_map(|service| Some((service.group.read(ended)?, service)));
+        let ended = led_groups(node).find_map(|service| Some((service.group.read(ended)?, service)));
         if let Some((ended, service)) = ended
             && let Some(server) = &ended.http_endpoint
         {

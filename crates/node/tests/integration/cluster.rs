@@ -45,20 +45,13 @@ impl Cluster {
             let config = config(id, addresses.as_chunks().0, folder.path());
             nodes.push(Node::start(AnyWorld::new(RealWorld::new()), config).await?);
         }
-        Ok(Cluster {
-            nodes,
-            api: addresses[0],
-            client: http_client(),
-            _folder: folder,
-        })
+        Ok(Cluster { nodes, api: addresses[0], client: http_client(), _folder: folder })
     }
 
     async fn until_bootstrapped(self) -> Cluster {
         for node in &self.nodes {
             let group = node.groups().swap_remove(0);
-            group
-                .wait_for(|_| group.read(|state| state.directory().is_in_force()))
-                .await;
+            group.wait_for(|_| group.read(|state| state.directory().is_in_force())).await;
         }
         self
     }
@@ -85,26 +78,15 @@ impl Cluster {
     /// The response to `GetMetricData`, and the number of entries that the logs of all groups got meanwhile.
     pub(crate) async fn metric_data(&self, input: Value) -> (Value, u64) {
         let entries = || -> u64 {
-            let last = |group: usize| {
-                self.nodes
-                    .iter()
-                    .map(|it| it.groups()[group].status().last_log_index)
-                    .max()
-            };
+            let last = |group: usize| self.nodes.iter().map(|it| it.groups()[group].status().last_log_index).max();
             (0..self.nodes[0].groups().len()).filter_map(last).sum()
         };
         let request = http::Request::post(format!("http://{}/", self.api))
             .header("content-type", "application/x-amz-json-1.0")
-            .header(
-                "x-amz-target",
-                "GraniteServiceVersion20100801.GetMetricData",
-            );
+            .header("x-amz-target", "GraniteServiceVersion20100801.GetMetricData");
         let before = entries();
         let text = self.signed(request, "monitoring", input.to_string()).await;
-        (
-            serde_json::from_str(&text.unwrap()).unwrap(),
-            entries() - before,
-        )
+        (serde_json::from_str(&text.unwrap()).unwrap(), entries() - before)
     }
 
     pub(crate) fn url(&self, queue: &str) -> String {
@@ -122,10 +104,7 @@ impl Cluster {
 
     /// The status of the response to a request without a signature.
     pub(crate) async fn unsigned(&self) -> u16 {
-        let request = self
-            .client
-            .post(format!("http://{}/", self.api))
-            .body("Action=ListQueues");
+        let request = self.client.post(format!("http://{}/", self.api)).body("Action=ListQueues");
         let request = request.header("content-type", "application/x-www-form-urlencoded");
         request.send().await.unwrap().status().as_u16()
     }
@@ -145,11 +124,7 @@ impl Cluster {
     }
 
     /// The same for a request that may be refused.
-    pub(crate) async fn try_admin(
-        &self,
-        path: &str,
-        body: Option<Value>,
-    ) -> Result<String, String> {
+    pub(crate) async fn try_admin(&self, path: &str, body: Option<Value>) -> Result<String, String> {
         let method = if body.is_some() { "POST" } else { "GET" };
         let request = http::Request::builder()
             .method(method)
@@ -159,26 +134,13 @@ impl Cluster {
         self.signed(request, "zonemq", body).await
     }
 
-    async fn signed(
-        &self,
-        request: http::request::Builder,
-        service: &str,
-        body: String,
-    ) -> Result<String, String> {
+    async fn signed(&self, request: http::request::Builder, service: &str, body: String) -> Result<String, String> {
         let request = request.header("host", self.api.to_string());
         let mut request = request.body(Bytes::from(body)).unwrap();
-        let signature = Signature {
-            key: &cluster_key().root_key(),
-            region: REGION,
-            service,
-        };
+        let signature = Signature { key: &cluster_key().root_key(), region: REGION, service };
         let now = UnixSeconds(RealWorld::new().clock().now_millis() / 1000);
         signature.add_to(&mut request, now);
-        let response = self
-            .client
-            .execute(request.try_into().unwrap())
-            .await
-            .unwrap();
+        let response = self.client.execute(request.try_into().unwrap()).await.unwrap();
         let is_success = response.status().is_success();
         let text = response.text().await.unwrap();
         if is_success { Ok(text) } else { Err(text) }
@@ -202,8 +164,5 @@ fn group_of(name: &str) -> usize {
 fn http_client() -> reqwest::Client {
     #[expect(deprecated, reason = "as in the node")]
     let _ = rustls::crypto::ring::default_provider().install_default();
-    reqwest::Client::builder()
-        .tls_certs_only([])
-        .build()
-        .unwrap()
+    reqwest::Client::builder().tls_certs_only([]).build().unwrap()
 }

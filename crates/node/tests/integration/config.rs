@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use zonemq_keys::ClusterKey;
 use zonemq_node::{
-    Authentication, Authorities, BodyEncryption, Build, ClientTls, ClockCommand, Cooldown, LinkKey,
-    Member, NodeConfig, PlainHttp, Progress, Recorder, RulesVersion, TopicSignatures,
+    Authentication, Authorities, BodyEncryption, Build, ClientTls, ClockCommand, Cooldown, LinkKey, Member, NodeConfig,
+    PlainHttp, Progress, Recorder, RulesVersion, TopicSignatures,
 };
 
 pub(crate) const QUEUE_GROUPS: u32 = 12;
@@ -49,10 +49,7 @@ pub(crate) fn config(id: u64, addresses: &[[SocketAddr; 2]], folder: &Path) -> N
         memory_budget: zonemq_node::MemoryBudget(4 << 30),
         scrub_pause: Duration::from_hours(1),
         compare_every: 100,
-        build: Build {
-            release: "test".to_owned(),
-            knows: RulesVersion::NEWEST,
-        },
+        build: Build { release: "test".to_owned(), knows: RulesVersion::NEWEST },
         raise_rules_after: None,
         request_timeout: Duration::from_secs(10),
         account: ACCOUNT.to_owned(),

@@ -63,14 +63,11 @@ impl Cluster {
                 }
             }
         };
-        tokio::time::timeout(Duration::from_secs(30), asking)
-            .await
-            .expect(path)
+        tokio::time::timeout(Duration::from_secs(30), asking).await.expect(path)
     }
 
     async fn start_move(&self, source: &str, destination: &str) -> Result<Value, String> {
-        let input =
-            json!({"SourceArn": queue_arn(source), "DestinationArn": queue_arn(destination)});
+        let input = json!({"SourceArn": queue_arn(source), "DestinationArn": queue_arn(destination)});
         self.sqs("StartMessageMoveTask", input).await
     }
 }
@@ -92,10 +89,7 @@ async fn published_dead_lettered_and_redriven_messages_reach_other_queue_groups(
     for queue in ["dead", "basket"] {
         cluster.create(queue, json!({})).await.unwrap();
     }
-    cluster
-        .create("fruit", dead_letters_to("dead"))
-        .await
-        .unwrap();
+    cluster.create("fruit", dead_letters_to("dead")).await.unwrap();
     cluster.subscribe("news", "fruit").await.unwrap();
     cluster.publish("news", "apple").await;
     assert_eq!(cluster.receive("fruit", 20).await, ["apple"]);
@@ -120,51 +114,28 @@ async fn published_dead_lettered_and_redriven_messages_reach_other_queue_groups(
 
 #[tokio::test(flavor = "multi_thread")]
 async fn referenced_queue_and_its_policy_are_checked_by_its_own_queue_group() {
-    let cluster =
-        Cluster::start(&[("news", "locked"), ("fruit", "dead"), ("dead", "locked")]).await;
+    let cluster = Cluster::start(&[("news", "locked"), ("fruit", "dead"), ("dead", "locked")]).await;
     let missing = "Dead letter target does not exist";
-    assert_refused(
-        cluster.create("fruit", dead_letters_to("dead")).await,
-        missing,
-    );
+    assert_refused(cluster.create("fruit", dead_letters_to("dead")).await, missing);
     let input = json!({"QueueUrl": cluster.url("fruit"), "Attributes": dead_letters_to("dead")});
-    assert_refused(
-        cluster.sqs("SetQueueAttributes", input).await,
-        "QueueDoesNotExist",
-    );
+    assert_refused(cluster.sqs("SetQueueAttributes", input).await, "QueueDoesNotExist");
 
     cluster.create("dead", json!({})).await.unwrap();
-    assert_refused(
-        cluster.start_move("dead", "locked").await,
-        "ResourceNotFound",
-    );
+    assert_refused(cluster.start_move("dead", "locked").await, "ResourceNotFound");
     cluster.create("basket", json!({})).await.unwrap();
-    assert_refused(
-        cluster.start_move("dead", "basket").await,
-        "Dead Letter Queue",
-    );
+    assert_refused(cluster.start_move("dead", "basket").await, "Dead Letter Queue");
 
-    cluster
-        .create("fruit", dead_letters_to("dead"))
-        .await
-        .unwrap();
-    let statement =
-        json!({"Effect": "Deny", "Principal": "*", "Action": "sqs:SendMessage", "Resource": "*"});
+    cluster.create("fruit", dead_letters_to("dead")).await.unwrap();
+    let statement = json!({"Effect": "Deny", "Principal": "*", "Action": "sqs:SendMessage", "Resource": "*"});
     let policy = json!({"Version": "2012-10-17", "Statement": [statement]});
-    cluster
-        .create("locked", json!({"Policy": policy.to_string()}))
-        .await
-        .unwrap();
+    cluster.create("locked", json!({"Policy": policy.to_string()})).await.unwrap();
     assert_refused(cluster.start_move("dead", "locked").await, "explicit deny");
     assert_refused(cluster.subscribe("news", "locked").await, "explicit deny");
 
     // A queue that exists can be created again, whatever has become of its dead-letter queue.
     let input = json!({"QueueUrl": cluster.url("dead")});
     cluster.sqs("DeleteQueue", input).await.unwrap();
-    cluster
-        .create("fruit", dead_letters_to("dead"))
-        .await
-        .unwrap();
+    cluster.create("fruit", dead_letters_to("dead")).await.unwrap();
     cluster.stop().await;
 }
 
@@ -180,11 +151,7 @@ async fn list_requests_metrics_clock_advance_and_reset_cover_all_queue_groups() 
     let urls: Vec<String> = names.iter().map(|name| cluster.url(name)).collect();
     for (action, mut input, field) in [
         ("ListQueues", json!({"QueueNamePrefix": "q"}), "QueueUrls"),
-        (
-            "ListDeadLetterSourceQueues",
-            json!({"QueueUrl": cluster.url("dead")}),
-            "queueUrls",
-        ),
+        ("ListDeadLetterSourceQueues", json!({"QueueUrl": cluster.url("dead")}), "queueUrls"),
     ] {
         input["MaxResults"] = 7.into();
         for (at, expected) in urls.chunks(7).enumerate() {
@@ -201,8 +168,7 @@ async fn list_requests_metrics_clock_advance_and_reset_cover_all_queue_groups() 
     }
 
     for name in &names {
-        let input =
-            json!({"QueueUrl": cluster.url(name), "MessageBody": "late", "DelaySeconds": 900});
+        let input = json!({"QueueUrl": cluster.url(name), "MessageBody": "late", "DelaySeconds": 900});
         cluster.sqs("SendMessage", input).await.unwrap();
     }
     let advance = json!({"millis": 900_000});
@@ -220,8 +186,7 @@ async fn list_requests_metrics_clock_advance_and_reset_cover_all_queue_groups() 
 
 #[tokio::test(flavor = "multi_thread")]
 async fn leaderless_queue_group_fails_list_requests_but_blocks_no_other_group() {
-    let cluster =
-        Cluster::start(&[("news", "fruit"), ("news", "basket"), ("fruit", "basket")]).await;
+    let cluster = Cluster::start(&[("news", "fruit"), ("news", "basket"), ("fruit", "basket")]).await;
     for queue in ["fruit", "basket"] {
         cluster.create(queue, json!({})).await.unwrap();
         cluster.subscribe("news", queue).await.unwrap();
@@ -241,10 +206,7 @@ async fn peek_shows_messages_in_transit_between_queue_groups() {
     let apart = [("news", "fruit"), ("news", "basket"), ("fruit", "basket")];
     let cluster = Cluster::start(&apart).await;
     cluster.create("fruit", json!({})).await.unwrap();
-    cluster
-        .create("basket", dead_letters_to("fruit"))
-        .await
-        .unwrap();
+    cluster.create("basket", dead_letters_to("fruit")).await.unwrap();
     for queue in ["fruit", "basket"] {
         cluster.subscribe("news", queue).await.unwrap();
     }
@@ -253,37 +215,22 @@ async fn peek_shows_messages_in_transit_between_queue_groups() {
     let event = json!({"specversion": "1.0", "id": "apple"}).to_string();
     let published = cluster.publish("news", &event).await;
     let trace = cluster
-        .shown(&format!("messages/{published}"), |it| {
-            it["copies"] != json!([]) && it["on_its_way_to"] != json!([])
-        })
+        .shown(&format!("messages/{published}"), |it| it["copies"] != json!([]) && it["on_its_way_to"] != json!([]))
         .await;
-    assert_eq!(
-        [&trace["copies"], &trace["on_its_way_to"]],
-        [&json!(["basket"]), &json!(["fruit"])]
-    );
+    assert_eq!([&trace["copies"], &trace["on_its_way_to"]], [&json!(["basket"]), &json!(["fruit"])]);
     let trace = cluster.shown("correlations/apple", |_| true).await;
     assert_eq!(trace["events"].as_array().map(Vec::len), Some(1));
     assert_eq!(trace["events"][0]["held_by"], json!(["basket"]));
 
     assert_eq!(cluster.receive("basket", 20).await, [&*event]);
     assert_eq!(cluster.receive("basket", 0).await, [""; 0]);
-    let peeked = cluster
-        .shown("queues/fruit/messages", |it| {
-            !it["in_channels"][1].is_null()
-        })
-        .await;
-    let waiting =
-        [0, 1].map(|at| ["from", "to", "body"].map(|field| &peeked["in_channels"][at][field]));
-    assert_eq!(
-        waiting,
-        [["news", "fruit", &event], ["basket", "fruit", &event]]
-    );
+    let peeked = cluster.shown("queues/fruit/messages", |it| !it["in_channels"][1].is_null()).await;
+    let waiting = [0, 1].map(|at| ["from", "to", "body"].map(|field| &peeked["in_channels"][at][field]));
+    assert_eq!(waiting, [["news", "fruit", &event], ["basket", "fruit", &event]]);
     let letter = &peeked["in_channels"][1]["id"];
     let of_source = cluster.shown("queues/basket/messages", |_| true).await;
     assert_eq!(of_source["in_channels"][0]["id"], *letter);
-    let trace = cluster
-        .shown(&format!("messages/{}", letter.as_str().unwrap()), |_| true)
-        .await;
+    let trace = cluster.shown(&format!("messages/{}", letter.as_str().unwrap()), |_| true).await;
     assert_eq!(trace["on_its_way_to"], json!(["fruit"]));
     cluster.stop().await;
 }
@@ -299,18 +246,11 @@ async fn new_cluster_still_requires_signatures_after_queue_groups_are_bootstrapp
 async fn subscription_token_is_accepted_with_a_topic_arn_of_another_queue_group() {
     let (topic, missing) = ("news", "fruit");
     let cluster = Cluster::start(&[(topic, missing)]).await;
-    cluster
-        .sns("CreateTopic", &[("Name", topic)])
-        .await
-        .unwrap();
+    cluster.sns("CreateTopic", &[("Name", topic)]).await.unwrap();
     let endpoint = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let url = format!("http://{}/", endpoint.local_addr().unwrap());
     let (topic_arn, missing_arn) = (topic_arn(topic), topic_arn(missing));
-    let subscribe = [
-        ("TopicArn", &*topic_arn),
-        ("Protocol", "http"),
-        ("Endpoint", &url),
-    ];
+    let subscribe = [("TopicArn", &*topic_arn), ("Protocol", "http"), ("Endpoint", &url)];
     cluster.sns("Subscribe", &subscribe).await.unwrap();
     let confirm = async |token: &str| {
         let input = [("TopicArn", &*missing_arn), ("Token", token)];

@@ -24,8 +24,7 @@ impl Transport for Script {
     type Error = &'static str;
 
     async fn send(&mut self, request: &AdminRequest) -> Result<Answer, &'static str> {
-        self.requests
-            .push(serde_json::from_str(&request.body()).unwrap());
+        self.requests.push(serde_json::from_str(&request.body()).unwrap());
         self.answers.pop_front().ok_or("no answer is left")
     }
 }
@@ -51,18 +50,12 @@ impl Session for Script {
 
 impl Script {
     fn answering(answers: impl IntoIterator<Item = Answer>) -> Script {
-        Script {
-            answers: answers.into_iter().collect(),
-            ..Script::default()
-        }
+        Script { answers: answers.into_iter().collect(), ..Script::default() }
     }
 
     /// Recovers from the destruction of n3.
     fn run(&mut self) -> Result<Recovered, RecoveryError<&'static str>> {
-        let request = RecoveryRequest {
-            destroyed: [3].into(),
-            ..RecoveryRequest::default()
-        };
+        let request = RecoveryRequest { destroyed: [3].into(), ..RecoveryRequest::default() };
         match pin!(recover(self, &request)).poll(&mut Context::from_waker(Waker::noop())) {
             Poll::Ready(result) => result,
             Poll::Pending => panic!("nothing waits"),
@@ -73,8 +66,7 @@ impl Script {
 /// A plan in which group 1 continues from this node, or in which nothing is left to do.
 fn plan(source: Option<u64>) -> String {
     let how = json!({"term": 1, "index": 1, "learners": [], "is_empty": false});
-    let continued =
-        source.map(|node| json!({"group": 1, "node": node, "missing_entries": 0, "how": how}));
+    let continued = source.map(|node| json!({"group": 1, "node": node, "missing_entries": 0, "how": how}));
     let plan = json!({
         "continued": Vec::from_iter(continued),
         "removed": Vec::from_iter(source.map(|_| 3)),

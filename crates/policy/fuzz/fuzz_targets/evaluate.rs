@@ -18,10 +18,7 @@ fuzz_target!(|input: &str| {
     for policy in read.into_iter().flatten() {
         for found in [Some(value), None] {
             policy.evaluate(&Request {
-                caller: Caller::User {
-                    account: "111111111111",
-                    name: value,
-                },
+                caller: Caller::User { account: "111111111111", name: value },
                 action: "sqs:SendMessage",
                 resource: "arn:aws:sqs:us-east-1:111111111111:orders",
                 context: &|_| found.map(Into::into),

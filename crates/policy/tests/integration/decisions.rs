@@ -27,50 +27,34 @@ fn context(key: &ConditionKey) -> Option<ContextValue> {
 fn decision_for(caller: Caller<'_>, action: &str, statement: &str) -> Decision {
     let policy = format!(r#"{{"Version": "2012-10-17", "Statement": {statement}}}"#);
     let policy = Policy::parse(&policy).expect(statement);
-    policy.evaluate(&Request {
-        caller,
-        action,
-        resource: QUEUE,
-        context: &context,
-    })
+    policy.evaluate(&Request { caller, action, resource: QUEUE, context: &context })
 }
 
-const USER: Caller<'_> = Caller::User {
-    account: OTHER,
-    name: "billing",
-};
+const USER: Caller<'_> = Caller::User { account: OTHER, name: "billing" };
 
 /// Whether the request is allowed by a statement with this condition.
 fn holds(condition: &str) -> bool {
-    let statement = format!(
-        r#"{{"Effect": "Allow", "Principal": "*", "Action": "sqs:*", "Condition": {condition}}}"#
-    );
+    let statement = format!(r#"{{"Effect": "Allow", "Principal": "*", "Action": "sqs:*", "Condition": {condition}}}"#);
     decision_for(USER, "sqs:SendMessage", &statement) == Decision::Allow(None)
 }
 
 #[test]
 fn principals_are_everyone_an_account_or_a_user() {
     let decision = |caller, principal: &str| {
-        let statement = format!(
-            r#"{{"Sid": "s", "Effect": "Allow", "Action": "SQS:SendMessage", {principal}}}"#
-        );
+        let statement = format!(r#"{{"Sid": "s", "Effect": "Allow", "Action": "SQS:SendMessage", {principal}}}"#);
         decision_for(caller, "sqs:SendMessage", &statement)
     };
     let sid = || Some("s".to_owned());
     let root = Caller::Root { account: OTHER };
-    let neighbour = Caller::User {
-        account: OTHER,
-        name: "neighbour",
-    };
+    let neighbour = Caller::User { account: OTHER, name: "neighbour" };
     for everybody in [r#""Principal": "*""#, r#""Principal": {"AWS": ["*"]}"#] {
         for caller in [Caller::Anonymous, root, USER] {
             assert_eq!(decision(caller, everybody), Decision::Allow(sid()));
         }
     }
-    for account in [
-        r#""Principal": {"AWS": "222222222222"}"#,
-        r#""Principal": {"AWS": ["arn:aws:iam::222222222222:root"]}"#,
-    ] {
+    for account in
+        [r#""Principal": {"AWS": "222222222222"}"#, r#""Principal": {"AWS": ["arn:aws:iam::222222222222:root"]}"#]
+    {
         assert_eq!(decision(Caller::Anonymous, account), Decision::Nothing);
         assert_eq!(decision(USER, account), Decision::AllowAccount(sid()));
         assert_eq!(decision(root, account), Decision::AllowAccount(sid()));
@@ -80,31 +64,16 @@ fn principals_are_everyone_an_account_or_a_user() {
     assert_eq!(decision(neighbour, user), Decision::Nothing);
     let service = r#""Principal": {"Service": "sns.amazonaws.com"}"#;
     assert_eq!(decision(USER, service), Decision::Nothing);
-    assert_eq!(
-        decision(Caller::Service("sns.amazonaws.com"), service),
-        Decision::Allow(sid())
-    );
-    assert_eq!(
-        decision(Caller::Service("s3.amazonaws.com"), service),
-        Decision::Nothing
-    );
+    assert_eq!(decision(Caller::Service("sns.amazonaws.com"), service), Decision::Allow(sid()));
+    assert_eq!(decision(Caller::Service("s3.amazonaws.com"), service), Decision::Nothing);
 }
 
 #[test]
 fn not_principal_exempts_a_user_only_if_its_account_is_listed_too() {
     let root = Caller::Root { account: OTHER };
-    let neighbour = Caller::User {
-        account: OTHER,
-        name: "neighbour",
-    };
-    let other_user = Caller::User {
-        account: OWNER,
-        name: "billing",
-    };
-    let (account, user) = (
-        "arn:aws:iam::222222222222:root",
-        "arn:aws:iam::222222222222:user/billing",
-    );
+    let neighbour = Caller::User { account: OTHER, name: "neighbour" };
+    let other_user = Caller::User { account: OWNER, name: "billing" };
+    let (account, user) = ("arn:aws:iam::222222222222:root", "arn:aws:iam::222222222222:user/billing");
     for (excepted, let_through, earlier_let_through) in [
         (vec![account, user], vec![USER, root], vec![USER, root]),
         (vec![user], vec![], vec![USER]),
@@ -114,22 +83,10 @@ fn not_principal_exempts_a_user_only_if_its_account_is_listed_too() {
             "Effect": "Deny", "NotPrincipal": {"AWS": excepted}, "Action": "*"
         }});
         let policy = Policy::read_new(Kind::Resource, &statement.to_string()).expect("a policy");
-        for (policy, let_through) in [
-            (policy.clone(), let_through),
-            (policy.legacy(), earlier_let_through),
-        ] {
+        for (policy, let_through) in [(policy.clone(), let_through), (policy.legacy(), earlier_let_through)] {
             for caller in [USER, neighbour, root, other_user, Caller::Anonymous] {
-                let request = Request {
-                    caller,
-                    action: "sqs:SendMessage",
-                    resource: QUEUE,
-                    context: &context,
-                };
-                let wanted = if let_through.contains(&caller) {
-                    Decision::Nothing
-                } else {
-                    Decision::Deny(None)
-                };
+                let request = Request { caller, action: "sqs:SendMessage", resource: QUEUE, context: &context };
+                let wanted = if let_through.contains(&caller) { Decision::Nothing } else { Decision::Deny(None) };
                 assert_eq!(policy.evaluate(&request), wanted, "{excepted:?} {caller:?}");
             }
         }
@@ -143,27 +100,20 @@ fn deny_takes_precedence_over_allow() {
     for both in [format!("[{allow}, {deny}]"), format!("[{deny}, {allow}]")] {
         let no = Decision::Deny(Some("no".to_owned()));
         assert_eq!(decision_for(USER, "sqs:SendMessage", &both), no);
-        assert_eq!(
-            decision_for(USER, "sqs:ReceiveMessage", &both),
-            Decision::Allow(None)
-        );
+        assert_eq!(decision_for(USER, "sqs:ReceiveMessage", &both), Decision::Allow(None));
     }
 }
 
 #[test]
 fn resources_are_case_sensitive_and_actions_are_not() {
     let is_allowed = |action: &str, resource: &str| {
-        let statement = format!(
-            r#"{{"Effect": "Allow", "Principal": "*", "Action": "{action}", "Resource": "{resource}"}}"#
-        );
+        let statement =
+            format!(r#"{{"Effect": "Allow", "Principal": "*", "Action": "{action}", "Resource": "{resource}"}}"#);
         decision_for(USER, "sqs:SendMessage", &statement) == Decision::Allow(None)
     };
     assert!(is_allowed("SQS:sendmessage", QUEUE));
     assert!(is_allowed("sqs:Send*", "arn:aws:sqs:*:111111111111:ord*"));
-    assert!(!is_allowed(
-        "sqs:SendMessage",
-        "arn:aws:sqs:us-east-1:111111111111:Orders"
-    ));
+    assert!(!is_allowed("sqs:SendMessage", "arn:aws:sqs:us-east-1:111111111111:Orders"));
     assert!(!is_allowed("sns:*", "*"));
 }
 
@@ -208,20 +158,14 @@ fn only_negated_conditions_hold_for_absent_keys() {
         let condition = format!(r#"{{"{operator}": {{"aws:PrincipalOrgID": "o-1"}}}}"#);
         assert_eq!(holds(&condition), is_true, "{operator}");
     }
-    assert!(holds(
-        r#"{"Null": {"aws:PrincipalOrgID": "true", "aws:SourceIp": "false"}}"#
-    ));
+    assert!(holds(r#"{"Null": {"aws:PrincipalOrgID": "true", "aws:SourceIp": "false"}}"#));
     assert!(!holds(r#"{"Null": {"aws:SourceIp": true}}"#));
 }
 
 #[test]
 fn for_all_values_and_for_any_value_apply_to_multivalued_condition_keys() {
     for (operator, values, is_true) in [
-        (
-            "ForAllValues:StringEquals",
-            r#"["team", "stage", "cost"]"#,
-            true,
-        ),
+        ("ForAllValues:StringEquals", r#"["team", "stage", "cost"]"#, true),
         ("ForAllValues:StringEquals", r#"["team"]"#, false),
         ("ForAnyValue:StringEquals", r#"["team"]"#, true),
         ("ForAnyValue:StringEquals", r#"["cost"]"#, false),
@@ -250,35 +194,20 @@ fn new_condition_keys_do_not_weaken_legacy_policies() {
             Decision::Allow(None),
             Decision::Nothing,
         ),
-        (
-            "Deny",
-            r#"{"StringNotEquals": {"aws:RequestedRegion": "us-east-1"}}"#,
-            Decision::Nothing,
-            denied.clone(),
-        ),
+        ("Deny", r#"{"StringNotEquals": {"aws:RequestedRegion": "us-east-1"}}"#, Decision::Nothing, denied.clone()),
         (
             "Deny",
             r#"{"NotIpAddress": {"aws:SourceIp": "10.0.0.0/8"}, "Bool": {"aws:ViaAWSService": "false"}}"#,
             denied.clone(),
             denied.clone(),
         ),
-        (
-            "Allow",
-            r#"{"StringEquals": {"aws:username": "billing"}}"#,
-            Decision::Allow(None),
-            Decision::Allow(None),
-        ),
+        ("Allow", r#"{"StringEquals": {"aws:username": "billing"}}"#, Decision::Allow(None), Decision::Allow(None)),
     ] {
         let statement = format!(
             r#"{{"Statement": {{"Effect": "{effect}", "Principal": "*", "Action": "*", "Condition": {condition}}}}}"#
         );
         let policy = Policy::parse(&statement).expect("a policy");
-        let request = Request {
-            caller: USER,
-            action: "sqs:SendMessage",
-            resource: QUEUE,
-            context: &region,
-        };
+        let request = Request { caller: USER, action: "sqs:SendMessage", resource: QUEUE, context: &region };
         assert_eq!(policy.evaluate(&request), now, "{condition}");
         assert_eq!(policy.legacy().evaluate(&request), earlier, "{condition}");
     }
@@ -286,12 +215,8 @@ fn new_condition_keys_do_not_weaken_legacy_policies() {
 
 #[test]
 fn legacy_not_principal_does_not_allow_unsigned_requests() {
-    let statement =
-        r#"{"Effect": "Allow", "NotPrincipal": {"AWS": "111111111111"}, "Action": "*"}"#;
-    assert_eq!(
-        decision_for(USER, "sqs:SendMessage", statement),
-        Decision::Allow(None)
-    );
+    let statement = r#"{"Effect": "Allow", "NotPrincipal": {"AWS": "111111111111"}, "Action": "*"}"#;
+    assert_eq!(decision_for(USER, "sqs:SendMessage", statement), Decision::Allow(None));
     let anonymous = decision_for(Caller::Anonymous, "sqs:SendMessage", statement);
     assert_eq!(anonymous, Decision::Nothing);
 }
@@ -314,23 +239,14 @@ fn wildcards_in_values_of_the_request_are_literal() {
 
 #[test]
 fn policy_without_statements_neither_allows_nor_denies() {
-    assert_eq!(
-        decision_for(Caller::Root { account: OWNER }, "sqs:SendMessage", "[]"),
-        Decision::Nothing
-    );
+    assert_eq!(decision_for(Caller::Root { account: OWNER }, "sqs:SendMessage", "[]"), Decision::Nothing);
 }
 
 #[test]
 fn date_conditions_compare_dates_in_different_formats() {
     for (condition, is_true) in [
-        (
-            r#"{"DateGreaterThan": {"aws:CurrentTime": "2026-01-02T16:30:00+02:00"}}"#,
-            true,
-        ),
-        (
-            r#"{"DateGreaterThan": {"aws:CurrentTime": "2026-01-02T16:30:00Z"}}"#,
-            false,
-        ),
+        (r#"{"DateGreaterThan": {"aws:CurrentTime": "2026-01-02T16:30:00+02:00"}}"#, true),
+        (r#"{"DateGreaterThan": {"aws:CurrentTime": "2026-01-02T16:30:00Z"}}"#, false),
         (r#"{"DateEquals": {"aws:CurrentTime": "1767366000"}}"#, true),
         (r#"{"DateLessThan": {"aws:EpochTime": "2026-01-03"}}"#, true),
     ] {
@@ -344,26 +260,17 @@ fn identity_policies_name_resources_but_no_principals() {
         let policy = format!(r#"{{"Version": "2012-10-17", "Statement": [{statement}]}}"#);
         Policy::read(Kind::Identity, &policy)
     };
-    let send = policy(
-        r#"{"Effect": "Allow", "Action": "sqs:SendMessage", "Resource": "arn:aws:sqs:*:*:${aws:username}-*"}"#,
-    );
+    let send =
+        policy(r#"{"Effect": "Allow", "Action": "sqs:SendMessage", "Resource": "arn:aws:sqs:*:*:${aws:username}-*"}"#);
     let send = send.expect("a policy");
     let decision = |resource: &str| {
-        send.evaluate(&Request {
-            caller: USER,
-            action: "sqs:SendMessage",
-            resource,
-            context: &context,
-        })
+        send.evaluate(&Request { caller: USER, action: "sqs:SendMessage", resource, context: &context })
     };
     let own = "arn:aws:sqs:us-east-1:111111111111:billing-in";
     assert_eq!(decision(own), Decision::Allow(None));
     assert_eq!(decision(QUEUE), Decision::Nothing);
     for (statement, expected) in [
-        (
-            r#"{"Effect": "Allow", "Action": "*"}"#,
-            "Resource in statement 1: it is missing",
-        ),
+        (r#"{"Effect": "Allow", "Action": "*"}"#, "Resource in statement 1: it is missing"),
         (
             r#"{"Effect": "Allow", "Principal": "*", "Action": "*", "Resource": "*"}"#,
             "only policies of queues and topics can have it",
@@ -407,8 +314,7 @@ fn operators() -> impl Strategy<Value = String> {
     ]);
     let quantifiers = prop::sample::select(vec!["", "ForAnyValue:", "ForAllValues:"]);
     let endings = prop::sample::select(vec!["", "IfExists"]);
-    (quantifiers, names, endings)
-        .prop_map(|(quantifier, name, ending)| format!("{quantifier}{name}{ending}"))
+    (quantifiers, names, endings).prop_map(|(quantifier, name, ending)| format!("{quantifier}{name}{ending}"))
 }
 
 /// Valid and invalid values.

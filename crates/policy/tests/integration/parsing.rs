@@ -28,10 +28,7 @@ fn new_policies_with_unintended_effects_are_rejected() {
         let policy = format!(r#"{{"Version": "2012-10-17", "Statement": {statement}}}"#);
         let refused = Policy::read_new(Kind::Resource, &policy).expect_err(statement);
         assert_eq!(refused.to_string(), expected);
-        assert!(
-            Policy::parse(&policy).is_ok(),
-            "one in force stays: {statement}"
-        );
+        assert!(Policy::parse(&policy).is_ok(), "one in force stays: {statement}");
     }
 }
 
@@ -42,22 +39,10 @@ fn unsupported_elements_are_rejected_with_their_position() {
         Policy::parse(&policy).expect_err(statement).to_string()
     };
     for (statement, expected) in [
-        (
-            r#"{"Effect": "allow", "Principal": "*", "Action": "*"}"#,
-            "Effect in statement 1",
-        ),
-        (
-            r#"{"Effect": "Allow", "Action": "*"}"#,
-            "Principal in statement 1: it is missing",
-        ),
-        (
-            r#"{"Effect": "Allow", "Principal": "x", "Action": "*"}"#,
-            "Principal",
-        ),
-        (
-            r#"{"Effect": "Allow", "Principal": "*", "Acton": "*"}"#,
-            "Acton",
-        ),
+        (r#"{"Effect": "allow", "Principal": "*", "Action": "*"}"#, "Effect in statement 1"),
+        (r#"{"Effect": "Allow", "Action": "*"}"#, "Principal in statement 1: it is missing"),
+        (r#"{"Effect": "Allow", "Principal": "x", "Action": "*"}"#, "Principal"),
+        (r#"{"Effect": "Allow", "Principal": "*", "Acton": "*"}"#, "Acton"),
         (
             r#"{"Effect": "Deny", "Principal": {"AWS": "arn:aws:iam::111111111111:user/*"}, "Action": "*"}"#,
             "has a wildcard",

@@ -4,15 +4,10 @@ use zonemq_policy::{Caller, ConditionKey, Decision, Kind, Policy, Request};
 
 /// Whether a statement with these elements applies to a user in China: in a new policy, and in a stored one.
 fn applies(elements: &str) -> [bool; 2] {
-    let text = format!(
-        r#"{{"Version": "2012-10-17", "Statement": {{"Effect": "Allow", "Action": "*", {elements}}}}}"#
-    );
+    let text = format!(r#"{{"Version": "2012-10-17", "Statement": {{"Effect": "Allow", "Action": "*", {elements}}}}}"#);
     let policy = Policy::read_new(Kind::Resource, &text).expect(elements);
     let request = Request {
-        caller: Caller::User {
-            account: "222222222222",
-            name: "shop",
-        },
+        caller: Caller::User { account: "222222222222", name: "shop" },
         action: "sqs:SendMessage",
         resource: "arn:aws-cn:sqs:cn-north-1:111111111111:orders",
         context: &|key| match key {
@@ -22,27 +17,17 @@ fn applies(elements: &str) -> [bool; 2] {
         },
     };
     let stored = policy.clone().without_partitions();
-    assert_eq!(
-        policy.clone().legacy().evaluate(&request),
-        stored.evaluate(&request)
-    );
+    assert_eq!(policy.clone().legacy().evaluate(&request), stored.evaluate(&request));
     [policy, stored].map(|policy| policy.evaluate(&request) == Decision::Allow(None))
 }
 
 #[test]
 fn arn_partition_aws_always_matches_and_the_regional_one_only_in_new_policies() {
-    for (partition, matches) in [
-        ("aws", [true, true]),
-        ("aws-cn", [true, false]),
-        ("aws-us-gov", [false, false]),
-    ] {
+    for (partition, matches) in [("aws", [true, true]), ("aws-cn", [true, false]), ("aws-us-gov", [false, false])] {
         let queue = format!(r#""arn:{partition}:sqs:*:111111111111:orders""#);
         let user = format!(r#""arn:{partition}:iam::222222222222:user/shop""#);
-        let condition = |operator| {
-            format!(
-                r#""Principal": "*", "Condition": {{"{operator}": {{"aws:PrincipalArn": {user}}}}}"#
-            )
-        };
+        let condition =
+            |operator| format!(r#""Principal": "*", "Condition": {{"{operator}": {{"aws:PrincipalArn": {user}}}}}"#);
         for elements in [
             format!(r#""Principal": "*", "Resource": {queue}"#),
             format!(r#""Principal": {{"AWS": {user}}}"#),
@@ -51,10 +36,7 @@ fn arn_partition_aws_always_matches_and_the_regional_one_only_in_new_policies() 
         ] {
             assert_eq!(applies(&elements), matches, "{elements}");
         }
-        for elements in [
-            format!(r#""Principal": "*", "NotResource": {queue}"#),
-            condition("ArnNotEquals"),
-        ] {
+        for elements in [format!(r#""Principal": "*", "NotResource": {queue}"#), condition("ArnNotEquals")] {
             assert_eq!(applies(&elements), matches.map(|it| !it), "{elements}");
         }
     }

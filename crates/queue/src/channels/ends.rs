@@ -16,11 +16,7 @@ impl Channels {
     /// The end of each channel's items for which `is_wanted` is true. Scans all items.
     fn ends_of(&self, is_wanted: impl Fn(&Item) -> bool) -> BTreeMap<GroupId, u64> {
         let ends = self.outgoing.iter().filter_map(|(to, channel)| {
-            let (last, _) = channel
-                .items
-                .iter()
-                .filter(|(_, it)| is_wanted(it))
-                .last()?;
+            let (last, _) = channel.items.iter().filter(|(_, it)| is_wanted(it)).last()?;
             Some((*to, last + 1))
         });
         ends.collect()
@@ -37,17 +33,9 @@ impl State {
 
     /// Like [`channel_ends`](Self::channel_ends), but only for the channels that have messages for these message groups
     /// of a FIFO queue.
-    pub fn channel_ends_of_groups(
-        &self,
-        queue: &QueueKey,
-        groups: &[String],
-    ) -> BTreeMap<GroupId, u64> {
+    pub fn channel_ends_of_groups(&self, queue: &QueueKey, groups: &[String]) -> BTreeMap<GroupId, u64> {
         let mut ends = self.channel_ends();
-        ends.retain(|to, _| {
-            groups
-                .iter()
-                .any(|it| self.channels.has_message_for(*to, queue, it))
-        });
+        ends.retain(|to, _| groups.iter().any(|it| self.channels.has_message_for(*to, queue, it)));
         ends
     }
 

@@ -90,11 +90,7 @@ impl State {
 
     /// The stamp of the oldest item in the channels of this group.
     pub fn oldest_in_channels(&self) -> Option<Millis> {
-        let first = self
-            .channels
-            .outgoing
-            .values()
-            .filter_map(|channel| channel.items.first());
+        let first = self.channels.outgoing.values().filter_map(|channel| channel.items.first());
         first.map(|(_, item)| item.appended_at).min()
     }
 
@@ -105,20 +101,14 @@ impl State {
 
     /// The changes of spread queues that were stored before `stamp`, each with the queue groups that have not
     /// acknowledged it. This reads all older items of the channels.
-    pub fn changes_pending_since(
-        &self,
-        stamp: Millis,
-    ) -> BTreeMap<(&QueueKey, ChangeKind), BTreeSet<GroupId>> {
+    pub fn changes_pending_since(&self, stamp: Millis) -> BTreeMap<(&QueueKey, ChangeKind), BTreeSet<GroupId>> {
         let mut pending: BTreeMap<_, BTreeSet<GroupId>> = BTreeMap::new();
         let channels = self.channels.outgoing.iter();
         for (to, channel) in channels.filter(|(to, _)| **to != GroupId::CLUSTER) {
             let items = channel.items.iter().map(|(_, item)| item);
             for item in items.take_while(|item| item.appended_at < stamp) {
                 if let Kind::Copy(copy) = &item.kind {
-                    pending
-                        .entry((&copy.0, copy.1.kind()))
-                        .or_default()
-                        .insert(*to);
+                    pending.entry((&copy.0, copy.1.kind())).or_default().insert(*to);
                 }
             }
         }

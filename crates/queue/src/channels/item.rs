@@ -51,9 +51,7 @@ impl Item {
     /// Where the content is stored in the log of the sending group.
     pub(crate) fn content(&self) -> Option<ContentLocation> {
         match &self.kind {
-            Kind::DeadLetter(transfer) | Kind::Moved(transfer, _) => {
-                Some(transfer.message.content())
-            }
+            Kind::DeadLetter(transfer) | Kind::Moved(transfer, _) => Some(transfer.message.content()),
             Kind::Published(published, _) => Some(published.content),
             Kind::Copy(_) => None,
         }
@@ -62,9 +60,7 @@ impl Item {
     /// The FIFO queue and message group to which the message returns if it is refused.
     pub(super) fn message_group(&self) -> Option<(QueueId, Arc<str>)> {
         match &self.kind {
-            Kind::DeadLetter(it) | Kind::Moved(it, _) if it.from.is_fifo() => {
-                Some((it.from_id, self.group().into()))
-            }
+            Kind::DeadLetter(it) | Kind::Moved(it, _) if it.from.is_fifo() => Some((it.from_id, self.group().into())),
             _ => None,
         }
     }

@@ -95,22 +95,14 @@ pub struct Delivery<C = Content> {
 impl<C> Delivery<C> {
     /// The contents, in order.
     pub fn contents(&self) -> impl Iterator<Item = &C> {
-        self.items
-            .iter()
-            .filter_map(|(_, content)| content.as_ref())
+        self.items.iter().filter_map(|(_, content)| content.as_ref())
     }
 
     /// Replaces each content, in order.
     pub fn map_contents<D>(self, mut replace: impl FnMut(C) -> Option<D>) -> Delivery<D> {
         let items = self.items.into_iter();
         let items = items.map(|(item, content)| (item, content.and_then(&mut replace)));
-        Delivery {
-            from: self.from,
-            to: self.to,
-            rules: self.rules,
-            first: self.first,
-            items: items.collect(),
-        }
+        Delivery { from: self.from, to: self.to, rules: self.rules, first: self.first, items: items.collect() }
     }
 
     /// An upper estimate of the encoded size, with the contents.
@@ -192,11 +184,7 @@ impl From<(u64, u64)> for Refusal {
             3 => Reason::Duplicate,
             _ => Reason::Rejected,
         };
-        Refusal {
-            item,
-            recipient,
-            reason,
-        }
+        Refusal { item, recipient, reason }
     }
 }
 

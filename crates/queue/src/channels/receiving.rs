@@ -13,28 +13,21 @@ use crate::topics::fan_out::{FanOut, Offered};
 use crate::topics::published::Published;
 
 impl State {
-    pub(crate) fn take_delivery(
-        &mut self,
-        delivery: &Delivery,
-        context: &mut Context<'_>,
-    ) -> Outcome<ContentLocation> {
+    pub(crate) fn take_delivery(&mut self, delivery: &Delivery, context: &mut Context<'_>) -> Outcome<ContentLocation> {
         while self.cluster.rules < delivery.rules {
             self.raise_rules(self.cluster.rules.next());
         }
         let known = self.channels.incoming.remove(&delivery.from);
         let mut channel = known.unwrap_or_default();
         let is_forgotten = is_injected(Bug::RefusalForgotten);
-        channel
-            .refused
-            .retain(|refusal| refusal.item >= delivery.first && !is_forgotten);
+        channel.refused.retain(|refusal| refusal.item >= delivery.first && !is_forgotten);
         let mut fan_out = FanOut::after(context.logged.len());
         let mut logged = context.logged.iter();
         let mut end = delivery.first;
         for (item, content) in &delivery.items {
             let logged = content.as_ref().and_then(|_| logged.next());
             // After a recovery, the sender may use a number again. The stamp shows that such an item is new.
-            let is_later =
-                item.appended_at > channel.latest && !is_injected(Bug::NumbersReusedAfterRecovery);
+            let is_later = item.appended_at > channel.latest && !is_injected(Bug::NumbersReusedAfterRecovery);
             if end >= channel.next || is_later || is_injected(Bug::ChannelRepeats) {
                 if end < channel.next {
                     channel.refused.retain(|refusal| refusal.item < end);
@@ -43,11 +36,7 @@ impl State {
                 channel.latest = channel.latest.max(item.appended_at);
                 let offered = self.take_item(item, logged.copied(), &mut fan_out, context);
                 let refusals = (0..).zip(offered).filter_map(|(recipient, offered)| {
-                    Some(Refusal {
-                        item: end,
-                        recipient,
-                        reason: self.reason_to_refuse(offered)?,
-                    })
+                    Some(Refusal { item: end, recipient, reason: self.reason_to_refuse(offered)? })
                 });
                 channel.refused.extend(refusals);
             }
@@ -57,19 +46,13 @@ impl State {
         let refused = channel.refused.iter().take_while(|it| it.item < end);
         let refused = refused.copied().collect();
         self.channels.incoming.insert(delivery.from, channel);
-        Outcome::Delivered(Box::new(Acknowledgement {
-            by: delivery.to,
-            end,
-            refused,
-        }))
+        Outcome::Delivered(Box::new(Acknowledgement { by: delivery.to, end, refused }))
     }
 
     fn reason_to_refuse(&self, offered: Offered) -> Option<Reason> {
         match offered {
             Offered::Taken => None,
-            Offered::Duplicate => {
-                (self.cluster.rules.acknowledge_duplicates()).then_some(Reason::Duplicate)
-            }
+            Offered::Duplicate => (self.cluster.rules.acknowledge_duplicates()).then_some(Reason::Duplicate),
             Offered::Denied => Some(Reason::Denied),
             Offered::Rejected => Some(Reason::Rejected),
             Offered::PassedOn(_) => Some(Reason::PassedOn),
@@ -88,8 +71,7 @@ impl State {
         // A message of a spread FIFO queue may belong to another group, its owner. Before rules 13, the home *forwards*
         // it: it takes the message, and sends it to the owner. Since then, it *passes it on*: it declines, and the
         // sending group delivers the message to the owner.
-        let forwards =
-            !self.cluster.rules.deliver_to_owners() || is_injected(Bug::HomeForwardsLetters);
+        let forwards = !self.cluster.rules.deliver_to_owners() || is_injected(Bug::HomeForwardsLetters);
         match (&item.kind, logged) {
             (Kind::Copy(copy), _) => {
                 self.take_copy(&copy.0, &copy.1, context);
@@ -97,34 +79,23 @@ impl State {
             }
             (_, None) => item.destinations().map(|_| Offered::Rejected).collect(),
             (Kind::DeadLetter(transfer) | Kind::Moved(transfer, _), Some(logged)) => {
-                let transfer = Transfer {
-                    message: transfer.message.clone().stored_at(logged.content),
-                    ..transfer.clone()
-                };
+                let transfer =
+                    Transfer { message: transfer.message.clone().stored_at(logged.content), ..transfer.clone() };
                 vec![self.take_transfer(&item.kind, transfer, logged, forwards, context)]
             }
             (Kind::Published(published, recipients), Some(logged)) => {
-                let published = Published {
-                    content: logged.content,
-                    ..published.clone()
-                };
+                let published = Published { content: logged.content, ..published.clone() };
                 let forwards = forwards || is_injected(Bug::OwnerNotAwaited);
-                let offered = recipients.iter().map(|to| {
-                    match self.add_copy(&published, to, fan_out.next_ordinal(), context) {
+                let offered =
+                    recipients.iter().map(|to| match self.add_copy(&published, to, fan_out.next_ordinal(), context) {
                         Offered::PassedOn(owner)
-                            if forwards
-                                || self.channels.is_still_forwarding(
-                                    owner,
-                                    &to.queue,
-                                    item.group(),
-                                ) =>
+                            if forwards || self.channels.is_still_forwarding(owner, &to.queue, item.group()) =>
                         {
                             fan_out.add_remote(owner, &published, to.clone());
                             Offered::Taken
                         }
                         offered => offered,
-                    }
-                });
+                    });
                 let offered = offered.collect();
                 self.send_copies(fan_out, context);
                 offered
@@ -149,11 +120,7 @@ impl State {
         let added = match self.passes_on(to, transfer.message.group()) {
             Some(owner) if forwards || self.channels.is_still_forwarding(owner, to, group) => {
                 // The task belongs to the sending group, which counts the message as moved now, so it is not forwarded.
-                let kind = if is_dead_letter {
-                    Kind::DeadLetter(transfer)
-                } else {
-                    Kind::Moved(transfer, None)
-                };
+                let kind = if is_dead_letter { Kind::DeadLetter(transfer) } else { Kind::Moved(transfer, None) };
                 self.send_item(owner, kind, context);
                 Ok(())
             }

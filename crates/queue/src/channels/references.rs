@@ -37,23 +37,18 @@ impl Command {
     /// move.
     pub fn referenced_queues(&self) -> Vec<&QueueKey> {
         match self {
-            Command::CreateQueue {
-                attributes: changes,
-                ..
+            Command::CreateQueue { attributes: changes, .. } | Command::SetQueueAttributes { changes, .. } => {
+                match &changes.redrive_policy {
+                    Some(Change::Set(policy)) => vec![&policy.dead_letter_queue],
+                    _ => Vec::new(),
+                }
             }
-            | Command::SetQueueAttributes { changes, .. } => match &changes.redrive_policy {
-                Some(Change::Set(policy)) => vec![&policy.dead_letter_queue],
-                _ => Vec::new(),
-            },
-            Command::StartMessageMoveTask { destination, .. } => {
-                Vec::from_iter(destination.as_deref())
-            }
+            Command::StartMessageMoveTask { destination, .. } => Vec::from_iter(destination.as_deref()),
             Command::Topic(command) => match &**command {
                 TopicCommand::Subscribe { queue, .. }
-                | TopicCommand::SetSubscription {
-                    change: SubscriptionChange::DeadLetterQueue(Some(queue)),
-                    ..
-                } => vec![queue],
+                | TopicCommand::SetSubscription { change: SubscriptionChange::DeadLetterQueue(Some(queue)), .. } => {
+                    vec![queue]
+                }
                 TopicCommand::SubscribeWith { subscriber, .. }
                 | TopicCommand::SubscribeHttpEndpoint { subscriber, .. } => {
                     let queue = match &subscriber.endpoint {
@@ -118,11 +113,11 @@ impl State {
                 Ok(Outcome::Done)
             }
             Command::SendMessages { queue, messages } => self.find_duplicates(queue, messages),
-            Command::ReceiveMessages {
-                queue,
-                attempt_id: Some(id),
-                ..
-            } if self.partitions.find(queue)?.messages.knows_attempt(id) => Ok(Outcome::Exists),
+            Command::ReceiveMessages { queue, attempt_id: Some(id), .. }
+                if self.partitions.find(queue)?.messages.knows_attempt(id) =>
+            {
+                Ok(Outcome::Exists)
+            }
             _ => Ok(Outcome::Done),
         }
     }

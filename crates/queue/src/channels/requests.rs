@@ -21,8 +21,7 @@ impl State {
         context: &mut Context<'_>,
     ) -> Reply<ContentLocation> {
         match command {
-            GroupCommand::SetDirectory { .. } | GroupCommand::BeginDirectory
-                if self.channels.are_used() => {}
+            GroupCommand::SetDirectory { .. } | GroupCommand::BeginDirectory if self.channels.are_used() => {}
             GroupCommand::BeginDirectory => self.begin_directory(),
             GroupCommand::SetDirectory { group, directory } => {
                 self.channels.group = *group;
@@ -95,9 +94,7 @@ impl State {
     /// names.
     fn confirms_own_subscription(&self, command: &Command) -> bool {
         let token = command.confirmation_token();
-        token.is_some_and(|token| {
-            self.cluster.rules.confirm_by_region() && self.topics.topic_of_token(token).is_some()
-        })
+        token.is_some_and(|token| self.cluster.rules.confirm_by_region() && self.topics.topic_of_token(token).is_some())
     }
 
     /// Whether a queue of this name belongs to this group.

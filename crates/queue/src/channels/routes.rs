@@ -34,12 +34,7 @@ use super::{ByMessageGroup, Channels};
 use crate::ids::{GroupId, QueueKey};
 use crate::state::State;
 
-fn has_message_group(
-    counts: &ByMessageGroup,
-    to: GroupId,
-    queue: &QueueKey,
-    message_group: &str,
-) -> bool {
+fn has_message_group(counts: &ByMessageGroup, to: GroupId, queue: &QueueKey, message_group: &str) -> bool {
     !counts.is_empty() && counts.of(&(to, Arc::new(queue.clone()), message_group.into())) > 0
 }
 
@@ -51,34 +46,20 @@ fn has_queue(counts: &ByMessageGroup, to: GroupId, queue: &QueueKey) -> bool {
 
 impl Channels {
     /// Whether the channel to a group has a message for this message group of a FIFO queue.
-    pub(super) fn has_message_for(
-        &self,
-        to: GroupId,
-        queue: &QueueKey,
-        message_group: &str,
-    ) -> bool {
+    pub(super) fn has_message_for(&self, to: GroupId, queue: &QueueKey, message_group: &str) -> bool {
         has_message_group(&self.ordered, to, queue, message_group)
     }
 
     /// Whether this group, as the home, still forwards an earlier message of this message group to its owner (case 4
     /// above).
-    pub(super) fn is_still_forwarding(
-        &self,
-        owner: GroupId,
-        queue: &QueueKey,
-        message_group: &str,
-    ) -> bool {
+    pub(super) fn is_still_forwarding(&self, owner: GroupId, queue: &QueueKey, message_group: &str) -> bool {
         has_message_group(&self.forwarded, owner, queue, message_group)
     }
 }
 
 impl State {
     /// The group to which a message for this queue goes next, unless it stays in this one.
-    pub(crate) fn next_group_of(
-        &self,
-        queue: &QueueKey,
-        message_group: Option<&str>,
-    ) -> Option<GroupId> {
+    pub(crate) fn next_group_of(&self, queue: &QueueKey, message_group: Option<&str>) -> Option<GroupId> {
         let Some(home) = self.channels.other_group_of(queue) else {
             return self.passes_on(queue, message_group);
         };
@@ -97,32 +78,23 @@ impl State {
             return false;
         };
         let is_in_channel_to = |group| self.channels.has_message_for(group, queue, message_group);
-        let home_may_forward =
-            self.cluster.rules.wait_for_forwarding_home() && !spread.has_stopped_forwarding();
+        let home_may_forward = self.cluster.rules.wait_for_forwarding_home() && !spread.has_stopped_forwarding();
         // Cases 1 to 4 of the table at the top of this file.
         let could_overtake = spread.is_handing_over
             || is_in_channel_to(home)
             || is_in_channel_to(self.channels.group)
             || home_may_forward;
-        !could_overtake
-            && !is_injected(Bug::HomeForwardsLetters)
-            && !is_injected(Bug::OwnerNotAwaited)
+        !could_overtake && !is_injected(Bug::HomeForwardsLetters) && !is_injected(Bug::OwnerNotAwaited)
     }
 
     /// Whether the home of a spread FIFO queue can announce that it has stopped forwarding, and has not done so yet: its
     /// channels hold no more messages that it took from other groups for their owners. Since rules 13, it never begins to
     /// forward another message group, so the announcement stays true.
     pub fn can_stop_forwarding(&self, queue: &QueueKey) -> bool {
-        let Channels {
-            outgoing,
-            forwarded,
-            ..
-        } = &self.channels;
+        let Channels { outgoing, forwarded, .. } = &self.channels;
         self.cluster.rules.wait_for_forwarding_home()
             && queue.is_fifo()
-            && self
-                .spread_of(queue)
-                .is_some_and(|it| !it.has_stopped_forwarding())
+            && self.spread_of(queue).is_some_and(|it| !it.has_stopped_forwarding())
             && !outgoing.keys().any(|to| has_queue(forwarded, *to, queue))
     }
 
@@ -133,8 +105,7 @@ impl State {
 
     /// The owner of a message group, if the origin itself delivers this queue's messages to their owners.
     fn owner_in(&self, queue: &QueueKey, message_group: &str) -> Option<GroupId> {
-        self.delivers_to_owners(queue)
-            .then(|| self.directory().owner_of(message_group))
+        self.delivers_to_owners(queue).then(|| self.directory().owner_of(message_group))
     }
 
     /// Whether a message for this queue needs a channel that is full, now or when its home has passed it on.

@@ -26,9 +26,7 @@ impl State {
     /// Appends an item to a channel, whether or not it is full.
     pub(crate) fn send_item(&mut self, to: GroupId, kind: Kind, context: &mut Context<'_>) {
         let appended_at = self.clock.wall();
-        let end = self
-            .channels
-            .append(to, Arc::new(Item { kind, appended_at }));
+        let end = self.channels.append(to, Arc::new(Item { kind, appended_at }));
         context.events.push(Event::Appended { to, end });
     }
 
@@ -62,10 +60,7 @@ impl State {
 
     /// The number of items that a group has acknowledged.
     pub fn acknowledged_by(&self, group: GroupId) -> u64 {
-        self.channels
-            .outgoing
-            .get(&group)
-            .map_or(0, Outgoing::first)
+        self.channels.outgoing.get(&group).map_or(0, Outgoing::first)
     }
 
     /// The number of messages that wait in channels to other groups.
@@ -88,18 +83,11 @@ impl State {
     ) -> impl Iterator<Item = (&'s TopicKey, &'s QueueKey)> {
         let channel = self.channels.outgoing.get(&answer.by);
         answer.refused.iter().filter_map(move |refusal| {
-            let Kind::Published(published, recipients) = &channel?.items.get(&refusal.item)?.kind
-            else {
+            let Kind::Published(published, recipients) = &channel?.items.get(&refusal.item)?.kind else {
                 return None;
             };
-            let (topic, to) = (
-                &*published.topic,
-                recipients.get(refusal.recipient as usize)?,
-            );
-            Some((
-                topic,
-                self.topics.dead_letter_queue(topic, to.subscription)?,
-            ))
+            let (topic, to) = (&*published.topic, recipients.get(refusal.recipient as usize)?);
+            Some((topic, self.topics.dead_letter_queue(topic, to.subscription)?))
         })
     }
 
@@ -119,19 +107,11 @@ impl State {
     /// Completes an acknowledged item. A message that was passed on goes to its owner. A refused message returns to its
     /// queue or, if it was published, goes to the dead-letter queue of its subscription. It is dropped if that is not
     /// possible.
-    fn settle(
-        &mut self,
-        item: &Item,
-        refused: &[Refusal],
-        fan_out: &mut FanOut,
-        context: &mut Context<'_>,
-    ) {
+    fn settle(&mut self, item: &Item, refused: &[Refusal], fan_out: &mut FanOut, context: &mut Context<'_>) {
         let owner = |state: &State| state.directory().owner_of(item.group());
         match &item.kind {
             Kind::Copy(_) => {}
-            Kind::DeadLetter(_) | Kind::Moved(..)
-                if refused.iter().any(|it| it.reason == Reason::PassedOn) =>
-            {
+            Kind::DeadLetter(_) | Kind::Moved(..) if refused.iter().any(|it| it.reason == Reason::PassedOn) => {
                 self.send_item(owner(self), item.kind.clone(), context);
             }
             Kind::DeadLetter(transfer) => {
@@ -145,16 +125,12 @@ impl State {
                     self.put_back(transfer, context);
                 }
                 if let Some(task) = task {
-                    self.move_tasks
-                        .settle(&transfer.from, *task, !refused.is_empty());
+                    self.move_tasks.settle(&transfer.from, *task, !refused.is_empty());
                 }
             }
             Kind::Published(published, recipients) => {
                 let not_taken: BTreeSet<u32> = refused.iter().map(|it| it.recipient).collect();
-                for (_, to) in (0..)
-                    .zip(recipients)
-                    .filter(|(at, _)| !not_taken.contains(at))
-                {
+                for (_, to) in (0..).zip(recipients).filter(|(at, _)| !not_taken.contains(at)) {
                     fan_out.note_taken(to);
                 }
                 for refusal in refused {
@@ -176,10 +152,7 @@ impl State {
                     let ordinal = fan_out.next_ordinal();
                     if !self.redirect_copy(published, to, why, ordinal, fan_out, context) {
                         let queue = Arc::clone(&to.queue);
-                        context.events.push(Event::Dropped {
-                            queue,
-                            is_copy: true,
-                        });
+                        context.events.push(Event::Dropped { queue, is_copy: true });
                     }
                 }
                 fan_out.report(&published.topic, published.id, None, context);
@@ -200,10 +173,7 @@ impl State {
             context.report_visible(&transfer.from, partition.messages.take_became_receivable());
         } else {
             let queue = Arc::clone(&transfer.to);
-            context.events.push(Event::Dropped {
-                queue,
-                is_copy: false,
-            });
+            context.events.push(Event::Dropped { queue, is_copy: false });
         }
     }
 }

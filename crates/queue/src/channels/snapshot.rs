@@ -61,9 +61,7 @@ impl Channels {
         let directory = ChannelsPart::Directory(self.group, self.directory.queue_groups);
         let directory = self.are_used().then_some(directory);
         let pinned_names: Vec<u64> = self.directory.pinned_names.iter().copied().collect();
-        let pinned_names = pinned_names
-            .chunks(PINNED_NAMES_PER_PART)
-            .map(<[u64]>::to_vec);
+        let pinned_names = pinned_names.chunks(PINNED_NAMES_PER_PART).map(<[u64]>::to_vec);
         let pinned_names: Vec<ChannelsPart> = pinned_names.map(ChannelsPart::PinnedNames).collect();
         let outgoing = self.outgoing.into_iter().flat_map(|(to, channel)| {
             let head = ChannelsPart::Outgoing(to, channel.first());
@@ -79,9 +77,7 @@ impl Channels {
             .chain(incoming.map(|(from, channel)| ChannelsPart::Incoming(from, channel)))
             .chain(self.missing.into_iter().map(ChannelsPart::Missing))
             .chain(purged.map(|(queue, first)| ChannelsPart::PurgedBelow(queue, first)))
-            .chain(
-                (self.required_keys > 0).then_some(ChannelsPart::RequiredKeys(self.required_keys)),
-            )
+            .chain((self.required_keys > 0).then_some(ChannelsPart::RequiredKeys(self.required_keys)))
     }
 
     /// Restores the next part. `None` if it is inconsistent with those before.

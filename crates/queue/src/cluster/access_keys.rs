@@ -51,12 +51,7 @@ pub enum KeyStatus {
 #[allow(missing_docs, reason = "plain data")]
 pub enum AccessKeyCommand {
     /// Creates an access key.
-    Create {
-        id: String,
-        user: String,
-        account: String,
-        sealed_secret: Vec<u8>,
-    },
+    Create { id: String, user: String, account: String, sealed_secret: Vec<u8> },
     /// Activates or deactivates an access key.
     SetStatus { id: String, status: KeyStatus },
     /// Deletes an access key.
@@ -97,9 +92,7 @@ impl AccessKeyCommand {
 
     pub(crate) fn name(&self) -> &'static str {
         match self {
-            AccessKeyCommand::Create { .. } | AccessKeyCommand::CreateWithPolicy { .. } => {
-                "CreateAccessKey"
-            }
+            AccessKeyCommand::Create { .. } | AccessKeyCommand::CreateWithPolicy { .. } => "CreateAccessKey",
             AccessKeyCommand::SetStatus { .. } => "UpdateAccessKey",
             AccessKeyCommand::Delete { .. } => "DeleteAccessKey",
             AccessKeyCommand::Get { .. } => "GetAccessKey",
@@ -165,9 +158,7 @@ impl AccessKeysPart {
             AccessKeysPart::RequiresSignatures | AccessKeysPart::Revision(_) => 16,
             AccessKeysPart::Policy(id, policy) => 64 + id.len() + policy.len(),
             AccessKeysPart::Secret(name, sealed) => 64 + name.len() + sealed.len(),
-            AccessKeysPart::Key(id, key) => {
-                256 + id.len() + key.user.len() + key.sealed_secret.len()
-            }
+            AccessKeysPart::Key(id, key) => 256 + id.len() + key.user.len() + key.sealed_secret.len(),
         }
     }
 }
@@ -180,9 +171,7 @@ impl AccessKeys {
 
     /// All access keys with their ids, in order.
     pub fn iter(&self) -> impl Iterator<Item = (&str, &StoredKey)> {
-        self.keys
-            .iter()
-            .map(|(id, key)| (id.as_str(), key.as_ref()))
+        self.keys.iter().map(|(id, key)| (id.as_str(), key.as_ref()))
     }
 
     /// The number of successful commands that could change access keys or secrets, counted since rules 11. A queue group
@@ -253,19 +242,10 @@ impl AccessKeys {
                 removed.ok_or(AccessKeyError::DoesNotExist)?;
                 Arc::make_mut(&mut self.policies).remove(id);
             }
-            AccessKeyCommand::Create {
-                id,
-                user,
-                account,
-                sealed_secret,
-            } => self.add(id, new_key(user, account, sealed_secret, now))?,
-            AccessKeyCommand::CreateWithPolicy {
-                id,
-                user,
-                account,
-                sealed_secret,
-                policy,
-            } => {
+            AccessKeyCommand::Create { id, user, account, sealed_secret } => {
+                self.add(id, new_key(user, account, sealed_secret, now))?
+            }
+            AccessKeyCommand::CreateWithPolicy { id, user, account, sealed_secret, policy } => {
                 self.add(id, new_key(user, account, sealed_secret, now))?;
                 let policy = Arc::from(policy.as_str());
                 Arc::make_mut(&mut self.policies).insert(id.clone(), policy);
@@ -287,8 +267,7 @@ impl AccessKeys {
 
     /// The parts for a snapshot, in order.
     pub(crate) fn into_parts(self) -> impl Iterator<Item = AccessKeysPart> + Send {
-        let wrapped_keys = (!self.wrapped_keys.is_empty())
-            .then_some(AccessKeysPart::WrappedKeys(self.wrapped_keys));
+        let wrapped_keys = (!self.wrapped_keys.is_empty()).then_some(AccessKeysPart::WrappedKeys(self.wrapped_keys));
         let requires = self.requires_signatures;
         let requires = requires.then_some(AccessKeysPart::RequiresSignatures);
         let keys = Arc::unwrap_or_clone(self.keys).into_iter();
@@ -344,10 +323,7 @@ fn new_key(user: &str, account: &str, sealed_secret: &[u8], now: Millis) -> Stor
     }
 }
 
-fn find<'k>(
-    keys: &'k mut BTreeMap<String, Arc<StoredKey>>,
-    id: &str,
-) -> Result<&'k mut StoredKey, AccessKeyError> {
+fn find<'k>(keys: &'k mut BTreeMap<String, Arc<StoredKey>>, id: &str) -> Result<&'k mut StoredKey, AccessKeyError> {
     let key = keys.get_mut(id).ok_or(AccessKeyError::DoesNotExist)?;
     Ok(Arc::make_mut(key))
 }
@@ -376,10 +352,7 @@ mod tests {
         assert_eq!(ask(create("a")), Ok(Outcome::Done));
         assert_eq!(ask(create("a")), Err(AccessKeyError::Exists));
         let status = KeyStatus::Inactive;
-        assert_eq!(
-            ask(AccessKeyCommand::SetStatus { id: id(), status }),
-            Ok(Outcome::Done)
-        );
+        assert_eq!(ask(AccessKeyCommand::SetStatus { id: id(), status }), Ok(Outcome::Done));
         let key = StoredKey {
             user: "billing".to_owned(),
             account: "000000000000".to_owned(),
@@ -388,10 +361,7 @@ mod tests {
             created_at: Millis(5),
         };
         assert_eq!(ask(get()), Ok(Outcome::AccessKey(Box::new(key))));
-        assert_eq!(
-            ask(AccessKeyCommand::Delete { id: id() }),
-            Ok(Outcome::Done)
-        );
+        assert_eq!(ask(AccessKeyCommand::Delete { id: id() }), Ok(Outcome::Done));
         assert_eq!(ask(AccessKeyCommand::Delete { id: id() }), missing);
     }
 
@@ -431,20 +401,14 @@ mod tests {
             let add = AccessKeyCommand::AddWrappedKey { wrapped_key };
             assert_eq!(keys.apply(&add, Millis(0)), Ok(Outcome::Done));
         }
-        assert_eq!(
-            (keys.wrapped_keys().len(), keys.wrapped_keys().last()),
-            (MAX_WRAPPED_KEYS, Some(&vec![12]))
-        );
+        assert_eq!((keys.wrapped_keys().len(), keys.wrapped_keys().last()), (MAX_WRAPPED_KEYS, Some(&vec![12])));
     }
 
     #[test]
     fn first_value_stored_for_a_cluster_secret_wins() {
         let mut keys = AccessKeys::default();
         for (name, byte, in_force) in [("a", 1, 1), ("a", 2, 1), ("b", 3, 3)] {
-            let found = AccessKeyCommand::InitSecret {
-                name: name.to_owned(),
-                sealed: vec![byte],
-            };
+            let found = AccessKeyCommand::InitSecret { name: name.to_owned(), sealed: vec![byte] };
             let answer = Ok(Outcome::Secret(vec![in_force]));
             assert_eq!(keys.apply(&found, Millis(0)), answer);
         }
@@ -461,8 +425,7 @@ mod tests {
     fn the_number_of_access_keys_is_limited() {
         let mut keys = AccessKeys::default();
         for number in 0..MAX_KEYS {
-            keys.apply(&create(&number.to_string()), Millis(0))
-                .expect("there is room");
+            keys.apply(&create(&number.to_string()), Millis(0)).expect("there is room");
         }
         let more = keys.apply(&create("more"), Millis(0));
         assert_eq!(more, Err(AccessKeyError::TooMany));

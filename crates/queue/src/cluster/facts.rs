@@ -35,10 +35,7 @@ impl AccessKeyCommand {
 }
 
 fn fact(name: &str, value: &[u8]) -> AccessKeyCommand {
-    AccessKeyCommand::InitSecret {
-        name: name.to_owned(),
-        sealed: value.to_vec(),
-    }
+    AccessKeyCommand::InitSecret { name: name.to_owned(), sealed: value.to_vec() }
 }
 
 fn hash_of(url: &str) -> [u8; 8] {
@@ -80,14 +77,12 @@ impl AccessKeys {
         for name in [PAUSED_WEBHOOKS, WEBHOOKS_RESUMED, WAS_REPLICATED] {
             self.secrets.remove(name);
         }
-        self.secrets
-            .insert(CLUSTER_ID.to_owned(), id.to_be_bytes().to_vec());
+        self.secrets.insert(CLUSTER_ID.to_owned(), id.to_be_bytes().to_vec());
         let mut hashes: Vec<[u8; 8]> = paused_webhooks.iter().map(|url| hash_of(url)).collect();
         hashes.sort_unstable();
         hashes.dedup();
         if !hashes.is_empty() {
-            self.secrets
-                .insert(PAUSED_WEBHOOKS.to_owned(), hashes.concat());
+            self.secrets.insert(PAUSED_WEBHOOKS.to_owned(), hashes.concat());
         }
     }
 }

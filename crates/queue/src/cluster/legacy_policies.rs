@@ -62,11 +62,7 @@ impl LegacyPoliciesPart {
 
 impl LegacyPolicies {
     /// Marks all current policies.
-    pub(crate) fn of(
-        catalog: &Catalog,
-        topics: &Topics,
-        access_keys: &AccessKeys,
-    ) -> LegacyPolicies {
+    pub(crate) fn of(catalog: &Catalog, topics: &Topics, access_keys: &AccessKeys) -> LegacyPolicies {
         let queues = catalog.iter();
         let queues = queues.filter(|(_, entry)| entry.attributes.policy.is_some());
         let topics = topics.iter();
@@ -122,11 +118,7 @@ impl LegacyPolicies {
 
     /// The parts for a snapshot, in order.
     pub(crate) fn into_parts(self) -> impl Iterator<Item = LegacyPoliciesPart> + Send {
-        let Owners {
-            queues,
-            topics,
-            access_keys,
-        } = Arc::unwrap_or_clone(self.0);
+        let Owners { queues, topics, access_keys } = Arc::unwrap_or_clone(self.0);
         let queues = queues.into_iter().map(LegacyPoliciesPart::Queue);
         let topics = topics.into_iter().map(LegacyPoliciesPart::Topic);
         let access_keys = access_keys.into_iter().map(LegacyPoliciesPart::AccessKey);
@@ -170,48 +162,23 @@ mod tests {
     const POLICY: &str = r#"{"Statement": []}"#;
 
     fn apply(state: &mut State, command: Command) {
-        let id = RequestId {
-            session: SessionId(state.hash()),
-            sequence: 1,
-        };
-        let request = Request {
-            id,
-            finished_below: 0,
-            requester: None,
-            max_bytes: None,
-            decisions: None,
-            command,
-        };
-        let batch = Batch {
-            stamp: Millis(1),
-            nonce: 1,
-            requests: vec![request],
-        };
+        let id = RequestId { session: SessionId(state.hash()), sequence: 1 };
+        let request = Request { id, finished_below: 0, requester: None, max_bytes: None, decisions: None, command };
+        let batch = Batch { stamp: Millis(1), nonce: 1, requests: vec![request] };
         let reply = state.apply(&batch, &[]).replies.remove(0);
         reply.expect("it is carried out");
     }
 
     fn queue(name: &str) -> QueueKey {
-        QueueKey {
-            account: "111111111111".to_owned(),
-            region: "eu-west-1".to_owned(),
-            name: name.to_owned(),
-        }
+        QueueKey { account: "111111111111".to_owned(), region: "eu-west-1".to_owned(), name: name.to_owned() }
     }
 
     fn topic() -> TopicKey {
-        TopicKey {
-            account: "111111111111".to_owned(),
-            region: "eu-west-1".to_owned(),
-            name: "events".to_owned(),
-        }
+        TopicKey { account: "111111111111".to_owned(), region: "eu-west-1".to_owned(), name: "events".to_owned() }
     }
 
     fn with_policy() -> Box<AttributeChanges> {
-        Box::new(AttributeChanges {
-            policy: Some(Change::Set(POLICY.to_owned())),
-            ..AttributeChanges::default()
-        })
+        Box::new(AttributeChanges { policy: Some(Change::Set(POLICY.to_owned())), ..AttributeChanges::default() })
     }
 
     fn create_queue(name: &str) -> Command {
@@ -246,47 +213,26 @@ mod tests {
         let (orders, mail, topic) = (queue("orders"), queue("mail"), topic());
         let mut state = State::default();
         for to in 2..=7 {
-            apply(
-                &mut state,
-                Command::RaiseRules {
-                    to: RulesVersion(to),
-                },
-            );
+            apply(&mut state, Command::RaiseRules { to: RulesVersion(to) });
         }
         for command in [create_queue("orders"), create_topic(), create_key("first")] {
             apply(&mut state, command);
         }
-        let policies = [
-            PolicyOf::Queue(&orders),
-            PolicyOf::Topic(&topic),
-            PolicyOf::AccessKey("first"),
-        ];
+        let policies = [PolicyOf::Queue(&orders), PolicyOf::Topic(&topic), PolicyOf::AccessKey("first")];
         let are_earlier = |state: &State| policies.map(|policy| state.is_legacy_policy(policy));
         assert_eq!(are_earlier(&state), [true; 3]);
-        apply(
-            &mut state,
-            Command::RaiseRules {
-                to: RulesVersion(8),
-            },
-        );
+        apply(&mut state, Command::RaiseRules { to: RulesVersion(8) });
         apply(&mut state, create_queue("mail"));
         apply(&mut state, create_key("second"));
         assert_eq!(are_earlier(&state), [true; 3]);
         assert!(!state.is_legacy_policy(PolicyOf::Queue(&mail)));
         assert!(!state.is_legacy_policy(PolicyOf::AccessKey("second")));
 
-        let set = Command::SetQueueAttributes {
-            queue: orders.clone(),
-            changes: with_policy(),
-        };
-        let delete_topic = Command::Topic(Box::new(TopicCommand::Delete {
-            topic: topic.clone(),
-        }));
-        for (command, then) in [
-            (set, [false, true, true]),
-            (delete_topic, [false, false, true]),
-            (create_topic(), [false, false, true]),
-        ] {
+        let set = Command::SetQueueAttributes { queue: orders.clone(), changes: with_policy() };
+        let delete_topic = Command::Topic(Box::new(TopicCommand::Delete { topic: topic.clone() }));
+        for (command, then) in
+            [(set, [false, true, true]), (delete_topic, [false, false, true]), (create_topic(), [false, false, true])]
+        {
             apply(&mut state, command);
             assert_eq!(are_earlier(&state), then);
         }
@@ -294,10 +240,7 @@ mod tests {
 
     #[test]
     fn policies_from_before_rules_version_10_keep_arn_partition_aws_until_set_again() {
-        let orders = QueueKey {
-            region: "cn-north-1".to_owned(),
-            ..queue("orders")
-        };
+        let orders = QueueKey { region: "cn-north-1".to_owned(), ..queue("orders") };
         // Whether the policy gets ARNs of the region's partition.
         let add_permission = |state: &mut State, label: &str| {
             let add = Command::AddPermission {
@@ -313,22 +256,12 @@ mod tests {
         };
         let mut state = State::default();
         for to in 2..=9 {
-            apply(
-                &mut state,
-                Command::RaiseRules {
-                    to: RulesVersion(to),
-                },
-            );
+            apply(&mut state, Command::RaiseRules { to: RulesVersion(to) });
         }
         let create = testing::create_queue(orders.clone());
         apply(&mut state, create);
         assert!(!add_permission(&mut state, "before"));
-        apply(
-            &mut state,
-            Command::RaiseRules {
-                to: RulesVersion(10),
-            },
-        );
+        apply(&mut state, Command::RaiseRules { to: RulesVersion(10) });
 
         let mut assembly = SnapshotAssembly::default();
         for chunk in state.into_chunks() {
@@ -339,10 +272,7 @@ mod tests {
         assert!(state.is_policy_without_partitions(PolicyOf::Queue(&orders)));
         assert!(!state.is_legacy_policy(PolicyOf::Queue(&orders)));
 
-        let set = Command::SetQueueAttributes {
-            queue: orders.clone(),
-            changes: with_policy(),
-        };
+        let set = Command::SetQueueAttributes { queue: orders.clone(), changes: with_policy() };
         apply(&mut state, set);
         assert!(add_permission(&mut state, "again"));
     }

@@ -116,9 +116,7 @@ pub enum MemberError {
     #[error("no voter would be left")]
     NoVoter,
     /// The voters of queue groups must stay the same until all of these are bootstrapped.
-    #[error(
-        "the queue groups are being bootstrapped, which needs all nodes: start those that are down, and try again"
-    )]
+    #[error("the queue groups are being bootstrapped, which needs all nodes: start those that are down, and try again")]
     Bootstrapping,
     /// The placement changes the number of groups, or leaves one without known voters.
     #[error("the placement of the queue groups is invalid")]
@@ -141,15 +139,9 @@ pub struct Members {
 /// A part of a snapshot. New variants go at the end.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) enum MembersPart {
-    Head {
-        last_id: u64,
-        revision: u64,
-    },
+    Head { last_id: u64, revision: u64 },
     Member(u64, Member),
-    Placement {
-        placement: Placement,
-        is_bootstrapping: bool,
-    },
+    Placement { placement: Placement, is_bootstrapping: bool },
 }
 
 impl MembersPart {
@@ -168,10 +160,7 @@ impl MembersPart {
 impl Members {
     /// The members of a restored cluster: its nodes are not recorded yet, but its queue groups exist with this placement.
     pub(crate) fn placing(placement: Placement) -> Members {
-        Members {
-            placement,
-            ..Members::default()
-        }
+        Members { placement, ..Members::default() }
     }
 
     /// All nodes by id.
@@ -217,10 +206,7 @@ impl Members {
         gone.take(MAX_REMOVED)
     }
 
-    pub(crate) fn apply(
-        &mut self,
-        command: &MemberCommand,
-    ) -> Result<Outcome<ContentLocation>, MemberError> {
+    pub(crate) fn apply(&mut self, command: &MemberCommand) -> Result<Outcome<ContentLocation>, MemberError> {
         match command {
             MemberCommand::Bootstrap { nodes } => {
                 // Two successive leaders can both propose this.
@@ -238,10 +224,7 @@ impl Members {
                 }
             }
             MemberCommand::Change { revision, wanted } => self.change(*revision, wanted)?,
-            MemberCommand::Place {
-                revision,
-                placement,
-            } => self.set_placement(*revision, placement)?,
+            MemberCommand::Place { revision, placement } => self.set_placement(*revision, placement)?,
         }
         Ok(Outcome::Done)
     }
@@ -250,11 +233,7 @@ impl Members {
         self.nodes = nodes
             .iter()
             .map(|(node, addresses)| {
-                let member = Member {
-                    addresses: addresses.clone(),
-                    wanted: NodeRole::Voter,
-                    disk: None,
-                };
+                let member = Member { addresses: addresses.clone(), wanted: NodeRole::Voter, disk: None };
                 (*node, member)
             })
             .collect();
@@ -262,18 +241,11 @@ impl Members {
         self.revision = 1;
     }
 
-    fn join(
-        &mut self,
-        disk: u128,
-        addresses: &NodeAddresses,
-    ) -> Result<Outcome<ContentLocation>, MemberError> {
+    fn join(&mut self, disk: u128, addresses: &NodeAddresses) -> Result<Outcome<ContentLocation>, MemberError> {
         if !self.are_known() {
             return Err(MemberError::NotBootstrapped);
         }
-        let known = self
-            .nodes
-            .iter()
-            .find(|(_, member)| member.disk == Some(disk));
+        let known = self.nodes.iter().find(|(_, member)| member.disk == Some(disk));
         if let Some((id, _)) = known {
             return Ok(Outcome::Member(*id));
         }
@@ -284,20 +256,12 @@ impl Members {
             self.last_id += 1;
         }
         self.revision += 1;
-        let member = Member {
-            addresses: addresses.clone(),
-            wanted: NodeRole::Learner,
-            disk: Some(disk),
-        };
+        let member = Member { addresses: addresses.clone(), wanted: NodeRole::Learner, disk: Some(disk) };
         self.nodes.insert(self.last_id, member);
         Ok(Outcome::Member(self.last_id))
     }
 
-    fn change(
-        &mut self,
-        revision: u64,
-        wanted: &[(u64, Option<NodeRole>)],
-    ) -> Result<(), MemberError> {
+    fn change(&mut self, revision: u64, wanted: &[(u64, Option<NodeRole>)]) -> Result<(), MemberError> {
         self.check_unchanged(revision)?;
         let mut nodes = self.nodes.clone();
         for (node, wanted) in wanted {
@@ -321,9 +285,8 @@ impl Members {
             0 => (1..=MAX_QUEUE_GROUPS as usize).contains(&placement.len()),
             groups => placement.len() == groups,
         };
-        let are_known = |voters: &Vec<u64>| {
-            !voters.is_empty() && voters.iter().all(|node| self.nodes.contains_key(node))
-        };
+        let are_known =
+            |voters: &Vec<u64>| !voters.is_empty() && voters.iter().all(|node| self.nodes.contains_key(node));
         if !has_valid_length || !placement.iter().all(are_known) {
             return Err(MemberError::InvalidPlacement);
         }
@@ -345,18 +308,11 @@ impl Members {
 
     /// The parts for a snapshot, in order.
     pub(crate) fn into_parts(self) -> impl Iterator<Item = MembersPart> + Send {
-        let head = self.are_known().then_some(MembersPart::Head {
-            last_id: self.last_id,
-            revision: self.revision,
-        });
+        let head = self.are_known().then_some(MembersPart::Head { last_id: self.last_id, revision: self.revision });
         let nodes = self.nodes.into_iter();
-        let placement = (!self.placement.is_empty()).then_some(MembersPart::Placement {
-            placement: self.placement,
-            is_bootstrapping: self.is_bootstrapping,
-        });
-        head.into_iter()
-            .chain(nodes.map(|(node, member)| MembersPart::Member(node, member)))
-            .chain(placement)
+        let placement = (!self.placement.is_empty())
+            .then_some(MembersPart::Placement { placement: self.placement, is_bootstrapping: self.is_bootstrapping });
+        head.into_iter().chain(nodes.map(|(node, member)| MembersPart::Member(node, member))).chain(placement)
     }
 
     /// Restores the next part. `None` if it is inconsistent.
@@ -370,10 +326,7 @@ impl Members {
                 let before = self.nodes.insert(node, member);
                 before.is_none().then_some(())
             }
-            MembersPart::Placement {
-                placement,
-                is_bootstrapping,
-            } => {
+            MembersPart::Placement { placement, is_bootstrapping } => {
                 (self.placement, self.is_bootstrapping) = (placement, is_bootstrapping);
                 Some(())
             }
@@ -386,23 +339,13 @@ mod tests {
     use super::*;
 
     fn addresses(zone: &str) -> NodeAddresses {
-        NodeAddresses {
-            zone: zone.to_owned(),
-            api: format!("{zone}:1"),
-            peer: format!("{zone}:2"),
-        }
+        NodeAddresses { zone: zone.to_owned(), api: format!("{zone}:1"), peer: format!("{zone}:2") }
     }
 
     fn bootstrapped() -> Members {
         let mut members = Members::default();
-        let nodes = vec![
-            (1, addresses("a")),
-            (2, addresses("b")),
-            (3, addresses("c")),
-        ];
-        members
-            .apply(&MemberCommand::Bootstrap { nodes })
-            .expect("the first");
+        let nodes = vec![(1, addresses("a")), (2, addresses("b")), (3, addresses("c"))];
+        members.apply(&MemberCommand::Bootstrap { nodes }).expect("the first");
         members
     }
 
@@ -411,10 +354,7 @@ mod tests {
         members.apply(&MemberCommand::Join { disk, addresses })
     }
 
-    fn change(
-        members: &mut Members,
-        wanted: &[(u64, Option<NodeRole>)],
-    ) -> Result<(), MemberError> {
+    fn change(members: &mut Members, wanted: &[(u64, Option<NodeRole>)]) -> Result<(), MemberError> {
         let revision = members.revision();
         let wanted = wanted.to_vec();
         let change = MemberCommand::Change { revision, wanted };
@@ -425,11 +365,7 @@ mod tests {
     fn node_ids_are_never_reused() {
         let mut members = bootstrapped();
         assert_eq!(join(&mut members, 7), Ok(Outcome::Member(4)));
-        assert_eq!(
-            join(&mut members, 7),
-            Ok(Outcome::Member(4)),
-            "it asks twice"
-        );
+        assert_eq!(join(&mut members, 7), Ok(Outcome::Member(4)), "it asks twice");
         assert_eq!(change(&mut members, &[(4, None)]), Ok(()));
         assert_eq!(join(&mut members, 7), Ok(Outcome::Member(5)));
         let gone = [1, 4, 5, 6].map(|node| members.have_removed(node));
@@ -438,14 +374,9 @@ mod tests {
 
     #[test]
     fn nodes_can_join_only_after_the_initial_members_are_recorded() {
-        assert_eq!(
-            join(&mut Members::default(), 7),
-            Err(MemberError::NotBootstrapped)
-        );
+        assert_eq!(join(&mut Members::default(), 7), Err(MemberError::NotBootstrapped));
         let mut members = bootstrapped();
-        let other = MemberCommand::Bootstrap {
-            nodes: vec![(9, addresses("z"))],
-        };
+        let other = MemberCommand::Bootstrap { nodes: vec![(9, addresses("z"))] };
         assert_eq!(members.apply(&other), Ok(Outcome::Done));
         assert_eq!(members, bootstrapped());
     }
@@ -459,10 +390,7 @@ mod tests {
         let all = [1, 2, 3].map(|node| (node, Some(NodeRole::Drained)));
         assert_eq!(change(&mut members, &all), Err(MemberError::NoVoter));
         assert_eq!(members, before);
-        let late = MemberCommand::Change {
-            revision: members.revision(),
-            wanted: vec![(3, None)],
-        };
+        let late = MemberCommand::Change { revision: members.revision(), wanted: vec![(3, None)] };
         assert_eq!(change(&mut members, &[(2, None)]), Ok(()));
         assert_eq!(members.apply(&late), Err(MemberError::ChangedMeanwhile));
     }

@@ -34,10 +34,7 @@ pub enum MemberStanding {
 impl GroupMembers {
     /// A group in which all nodes vote.
     pub fn of_voters(voters: BTreeSet<u64>) -> GroupMembers {
-        GroupMembers {
-            voters: vec![voters],
-            learners: BTreeSet::new(),
-        }
+        GroupMembers { voters: vec![voters], learners: BTreeSet::new() }
     }
 
     /// Whether this node is a voter.
@@ -70,10 +67,7 @@ impl GroupMembers {
             (true, true) => Some(MemberStanding::Voter),
             (false, true) => Some(MemberStanding::Incoming),
             (true, false) => Some(MemberStanding::Outgoing),
-            (false, false) => self
-                .learners
-                .contains(&node)
-                .then_some(MemberStanding::Learner),
+            (false, false) => self.learners.contains(&node).then_some(MemberStanding::Learner),
         }
     }
 

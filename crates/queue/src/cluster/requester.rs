@@ -84,25 +84,16 @@ impl Requester {
     /// The caller without the fields that the log does not store.
     #[must_use]
     pub fn for_the_log(self) -> Requester {
-        Requester {
-            user_agent: None,
-            referer: None,
-            ..self
-        }
+        Requester { user_agent: None, referer: None, ..self }
     }
 }
 
 impl From<Requester> for Vec<(u8, String)> {
     fn from(requester: Requester) -> Self {
         let principal = requester.principal.map(|principal| (PRINCIPAL, principal));
-        let address = requester
-            .address
-            .map(|address| (ADDRESS, address.to_string()));
-        let identity = requester
-            .verified
-            .map(|identity| (IDENTITY, identity.into_text()));
-        let transport =
-            (requester.transport == Transport::Tls).then(|| (TRANSPORT, TLS.to_owned()));
+        let address = requester.address.map(|address| (ADDRESS, address.to_string()));
+        let identity = requester.verified.map(|identity| (IDENTITY, identity.into_text()));
+        let transport = (requester.transport == Transport::Tls).then(|| (TRANSPORT, TLS.to_owned()));
         let user_agent = requester.user_agent.map(|agent| (USER_AGENT, agent));
         let referer = requester.referer.map(|referer| (REFERER, referer));
         let account = (ACCOUNT, requester.account);

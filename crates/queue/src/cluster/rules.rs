@@ -70,11 +70,7 @@ impl RulesVersion {
     /// to 13 can reorder FIFO messages.
     #[must_use]
     pub fn step_towards(self, goal: RulesVersion) -> RulesVersion {
-        if self.0 == 12 && goal.0 >= 14 {
-            RulesVersion(14)
-        } else {
-            self.next()
-        }
+        if self.0 == 12 && goal.0 >= 14 { RulesVersion(14) } else { self.next() }
     }
 
     /// Whether every node confirms each read by a round of heartbeats. Before, a leader may read from the leases of its
@@ -134,8 +130,7 @@ impl Cluster {
         let known = self.nodes.get(&node);
         if known.is_none_or(|known| known.build != *build) {
             let build = build.clone();
-            self.nodes
-                .insert(node, RegisteredBuild { build, since: now });
+            self.nodes.insert(node, RegisteredBuild { build, since: now });
         }
     }
 
@@ -156,10 +151,7 @@ impl Cluster {
 
     /// Returns the voters that block the upgrade to the next rules version. Such a voter runs a build that does not
     /// support that version, or has not registered its build.
-    pub fn holding_back<'v>(
-        &self,
-        voters: impl IntoIterator<Item = &'v u64>,
-    ) -> impl Iterator<Item = u64> {
+    pub fn holding_back<'v>(&self, voters: impl IntoIterator<Item = &'v u64>) -> impl Iterator<Item = u64> {
         let next = self.rules.next();
         let knows = move |node: &u64| {
             let registered = self.nodes.get(node);
@@ -174,10 +166,7 @@ mod tests {
     use super::*;
 
     fn register(cluster: &mut Cluster, node: u64, knows: u16, at: u64) {
-        let build = Build {
-            release: format!("0.{knows}"),
-            knows: RulesVersion(knows),
-        };
+        let build = Build { release: format!("0.{knows}"), knows: RulesVersion(knows) };
         cluster.register(node, &build, Millis(at));
     }
 

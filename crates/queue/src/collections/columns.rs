@@ -43,9 +43,7 @@ impl<const N: usize> Columns<N> {
         let mut bits = 0;
         for column in set_bits(used) {
             let values = rows.iter().map(|row| row[column].cast_signed());
-            let (min, max) = values.fold((i64::MAX, i64::MIN), |(min, max), it| {
-                (min.min(it), max.max(it))
-            });
+            let (min, max) = values.fold((i64::MAX, i64::MIN), |(min, max), it| (min.min(it), max.max(it)));
             let width = max.abs_diff(min).bit_width();
             bases[column] = min.cast_unsigned();
             widths[column] = u8::try_from(width).expect("at most 64");
@@ -72,12 +70,7 @@ impl<const N: usize> Columns<N> {
             words.push(word);
         }
         debug_assert_eq!(words.len(), bits.div_ceil(64), "all bits are stored");
-        Columns {
-            used,
-            rows: u8::try_from(rows.len()).expect("a table has few rows"),
-            widths,
-            words: words.into(),
-        }
+        Columns { used, rows: u8::try_from(rows.len()).expect("a table has few rows"), widths, words: words.into() }
     }
 
     /// The number in one cell. The time does not depend on the number of rows.

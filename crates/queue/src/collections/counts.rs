@@ -21,10 +21,7 @@ impl<K: Ord + Clone + Hash> Counts<K> {
     pub(crate) fn change(&mut self, key: Option<K>, change: i64) {
         let Some(key) = key else { return };
         let count = self.0.get_or_default(&key);
-        debug_assert!(
-            count.checked_add_signed(change).is_some(),
-            "a count does not fall below 0"
-        );
+        debug_assert!(count.checked_add_signed(change).is_some(), "a count does not fall below 0");
         *count = count.saturating_add_signed(change);
         if *count == 0 {
             self.0.remove(&key);

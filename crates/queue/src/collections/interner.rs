@@ -18,10 +18,7 @@ pub(crate) struct Interner<T> {
 
 impl<T> Default for Interner<T> {
     fn default() -> Self {
-        Interner {
-            values: BTreeSet::new(),
-            prune_at: 0,
-        }
+        Interner { values: BTreeSet::new(), prune_at: 0 }
     }
 }
 

@@ -57,8 +57,7 @@ fn find(page: &Page, slot: u8) -> Result<usize, usize> {
 /// The keys of a page, in order.
 fn keys_on(number: u64, page: &Page) -> impl Iterator<Item = MessageKey> {
     let first = number * WORDS_ON_A_PAGE;
-    page.iter()
-        .flat_map(move |(slot, bits)| keys_in(first + u64::from(*slot), *bits))
+    page.iter().flat_map(move |(slot, bits)| keys_in(first + u64::from(*slot), *bits))
 }
 
 /// The keys of a word, in order.

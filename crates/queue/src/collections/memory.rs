@@ -8,11 +8,7 @@ use std::hash::{Hash, Hasher};
 /// The memory of an allocation. mimalloc adds room for alignment, unless the size class is a power of two.
 pub(crate) const fn allocation_bytes(size: usize) -> usize {
     let class = size_class(size);
-    if size == 0 || class.is_power_of_two() {
-        class
-    } else {
-        size_class(size + align_of::<u64>() - 1)
-    }
+    if size == 0 || class.is_power_of_two() { class } else { size_class(size + align_of::<u64>() - 1) }
 }
 
 /// Rounds a size up to its class. Classes are multiples of 16, and above 64 there are four for each power of two.
@@ -28,11 +24,7 @@ pub(crate) const fn arc_bytes(size: usize) -> usize {
 
 /// The memory of a `BTreeMap`. A node has room for 11 entries, and keeps 6 when it is split.
 pub(crate) const fn tree_bytes<Entry>(len: usize) -> usize {
-    let nodes = if len > 0 && len <= 11 {
-        1
-    } else {
-        len.div_ceil(6)
-    };
+    let nodes = if len > 0 && len <= 11 { 1 } else { len.div_ceil(6) };
     nodes * allocation_bytes(11 * size_of::<Entry>() + 16)
 }
 

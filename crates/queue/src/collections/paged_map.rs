@@ -34,11 +34,7 @@ type Page<K, V> = Vec<(K, V)>;
 
 impl<K, V> Default for PagedMap<K, V> {
     fn default() -> Self {
-        PagedMap {
-            pages: BTreeMap::new(),
-            len: 0,
-            memory: MemoryCounter::default(),
-        }
+        PagedMap { pages: BTreeMap::new(), len: 0, memory: MemoryCounter::default() }
     }
 }
 
@@ -104,11 +100,7 @@ fn page_for<'p, K: Ord + Clone, V: Clone>(
 }
 
 /// Splits a page in two.
-fn split_page<K: Ord + Clone, V: Clone>(
-    pages: &mut PagesByStart<K, V>,
-    start: &K,
-    memory: &mut MemoryCounter,
-) {
+fn split_page<K: Ord + Clone, V: Clone>(pages: &mut PagesByStart<K, V>, start: &K, memory: &mut MemoryCounter) {
     let page = pages.get_mut(start).expect("a page begins there");
     let page = unshared(page);
     let capacity = page.capacity();
@@ -131,9 +123,7 @@ impl<K: Ord + Clone, V: Clone> PagedMap<K, V> {
     /// The approximate memory, without allocations that keys and values own.
     pub(crate) fn memory_bytes(&self) -> usize {
         let pages = self.pages.len();
-        self.memory.bytes()
-            + pages * arc_bytes(size_of::<Page<K, V>>())
-            + tree_bytes::<(K, usize)>(pages)
+        self.memory.bytes() + pages * arc_bytes(size_of::<Page<K, V>>()) + tree_bytes::<(K, usize)>(pages)
     }
 
     pub(crate) fn first(&self) -> Option<(&K, &V)> {
@@ -235,11 +225,7 @@ impl<K: Ord + Clone, V: Clone> PagedMap<K, V> {
     /// The entries up to and including this key, in reverse order.
     pub(crate) fn down_from(&self, last: K) -> impl Iterator<Item = &(K, V)> {
         let pages = self.pages.range(..=&last).rev();
-        pages.flat_map(move |(_, page)| {
-            page[..page.partition_point(|(key, _)| *key <= last)]
-                .iter()
-                .rev()
-        })
+        pages.flat_map(move |(_, page)| page[..page.partition_point(|(key, _)| *key <= last)].iter().rev())
     }
 
     /// The entries from this bound on, in order.
@@ -257,8 +243,7 @@ impl<K: Ord + Clone, V: Clone> PagedMap<K, V> {
             Bound::Excluded(from) => key <= from,
             Bound::Unbounded => false,
         };
-        all.map(|(key, value)| (key, value))
-            .skip_while(move |(key, _)| is_before(key))
+        all.map(|(key, value)| (key, value)).skip_while(move |(key, _)| is_before(key))
     }
 
     #[cfg(test)]
@@ -267,9 +252,7 @@ impl<K: Ord + Clone, V: Clone> PagedMap<K, V> {
         Pages {
             all: pages().count(),
             shared: pages().filter(|page| Arc::strong_count(page) > 1).count(),
-            sound: pages()
-                .filter(|page| (1..=MAX_PAGE_ENTRIES).contains(&page.len()))
-                .count(),
+            sound: pages().filter(|page| (1..=MAX_PAGE_ENTRIES).contains(&page.len())).count(),
         }
     }
 }
@@ -389,14 +372,8 @@ mod tests {
 
     #[test]
     fn paged_maps_with_different_keys_or_values_are_not_equal() {
-        assert_ne!(
-            of((0..100).map(|key| (key, 0))),
-            of((1..101).map(|key| (key, 0)))
-        );
-        assert_ne!(
-            of((0..100).map(|key| (key, 0))),
-            of((0..101).map(|key| (key, 0)))
-        );
+        assert_ne!(of((0..100).map(|key| (key, 0))), of((1..101).map(|key| (key, 0))));
+        assert_ne!(of((0..100).map(|key| (key, 0))), of((0..101).map(|key| (key, 0))));
         assert_ne!(of([(0, 0)]), of([(0, 1)]));
     }
 

@@ -55,9 +55,7 @@ pub enum CommandError {
     #[error("the queue was purged less than 60 seconds ago")]
     PurgeQueueInProgress,
     /// SendMessages: the FIFO queue has no content-based deduplication, and the message has no deduplication id.
-    #[error(
-        "the message has no deduplication id, and the queue has no content-based deduplication"
-    )]
+    #[error("the message has no deduplication id, and the queue has no content-based deduplication")]
     DeduplicationIdMissing,
     /// DeleteMessages: in a FIFO queue, the delivery is no longer in flight. In a standard queue, the message was last
     /// received more than 12 hours ago.

@@ -161,11 +161,7 @@ impl Outcome<ContentLocation> {
     /// was deleted in the meantime and is omitted.
     #[must_use]
     pub fn with_contents(self, contents: Vec<Option<Content>>) -> Outcome<Content> {
-        assert_eq!(
-            contents.len(),
-            self.content_locations().len(),
-            "one content for each place"
-        );
+        assert_eq!(contents.len(), self.content_locations().len(), "one content for each place");
         match self {
             Outcome::Received(messages) => Outcome::Received(
                 messages
@@ -178,10 +174,7 @@ impl Outcome<ContentLocation> {
                 each.into_iter()
                     .zip(contents)
                     .filter_map(|(it, content)| {
-                        Some(Notified {
-                            message: it.message.with_content(content?),
-                            notification: it.notification,
-                        })
+                        Some(Notified { message: it.message.with_content(content?), notification: it.notification })
                     })
                     .collect(),
             ),
@@ -203,9 +196,7 @@ impl Outcome<ContentLocation> {
             Outcome::Each(each) => Outcome::Each(each),
             Outcome::ClockAdvanced(now) => Outcome::ClockAdvanced(now),
             Outcome::Tags(tags) => Outcome::Tags(tags),
-            Outcome::DeadLetterSourceQueues { queues, more } => {
-                Outcome::DeadLetterSourceQueues { queues, more }
-            }
+            Outcome::DeadLetterSourceQueues { queues, more } => Outcome::DeadLetterSourceQueues { queues, more },
             Outcome::MoveTaskStarted(task) => Outcome::MoveTaskStarted(task),
             Outcome::MoveTasks(tasks) => Outcome::MoveTasks(tasks),
             Outcome::MoveTaskCancelled { moved } => Outcome::MoveTaskCancelled { moved },

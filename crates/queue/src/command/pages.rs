@@ -12,15 +12,10 @@ impl Command {
     /// The size of a page, if the command is a list whose elements may be in any Raft group.
     pub fn limit_across_groups(&self) -> Option<u16> {
         match self {
-            Command::ListQueues { limit, .. }
-            | Command::ListDeadLetterSourceQueues { limit, .. } => Some(*limit),
+            Command::ListQueues { limit, .. } | Command::ListDeadLetterSourceQueues { limit, .. } => Some(*limit),
             Command::Topic(command) => match **command {
                 TopicCommand::List { limit, .. }
-                | TopicCommand::ListSubscriptions {
-                    of: SubscriptionsOf::Account { .. },
-                    limit,
-                    ..
-                } => Some(limit),
+                | TopicCommand::ListSubscriptions { of: SubscriptionsOf::Account { .. }, limit, .. } => Some(limit),
                 _ => None,
             },
             _ => None,
@@ -32,38 +27,20 @@ impl Outcome {
     /// Adds the page that another group has returned for the same command, and keeps the first `limit` elements.
     pub fn merge_page(&mut self, other: Outcome, limit: u16) {
         match (self, other) {
-            (
-                Outcome::Queues { names, more },
-                Outcome::Queues {
-                    names: others,
-                    more: has_more,
-                },
-            ) => {
+            (Outcome::Queues { names, more }, Outcome::Queues { names: others, more: has_more }) => {
                 *more |= has_more | merge(names, others, limit, Clone::clone);
             }
             (
                 Outcome::DeadLetterSourceQueues { queues, more },
-                Outcome::DeadLetterSourceQueues {
-                    queues: others,
-                    more: has_more,
-                },
+                Outcome::DeadLetterSourceQueues { queues: others, more: has_more },
             ) => *more |= has_more | merge(queues, others, limit, Clone::clone),
             (Outcome::Topic(own), Outcome::Topic(other)) => match (&mut **own, *other) {
-                (
-                    TopicOutcome::Topics { names, more },
-                    TopicOutcome::Topics {
-                        names: others,
-                        more: has_more,
-                    },
-                ) => {
+                (TopicOutcome::Topics { names, more }, TopicOutcome::Topics { names: others, more: has_more }) => {
                     *more |= has_more | merge(names, others, limit, Clone::clone);
                 }
                 (
                     TopicOutcome::Subscriptions { found, more },
-                    TopicOutcome::Subscriptions {
-                        found: others,
-                        more: has_more,
-                    },
+                    TopicOutcome::Subscriptions { found: others, more: has_more },
                 ) => {
                     *more |= has_more | merge(found, others, limit, |it| (it.topic.clone(), it.id));
                 }

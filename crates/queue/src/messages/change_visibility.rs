@@ -46,10 +46,7 @@ impl Messages {
 
     /// Changes the end of the visibility timeout of a message in flight.
     pub(super) fn hide_until(&mut self, key: MessageKey, until: Millis, new_until: Millis) {
-        debug_assert!(
-            self.in_flight.contains(&(until, key)),
-            "the message is in flight until then"
-        );
+        debug_assert!(self.in_flight.contains(&(until, key)), "the message is in flight until then");
         self.in_flight.remove(&(until, key));
         self.in_flight.insert((new_until, key));
         if let Some(message) = self.by_key.get_mut(key) {

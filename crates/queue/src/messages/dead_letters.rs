@@ -75,12 +75,7 @@ impl State {
                 local_letters.push(message);
                 continue;
             };
-            let transfer = Transfer {
-                from: Arc::clone(&from),
-                from_id,
-                to: Arc::clone(&to),
-                message,
-            };
+            let transfer = Transfer { from: Arc::clone(&from), from_id, to: Arc::clone(&to), message };
             self.send_item(group, Kind::DeadLetter(transfer), context);
         }
         if local_letters.is_empty() {

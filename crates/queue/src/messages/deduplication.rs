@@ -82,10 +82,7 @@ impl DeduplicationKey {
             DeduplicationScope::MessageGroup => group,
         };
         let key = |id| HashedKey::new(group, id);
-        DeduplicationKey {
-            own: key(ids.own),
-            earlier: ids.earlier.map(key),
-        }
+        DeduplicationKey { own: key(ids.own), earlier: ids.earlier.map(key) }
     }
 }
 
@@ -99,10 +96,7 @@ struct HashedKey {
 impl HashedKey {
     fn new(group: Option<&str>, id: String) -> HashedKey {
         let key = PackedKey::new(group, id);
-        HashedKey {
-            digest: key.digest(),
-            key,
-        }
+        HashedKey { digest: key.digest(), key }
     }
 }
 
@@ -111,9 +105,7 @@ impl HashedKey {
 pub(crate) fn id_of(fifo: FifoAttributes, content: &Content) -> Option<String> {
     match &content.deduplication_id {
         Some(id) => Some(id.clone()),
-        None => fifo
-            .content_based_deduplication
-            .then(|| content.body_hash()),
+        None => fifo.content_based_deduplication.then(|| content.body_hash()),
     }
 }
 
@@ -150,10 +142,7 @@ impl Entry {
     }
 
     fn sent(&self, number: SequenceNumber) -> SentMessage {
-        SentMessage {
-            id: MessageId(u128::from_le_bytes(self.id)),
-            sequence_number: Some(number),
-        }
+        SentMessage { id: MessageId(u128::from_le_bytes(self.id)), sequence_number: Some(number) }
     }
 }
 
@@ -177,10 +166,7 @@ impl Deduplication {
         {
             let (number, digest) = (*number, oldest.key.digest());
             self.memory.subtract(oldest.key.memory_bytes());
-            debug_assert!(
-                self.numbers.contains(&(digest, number)),
-                "each remembered message is indexed by its digest"
-            );
+            debug_assert!(self.numbers.contains(&(digest, number)), "each remembered message is indexed by its digest");
             self.accepted.remove(&number);
             self.numbers.remove(&(digest, number));
         }
@@ -235,10 +221,7 @@ impl Deduplication {
         id: MessageId,
         number: SequenceNumber,
     ) -> SentMessage {
-        let sent = SentMessage {
-            id,
-            sequence_number: Some(number),
-        };
+        let sent = SentMessage { id, sequence_number: Some(number) };
         let known = self.find_key(now, &key.own);
         assert!(known.is_none(), "a duplicate was accepted");
         let is_new = self.insert(now, key.own, id, number);
@@ -248,19 +231,11 @@ impl Deduplication {
 
     /// Remembers a message, and returns whether its sequence number is new. An entry with the same key can still exist,
     /// if it is older than five minutes and not dropped yet.
-    fn insert(
-        &mut self,
-        at: Millis,
-        key: HashedKey,
-        id: MessageId,
-        number: SequenceNumber,
-    ) -> bool {
+    fn insert(&mut self, at: Millis, key: HashedKey, id: MessageId, number: SequenceNumber) -> bool {
         self.numbers.insert((key.digest, number));
         let (key, id) = (key.key, id.0.to_le_bytes());
         self.memory.add(key.memory_bytes());
-        self.accepted
-            .insert(number, Entry { at, key, id })
-            .is_none()
+        self.accepted.insert(number, Entry { at, key, id }).is_none()
     }
 
     /// The remembered messages for a snapshot, oldest first.
@@ -276,8 +251,7 @@ impl Deduplication {
     pub(crate) fn restore(&mut self, accepted: Accepted) -> Option<()> {
         let Accepted { at, key, sent } = accepted;
         let key = HashedKey::new(key.group.as_deref(), key.id);
-        self.insert(at, key, sent.id, sent.sequence_number?)
-            .then_some(())
+        self.insert(at, key, sent.id, sent.sequence_number?).then_some(())
     }
 }
 
@@ -356,12 +330,7 @@ mod tests {
     fn clones_of_deduplication_ids_share_all_unchanged_pages() {
         let mut memory = Deduplication::default();
         for name in 1..6400 {
-            memory.remember(
-                Millis(0),
-                key(name),
-                MessageId(0),
-                SequenceNumber(name.into()),
-            );
+            memory.remember(Millis(0), key(name), MessageId(0), SequenceNumber(name.into()));
         }
         let snapshot = memory.clone();
         memory.remember(Millis(1), key(6400), MessageId(0), SequenceNumber(6400));
@@ -383,12 +352,7 @@ mod tests {
         for (number, key) in (0..).map(SequenceNumber).zip(&keys) {
             assert_eq!(key.own.digest, keys[0].own.digest);
             assert_eq!(memory.find(Millis(0), key), None);
-            sent.push(Some(memory.remember(
-                Millis(0),
-                key.clone(),
-                MessageId(0),
-                number,
-            )));
+            sent.push(Some(memory.remember(Millis(0), key.clone(), MessageId(0), number)));
         }
         assert_eq!(sent, keys.map(|key| memory.find(Millis(0), &key)));
     }

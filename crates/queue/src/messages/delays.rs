@@ -65,10 +65,7 @@ impl Messages {
     }
 
     fn end_delay(&mut self, key: MessageKey, rules: RulesVersion) {
-        debug_assert!(
-            self.by_key.view(key).is_some(),
-            "a delayed message is in the queue"
-        );
+        debug_assert!(self.by_key.view(key).is_some(), "a delayed message is in the queue");
         let group = self.by_key.get(key).and_then(|it| it.group().cloned());
         self.count_delayed(group.as_ref(), -1);
         // A standard queue shares the names of message groups only among visible and in-flight messages. The group may
@@ -83,13 +80,7 @@ impl Messages {
     }
 
     /// Makes messages visible whose delay has ended, as far as the work budget of the batch allows.
-    pub(super) fn end_delays(
-        &mut self,
-        now: Millis,
-        delay: Seconds,
-        budget: &mut WorkBudget,
-        rules: RulesVersion,
-    ) {
+    pub(super) fn end_delays(&mut self, now: Millis, delay: Seconds, budget: &mut WorkBudget, rules: RulesVersion) {
         if self.applies_new_delays(rules) {
             // Messages that got a fixed delay before rules 8 now follow the delay of the queue.
             while let Some((until, key)) = self.delayed.first().copied()
@@ -146,42 +137,22 @@ mod tests {
 
     #[test]
     fn new_messages_do_not_overtake_messages_whose_delay_has_ended() {
-        let queue = QueueKey {
-            account: "0".to_owned(),
-            region: "r".to_owned(),
-            name: "q.fifo".to_owned(),
-        };
+        let queue = QueueKey { account: "0".to_owned(), region: "r".to_owned(), name: "q.fifo".to_owned() };
         let (now, rules) = (Millis(0), RulesVersion::NEWEST);
         let mut messages = Messages::new(&queue);
         let send = |messages: &mut Messages, delay| {
             let logged = LoggedMessage {
                 identity: Identity::derived(0, 0, 0),
-                content: ContentLocation {
-                    index: 1,
-                    offset: 0,
-                    length: 1,
-                },
+                content: ContentLocation { index: 1, offset: 0, length: 1 },
             };
             messages.send(now, Seconds(delay), logged, Some("g"), rules);
         };
         send(&mut messages, 900);
         let no_delay = QueueAttributes::defaults_for(&queue);
-        messages.advance(
-            now,
-            &no_delay,
-            &SkippedTime::default(),
-            &mut WorkBudget::of(0),
-            rules,
-        );
+        messages.advance(now, &no_delay, &SkippedTime::default(), &mut WorkBudget::of(0), rules);
         send(&mut messages, 0);
         assert_eq!(messages.counts().delayed, 2);
-        messages.advance(
-            now,
-            &no_delay,
-            &SkippedTime::default(),
-            &mut WorkBudget::of(2),
-            rules,
-        );
+        messages.advance(now, &no_delay, &SkippedTime::default(), &mut WorkBudget::of(2), rules);
         assert_eq!(messages.counts().visible, 2);
         send(&mut messages, 0);
         assert_eq!(messages.counts().visible, 3);

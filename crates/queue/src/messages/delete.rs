@@ -28,12 +28,8 @@ impl Lookup {
     /// The error for a handle that this queue did not issue.
     pub(super) fn refusal(self, rules: RulesVersion) -> CommandError {
         match self {
-            Lookup::Elsewhere if rules.match_sqs_exactly() => {
-                CommandError::ReceiptHandleOfAnotherQueue
-            }
-            Lookup::Gone | Lookup::Forged | Lookup::Elsewhere => {
-                CommandError::ReceiptHandleIsInvalid
-            }
+            Lookup::Elsewhere if rules.match_sqs_exactly() => CommandError::ReceiptHandleOfAnotherQueue,
+            Lookup::Gone | Lookup::Forged | Lookup::Elsewhere => CommandError::ReceiptHandleIsInvalid,
         }
     }
 }
@@ -80,12 +76,7 @@ impl Messages {
 
     /// Reports the messages that deletes have made receivable, by unblocking their message groups or by bringing the
     /// queue below the in-flight limit. `was_at_limit` says whether it was at that limit before the deletes.
-    pub(crate) fn report_deletes(
-        &mut self,
-        queue: &QueueKey,
-        was_at_limit: bool,
-        context: &mut Context<'_>,
-    ) {
+    pub(crate) fn report_deletes(&mut self, queue: &QueueKey, was_at_limit: bool, context: &mut Context<'_>) {
         context.report_visible(queue, self.take_became_receivable());
         if was_at_limit && self.can_receive() {
             context.report_visible(queue, self.counts().visible);
@@ -93,11 +84,7 @@ impl Messages {
     }
 
     /// The message that a receipt handle identifies.
-    pub(super) fn find(
-        &self,
-        queue: QueueId,
-        handle: &ReceiptHandle,
-    ) -> Result<Cow<'_, StoredMessage>, Lookup> {
+    pub(super) fn find(&self, queue: QueueId, handle: &ReceiptHandle) -> Result<Cow<'_, StoredMessage>, Lookup> {
         if handle.queue != queue {
             return Err(Lookup::Elsewhere);
         }
@@ -107,10 +94,6 @@ impl Messages {
         let message = self.by_key.get(handle.message).ok_or(Lookup::Gone)?;
         let was_issued = (1..=message.receive_count).contains(&handle.receive_count)
             && handle.token == identity::token(message.secret, handle.receive_count);
-        if was_issued {
-            Ok(message)
-        } else {
-            Err(Lookup::Forged)
-        }
+        if was_issued { Ok(message) } else { Err(Lookup::Forged) }
     }
 }

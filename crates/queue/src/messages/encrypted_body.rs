@@ -97,16 +97,9 @@ impl BodyDigests {
     fn write(self, bytes: &mut Vec<u8>) {
         let (which, digests) = match self {
             BodyDigests::V1 { fingerprint } => (fingerprint.is_some().into(), [fingerprint, None]),
-            BodyDigests::V2 {
-                sha256,
-                fingerprint,
-            } => {
+            BodyDigests::V2 { sha256, fingerprint } => {
                 let sha256_bit = if sha256.is_some() { HAS_SHA256 } else { 0 };
-                let fingerprint_bit = if fingerprint.is_some() {
-                    HAS_FINGERPRINT
-                } else {
-                    0
-                };
+                let fingerprint_bit = if fingerprint.is_some() { HAS_FINGERPRINT } else { 0 };
                 (sha256_bit | fingerprint_bit, [sha256, fingerprint])
             }
         };
@@ -126,14 +119,9 @@ impl BodyDigests {
             Some(Some(*digest))
         };
         let digests = if version == 1 {
-            BodyDigests::V1 {
-                fingerprint: next(*which != 0)?,
-            }
+            BodyDigests::V1 { fingerprint: next(*which != 0)? }
         } else {
-            BodyDigests::V2 {
-                sha256: next(which & HAS_SHA256 != 0)?,
-                fingerprint: next(which & HAS_FINGERPRINT != 0)?,
-            }
+            BodyDigests::V2 { sha256: next(which & HAS_SHA256 != 0)?, fingerprint: next(which & HAS_FINGERPRINT != 0)? }
         };
         Some((digests, rest))
     }
@@ -141,21 +129,11 @@ impl BodyDigests {
 
 impl<'b> BodyHeader<'b> {
     /// Creates a header. The nonce takes as many of the random bits as it has room for.
-    pub fn new(
-        master_key: &'b str,
-        data_key: u128,
-        random: u128,
-        digests: BodyDigests,
-    ) -> BodyHeader<'b> {
+    pub fn new(master_key: &'b str, data_key: u128, random: u128, digests: BodyDigests) -> BodyHeader<'b> {
         let mut nonce = [0; NONCE_BYTES];
         let room = digests.nonce_bytes();
         nonce[..room].copy_from_slice(&random.to_le_bytes()[..room]);
-        BodyHeader {
-            master_key,
-            data_key,
-            nonce,
-            digests,
-        }
+        BodyHeader { master_key, data_key, nonce, digests }
     }
 
     /// Encodes the header into a buffer with room for `text_bytes` of encrypted text and the tag. The name of the master
@@ -186,11 +164,7 @@ impl<'b> EncryptedBody<'b> {
         let (name_length, rest) = rest.split_first_chunk()?;
         let (name, rest) = rest.split_at_checked(u16::from_le_bytes(*name_length).into())?;
         let (data_key, rest) = rest.split_first_chunk()?;
-        let nonce_bytes = if version == 1 {
-            NONCE_BYTES_OF_VERSION_1
-        } else {
-            NONCE_BYTES
-        };
+        let nonce_bytes = if version == 1 { NONCE_BYTES_OF_VERSION_1 } else { NONCE_BYTES };
         let (written, rest) = rest.split_at_checked(nonce_bytes)?;
         let mut nonce = [0; NONCE_BYTES];
         nonce[..nonce_bytes].copy_from_slice(written);
@@ -201,11 +175,7 @@ impl<'b> EncryptedBody<'b> {
             nonce,
             digests,
         };
-        Some(EncryptedBody {
-            header,
-            header_bytes: &body[..body.len() - encrypted.len()],
-            encrypted,
-        })
+        Some(EncryptedBody { header, header_bytes: &body[..body.len() - encrypted.len()], encrypted })
     }
 
     /// The length of the plaintext.
@@ -226,23 +196,14 @@ mod tests {
 
     fn all_digests() -> [(BodyDigests, Vec<u8>); 6] {
         let (sha256, fingerprint) = (Some([8; 32]), Some([9; 32]));
-        let v2 = |sha256, fingerprint| BodyDigests::V2 {
-            sha256,
-            fingerprint,
-        };
+        let v2 = |sha256, fingerprint| BodyDigests::V2 { sha256, fingerprint };
         [
             (BodyDigests::V1 { fingerprint: None }, vec![0]),
-            (
-                BodyDigests::V1 { fingerprint },
-                [&[1][..], &[9; 32]].concat(),
-            ),
+            (BodyDigests::V1 { fingerprint }, [&[1][..], &[9; 32]].concat()),
             (v2(None, None), vec![0]),
             (v2(sha256, None), [&[1][..], &[8; 32]].concat()),
             (v2(None, fingerprint), [&[2][..], &[9; 32]].concat()),
-            (
-                v2(sha256, fingerprint),
-                [&[3][..], &[8; 32], &[9; 32]].concat(),
-            ),
+            (v2(sha256, fingerprint), [&[3][..], &[8; 32], &[9; 32]].concat()),
         ]
     }
 
@@ -255,10 +216,7 @@ mod tests {
                 BodyDigests::V1 { .. } => (1, &[3; 8][..]),
                 BodyDigests::V2 { .. } => (2, &[3; 12][..]),
             };
-            let start = [
-                &[0xff, version][..],
-                b"\x01\0k\x02\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0",
-            ];
+            let start = [&[0xff, version][..], b"\x01\0k\x02\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0"];
             assert_eq!(bytes, [&start.concat(), nonce, &end].concat());
             let header_bytes = bytes.clone();
             bytes.extend([5; 4 + TAG_BYTES]);

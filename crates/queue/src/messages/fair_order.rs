@@ -66,11 +66,7 @@ impl Group {
 
     /// Adds a visible message. Returns whether it was not in the group before.
     fn show(&mut self, position: Position, key: MessageKey) -> bool {
-        if position == Position::of(key) {
-            self.visible.insert(key)
-        } else {
-            self.back.insert(position, key)
-        }
+        if position == Position::of(key) { self.visible.insert(key) } else { self.back.insert(position, key) }
     }
 
     fn hide(&mut self, position: Position, key: MessageKey) {
@@ -217,11 +213,7 @@ impl FairOrder {
 
     /// The position of a message that becomes visible. `back` is the next free position at the back of the queue.
     pub(crate) fn position(key: MessageKey, receive_count: u32, back: u64) -> Position {
-        if receive_count >= RECEIVES_BEFORE_REQUEUE {
-            Position(back)
-        } else {
-            Position::of(key)
-        }
+        if receive_count >= RECEIVES_BEFORE_REQUEUE { Position(back) } else { Position::of(key) }
     }
 
     /// Makes a message visible.
@@ -256,8 +248,7 @@ impl FairOrder {
         let mut turned_noisy = None;
         self.edit(name, |group| {
             group.in_flight += 1;
-            let is_noisy =
-                group.in_flight >= NOISY_IN_FLIGHT && group.in_flight * NOISY_SHARE > all;
+            let is_noisy = group.in_flight >= NOISY_IN_FLIGHT && group.in_flight * NOISY_SHARE > all;
             if is_noisy && group.noisy_until.is_none() && group.first().is_some() {
                 turned_noisy = Some(group.last_sent_at + QUIET_AFTER);
                 group.noisy_until = turned_noisy;
@@ -324,21 +315,14 @@ impl FairOrder {
     /// The data of each message group that a snapshot must store besides the messages.
     pub(crate) fn into_memories(self) -> impl Iterator<Item = (Arc<str>, GroupMemory)> + Send {
         self.groups.into_iter().map(|(name, group)| {
-            let memory = GroupMemory {
-                last_sent_at: group.last_sent_at,
-                noisy_until: group.noisy_until,
-            };
+            let memory = GroupMemory { last_sent_at: group.last_sent_at, noisy_until: group.noisy_until };
             (name, memory)
         })
     }
 
     /// Restores a group from a snapshot. Must be called before its messages are restored.
     pub(crate) fn restore_memory(&mut self, name: Arc<str>, memory: GroupMemory) {
-        let group = Group {
-            last_sent_at: memory.last_sent_at,
-            noisy_until: memory.noisy_until,
-            ..Group::default()
-        };
+        let group = Group { last_sent_at: memory.last_sent_at, noisy_until: memory.noisy_until, ..Group::default() };
         self.groups.insert(name, group);
     }
 

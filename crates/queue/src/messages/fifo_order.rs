@@ -44,9 +44,7 @@ impl Group {
     /// The messages that can be received: the visible ones before the first message in flight.
     fn receivable(&self) -> impl Iterator<Item = MessageKey> {
         let locked_from = self.in_flight.first();
-        self.visible
-            .iter()
-            .take_while(move |key| locked_from.is_none_or(|locked| *key < locked))
+        self.visible.iter().take_while(move |key| locked_from.is_none_or(|locked| *key < locked))
     }
 }
 
@@ -69,10 +67,7 @@ pub(crate) struct FifoOrder {
 impl FifoOrder {
     /// The messages of a group that are in flight, in order.
     pub(crate) fn in_flight(&self, group: &str) -> impl Iterator<Item = MessageKey> {
-        self.groups
-            .get(group)
-            .into_iter()
-            .flat_map(|it| it.in_flight.iter())
+        self.groups.get(group).into_iter().flat_map(|it| it.in_flight.iter())
     }
 
     pub(crate) fn visible(&self) -> u64 {
@@ -106,8 +101,7 @@ impl FifoOrder {
 
     /// Whether the group has a message, in any state.
     pub(crate) fn has(&self, group: &str) -> bool {
-        self.groups.get(group).is_some()
-            || (self.delayed.of(group) > 0 && !is_injected(Bug::DelayedGroupPassedOn))
+        self.groups.get(group).is_some() || (self.delayed.of(group) > 0 && !is_injected(Bug::DelayedGroupPassedOn))
     }
 
     /// The names of the groups with messages. A group with both delayed and other messages is returned twice.
@@ -121,8 +115,7 @@ impl FifoOrder {
     pub(crate) fn count_delayed(&mut self, group: Arc<str>, change: i64) {
         let (name, groups) = (arc_bytes(group.len()), self.delayed.len());
         self.delayed.change(Some(group), change);
-        self.memory
-            .replace(groups * name, self.delayed.len() * name);
+        self.memory.replace(groups * name, self.delayed.len() * name);
     }
 
     /// Makes a message visible: it is new, its delay has ended, or its visibility timeout has. Returns whether this

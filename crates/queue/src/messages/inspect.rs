@@ -26,12 +26,10 @@ impl Messages {
             Order::Standard(order) => order.first().map(|(_, key)| key),
             Order::Fifo { order, .. } => order.first().next(),
         };
-        first
-            .and_then(|key| self.by_key.view(key))
-            .map_or(0, |first| {
-                let each = u64::from(first.content().length).max(self.content_bytes() / self.len());
-                each * self.visible().min(max_messages)
-            })
+        first.and_then(|key| self.by_key.view(key)).map_or(0, |first| {
+            let each = u64::from(first.content().length).max(self.content_bytes() / self.len());
+            each * self.visible().min(max_messages)
+        })
     }
 
     /// The groups of a FIFO queue that have messages.
@@ -44,11 +42,7 @@ impl Messages {
     }
 
     /// The messages after the key `after`, or all, in the order of arrival. `delay` is the delay of the queue.
-    pub(crate) fn inspect(
-        &self,
-        after: Option<MessageKey>,
-        delay: Seconds,
-    ) -> impl Iterator<Item = InspectedMessage> {
+    pub(crate) fn inspect(&self, after: Option<MessageKey>, delay: Seconds) -> impl Iterator<Item = InspectedMessage> {
         let messages = self.by_key.after(after);
         messages.map(move |(key, message)| self.inspected(key, &message.read(), delay))
     }
@@ -73,12 +67,10 @@ impl Messages {
     /// See [`State::waiting_since`](crate::state::State::waiting_since).
     pub(crate) fn waiting_since(&self) -> Option<Millis> {
         let is_poison = |message: &StoredMessage| {
-            matches!(self.order, Order::Standard(_))
-                && message.own_deliveries() >= RECEIVES_BEFORE_REQUEUE
+            matches!(self.order, Order::Standard(_)) && message.own_deliveries() >= RECEIVES_BEFORE_REQUEUE
         };
         let mut messages = self.by_key.iter().map(|(_, it)| it.read()).enumerate();
-        let (_, message) =
-            messages.find(|(passed, it)| *passed == MAX_POISON_MESSAGES || !is_poison(it))?;
+        let (_, message) = messages.find(|(passed, it)| *passed == MAX_POISON_MESSAGES || !is_poison(it))?;
         let moved_at = message.history().and_then(DeadLetterHistory::moved_at);
         Some(moved_at.unwrap_or(message.sent_at))
     }
@@ -96,12 +88,7 @@ impl Messages {
         ends.max()
     }
 
-    fn inspected(
-        &self,
-        key: MessageKey,
-        message: &StoredMessage,
-        delay: Seconds,
-    ) -> InspectedMessage {
+    fn inspected(&self, key: MessageKey, message: &StoredMessage, delay: Seconds) -> InspectedMessage {
         InspectedMessage {
             key,
             id: message.id(),

@@ -28,8 +28,7 @@ impl Messages {
         let group = group.map(Arc::from);
         let mut message = StoredMessage::new(now, copy.identity, copy.content, group);
         if let Some((published, subscription)) = notification {
-            let notification =
-                StoredNotification::of_copy(published, subscription, &mut self.origins);
+            let notification = StoredNotification::of_copy(published, subscription, &mut self.origins);
             message.set_notification(notification);
         }
         self.insert(now, self.delay_of(now, delay, rules), message)
@@ -52,34 +51,20 @@ impl Messages {
     }
 
     /// See [`State::visible_sent_by`](crate::state::State::visible_sent_by).
-    pub(crate) fn visible_sent_by(
-        &self,
-        queue: QueueId,
-        time: Millis,
-        max: usize,
-    ) -> Vec<Notified<ContentLocation>> {
-        let old = self
-            .by_key
-            .iter()
-            .take_while(|(_, it)| it.sent_at() <= time);
+    pub(crate) fn visible_sent_by(&self, queue: QueueId, time: Millis, max: usize) -> Vec<Notified<ContentLocation>> {
+        let old = self.by_key.iter().take_while(|(_, it)| it.sent_at() <= time);
         let visible = old.filter(|(key, _)| self.visible_message(*key).is_some());
         let messages = visible.take(max).map(|(key, _)| self.delivery(queue, key));
         self.notified(messages.collect())
     }
 
     /// Received messages with the data of notifications.
-    pub(crate) fn notified(
-        &self,
-        received: Vec<ReceivedMessage<ContentLocation>>,
-    ) -> Vec<Notified<ContentLocation>> {
+    pub(crate) fn notified(&self, received: Vec<ReceivedMessage<ContentLocation>>) -> Vec<Notified<ContentLocation>> {
         let notification = |message: &ReceivedMessage<ContentLocation>| {
             let stored = self.by_key.get(message.receipt_handle.message)?;
             stored.notification().map(StoredNotification::unpacked)
         };
-        let notified = received.into_iter().map(|message| Notified {
-            notification: notification(&message),
-            message,
-        });
+        let notified = received.into_iter().map(|message| Notified { notification: notification(&message), message });
         notified.collect()
     }
 }

@@ -41,11 +41,7 @@ pub(super) enum Details {
 
 impl Default for Details {
     fn default() -> Self {
-        Details::Other {
-            notification: None,
-            fields: None,
-            history: None,
-        }
+        Details::Other { notification: None, fields: None, history: None }
     }
 }
 
@@ -53,11 +49,7 @@ impl Details {
     fn fields_mut(&mut self) -> &mut OptionalFields {
         match self {
             Details::Notification(it) => {
-                *self = Details::Other {
-                    notification: Some(Box::new(it.clone())),
-                    fields: None,
-                    history: None,
-                };
+                *self = Details::Other { notification: Some(Box::new(it.clone())), fields: None, history: None };
                 self.fields_mut()
             }
             Details::Other { fields, .. } => fields.get_or_insert_default(),
@@ -79,10 +71,7 @@ pub(super) struct OptionalFields {
 
 impl OptionalFields {
     fn of_group(group: Option<&Arc<str>>) -> Self {
-        OptionalFields {
-            group: group.cloned(),
-            ..OptionalFields::default()
-        }
+        OptionalFields { group: group.cloned(), ..OptionalFields::default() }
     }
 }
 
@@ -170,11 +159,7 @@ impl Optional {
 
     pub(super) fn set_notification(&mut self, new: StoredNotification) {
         match self.details_mut() {
-            Details::Other {
-                notification,
-                fields: Some(_),
-                ..
-            } => *notification = Some(Box::new(new)),
+            Details::Other { notification, fields: Some(_), .. } => *notification = Some(Box::new(new)),
             details => *details = Details::Notification(new),
         }
     }
@@ -209,9 +194,7 @@ impl Optional {
         let notification = self.notification();
         let boxes = self.fields().map_or(0, |fields| {
             let id = fields.dead_letter_id.as_deref().map_or(0, size_of_val);
-            allocation_bytes(size_of_val(fields))
-                + id
-                + allocation_bytes(notification.map_or(0, size_of_val))
+            allocation_bytes(size_of_val(fields)) + id + allocation_bytes(notification.map_or(0, size_of_val))
         });
         allocation_bytes(size_of::<Details>())
             + boxes

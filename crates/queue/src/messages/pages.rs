@@ -58,9 +58,7 @@ pub(crate) struct Pages {
 }
 
 /// The number of a page: message key divided by 64.
-#[derive(
-    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
-)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub(crate) struct PageNumber(u64);
 
 /// The packed messages of a page. More than half of its rows are live.
@@ -141,11 +139,7 @@ impl Pages {
     /// see [`add_fields`](Self::add_fields).
     pub(crate) fn get_mut(&mut self, key: MessageKey) -> Option<&mut StoredMessage> {
         let (number, bit) = split(key);
-        if self
-            .packed
-            .get(&number)
-            .is_some_and(|it| it.live & bit != 0)
-        {
+        if self.packed.get(&number).is_some_and(|it| it.live & bit != 0) {
             self.limit_open_messages(number);
             let message = self.take_packed(key)?;
             self.put_open(key, message);
@@ -156,11 +150,7 @@ impl Pages {
     }
 
     /// Lets `add` add optional fields to a message.
-    pub(crate) fn add_fields(
-        &mut self,
-        key: MessageKey,
-        add: impl FnOnce(&mut StoredMessage),
-    ) -> Option<()> {
+    pub(crate) fn add_fields(&mut self, key: MessageKey, add: impl FnOnce(&mut StoredMessage)) -> Option<()> {
         let mut totals = self.totals;
         let message = self.get_mut(key)?;
         let before = message.memory_bytes();
@@ -206,8 +196,7 @@ impl Pages {
         self.memory.add(message.memory_bytes());
         let capacity = page.messages.capacity();
         Arc::make_mut(page).insert(bit, message);
-        self.memory
-            .resize::<StoredMessage>(capacity, page.messages.capacity());
+        self.memory.resize::<StoredMessage>(capacity, page.messages.capacity());
         self.open_len += 1;
     }
 
@@ -215,10 +204,7 @@ impl Pages {
         let (number, bit) = split(key);
         let page = self.open.get_mut(&number)?;
         page.find(bit)?;
-        debug_assert!(
-            page.is_consistent(),
-            "an open page has a message for each bit"
-        );
+        debug_assert!(page.is_consistent(), "an open page has a message for each bit");
         let page = Arc::make_mut(page);
         let capacity = page.messages.capacity();
         let message = page.remove(bit)?;
@@ -228,8 +214,7 @@ impl Pages {
             self.memory.subtract(Page::EMPTY_BYTES);
             self.open.remove(&number);
         } else {
-            self.memory
-                .resize::<StoredMessage>(capacity, page.messages.capacity());
+            self.memory.resize::<StoredMessage>(capacity, page.messages.capacity());
         }
         self.open_len -= 1;
         Some(message)
@@ -263,9 +248,7 @@ impl Pages {
         while self.open_len > limit(Limit::OpenMessages, OPEN_MESSAGES + share) {
             let later = (Bound::Excluded(self.last_packed), Bound::Unbounded);
             let candidates = self.open.range(later).chain(&self.open);
-            let next = candidates
-                .map(|(number, _)| *number)
-                .find(|it| *it != in_use);
+            let next = candidates.map(|(number, _)| *number).find(|it| *it != in_use);
             self.pack(next.unwrap_or(in_use));
         }
     }
@@ -285,8 +268,7 @@ impl Pages {
         self.open_len -= open.messages.len();
         self.memory.subtract(open.memory_bytes());
         let packed = self.packed.get(&number);
-        self.memory
-            .subtract(packed.map_or(0, |it| it.messages.memory_bytes()));
+        self.memory.subtract(packed.map_or(0, |it| it.messages.memory_bytes()));
         let Some(page) = self.take_page(number) else {
             return;
         };
@@ -307,11 +289,7 @@ impl Pages {
         let Some(packed) = self.packed.remove(&number) else {
             return open;
         };
-        let page = PageView {
-            number,
-            open: open.as_deref(),
-            packed: Some(&packed),
-        };
+        let page = PageView { number, open: open.as_deref(), packed: Some(&packed) };
         Some(Arc::new(page.unpacked()))
     }
 
@@ -337,30 +315,19 @@ impl Pages {
 
     /// Where the contents of all messages are stored in the log, in the order of the keys.
     pub(crate) fn content_locations(&self) -> impl Iterator<Item = ContentLocation> {
-        self.pages_from(PageNumber(0))
-            .flat_map(PageView::content_locations)
+        self.pages_from(PageNumber(0)).flat_map(PageView::content_locations)
     }
 
     /// The messages after this key, or all, in order.
-    pub(crate) fn after(
-        &self,
-        key: Option<MessageKey>,
-    ) -> impl Iterator<Item = (MessageKey, MessageView<'_>)> {
+    pub(crate) fn after(&self, key: Option<MessageKey>) -> impl Iterator<Item = (MessageKey, MessageView<'_>)> {
         let pages = self.pages_from(key.map_or(PageNumber(0), PageNumber::of));
         let messages = pages.flat_map(PageView::messages);
         messages.skip_while(move |(at, _)| key.is_some_and(|key| *at <= key))
     }
 
     /// The messages of one page, in order.
-    pub(crate) fn on_page(
-        &self,
-        number: PageNumber,
-    ) -> impl Iterator<Item = (MessageKey, MessageView<'_>)> {
-        let page = PageView {
-            number,
-            open: self.open.get(&number).map(Arc::as_ref),
-            packed: self.packed.get(&number),
-        };
+    pub(crate) fn on_page(&self, number: PageNumber) -> impl Iterator<Item = (MessageKey, MessageView<'_>)> {
+        let page = PageView { number, open: self.open.get(&number).map(Arc::as_ref), packed: self.packed.get(&number) };
         page.messages()
     }
 
@@ -373,9 +340,7 @@ impl Pages {
     }
 
     /// The histories of dead letters, in the order of their keys. The iterator owns a clone of the pages.
-    pub(crate) fn histories(
-        &self,
-    ) -> impl Iterator<Item = (MessageKey, DeadLetterHistory)> + Send + use<> {
+    pub(crate) fn histories(&self) -> impl Iterator<Item = (MessageKey, DeadLetterHistory)> + Send + use<> {
         let pages = (self.totals.histories > 0).then(|| self.clone().into_pages());
         pages.into_iter().flatten().flat_map(|(number, page)| {
             let messages = page.iter(number);
@@ -385,11 +350,7 @@ impl Pages {
     }
 
     /// Appends a page from a snapshot, and returns its keys. `None` if the page is inconsistent or out of order.
-    pub(crate) fn push_page(
-        &mut self,
-        number: PageNumber,
-        page: Arc<Page>,
-    ) -> Option<Vec<MessageKey>> {
+    pub(crate) fn push_page(&mut self, number: PageNumber, page: Arc<Page>) -> Option<Vec<MessageKey>> {
         if !page.is_consistent() || self.pages_from(number).next().is_some() {
             return None;
         }

@@ -36,17 +36,8 @@ pub(crate) struct Partition {
 
 impl Partition {
     /// An empty partition.
-    pub(crate) fn new(
-        key: &QueueKey,
-        queue: QueueId,
-        attributes: Arc<QueueAttributes>,
-    ) -> Partition {
-        Partition {
-            queue,
-            attributes,
-            messages: Messages::new(key),
-            deduplication: Deduplication::default(),
-        }
+    pub(crate) fn new(key: &QueueKey, queue: QueueId, attributes: Arc<QueueAttributes>) -> Partition {
+        Partition { queue, attributes, messages: Messages::new(key), deduplication: Deduplication::default() }
     }
 
     /// The approximate memory of the messages and deduplication ids, in bytes.
@@ -84,10 +75,7 @@ impl Partitions {
     }
 
     /// The partitions after this queue, in the order of keys.
-    pub(crate) fn after(
-        &self,
-        key: Option<&QueueKey>,
-    ) -> impl Iterator<Item = (&QueueKey, &Partition)> {
+    pub(crate) fn after(&self, key: Option<&QueueKey>) -> impl Iterator<Item = (&QueueKey, &Partition)> {
         let from = key.map_or(Bound::Unbounded, |key| Bound::Excluded(key.clone()));
         let partitions = self.by_queue.range_from(from);
         partitions.map(|(key, partition)| (key, partition.as_ref()))

@@ -67,8 +67,7 @@ impl FromStr for ReceiptHandle {
 
     fn from_str(text: &str) -> Result<Self, InvalidReceiptHandle> {
         let mut bytes = [0; LENGTH];
-        let mut text: [u8; LENGTH / 3 * 4] =
-            text.as_bytes().try_into().or(Err(InvalidReceiptHandle))?;
+        let mut text: [u8; LENGTH / 3 * 4] = text.as_bytes().try_into().or(Err(InvalidReceiptHandle))?;
         for dot in text.iter_mut().filter(|byte| **byte == b'.') {
             *dot = b'-';
         }
@@ -110,10 +109,7 @@ mod tests {
 
     #[test]
     fn receipt_handle_text_format_is_stable() {
-        assert_eq!(
-            HANDLE.to_string(),
-            "AQAAAAAAAAABAAAAAAAAAgMAAAAEBQYHCAkKCwxw_tGw"
-        );
+        assert_eq!(HANDLE.to_string(), "AQAAAAAAAAABAAAAAAAAAgMAAAAEBQYHCAkKCwxw_tGw");
     }
 
     #[test]

@@ -43,18 +43,13 @@ impl Messages {
             ..ReceiveResult::default()
         };
         let max_dead_letters = limit(Limit::DeadLettersInAReceive, DEAD_LETTERS_PER_RECEIVE);
-        let until = if is_injected(Bug::ReceiveHidesNothing) {
-            now
-        } else {
-            now + timeout
-        };
+        let until = if is_injected(Bug::ReceiveHidesNothing) { now } else { now + timeout };
         let mut bytes = 0;
         while result.received.len() < usize::from(max)
             && result.dead_letters.len() < max_dead_letters
             && !self.is_at_in_flight_limit()
         {
-            let keys =
-                self.next_messages(usize::from(max) - result.received.len(), max_receive_count);
+            let keys = self.next_messages(usize::from(max) - result.received.len(), max_receive_count);
             if keys.is_empty() {
                 break;
             }
@@ -95,11 +90,7 @@ impl Messages {
 
     /// The next messages to be received or to become dead letters: one message, or in a FIFO queue up to `wanted`
     /// receivable messages of one group.
-    pub(super) fn next_messages(
-        &self,
-        wanted: usize,
-        max_receive_count: Option<u32>,
-    ) -> Vec<MessageKey> {
+    pub(super) fn next_messages(&self, wanted: usize, max_receive_count: Option<u32>) -> Vec<MessageKey> {
         match &self.order {
             Order::Standard(order) => order.first().map(|(_, key)| key).into_iter().collect(),
             Order::Fifo { order, .. } => {
@@ -109,8 +100,7 @@ impl Messages {
                 // Messages that will become dead letters do not count towards `wanted`.
                 let is_wanted = |key: &MessageKey| {
                     let is_wanted = left > 0;
-                    left -=
-                        usize::from(is_wanted && !self.has_max_receives(*key, max_receive_count));
+                    left -= usize::from(is_wanted && !self.has_max_receives(*key, max_receive_count));
                     is_wanted
                 };
                 let mut keys: Vec<MessageKey> = keys.take_while(is_wanted).collect();
@@ -123,14 +113,7 @@ impl Messages {
     }
 
     /// Moves a visible message in flight until `until`, and adds it to the result of the receive.
-    fn deliver(
-        &mut self,
-        queue: QueueId,
-        key: MessageKey,
-        now: Millis,
-        until: Millis,
-        result: &mut ReceiveResult,
-    ) {
+    fn deliver(&mut self, queue: QueueId, key: MessageKey, now: Millis, until: Millis, result: &mut ReceiveResult) {
         let Some(message) = self.by_key.get_mut(key) else {
             unreachable!("a visible message is in the queue");
         };
@@ -163,11 +146,7 @@ impl Messages {
     }
 
     /// The latest delivery of a message.
-    pub(crate) fn delivery(
-        &self,
-        queue: QueueId,
-        key: MessageKey,
-    ) -> ReceivedMessage<ContentLocation> {
+    pub(crate) fn delivery(&self, queue: QueueId, key: MessageKey) -> ReceivedMessage<ContentLocation> {
         let Some(message) = self.by_key.get(key) else {
             unreachable!("the message is in the queue");
         };
@@ -196,10 +175,7 @@ impl Messages {
         let is_unchanged = |given: &ReceivedBefore| {
             self.by_key.get(given.message).is_some_and(|message| {
                 message.receive_count == given.receive_count
-                    && message.visibility()
-                        == Visibility::InFlight {
-                            until: given.hidden_until,
-                        }
+                    && message.visibility() == Visibility::InFlight { until: given.hidden_until }
             })
         };
         if !given.iter().all(is_unchanged) {
@@ -209,9 +185,7 @@ impl Messages {
         for given in &given {
             self.hide_until(given.message, given.hidden_until, until);
         }
-        let received = given
-            .iter()
-            .map(|given| self.delivery(queue, given.message));
+        let received = given.iter().map(|given| self.delivery(queue, given.message));
         let received = received.collect::<Vec<_>>();
         self.remember_attempt(now, until, attempt_id, &received);
         received

@@ -53,11 +53,7 @@ pub(crate) struct ReceiveAttempts {
 impl ReceiveAttempts {
     /// Drops attempts that are older than five minutes.
     pub(crate) fn advance(&mut self, now: Millis) {
-        debug_assert_eq!(
-            self.by_id.len(),
-            self.by_age.len(),
-            "both indexes have all attempts"
-        );
+        debug_assert_eq!(self.by_id.len(), self.by_age.len(), "both indexes have all attempts");
         while let Some((at, _)) = self.by_age.first()
             && *at + WINDOW <= now
         {
@@ -71,16 +67,12 @@ impl ReceiveAttempts {
 
     pub(crate) fn memory_bytes(&self) -> usize {
         let len = self.by_id.len();
-        self.memory.bytes()
-            + tree_bytes::<(String, ReceiveAttempt)>(len)
-            + tree_bytes::<(Millis, String)>(len)
+        self.memory.bytes() + tree_bytes::<(String, ReceiveAttempt)>(len) + tree_bytes::<(Millis, String)>(len)
     }
 
     /// Whether the oldest attempt was at least five minutes old at `time`.
     pub(crate) fn has_expired(&self, time: Millis) -> bool {
-        self.by_age
-            .first()
-            .is_some_and(|(at, _)| *at + WINDOW <= time)
+        self.by_age.first().is_some_and(|(at, _)| *at + WINDOW <= time)
     }
 
     /// The messages that were returned for this id.

@@ -61,17 +61,10 @@ impl State {
             to_move,
             started_at: now,
         };
-        self.move_tasks
-            .start(source, task)
-            .map(Outcome::MoveTaskStarted)
-            .ok_or(CommandError::MoveTaskIsRunning)
+        self.move_tasks.start(source, task).map(Outcome::MoveTaskStarted).ok_or(CommandError::MoveTaskIsRunning)
     }
 
-    pub(crate) fn check_move_destination(
-        &self,
-        source: &QueueKey,
-        destination: &QueueKey,
-    ) -> Result<(), CommandError> {
+    pub(crate) fn check_move_destination(&self, source: &QueueKey, destination: &QueueKey) -> Result<(), CommandError> {
         let found = self.partitions.find(destination);
         found.map_err(|_| CommandError::MoveDestinationDoesNotExist)?;
         if destination.is_fifo() != source.is_fifo() {
@@ -81,28 +74,18 @@ impl State {
     }
 
     pub(crate) fn list_move_tasks(&self, source: &QueueKey, limit: u8) -> Reply<ContentLocation> {
-        self.catalog
-            .find(source)
-            .map_err(|_| CommandError::MoveSourceDoesNotExist)?;
+        self.catalog.find(source).map_err(|_| CommandError::MoveSourceDoesNotExist)?;
         let tasks = self.move_tasks.of(source).take(limit.into());
         Ok(Outcome::MoveTasks(tasks.cloned().collect()))
     }
 
-    pub(crate) fn cancel_move_task(
-        &mut self,
-        source: &QueueKey,
-        id: MoveTaskId,
-    ) -> Reply<ContentLocation> {
+    pub(crate) fn cancel_move_task(&mut self, source: &QueueKey, id: MoveTaskId) -> Reply<ContentLocation> {
         let rules = self.cluster.rules;
         if rules.reports_deleted_move_source() && self.catalog.find(source).is_err() {
             return Err(CommandError::MoveSourceDoesNotExist);
         }
         let has_ended = rules.match_sqs_exactly() && self.move_tasks.has_ended(source, id);
-        let refusal = if has_ended {
-            CommandError::MoveTaskHasEnded
-        } else {
-            CommandError::MoveTaskDoesNotExist
-        };
+        let refusal = if has_ended { CommandError::MoveTaskHasEnded } else { CommandError::MoveTaskDoesNotExist };
         let task = self.move_tasks.find_running(source, id).ok_or(refusal)?;
         let moved = task.moved + self.channels.in_transit(id);
         self.move_tasks.end(source, id, MoveTaskStatus::Cancelled);
@@ -116,19 +99,11 @@ impl State {
         context: &mut Context<'_>,
     ) -> Reply<ContentLocation> {
         let now = self.clock.now();
-        let task = self
-            .move_tasks
-            .find_running(source, id)
-            .ok_or(CommandError::MoveTaskDoesNotExist)?
-            .clone();
+        let task = self.move_tasks.find_running(source, id).ok_or(CommandError::MoveTaskDoesNotExist)?.clone();
         if self.partition_without_expired(source, context)?.is_none() {
             return Ok(Outcome::MessagesMoved { count: 0 });
         }
-        let parts = if id.is_of_spread_queue() {
-            self.directory().partitions_of(source).count()
-        } else {
-            1
-        };
+        let parts = if id.is_of_spread_queue() { self.directory().partitions_of(source).count() } else { 1 };
         let (mut count, mut arrived, mut end) = (0, 0, None);
         // No more messages than there were at the start, since some may return as dead letters in the meantime.
         for ordinal in 0..messages_due(&task, parts, self.channels.in_transit(id), now) {
@@ -174,9 +149,8 @@ impl State {
         for (ordinal, (key, id)) in messages.iter().enumerate() {
             let partition = self.partitions.find(queue)?;
             let found = partition.messages.visible_message(*key);
-            let source = found
-                .filter(|message| message.id() == *id)
-                .and_then(|message| message.dead_letter_source().cloned());
+            let source =
+                found.filter(|message| message.id() == *id).and_then(|message| message.dead_letter_source().cloned());
             let Some(source) = source else { continue };
             let step = self.move_one((queue, *key), source, None, ordinal, context);
             count += u64::from(matches!(step, Ok(Step::Arrived | Step::InTransit)));
@@ -225,11 +199,8 @@ impl State {
             None => drop(self.maintained_partition(&to, context)?),
         }
         let partition = self.partitions.find_mut(from)?;
-        let taken = if is_injected(Bug::MoveCopies) {
-            partition.messages.copy(key)
-        } else {
-            partition.messages.take(key)
-        };
+        let taken =
+            if is_injected(Bug::MoveCopies) { partition.messages.copy(key) } else { partition.messages.take(key) };
         if is_injected(Bug::MoveLoses) {
             return Ok(Step::Arrived);
         }
@@ -242,12 +213,7 @@ impl State {
             self.add_moved(&from, &to, message, identity, context)?;
             return Ok(Step::Arrived);
         };
-        let transfer = Transfer {
-            from,
-            from_id,
-            to,
-            message,
-        };
+        let transfer = Transfer { from, from_id, to, message };
         self.send_item(group, Kind::Moved(transfer, task), context);
         Ok(Step::InTransit)
     }
@@ -294,11 +260,8 @@ fn messages_due(task: &MoveTask, parts: usize, in_transit: u64, now: Millis) -> 
     let Some(rate) = task.max_per_second else {
         return left;
     };
-    let since_start =
-        u128::from(now.millis_since(task.started_at)) * u128::from(rate) / (1000 * parts as u128);
+    let since_start = u128::from(now.millis_since(task.started_at)) * u128::from(rate) / (1000 * parts as u128);
     // One message is due at the start, so that a slow task does not begin with a pause.
-    let due = u64::try_from(since_start)
-        .unwrap_or(u64::MAX)
-        .saturating_add(1);
+    let due = u64::try_from(since_start).unwrap_or(u64::MAX).saturating_add(1);
     due.saturating_sub(gone).min(left)
 }

@@ -71,22 +71,14 @@ impl Messages {
         // In the next queue, the original send time counts.
         message.sent_at = message.first_sent_at();
         message.keep_encoded();
-        Some(Removed {
-            key,
-            message,
-            retention_start,
-            history,
-            notification,
-        })
+        Some(Removed { key, message, retention_start, history, notification })
     }
 
     /// Converts a message that arrives from a queue into the form in which this queue stores it.
     pub(super) fn adopt(&mut self, removed: Removed) -> StoredMessage {
         let mut message = removed.message;
         if let Some(notification) = removed.notification {
-            let stored = StoredNotification::new(&notification, &mut self.origins, |it| {
-                Arc::new(it.clone())
-            });
+            let stored = StoredNotification::new(&notification, &mut self.origins, |it| Arc::new(it.clone()));
             message.set_notification(stored);
         }
         message
@@ -95,8 +87,7 @@ impl Messages {
     /// Makes a message visible again under its old key. In a FIFO queue, it thus precedes the later messages of its
     /// group.
     pub(crate) fn put_back(&mut self, now: Millis, removed: Removed) {
-        let (key, history, retention_start) =
-            (removed.key, removed.history, removed.retention_start);
+        let (key, history, retention_start) = (removed.key, removed.history, removed.retention_start);
         let mut message = self.adopt(removed);
         message.sent_at = retention_start;
         if let Some(history) = history {

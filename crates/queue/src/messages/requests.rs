@@ -39,21 +39,11 @@ impl State {
 
     /// Ends delays and timeouts that are due, and drops expired data. Returns the partition, and whether it still has
     /// expired messages.
-    fn maintain(
-        &mut self,
-        key: &QueueKey,
-        context: &mut Context<'_>,
-    ) -> Result<(&mut Partition, bool), CommandError> {
+    fn maintain(&mut self, key: &QueueKey, context: &mut Context<'_>) -> Result<(&mut Partition, bool), CommandError> {
         let (now, rules) = (self.clock.now(), self.cluster.rules);
         let partition = self.partitions.find_mut(key)?;
         let messages = &mut partition.messages;
-        let holds_expired = messages.advance(
-            now,
-            &partition.attributes,
-            &self.skipped,
-            context.budget,
-            rules,
-        );
+        let holds_expired = messages.advance(now, &partition.attributes, &self.skipped, context.budget, rules);
         partition.deduplication.advance(now, context.budget);
         context.report_visible(key, partition.messages.take_became_receivable());
         Ok((partition, holds_expired))
@@ -78,19 +68,12 @@ impl State {
             return Err(CommandError::DeduplicationIdMissing);
         }
         let mut sent = Vec::with_capacity(messages.len());
-        debug_assert_eq!(
-            messages.len(),
-            context.logged.len(),
-            "the log has each message"
-        );
+        debug_assert_eq!(messages.len(), context.logged.len(), "the log has each message");
         for (ordinal, (message, logged)) in messages.iter().zip(context.logged).enumerate() {
             let accepted = if let Some(Some(is_spread)) = passed_on.next() {
                 Err(is_spread)
             } else if ordinal > 0 && is_injected(Bug::BatchKeepsTheFirst) {
-                let sent = SentMessage {
-                    id: logged.identity.id,
-                    sequence_number: None,
-                };
+                let sent = SentMessage { id: logged.identity.id, sequence_number: None };
                 Ok((sent, None))
             } else {
                 partition.accept(now, message, *logged, rules)
@@ -99,13 +82,8 @@ impl State {
                 context.report_visible_at(key, clock.stamp_of(visible_at));
             }
             // A duplicate is answered with the id of its original.
-            if accepted
-                .as_ref()
-                .is_ok_and(|(sent, _)| sent.id != logged.identity.id)
-            {
-                context
-                    .events
-                    .push(Event::Deduplicated { queue: key.clone() });
+            if accepted.as_ref().is_ok_and(|(sent, _)| sent.id != logged.identity.id) {
+                context.events.push(Event::Deduplicated { queue: key.clone() });
             }
             sent.push(accepted.map(|(sent, _)| sent));
         }
@@ -130,9 +108,7 @@ impl State {
         };
         let timeout = visibility_timeout.unwrap_or(partition.attributes.visibility_timeout);
         if let Some(attempt_id) = attempt_id {
-            let again = partition
-                .messages
-                .receive_again(partition.queue, now, timeout, attempt_id);
+            let again = partition.messages.receive_again(partition.queue, now, timeout, attempt_id);
             if !again.is_empty() {
                 context.report_visible_at(key, clock.stamp_of(now + timeout));
                 return Ok(partition.messages.with_notifications(again));
@@ -146,17 +122,12 @@ impl State {
         }
         let max_receive_count = dead_letter_queue.as_ref().map(|(_, most)| *most);
         let most = (max_messages, context.max_bytes);
-        let receipts =
-            partition
-                .messages
-                .receive(partition.queue, now, most, timeout, max_receive_count);
+        let receipts = partition.messages.receive(partition.queue, now, most, timeout, max_receive_count);
         if let Some(attempt_id) = attempt_id
             && !receipts.received.is_empty()
         {
             let until = now + timeout;
-            partition
-                .messages
-                .remember_attempt(now, until, attempt_id, &receipts.received);
+            partition.messages.remember_attempt(now, until, attempt_id, &receipts.received);
         }
         context.report_visible(key, partition.messages.take_became_receivable());
         if !receipts.received.is_empty() {
@@ -184,16 +155,11 @@ impl State {
         let partition = self.maintained_partition(key, context)?;
         let (messages, queue) = (&mut partition.messages, partition.queue);
         let could_not_receive = messages.is_at_in_flight_limit();
-        let each = handles
-            .iter()
-            .map(|handle| messages.delete(queue, now, handle, rules))
-            .collect();
+        let each = handles.iter().map(|handle| messages.delete(queue, now, handle, rules)).collect();
         if is_injected(Bug::DeduplicationForgottenOnDelete) {
             partition.deduplication = Deduplication::default();
         }
-        partition
-            .messages
-            .report_deletes(key, could_not_receive, context);
+        partition.messages.report_deletes(key, could_not_receive, context);
         Ok(Outcome::Each(each))
     }
 
@@ -205,9 +171,7 @@ impl State {
     ) -> Reply<ContentLocation> {
         let messages = &mut self.maintained_partition(key, context)?.messages;
         let could_not_receive = messages.is_at_in_flight_limit();
-        let deleted = chosen
-            .iter()
-            .filter(|(key, id)| messages.delete_by_id(*key, *id));
+        let deleted = chosen.iter().filter(|(key, id)| messages.delete_by_id(*key, *id));
         let deleted = deleted.map(|(_, id)| *id).collect();
         messages.report_deletes(key, could_not_receive, context);
         Ok(Outcome::DeletedById(deleted))
@@ -223,13 +187,7 @@ impl State {
         let partition = self.maintained_partition(key, context)?;
         let mut each = Vec::with_capacity(changes.len());
         for (handle, timeout) in changes {
-            let hidden = partition.messages.change_visibility(
-                partition.queue,
-                clock.now(),
-                handle,
-                *timeout,
-                rules,
-            );
+            let hidden = partition.messages.change_visibility(partition.queue, clock.now(), handle, *timeout, rules);
             if let Ok(Some(until)) = hidden {
                 context.report_visible_at(key, clock.stamp_of(until));
             }
@@ -243,9 +201,7 @@ impl State {
 impl Partition {
     /// Whether each message has a deduplication id, or can get one from its body. Always true in a standard queue.
     pub(crate) fn has_deduplication_ids(&self, messages: &[NewMessage]) -> bool {
-        let mut ids = messages
-            .iter()
-            .map(|message| &message.content.deduplication_id);
+        let mut ids = messages.iter().map(|message| &message.content.deduplication_id);
         match self.attributes.fifo {
             Some(fifo) if !fifo.content_based_deduplication => ids.all(Option::is_some),
             _ => true,
@@ -269,14 +225,10 @@ impl Partition {
         let Some(fifo) = self.attributes.fifo else {
             let delay = message.delay.unwrap_or(self.attributes.delay);
             self.messages.send(now, delay, logged, group, rules);
-            let sent = SentMessage {
-                id: logged.identity.id,
-                sequence_number: None,
-            };
+            let sent = SentMessage { id: logged.identity.id, sequence_number: None };
             return Ok((sent, (delay > Seconds(0)).then(|| now + delay)));
         };
-        let id = deduplication::id_of(fifo, &message.content)
-            .ok_or(CommandError::DeduplicationIdMissing)?;
+        let id = deduplication::id_of(fifo, &message.content).ok_or(CommandError::DeduplicationIdMissing)?;
         let key = DeduplicationKey::new(fifo, message, id);
         if let Some(original) = self.deduplication.find(now, &key) {
             return Ok((original, None));
@@ -284,9 +236,7 @@ impl Partition {
         // Messages of a group must stay in order, so only the queue has a delay.
         let delay = self.attributes.delay;
         let number = self.messages.send(now, delay, logged, group, rules);
-        let sent = self
-            .deduplication
-            .remember(now, key, logged.identity.id, number);
+        let sent = self.deduplication.remember(now, key, logged.identity.id, number);
         Ok((sent, (delay > Seconds(0)).then(|| now + delay)))
     }
 }

@@ -68,10 +68,7 @@ impl Bitmaps {
         let words = self.words.iter().take_while(|((it, _), _)| *it == first);
         let firsts = words.map(|((_, distance), bits)| {
             let position = first * KEYS_IN_A_WORD + u64::from(bits.trailing_zeros());
-            (
-                Position(position),
-                MessageKey(position.wrapping_sub(*distance)),
-            )
+            (Position(position), MessageKey(position.wrapping_sub(*distance)))
         });
         firsts.min()
     }

@@ -36,11 +36,7 @@ impl DeadLettersByAge {
     fn insert(&mut self, sent_at: Millis, key: MessageKey) {
         self.len += 1;
         let page = PageNumber::of(key);
-        if self
-            .by_page
-            .get(&page)
-            .is_none_or(|it| (sent_at, key) < *it)
-        {
+        if self.by_page.get(&page).is_none_or(|it| (sent_at, key) < *it) {
             self.set_oldest(page, Some((sent_at, key)));
         }
     }
@@ -69,11 +65,7 @@ impl DeadLettersByAge {
     }
 
     pub(super) fn memory_bytes(&self) -> usize {
-        debug_assert_eq!(
-            self.by_age.len(),
-            self.by_page.len(),
-            "both indexes list one letter for each page"
-        );
+        debug_assert_eq!(self.by_age.len(), self.by_page.len(), "both indexes list one letter for each page");
         self.by_age.memory_bytes() + self.by_page.memory_bytes()
     }
 }
@@ -94,25 +86,16 @@ impl Messages {
     }
 
     /// The oldest message, if its retention period has ended, so that it must not be received any more.
-    pub(crate) fn expired(
-        &self,
-        now: Millis,
-        retention: Seconds,
-        skipped: &SkippedTime,
-    ) -> Option<MessageKey> {
+    pub(crate) fn expired(&self, now: Millis, retention: Seconds, skipped: &SkippedTime) -> Option<MessageKey> {
         let (sent_at, key) = self.oldest()?;
-        let is_expired =
-            skipped.end_of(sent_at, retention) <= now && !is_injected(Bug::RetentionIgnored);
+        let is_expired = skipped.end_of(sent_at, retention) <= now && !is_injected(Bug::RetentionIgnored);
         is_expired.then_some(key)
     }
 
     /// The message that expires first, and when it was sent.
     pub(super) fn oldest(&self) -> Option<(Millis, MessageKey)> {
         let by_arrival = self.by_arrival.first();
-        debug_assert!(
-            by_arrival.is_none_or(|key| self.by_key.view(key).is_some()),
-            "an aging message is in the queue"
-        );
+        debug_assert!(by_arrival.is_none_or(|key| self.by_key.view(key).is_some()), "an aging message is in the queue");
         let by_arrival = by_arrival.and_then(|key| Some((self.by_key.view(key)?.sent_at(), key)));
         let dead_letters_by_age = self.dead_letters_by_age.by_age.first().copied();
         by_arrival.into_iter().chain(dead_letters_by_age).min()

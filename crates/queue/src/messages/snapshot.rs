@@ -50,10 +50,7 @@ impl MessagesPart {
 impl Messages {
     /// The parts for a snapshot, in the order that [`restore`](Self::restore) requires.
     pub(crate) fn into_parts(self) -> impl Iterator<Item = MessagesPart> + Send {
-        let numbers = MessagesPart::Numbers {
-            next: self.next,
-            became_receivable: self.became_receivable,
-        };
+        let numbers = MessagesPart::Numbers { next: self.next, became_receivable: self.became_receivable };
         let (groups, attempts) = match self.order {
             Order::Standard(order) => (Some(order.into_memories()), None),
             Order::Fifo { attempts, .. } => (None, Some(attempts.into_iter())),
@@ -81,18 +78,8 @@ impl Messages {
         headings: &mut Interner<Heading>,
     ) -> Option<()> {
         match (part, &mut self.order) {
-            (
-                MessagesPart::Numbers {
-                    next,
-                    became_receivable,
-                },
-                _,
-            ) => {
-                *self = Messages {
-                    next,
-                    became_receivable,
-                    ..Messages::new(key)
-                };
+            (MessagesPart::Numbers { next, became_receivable }, _) => {
+                *self = Messages { next, became_receivable, ..Messages::new(key) };
             }
             (MessagesPart::Attempt(id, attempt), Order::Fifo { attempts, .. }) => {
                 attempts.restore(id, attempt);
@@ -106,18 +93,16 @@ impl Messages {
                 }
             }
             (MessagesPart::Notification(key, notification), _) => {
-                let stored = StoredNotification::new(&notification, &mut self.origins, |it| {
-                    headings.intern(it)
-                });
-                self.by_key
-                    .add_fields(key, |it| it.set_notification(stored))?;
+                let stored = StoredNotification::new(&notification, &mut self.origins, |it| headings.intern(it));
+                self.by_key.add_fields(key, |it| it.set_notification(stored))?;
             }
             (MessagesPart::DeadLetterHistory(key, history), _) => {
                 self.by_key.view(key).filter(|it| it.is_dead_letter())?;
                 self.by_key.add_fields(key, |it| it.set_history(history))?;
             }
-            (MessagesPart::Attempt(..), Order::Standard(_))
-            | (MessagesPart::Group(..), Order::Fifo { .. }) => return None,
+            (MessagesPart::Attempt(..), Order::Standard(_)) | (MessagesPart::Group(..), Order::Fifo { .. }) => {
+                return None;
+            }
         }
         Some(())
     }

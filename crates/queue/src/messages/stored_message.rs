@@ -120,8 +120,7 @@ impl StoredMessage {
     pub(super) fn own_deliveries(&self) -> u32 {
         let history = self.history();
         let history = history.filter(|_| !is_injected(Bug::ReceivesElsewhereCount));
-        self.receive_count
-            .saturating_sub(history.map_or(0, |it| it.receive_count))
+        self.receive_count.saturating_sub(history.map_or(0, |it| it.receive_count))
     }
 
     /// When the message was first sent, as shown to receivers.
@@ -161,17 +160,14 @@ impl StoredMessage {
     /// An upper estimate of the encoded size.
     pub(super) fn encoded_bytes(&self) -> usize {
         let group = self.group().map_or(0, |group| group.len());
-        let source = self.dead_letter_source().map_or(0, |key| {
-            key.account.len() + key.region.len() + key.name.len()
-        });
+        let source = self.dead_letter_source().map_or(0, |key| key.account.len() + key.region.len() + key.name.len());
         // The longest variable-length encoding of each field: 17 bytes for an id, 9 for a `u64` and 5 for a `u32`.
         17 + 3 * 9 + 2 * 5 + 10 + 4 * 9 + 5 + 1 + 2 * 3 + group + 4 + source + 18
     }
 
     /// Whether the delivery that the handle names is the latest one, and still in flight.
     pub(super) fn is_delivery_in_flight(&self, handle: &ReceiptHandle) -> bool {
-        let is_current =
-            handle.receive_count == self.receive_count || is_injected(Bug::OldHandleWorks);
+        let is_current = handle.receive_count == self.receive_count || is_injected(Bug::OldHandleWorks);
         matches!(self.visibility(), Visibility::InFlight { .. }) && is_current
     }
 
@@ -220,21 +216,12 @@ const IS_TIME_OF_MOVE: u64 = 1 << 63;
 impl DeadLetterHistory {
     /// The history of a message that becomes a dead letter now, and was first sent at `sent_at`. `letter.sent_at` must
     /// already be the start of its retention period in the dead-letter queue.
-    pub(super) fn new(
-        letter: &StoredMessage,
-        sent_at: Millis,
-        now: Millis,
-        rules: RulesVersion,
-    ) -> DeadLetterHistory {
+    pub(super) fn new(letter: &StoredMessage, sent_at: Millis, now: Millis, rules: RulesVersion) -> DeadLetterHistory {
         // If the letter itself still has its first send time, the field is free for the time of the move.
         let is_field_free = letter.sent_at == sent_at && rules.keep_time_of_move();
         DeadLetterHistory {
             receive_count: letter.receive_count,
-            sent_at: if is_field_free {
-                Millis(now.0 | IS_TIME_OF_MOVE)
-            } else {
-                sent_at
-            },
+            sent_at: if is_field_free { Millis(now.0 | IS_TIME_OF_MOVE) } else { sent_at },
         }
     }
 

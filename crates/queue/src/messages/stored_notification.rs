@@ -43,10 +43,8 @@ impl StoredNotification {
     ) -> Self {
         let heading = &notification.heading;
         StoredNotification {
-            origin: origins.intern(&Origin {
-                subscription: notification.subscription,
-                topic: Arc::clone(&notification.topic),
-            }),
+            origin: origins
+                .intern(&Origin { subscription: notification.subscription, topic: Arc::clone(&notification.topic) }),
             id: notification.id.0.to_le_bytes(),
             published_at: notification.published_at,
             heading: (*heading != Heading::Plain).then(|| share(heading)),
@@ -54,17 +52,10 @@ impl StoredNotification {
     }
 
     /// The envelope data for one subscription's copy of a published message.
-    pub(super) fn of_copy(
-        published: &Published,
-        subscription: SubscriptionId,
-        origins: &mut Interner<Origin>,
-    ) -> Self {
+    pub(super) fn of_copy(published: &Published, subscription: SubscriptionId, origins: &mut Interner<Origin>) -> Self {
         let (topic, heading) = (Arc::clone(&published.topic), &published.heading);
         StoredNotification {
-            origin: origins.intern(&Origin {
-                subscription,
-                topic,
-            }),
+            origin: origins.intern(&Origin { subscription, topic }),
             id: published.id.0.to_le_bytes(),
             published_at: published.at,
             heading: (**heading != Heading::Plain).then(|| Arc::clone(heading)),

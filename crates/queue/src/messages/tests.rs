@@ -18,23 +18,13 @@ struct Backlog {
 
 impl Backlog {
     fn of(messages: u64) -> Backlog {
-        let mut backlog = Backlog {
-            state: State::default(),
-            sequence: 0,
-        };
+        let mut backlog = Backlog { state: State::default(), sequence: 0 };
         let created = backlog.ask(testing::create_queue(queue()));
         created.expect("created");
         let content = testing::content("body");
-        let message = NewMessage {
-            content,
-            delay: None,
-            message_group: None,
-        };
+        let message = NewMessage { content, delay: None, message_group: None };
         for _ in 0..messages {
-            let sent = backlog.ask(Command::SendMessages {
-                queue: queue(),
-                messages: vec![message.clone()],
-            });
+            let sent = backlog.ask(Command::SendMessages { queue: queue(), messages: vec![message.clone()] });
             sent.expect("sent");
         }
         backlog
@@ -42,11 +32,7 @@ impl Backlog {
 
     fn ask(&mut self, command: Command) -> Reply<ContentLocation> {
         self.sequence += 1;
-        let location = ContentLocation {
-            index: self.sequence,
-            offset: 0,
-            length: 4,
-        };
+        let location = ContentLocation { index: self.sequence, offset: 0, length: 4 };
         let batch = testing::batch(Millis(self.sequence), self.sequence, command);
         let mut applied = self.state.apply(&batch, &batch.logged_at([location]));
         applied.replies.remove(0)
@@ -58,26 +44,15 @@ impl Backlog {
         let Ok(Outcome::Received(received)) = received else {
             panic!("a receive is answered by what was received");
         };
-        let handles: Vec<_> = received
-            .iter()
-            .map(|message| message.receipt_handle)
-            .collect();
+        let handles: Vec<_> = received.iter().map(|message| message.receipt_handle).collect();
         let count = handles.len();
-        let deleted = self.ask(Command::DeleteMessages {
-            queue: queue(),
-            handles,
-        });
+        let deleted = self.ask(Command::DeleteMessages { queue: queue(), handles });
         deleted.expect("deleted");
         count
     }
 
     fn messages(&self) -> &Messages {
-        &self
-            .state
-            .partitions
-            .find(&queue())
-            .expect("the queue")
-            .messages
+        &self.state.partitions.find(&queue()).expect("the queue").messages
     }
 }
 
@@ -113,10 +88,7 @@ fn a_drained_backlog_frees_its_memory() {
 fn a_purged_backlog_frees_its_memory() {
     let mut backlog = Backlog::of(20_000);
     assert_eq!(backlog.state.content_locations().count(), 20_000);
-    let purged = backlog.ask(Command::PurgeQueue {
-        queue: queue(),
-        cooldown: Cooldown::Off,
-    });
+    let purged = backlog.ask(Command::PurgeQueue { queue: queue(), cooldown: Cooldown::Off });
     purged.expect("purged");
     assert_eq!(backlog.messages().memory_bytes(), 0);
     assert_eq!(backlog.state.content_locations().count(), 0);

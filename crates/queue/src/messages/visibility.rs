@@ -52,9 +52,7 @@ impl From<PackedVisibility> for Visibility {
         let time = |bytes| Millis(u64::from_le_bytes(bytes));
         match packed {
             PackedVisibility::Visible => Self::Visible,
-            PackedVisibility::VisibleAtTheBack(at) => {
-                Self::VisibleAtTheBack(Position(u64::from_le_bytes(at)))
-            }
+            PackedVisibility::VisibleAtTheBack(at) => Self::VisibleAtTheBack(Position(u64::from_le_bytes(at))),
             PackedVisibility::Delayed(end) => Self::Delayed { until: time(end) },
             PackedVisibility::InFlight(end) => Self::InFlight { until: time(end) },
             PackedVisibility::DelayedByQueue => Self::DelayedByQueue,

@@ -86,20 +86,9 @@ fn add_statement(
     service: &str,
     permission: Permission<'_>,
 ) -> Result<String, CommandError> {
-    let Permission {
-        label,
-        accounts,
-        actions,
-        partition,
-    } = permission;
-    let actions = actions
-        .iter()
-        .map(|name| format!("{service}:{name}"))
-        .collect();
-    let principals = accounts
-        .iter()
-        .map(|account| format!("arn:{partition}:iam::{account}:root"))
-        .collect();
+    let Permission { label, accounts, actions, partition } = permission;
+    let actions = actions.iter().map(|name| format!("{service}:{name}")).collect();
+    let principals = accounts.iter().map(|account| format!("arn:{partition}:iam::{account}:root")).collect();
     let statement = json!({
         "Sid": label,
         "Effect": "Allow",
@@ -108,10 +97,7 @@ fn add_statement(
         "Resource": resource,
     });
     let mut statements = statements(&policy);
-    if statements
-        .iter()
-        .any(|statement| has_label(statement, label))
-    {
+    if statements.iter().any(|statement| has_label(statement, label)) {
         return Err(CommandError::PermissionExists);
     }
     if statements.len() >= STATEMENT_LIMIT {
@@ -123,10 +109,7 @@ fn add_statement(
 }
 
 /// Removes the statement with this label. The policy is removed with its last statement.
-pub(crate) fn without_statement(
-    policy: Option<&str>,
-    label: &str,
-) -> Result<Option<String>, CommandError> {
+pub(crate) fn without_statement(policy: Option<&str>, label: &str) -> Result<Option<String>, CommandError> {
     let mut policy = parsed(policy).ok_or(CommandError::PermissionDoesNotExist)?;
     let mut statements = statements(&policy);
     let before = statements.len();
@@ -189,21 +172,13 @@ mod tests {
     use super::*;
 
     fn queue() -> QueueKey {
-        QueueKey {
-            account: "111111111111".to_owned(),
-            region: "eu-west-1".to_owned(),
-            name: "orders".to_owned(),
-        }
+        QueueKey { account: "111111111111".to_owned(), region: "eu-west-1".to_owned(), name: "orders".to_owned() }
     }
 
     fn add(policy: Option<&str>, label: &str) -> Result<String, CommandError> {
         let accounts = ["222222222222".to_owned()];
-        let permission = Permission {
-            label,
-            accounts: &accounts,
-            actions: &["SendMessage".to_owned()],
-            partition: "aws",
-        };
+        let permission =
+            Permission { label, accounts: &accounts, actions: &["SendMessage".to_owned()], partition: "aws" };
         with_statement(policy, &queue(), permission)
     }
 
@@ -228,16 +203,10 @@ mod tests {
     fn permission_changes_keep_the_rest_of_the_policy() {
         let own = r#"{"Statement":{"Sid":"mine","Effect":"Deny"},"Version":"2012-10-17"}"#;
         let both = add(Some(own), "send").unwrap();
-        assert_eq!(
-            add(Some(&both), "mine"),
-            Err(CommandError::PermissionExists)
-        );
+        assert_eq!(add(Some(&both), "mine"), Err(CommandError::PermissionExists));
         let mine = without_statement(Some(&both), "send").unwrap().unwrap();
         let mine: Value = serde_json::from_str(&mine).unwrap();
-        assert_eq!(
-            mine["Statement"],
-            json!([{ "Sid": "mine", "Effect": "Deny" }])
-        );
+        assert_eq!(mine["Statement"], json!([{ "Sid": "mine", "Effect": "Deny" }]));
         assert_eq!(mine["Version"], "2012-10-17");
     }
 
@@ -256,9 +225,6 @@ mod tests {
         for number in 1..STATEMENT_LIMIT {
             policy = add(Some(&policy), &number.to_string()).unwrap();
         }
-        assert_eq!(
-            add(Some(&policy), "x"),
-            Err(CommandError::TooManyPermissions)
-        );
+        assert_eq!(add(Some(&policy), "x"), Err(CommandError::TooManyPermissions));
     }
 }

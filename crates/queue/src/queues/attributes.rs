@@ -195,32 +195,17 @@ impl AttributeChanges {
         } = self;
         set(&mut attributes.delay, *delay);
         set(&mut attributes.maximum_message_size, *maximum_message_size);
-        set(
-            &mut attributes.message_retention_period,
-            *message_retention_period,
-        );
-        set(
-            &mut attributes.receive_message_wait_time,
-            *receive_message_wait_time,
-        );
+        set(&mut attributes.message_retention_period, *message_retention_period);
+        set(&mut attributes.receive_message_wait_time, *receive_message_wait_time);
         set(&mut attributes.visibility_timeout, *visibility_timeout);
         if let Some(fifo) = &mut attributes.fifo {
-            set(
-                &mut fifo.content_based_deduplication,
-                *content_based_deduplication,
-            );
+            set(&mut fifo.content_based_deduplication, *content_based_deduplication);
             set(&mut fifo.deduplication_scope, *deduplication_scope);
             set(&mut fifo.throughput_limit, *fifo_throughput_limit);
         }
         let encryption = &mut attributes.encryption;
-        change(
-            &mut encryption.kms_master_key_id,
-            kms_master_key_id.as_ref(),
-        );
-        set(
-            &mut encryption.kms_data_key_reuse_period,
-            *kms_data_key_reuse_period,
-        );
+        change(&mut encryption.kms_master_key_id, kms_master_key_id.as_ref());
+        set(&mut encryption.kms_data_key_reuse_period, *kms_data_key_reuse_period);
         match (kms_master_key_id, sqs_managed_sse_enabled) {
             // Only one kind of encryption is active: the one that was set last.
             (Some(Change::Set(_)), _) | (_, Some(false)) => encryption.sqs_managed = false,
@@ -232,10 +217,7 @@ impl AttributeChanges {
         }
         change(&mut attributes.policy, policy.as_ref());
         change(&mut attributes.redrive_policy, redrive_policy.as_ref());
-        change(
-            &mut attributes.redrive_allow_policy,
-            redrive_allow_policy.as_ref(),
-        );
+        change(&mut attributes.redrive_allow_policy, redrive_allow_policy.as_ref());
     }
 
     /// The SQS name of the first attribute whose value differs from the current one.
@@ -252,22 +234,10 @@ impl QueueAttributes {
         let old = self;
         let differences = [
             ("DelaySeconds", old.delay != new.delay),
-            (
-                "MaximumMessageSize",
-                old.maximum_message_size != new.maximum_message_size,
-            ),
-            (
-                "MessageRetentionPeriod",
-                old.message_retention_period != new.message_retention_period,
-            ),
-            (
-                "ReceiveMessageWaitTimeSeconds",
-                old.receive_message_wait_time != new.receive_message_wait_time,
-            ),
-            (
-                "VisibilityTimeout",
-                old.visibility_timeout != new.visibility_timeout,
-            ),
+            ("MaximumMessageSize", old.maximum_message_size != new.maximum_message_size),
+            ("MessageRetentionPeriod", old.message_retention_period != new.message_retention_period),
+            ("ReceiveMessageWaitTimeSeconds", old.receive_message_wait_time != new.receive_message_wait_time),
+            ("VisibilityTimeout", old.visibility_timeout != new.visibility_timeout),
             (
                 "ContentBasedDeduplication",
                 old.fifo.map(|fifo| fifo.content_based_deduplication)
@@ -275,37 +245,23 @@ impl QueueAttributes {
             ),
             (
                 "DeduplicationScope",
-                old.fifo.map(|fifo| fifo.deduplication_scope)
-                    != new.fifo.map(|fifo| fifo.deduplication_scope),
+                old.fifo.map(|fifo| fifo.deduplication_scope) != new.fifo.map(|fifo| fifo.deduplication_scope),
             ),
             (
                 "FifoThroughputLimit",
-                old.fifo.map(|fifo| fifo.throughput_limit)
-                    != new.fifo.map(|fifo| fifo.throughput_limit),
+                old.fifo.map(|fifo| fifo.throughput_limit) != new.fifo.map(|fifo| fifo.throughput_limit),
             ),
-            (
-                "KmsMasterKeyId",
-                old.encryption.kms_master_key_id != new.encryption.kms_master_key_id,
-            ),
+            ("KmsMasterKeyId", old.encryption.kms_master_key_id != new.encryption.kms_master_key_id),
             (
                 "KmsDataKeyReusePeriodSeconds",
-                old.encryption.kms_data_key_reuse_period
-                    != new.encryption.kms_data_key_reuse_period,
+                old.encryption.kms_data_key_reuse_period != new.encryption.kms_data_key_reuse_period,
             ),
-            (
-                "SqsManagedSseEnabled",
-                old.encryption.sqs_managed != new.encryption.sqs_managed,
-            ),
+            ("SqsManagedSseEnabled", old.encryption.sqs_managed != new.encryption.sqs_managed),
             ("Policy", old.policy != new.policy),
             ("RedrivePolicy", old.redrive_policy != new.redrive_policy),
-            (
-                "RedriveAllowPolicy",
-                old.redrive_allow_policy != new.redrive_allow_policy,
-            ),
+            ("RedriveAllowPolicy", old.redrive_allow_policy != new.redrive_allow_policy),
         ];
-        differences
-            .into_iter()
-            .filter_map(|(name, differs)| differs.then_some(name))
+        differences.into_iter().filter_map(|(name, differs)| differs.then_some(name))
     }
 }
 

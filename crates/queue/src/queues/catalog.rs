@@ -15,9 +15,7 @@ use crate::command::{CommandError, Cooldown, Outcome, Reply};
 use crate::ids::{QueueId, QueueKey};
 use crate::message::ContentLocation;
 use crate::queues::access_policy;
-use crate::queues::attributes::{
-    AttributeChanges, DeduplicationScope, FifoThroughputLimit, QueueAttributes, Tags,
-};
+use crate::queues::attributes::{AttributeChanges, DeduplicationScope, FifoThroughputLimit, QueueAttributes, Tags};
 use crate::queues::entry::CatalogEntry;
 use crate::time::{Millis, Seconds};
 
@@ -80,12 +78,7 @@ impl Catalog {
     }
 
     /// The parts for a snapshot: the head, and the entries in the order of their keys.
-    pub(crate) fn into_parts(
-        self,
-    ) -> (
-        CatalogHead,
-        impl Iterator<Item = (QueueKey, Arc<CatalogEntry>)> + Send,
-    ) {
+    pub(crate) fn into_parts(self) -> (CatalogHead, impl Iterator<Item = (QueueKey, Arc<CatalogEntry>)> + Send) {
         let head = CatalogHead {
             created: self.created,
             deleted: self.deleted.into_iter().collect(),
@@ -95,10 +88,7 @@ impl Catalog {
     }
 
     pub(crate) fn restore(head: CatalogHead) -> Catalog {
-        let mut catalog = Catalog {
-            created: head.created,
-            ..Catalog::default()
-        };
+        let mut catalog = Catalog { created: head.created, ..Catalog::default() };
         for (key, at) in head.deleted {
             catalog.deleted.insert(key, at);
         }
@@ -152,9 +142,7 @@ impl Catalog {
         if let Some(queue) = self.queues.get(key) {
             return match changes.first_difference(&queue.attributes) {
                 None => Ok(()),
-                Some(attribute) => Err(CommandError::QueueNameExists {
-                    attribute: attribute.to_owned(),
-                }),
+                Some(attribute) => Err(CommandError::QueueNameExists { attribute: attribute.to_owned() }),
             };
         }
         self.forget_deleted(now);
@@ -190,11 +178,7 @@ impl Catalog {
     pub(crate) fn put(&mut self, key: &QueueKey, entry: CatalogEntry) {
         let entry = Arc::new(entry);
         let old = self.queues.insert(key.clone(), Arc::clone(&entry));
-        self.note_dead_letter_queue(
-            key,
-            old.as_ref().map(|it| &*it.attributes),
-            &entry.attributes,
-        );
+        self.note_dead_letter_queue(key, old.as_ref().map(|it| &*it.attributes), &entry.attributes);
     }
 
     /// Makes sure that no new queue gets this id, which this Raft group had assigned before a recovery set it back.
@@ -207,14 +191,10 @@ impl Catalog {
         let entry = self.queues.remove(key);
         let entry = entry.ok_or(CommandError::QueueDoesNotExist)?;
         if let Some(policy) = entry.attributes.redrive_policy.clone() {
-            self.dead_letter_sources
-                .remove(&(policy.dead_letter_queue, key.clone()));
+            self.dead_letter_sources.remove(&(policy.dead_letter_queue, key.clone()));
         }
         self.forget_deleted(now);
-        self.note_deletion(Deletion {
-            at: now,
-            queue: key.clone(),
-        });
+        self.note_deletion(Deletion { at: now, queue: key.clone() });
         Ok(())
     }
 
@@ -260,12 +240,7 @@ impl Catalog {
 
     /// Runs the checks that the protocol layer cannot do, because they need all attributes of the queue, or other queues
     /// of this Raft group.
-    fn check(
-        &self,
-        key: &QueueKey,
-        attributes: &QueueAttributes,
-        channels: &Channels,
-    ) -> Result<(), CommandError> {
+    fn check(&self, key: &QueueKey, attributes: &QueueAttributes, channels: &Channels) -> Result<(), CommandError> {
         if let Some(fifo) = attributes.fifo
             && fifo.throughput_limit == FifoThroughputLimit::PerMessageGroupId
             && fifo.deduplication_scope != DeduplicationScope::MessageGroup
@@ -274,19 +249,13 @@ impl Catalog {
         }
         let policy = attributes.redrive_policy.as_ref();
         match policy.map(|policy| &policy.dead_letter_queue) {
-            Some(target) if channels.other_group_of(target).is_none() => {
-                self.check_dead_letter_queue(key, target)
-            }
+            Some(target) if channels.other_group_of(target).is_none() => self.check_dead_letter_queue(key, target),
             Some(_) | None => Ok(()),
         }
     }
 
     /// Checks that `target`, a queue of this Raft group, may be the dead-letter queue of `key`.
-    pub(crate) fn check_dead_letter_queue(
-        &self,
-        key: &QueueKey,
-        target: &QueueKey,
-    ) -> Result<(), CommandError> {
+    pub(crate) fn check_dead_letter_queue(&self, key: &QueueKey, target: &QueueKey) -> Result<(), CommandError> {
         let Some(dead_letter_queue) = self.queues.get(target) else {
             return Err(CommandError::DeadLetterQueueDoesNotExist);
         };
@@ -300,37 +269,20 @@ impl Catalog {
     }
 
     /// Updates `dead_letter_sources` for a queue whose attributes change from `old` to `new`.
-    fn note_dead_letter_queue(
-        &mut self,
-        key: &QueueKey,
-        old: Option<&QueueAttributes>,
-        new: &QueueAttributes,
-    ) {
+    fn note_dead_letter_queue(&mut self, key: &QueueKey, old: Option<&QueueAttributes>, new: &QueueAttributes) {
         if let Some(policy) = old.and_then(|old| old.redrive_policy.clone()) {
-            self.dead_letter_sources
-                .remove(&(policy.dead_letter_queue, key.clone()));
+            self.dead_letter_sources.remove(&(policy.dead_letter_queue, key.clone()));
         }
         if let Some(policy) = new.redrive_policy.clone() {
-            self.dead_letter_sources
-                .insert((policy.dead_letter_queue, key.clone()));
+            self.dead_letter_sources.insert((policy.dead_letter_queue, key.clone()));
         }
     }
 
-    fn sources_of(
-        &self,
-        dead_letter_queue: &QueueKey,
-        after: Bound<QueueKey>,
-    ) -> impl Iterator<Item = &QueueKey> {
-        let first = QueueKey {
-            account: String::new(),
-            region: String::new(),
-            name: String::new(),
-        };
+    fn sources_of(&self, dead_letter_queue: &QueueKey, after: Bound<QueueKey>) -> impl Iterator<Item = &QueueKey> {
+        let first = QueueKey { account: String::new(), region: String::new(), name: String::new() };
         let from = match after {
             Bound::Excluded(source) => Bound::Excluded((dead_letter_queue.clone(), source)),
-            Bound::Included(_) | Bound::Unbounded => {
-                Bound::Included((dead_letter_queue.clone(), first))
-            }
+            Bound::Included(_) | Bound::Unbounded => Bound::Included((dead_letter_queue.clone(), first)),
         };
         self.dead_letter_sources
             .range_from(from)
@@ -363,10 +315,7 @@ impl Catalog {
         let after = after.map_or(Bound::Unbounded, |after| Bound::Excluded(after.clone()));
         let mut sources = self.sources_of(key, after).cloned();
         let queues = sources.by_ref().take(limit.into()).collect();
-        Outcome::DeadLetterSourceQueues {
-            queues,
-            more: sources.next().is_some(),
-        }
+        Outcome::DeadLetterSourceQueues { queues, more: sources.next().is_some() }
     }
 
     pub(crate) fn list(
@@ -377,11 +326,8 @@ impl Catalog {
         after: Option<&str>,
         limit: u16,
     ) -> Outcome<ContentLocation> {
-        let key = |name: &str| QueueKey {
-            account: account.to_owned(),
-            region: region.to_owned(),
-            name: name.to_owned(),
-        };
+        let key =
+            |name: &str| QueueKey { account: account.to_owned(), region: region.to_owned(), name: name.to_owned() };
         let from = match after {
             Some(after) if after >= prefix => Bound::Excluded(key(after)),
             _ => Bound::Included(key(prefix)),
@@ -390,25 +336,16 @@ impl Catalog {
             .queues
             .range_from(from)
             .map(|(key, _)| key)
-            .take_while(|key| {
-                key.account == account && key.region == region && key.name.starts_with(prefix)
-            })
+            .take_while(|key| key.account == account && key.region == region && key.name.starts_with(prefix))
             .map(|key| key.name.clone());
         let page: Vec<String> = names.by_ref().take(limit.into()).collect();
-        Outcome::Queues {
-            more: names.next().is_some(),
-            names: page,
-        }
+        Outcome::Queues { more: names.next().is_some(), names: page }
     }
 }
 
 impl CatalogEntry {
     /// Records a purge. With [`Cooldown::Minute`], fails if the last one was less than a minute ago.
-    pub(crate) fn note_purge(
-        &mut self,
-        now: Millis,
-        cooldown: Cooldown,
-    ) -> Result<(), CommandError> {
+    pub(crate) fn note_purge(&mut self, now: Millis, cooldown: Cooldown) -> Result<(), CommandError> {
         self.check_purge(now, cooldown)?;
         self.purged_at = Some(now);
         Ok(())
@@ -451,11 +388,7 @@ impl CatalogEntry {
         Ok(())
     }
 
-    pub(crate) fn remove_permission(
-        &mut self,
-        now: Millis,
-        label: &str,
-    ) -> Result<(), CommandError> {
+    pub(crate) fn remove_permission(&mut self, now: Millis, label: &str) -> Result<(), CommandError> {
         let before = self.attributes.policy.as_deref();
         let policy = access_policy::without_statement(before, label)?;
         Arc::make_mut(&mut self.attributes).policy = policy;

@@ -49,9 +49,6 @@ impl CatalogEntry {
 
     /// A copy of the entry without the time of the last purge, which each partition of a spread queue keeps for itself.
     pub(crate) fn without_purge(&self) -> CatalogEntry {
-        CatalogEntry {
-            purged_at: None,
-            ..self.clone()
-        }
+        CatalogEntry { purged_at: None, ..self.clone() }
     }
 }

@@ -40,9 +40,7 @@ impl State {
 
     /// Guards a queue whose stored policy has a `Deny`, if the rules do that.
     pub(crate) fn guard_if_denying(&mut self, queue: &QueueKey) {
-        if self.cluster.rules.guard_every_deny()
-            && access_policy::has_deny(self.queue_policy(queue).flatten())
-        {
+        if self.cluster.rules.guard_every_deny() && access_policy::has_deny(self.queue_policy(queue).flatten()) {
             self.guarded_queues.get_or_default(queue);
         }
     }
@@ -53,24 +51,21 @@ impl State {
     }
 
     /// The guarded queues of this group to which a command may offer published messages, each with their topic.
-    pub fn guarded_deliveries<'s>(
-        &'s self,
-        command: &'s Command,
-    ) -> BTreeSet<(&'s TopicKey, &'s QueueKey)> {
+    pub fn guarded_deliveries<'s>(&'s self, command: &'s Command) -> BTreeSet<(&'s TopicKey, &'s QueueKey)> {
         let is_guarded = |(_, queue): &(_, &QueueKey)| self.withdrawn_grants(queue).is_some();
         match command {
             _ if self.guarded_queues.is_empty() => BTreeSet::new(),
             Command::Publish { topic, .. } => {
-                let queues = self.topics.subscriptions_to(topic).flat_map(|(id, it)| {
-                    std::iter::once(&*it.queue).chain(self.topics.dead_letter_queue(topic, id))
-                });
+                let queues = self
+                    .topics
+                    .subscriptions_to(topic)
+                    .flat_map(|(id, it)| std::iter::once(&*it.queue).chain(self.topics.dead_letter_queue(topic, id)));
                 queues.map(|it| (&**topic, it)).filter(is_guarded).collect()
             }
             Command::Deliver(delivery) => {
                 let items = delivery.items.iter();
                 let published = items.filter_map(|(item, _)| Some((item.publication()?.0, item)));
-                let all = published
-                    .flat_map(|(topic, item)| item.destinations().map(move |it| (topic, &**it)));
+                let all = published.flat_map(|(topic, item)| item.destinations().map(move |it| (topic, &**it)));
                 all.filter(is_guarded).collect()
             }
             Command::Group(command) if let GroupCommand::Acknowledge(answer) = &**command => {

@@ -26,14 +26,10 @@ impl State {
         let now = self.clock.now();
         // A spread queue of this name was deleted, and some groups have not heard of that yet. Their old partitions would
         // accept messages for the new queue, and lose them.
-        if self.has_pending_copies(key)
-            && self.catalog.find(key).is_err()
-            && !is_injected(Bug::NameReusedEarly)
-        {
+        if self.has_pending_copies(key) && self.catalog.find(key).is_err() && !is_injected(Bug::NameReusedEarly) {
             return Err(CommandError::QueueDeletedRecently);
         }
-        self.catalog
-            .create(now, key, attributes, tags, cooldown, &self.channels)?;
+        self.catalog.create(now, key, attributes, tags, cooldown, &self.channels)?;
         self.channels.note_changes(attributes);
         if self.partitions.find(key).is_err() {
             self.note_policy_change(key);
@@ -57,8 +53,7 @@ impl State {
     ) -> Reply<ContentLocation> {
         let (clock, rules) = (self.clock, self.cluster.rules);
         self.maintained_partition(key, context)?;
-        self.catalog
-            .set_attributes(clock.now(), key, changes, &self.channels)?;
+        self.catalog.set_attributes(clock.now(), key, changes, &self.channels)?;
         self.channels.note_changes(changes);
         if changes.policy.is_some() {
             self.note_policy_change(key);
@@ -76,9 +71,7 @@ impl State {
         let clock = self.clock;
         if key.is_fifo()
             && let Ok(partition) = self.maintained_partition(key, context)
-            && let Some(moment) = partition
-                .messages
-                .next_delay_ends_at(partition.attributes.delay)
+            && let Some(moment) = partition.messages.next_delay_ends_at(partition.attributes.delay)
         {
             context.report_visible_at(key, clock.stamp_of(moment));
         }
@@ -102,24 +95,17 @@ impl State {
         self.catalog.find_mut(key)?.note_purge(now, cooldown)?;
         let partition = self.partitions.find_mut(key)?;
         partition.purge(key, context.garbage);
-        self.channels
-            .note_purge(partition.queue, partition.messages.next_key());
+        self.channels.note_purge(partition.queue, partition.messages.next_key());
         Ok(Outcome::Done)
     }
 
-    pub(crate) fn delete_queue(
-        &mut self,
-        key: &QueueKey,
-        context: &mut Context<'_>,
-    ) -> Reply<ContentLocation> {
+    pub(crate) fn delete_queue(&mut self, key: &QueueKey, context: &mut Context<'_>) -> Reply<ContentLocation> {
         self.channels.forget_queue(self.catalog.find(key)?.id);
         self.catalog.delete(self.clock.now(), key)?;
         self.partitions.remove(key, context.garbage);
         self.move_tasks.forget(key);
         self.guarded_queues.remove(key);
-        context
-            .events
-            .push(Event::QueueDeleted { queue: key.clone() });
+        context.events.push(Event::QueueDeleted { queue: key.clone() });
         Ok(Outcome::Done)
     }
 
@@ -146,10 +132,7 @@ impl State {
 }
 
 fn describe(entry: &CatalogEntry, partition: &Partition) -> QueueDescription {
-    debug_assert_eq!(
-        entry.id, partition.queue,
-        "the entry and the partition are of the same queue"
-    );
+    debug_assert_eq!(entry.id, partition.queue, "the entry and the partition are of the same queue");
     let counts = partition.messages.counts();
     QueueDescription {
         attributes: entry.attributes.as_ref().clone(),

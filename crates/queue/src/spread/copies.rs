@@ -37,11 +37,7 @@ impl Command {
 
     /// Whether the home of a spread queue copies the effect of this command to the partitions.
     pub fn is_copied(&self) -> bool {
-        self.changes_settings()
-            || matches!(
-                self,
-                Command::DeleteQueue { .. } | Command::StartMessageMoveTask { .. }
-            )
+        self.changes_settings() || matches!(self, Command::DeleteQueue { .. } | Command::StartMessageMoveTask { .. })
     }
 }
 
@@ -63,11 +59,7 @@ impl State {
 
     /// Spreads a queue of this group, unless it is spread already. Fails if it cannot be spread, or a channel is too
     /// full.
-    pub(crate) fn spread_queue(
-        &mut self,
-        queue: &QueueKey,
-        context: &mut Context<'_>,
-    ) -> Result<(), CommandError> {
+    pub(crate) fn spread_queue(&mut self, queue: &QueueKey, context: &mut Context<'_>) -> Result<(), CommandError> {
         if !self.channels.are_used() || !self.is_home_of(queue) {
             return Err(CommandError::NeedsDirectory);
         }
@@ -83,19 +75,8 @@ impl State {
         Ok(())
     }
 
-    fn begin_spread(
-        &mut self,
-        queue: &QueueKey,
-        id: QueueId,
-        is_handing_over: bool,
-        context: &mut Context<'_>,
-    ) {
-        let spread = Spread {
-            id,
-            revision: 0,
-            is_handing_over,
-            deduplicates_across_partitions: false,
-        };
+    fn begin_spread(&mut self, queue: &QueueKey, id: QueueId, is_handing_over: bool, context: &mut Context<'_>) {
+        let spread = Spread { id, revision: 0, is_handing_over, deduplicates_across_partitions: false };
         self.announce(queue, spread, context);
     }
 
@@ -168,12 +149,7 @@ impl State {
 
     /// Applies a copy from the home: creates, updates or removes the partition in this group, or starts its part of a
     /// move task. The cluster's own group holds no partition, and only records that the queue is spread.
-    pub(crate) fn take_copy(
-        &mut self,
-        queue: &QueueKey,
-        copy: &QueueCopy,
-        context: &mut Context<'_>,
-    ) {
+    pub(crate) fn take_copy(&mut self, queue: &QueueKey, copy: &QueueCopy, context: &mut Context<'_>) {
         match copy {
             QueueCopy::Settings(settings) => {
                 self.spread.by_queue.insert(queue.clone(), settings.spread);
@@ -181,17 +157,13 @@ impl State {
                 if group == GroupId::CLUSTER {
                     return;
                 }
-                let first = if is_injected(Bug::PartitionStartsAtZero) {
-                    MessageKey(0)
-                } else {
-                    MessageKey::first_in(group)
-                };
+                let first =
+                    if is_injected(Bug::PartitionStartsAtZero) { MessageKey(0) } else { MessageKey::first_in(group) };
                 self.take_settings(queue, settings, first, context);
             }
             QueueCopy::WithdrawnGrants(_) if self.channels.group() == GroupId::CLUSTER => {}
             QueueCopy::WithdrawnGrants(grants) => {
-                self.guarded_queues
-                    .insert(queue.clone(), Arc::new(grants.clone()));
+                self.guarded_queues.insert(queue.clone(), Arc::new(grants.clone()));
             }
             QueueCopy::Deleted => {
                 self.spread.by_queue.remove(queue);
@@ -211,13 +183,7 @@ impl State {
 
     /// Updates the queue in this group, or creates it with `first` as its first message key. Existing messages stay, even
     /// if a recovery has given the queue another id.
-    fn take_settings(
-        &mut self,
-        queue: &QueueKey,
-        settings: &Settings,
-        first: MessageKey,
-        context: &mut Context<'_>,
-    ) {
+    fn take_settings(&mut self, queue: &QueueKey, settings: &Settings, first: MessageKey, context: &mut Context<'_>) {
         let (id, attributes) = (settings.entry.id, &settings.entry.attributes);
         let changes_policy = self.queue_policy(queue) != Some(attributes.policy.as_deref());
         self.catalog.put(queue, settings.entry.clone());
@@ -267,22 +233,15 @@ impl State {
     fn catch_up_with(&mut self, queue: &QueueKey, newer: &Settings, context: &mut Context<'_>) {
         self.catalog.reserve(newer.entry.id, &self.channels);
         self.take_settings(queue, newer, MessageKey(0), context);
-        let spread = Spread {
-            is_handing_over: newer.spread.is_handing_over || self.needs_hand_over(queue),
-            ..newer.spread
-        };
+        let spread =
+            Spread { is_handing_over: newer.spread.is_handing_over || self.needs_hand_over(queue), ..newer.spread };
         self.announce(queue, spread, context);
     }
 
     /// Creates this group's missing partition directly from the settings, unless the queue was just deleted. Since
     /// rules 13. A copy from the home might never arrive, because it could be in the channel behind messages that wait
     /// for this partition.
-    fn restore_partition(
-        &mut self,
-        queue: &QueueKey,
-        known: Option<&Settings>,
-        context: &mut Context<'_>,
-    ) {
+    fn restore_partition(&mut self, queue: &QueueKey, known: Option<&Settings>, context: &mut Context<'_>) {
         if let Some(known) = known
             && self.cluster.rules.deliver_to_owners()
             && self.spread_of(queue).is_none()
@@ -295,17 +254,10 @@ impl State {
     /// Makes all groups agree on a queue again, after a recovery has set back one of them. `known` has the settings of a
     /// partition, if any exists. They restore a queue or a change that the home has forgotten. The home does nothing
     /// while copies for the queue are unacknowledged, or a channel has no room for more.
-    pub(crate) fn restore_spread(
-        &mut self,
-        queue: &QueueKey,
-        known: Option<&Settings>,
-        context: &mut Context<'_>,
-    ) {
+    pub(crate) fn restore_spread(&mut self, queue: &QueueKey, known: Option<&Settings>, context: &mut Context<'_>) {
         if !self.is_home_of(queue) {
             return self.restore_partition(queue, known, context);
-        } else if self.has_pending_copies(queue)
-            || self.channels.lack_room_for_copies(self.cluster.rules)
-        {
+        } else if self.has_pending_copies(queue) || self.channels.lack_room_for_copies(self.cluster.rules) {
             return;
         }
         if let Some(newer) = known.filter(|it| self.is_behind(queue, it.spread))

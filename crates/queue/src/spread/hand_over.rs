@@ -35,8 +35,7 @@ impl State {
 
     /// The owner of a message group, if this is the home of a spread FIFO queue and must pass that group's messages on.
     pub(crate) fn passes_on(&self, queue: &QueueKey, group: Option<&str>) -> Option<GroupId> {
-        self.spread_of(queue)
-            .filter(|_| queue.is_fifo() && self.is_home_of(queue))?;
+        self.spread_of(queue).filter(|_| queue.is_fifo() && self.is_home_of(queue))?;
         let (group, partition) = (group.unwrap_or_default(), self.partitions.find(queue).ok()?);
         let owner = self.directory().owner_of(group);
         let stays = owner == self.channels.group()
@@ -47,18 +46,13 @@ impl State {
 
     /// For each message of a send, the error with which the home passes it on, or `None` if this partition handles it.
     /// Empty unless this is a spread FIFO queue.
-    pub(crate) fn passed_on(
-        &self,
-        queue: &QueueKey,
-        messages: &[NewMessage],
-    ) -> Vec<Option<CommandError>> {
+    pub(crate) fn passed_on(&self, queue: &QueueKey, messages: &[NewMessage]) -> Vec<Option<CommandError>> {
         let Some(spread) = self.spread_of(queue).filter(|_| queue.is_fifo()) else {
             return Vec::new();
         };
         let passed_on = |message: &NewMessage| {
             self.passes_on(queue, message.message_group.as_deref())?;
-            let is_new = self.original_of(queue, message).is_none()
-                || is_injected(Bug::HandOverForgetsDuplicates);
+            let is_new = self.original_of(queue, message).is_none() || is_injected(Bug::HandOverForgetsDuplicates);
             is_new.then(|| CommandError::IsSpread(Box::new(spread)))
         };
         messages.iter().map(passed_on).collect()
@@ -107,12 +101,7 @@ impl State {
     /// Ends the hand-over, so that routers and origins send to the owners directly. Also announces that the home has
     /// [stopped forwarding](super::Spread::has_stopped_forwarding), if that is the case. Does nothing if the queue has
     /// another id than `id`.
-    pub(crate) fn end_hand_over(
-        &mut self,
-        queue: &QueueKey,
-        id: QueueId,
-        context: &mut Context<'_>,
-    ) {
+    pub(crate) fn end_hand_over(&mut self, queue: &QueueKey, id: QueueId, context: &mut Context<'_>) {
         let stops_forwarding = self.can_stop_forwarding(queue);
         if let Some(spread) = self.spread.by_queue.get_mut(queue)
             && spread.id == id

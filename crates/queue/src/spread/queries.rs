@@ -60,9 +60,7 @@ impl State {
 
     /// Whether this group holds a partition of a queue whose home is another group.
     pub fn is_guest(&self, queue: &QueueKey) -> bool {
-        self.spread_of(queue).is_some()
-            && !self.is_home_of(queue)
-            && self.partitions.find(queue).is_ok()
+        self.spread_of(queue).is_some() && !self.is_home_of(queue) && self.partitions.find(queue).is_ok()
     }
 
     /// Whether a queue can be spread: it is a standard queue or a high-throughput FIFO queue, and not an outbox. Other

@@ -42,24 +42,14 @@ impl State {
     /// backup.
     pub fn skip_sequence_numbers(&mut self) {
         let queues = self.partitions.iter().map(|(key, _)| key);
-        for queue in queues
-            .filter(|it| it.is_fifo())
-            .cloned()
-            .collect::<Vec<_>>()
-        {
+        for queue in queues.filter(|it| it.is_fifo()).cloned().collect::<Vec<_>>() {
             if let Ok(partition) = self.partitions.find_mut(&queue) {
                 let next = partition.messages.next_key();
-                partition.messages.begin_at(MessageKey(
-                    next.0 + SKIPPED_NUMBERS.min(next.remaining() / 2),
-                ));
+                partition.messages.begin_at(MessageKey(next.0 + SKIPPED_NUMBERS.min(next.remaining() / 2)));
             }
         }
         let topics = self.topics.iter().map(|(key, _)| key);
-        for topic in topics
-            .filter(|it| it.is_fifo())
-            .cloned()
-            .collect::<Vec<_>>()
-        {
+        for topic in topics.filter(|it| it.is_fifo()).cloned().collect::<Vec<_>>() {
             self.topics.order_of(&topic).skip(SKIPPED_NUMBERS);
         }
     }

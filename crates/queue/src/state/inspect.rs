@@ -58,11 +58,7 @@ impl MessageState {
     #[must_use]
     pub fn at(self, now: Millis) -> MessageState {
         match self {
-            MessageState::DelayedUntil(until) | MessageState::InFlightUntil(until)
-                if until > now =>
-            {
-                self
-            }
+            MessageState::DelayedUntil(until) | MessageState::InFlightUntil(until) if until > now => self,
             _ => MessageState::Visible,
         }
     }
@@ -106,11 +102,7 @@ impl QueueStatistics {
 
     /// The number of messages in each state, by the name of the state.
     pub fn by_state(&self) -> [(&'static str, u64); 3] {
-        [
-            ("visible", self.visible),
-            ("in_flight", self.in_flight),
-            ("delayed", self.delayed),
-        ]
+        [("visible", self.visible), ("in_flight", self.in_flight), ("delayed", self.delayed)]
     }
 
     /// The number of messages in all three states.
@@ -136,11 +128,7 @@ impl QueueStatistics {
 
 impl State {
     /// The counts of up to `limit` queues whose keys follow `after`, in order, as of the last command on each.
-    pub fn queue_statistics(
-        &self,
-        after: Option<&QueueKey>,
-        limit: usize,
-    ) -> Vec<(QueueKey, QueueStatistics)> {
+    pub fn queue_statistics(&self, after: Option<&QueueKey>, limit: usize) -> Vec<(QueueKey, QueueStatistics)> {
         let partitions = self.partitions.after(after).take(limit);
         let figures = partitions.map(|(key, it)| (key.clone(), QueueStatistics::of(it)));
         figures.collect()
@@ -174,12 +162,7 @@ impl State {
 
     /// Up to `limit` messages of a queue in the order of arrival, beginning after the key `after`. `None` if the queue
     /// does not exist.
-    pub fn peek(
-        &self,
-        queue: &QueueKey,
-        after: Option<MessageKey>,
-        limit: usize,
-    ) -> Option<Vec<InspectedMessage>> {
+    pub fn peek(&self, queue: &QueueKey, after: Option<MessageKey>, limit: usize) -> Option<Vec<InspectedMessage>> {
         let partition = self.partitions.find(queue).ok()?;
         let delay = partition.attributes.delay;
         let messages = partition.messages.inspect(after, delay);
@@ -198,16 +181,9 @@ impl State {
         let messages = &partition.messages;
         let all = messages.inspect(None, partition.attributes.delay);
         let wanted = all.filter(|message| is_wanted(message.state)).take(limit);
-        let (deliveries, states): (Vec<_>, Vec<_>) = wanted
-            .map(|it| (messages.delivery(partition.queue, it.key), it.state))
-            .unzip();
-        Some(
-            messages
-                .notified(deliveries)
-                .into_iter()
-                .zip(states)
-                .collect(),
-        )
+        let (deliveries, states): (Vec<_>, Vec<_>) =
+            wanted.map(|it| (messages.delivery(partition.queue, it.key), it.state)).unzip();
+        Some(messages.notified(deliveries).into_iter().zip(states).collect())
     }
 
     /// The queues of this name whose home is this group, in all accounts and regions, without outboxes. The cost grows
@@ -217,8 +193,7 @@ impl State {
         let (mut found, mut first) = (Vec::new(), next(None));
         while let Some(mut queue) = first {
             name.clone_into(&mut queue.name);
-            if !queue.is_outbox() && self.partitions.find(&queue).is_ok() && self.is_home_of(&queue)
-            {
+            if !queue.is_outbox() && self.partitions.find(&queue).is_ok() && self.is_home_of(&queue) {
                 found.push(queue.clone());
             }
             // Skips the other queues of this account and region.
@@ -229,19 +204,12 @@ impl State {
     }
 
     /// The keys of the messages with these ids in a queue. Scans the queue.
-    pub fn message_keys(
-        &self,
-        queue: &QueueKey,
-        ids: &BTreeSet<MessageId>,
-    ) -> Vec<(MessageKey, MessageId)> {
+    pub fn message_keys(&self, queue: &QueueKey, ids: &BTreeSet<MessageId>) -> Vec<(MessageKey, MessageId)> {
         let Ok(partition) = self.partitions.find(queue) else {
             return Vec::new();
         };
         let messages = partition.messages.ids();
-        messages
-            .filter(|(_, id)| ids.contains(id))
-            .take(ids.len())
-            .collect()
+        messages.filter(|(_, id)| ids.contains(id)).take(ids.len()).collect()
     }
 
     /// How a queue is connected with dead-letter queues, as far as this group knows.
@@ -260,10 +228,7 @@ impl State {
     }
 
     /// The queues that hold messages with these contents. Scans all messages.
-    pub fn holders(
-        &self,
-        contents: &BTreeSet<ContentLocation>,
-    ) -> BTreeMap<ContentLocation, Vec<QueueKey>> {
+    pub fn holders(&self, contents: &BTreeSet<ContentLocation>) -> BTreeMap<ContentLocation, Vec<QueueKey>> {
         let mut holders: BTreeMap<ContentLocation, Vec<QueueKey>> = BTreeMap::new();
         for (key, partition) in self.partitions.iter() {
             for location in partition.messages.content_locations() {
@@ -296,26 +261,15 @@ mod tests {
     use crate::time::Seconds;
 
     fn queue() -> QueueKey {
-        QueueKey {
-            account: "0".to_owned(),
-            region: "r".to_owned(),
-            name: "q".to_owned(),
-        }
+        QueueKey { account: "0".to_owned(), region: "r".to_owned(), name: "q".to_owned() }
     }
 
     fn message(delay: u32) -> NewMessage {
-        NewMessage {
-            delay: Some(Seconds(delay)),
-            ..testing::message("body")
-        }
+        NewMessage { delay: Some(Seconds(delay)), ..testing::message("body") }
     }
 
     fn apply(state: &mut State, index: u64, command: Command) {
-        let locations = (0..).map(|offset| ContentLocation {
-            index,
-            offset,
-            length: 8,
-        });
+        let locations = (0..).map(|offset| ContentLocation { index, offset, length: 8 });
         let batch = Batch {
             stamp: Millis(index * 1000),
             nonce: index.into(),
@@ -330,10 +284,7 @@ mod tests {
         apply(
             &mut state,
             2,
-            Command::SendMessages {
-                queue: queue(),
-                messages: vec![message(0), message(0), message(60)],
-            },
+            Command::SendMessages { queue: queue(), messages: vec![message(0), message(0), message(60)] },
         );
         apply(
             &mut state,
@@ -384,10 +335,7 @@ mod tests {
     #[test]
     fn queue_statistics_are_paginated_in_order() {
         let mut state = with_messages();
-        let other = QueueKey {
-            name: "r".to_owned(),
-            ..queue()
-        };
+        let other = QueueKey { name: "r".to_owned(), ..queue() };
         let create = testing::create_queue(other.clone());
         apply(&mut state, 4, create);
         let first = QueueStatistics {
@@ -399,10 +347,7 @@ mod tests {
         };
         assert_eq!(state.queue_statistics(None, 1), [(queue(), first)]);
         let empty = QueueStatistics::default();
-        assert_eq!(
-            state.queue_statistics(Some(&queue()), 9),
-            [(other.clone(), empty)]
-        );
+        assert_eq!(state.queue_statistics(Some(&queue()), 9), [(other.clone(), empty)]);
         assert_eq!(state.queue_statistics(Some(&other), 9), []);
     }
 

@@ -47,8 +47,7 @@ impl State {
     pub fn queues_with_expired_ids(&self, stamp: Millis) -> impl Iterator<Item = &QueueKey> {
         let time = self.start_of_grace(stamp);
         self.partitions.iter().filter_map(move |(key, it)| {
-            (it.deduplication.has_expired(time) || it.messages.has_expired_attempts(time))
-                .then_some(key)
+            (it.deduplication.has_expired(time) || it.messages.has_expired_attempts(time)).then_some(key)
         })
     }
 

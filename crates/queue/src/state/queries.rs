@@ -35,10 +35,7 @@ impl State {
         if partition.messages.can_receive() {
             return Readiness::Now;
         }
-        match partition
-            .messages
-            .next_change_at(&partition.attributes, &self.skipped)
-        {
+        match partition.messages.next_change_at(&partition.attributes, &self.skipped) {
             None => Readiness::Empty,
             Some(moment) if moment <= self.clock.at(stamp) => Readiness::Now,
             Some(moment) => Readiness::At(self.clock.stamp_of(moment)),
@@ -60,12 +57,7 @@ impl State {
 
     /// The first `max` visible messages of an outbox that were sent at or before `time`. The messages are not received,
     /// so their receipt handles only serve to identify them.
-    pub fn visible_sent_by(
-        &self,
-        outbox: &QueueKey,
-        time: Millis,
-        max: usize,
-    ) -> Vec<Notified<ContentLocation>> {
+    pub fn visible_sent_by(&self, outbox: &QueueKey, time: Millis, max: usize) -> Vec<Notified<ContentLocation>> {
         let partition = self.partitions.find(outbox);
         let found = partition.map(|it| it.messages.visible_sent_by(it.queue, time, max));
         found.unwrap_or_default()
@@ -85,13 +77,7 @@ impl State {
 
     /// The dead-letter queue of a queue.
     pub fn redrive_target(&self, queue: &QueueKey) -> Option<&QueueKey> {
-        let policy = self
-            .partitions
-            .find(queue)
-            .ok()?
-            .attributes
-            .redrive_policy
-            .as_ref();
+        let policy = self.partitions.find(queue).ok()?.attributes.redrive_policy.as_ref();
         Some(&policy?.dead_letter_queue)
     }
 
@@ -118,9 +104,7 @@ impl State {
         let partitions = self.partitions.iter();
         let behind = partitions.filter(move |(_, partition)| {
             let attributes = &partition.attributes;
-            partition
-                .messages
-                .is_behind(now, attributes, &self.skipped, rules)
+            partition.messages.is_behind(now, attributes, &self.skipped, rules)
         });
         behind.map(|(key, _)| key)
     }
@@ -157,19 +141,13 @@ impl State {
     /// Whether a reply is kept for this request that has no messages, such as an error. A
     /// [fence](crate::command::Outcome::is_fence) does not count.
     pub fn has_found_nothing(&self, id: RequestId) -> bool {
-        self.sessions.reply(id).is_some_and(|reply| {
-            !reply
-                .as_ref()
-                .is_ok_and(|it| it.has_messages() || it.is_fence())
-        })
+        self.sessions.reply(id).is_some_and(|reply| !reply.as_ref().is_ok_and(|it| it.has_messages() || it.is_fence()))
     }
 
     /// The queues that are subscribed to a topic, whatever their filters and groups. For any other endpoint, this has the
     /// key of its outbox, which may not exist.
     pub fn subscribed_queues(&self, topic: &TopicKey) -> impl Iterator<Item = &QueueKey> {
-        self.topics
-            .subscriptions_to(topic)
-            .map(|(_, it)| &*it.queue)
+        self.topics.subscriptions_to(topic).map(|(_, it)| &*it.queue)
     }
 
     /// The number of replies that are kept for retries.
@@ -223,11 +201,7 @@ impl State {
     /// The AWS partition, such as `aws-cn`, that the ARNs in a new statement of this policy need to match requests in a
     /// region.
     pub(crate) fn partition_in_policy(&self, policy: PolicyOf<'_>, region: &str) -> &'static str {
-        if self.is_policy_without_partitions(policy) {
-            AWS_PARTITION
-        } else {
-            partition_of(region)
-        }
+        if self.is_policy_without_partitions(policy) { AWS_PARTITION } else { partition_of(region) }
     }
 
     /// The size of the contents of all messages in queues and channels. Shared contents count for each message, and items

@@ -27,10 +27,7 @@ impl State {
     fn are_counts_outdated(&self, queue: &QueueKey, stamp: Millis) -> bool {
         self.partitions.find(queue).is_ok_and(|it| {
             let (now, rules) = (self.clock.at(stamp), self.cluster.rules);
-            it.messages.noisy_groups() > 0
-                || it
-                    .messages
-                    .is_behind(now, &it.attributes, &self.skipped, rules)
+            it.messages.noisy_groups() > 0 || it.messages.is_behind(now, &it.attributes, &self.skipped, rules)
         })
     }
 
@@ -38,25 +35,17 @@ impl State {
     pub(super) fn query(&self, command: &Command) -> Option<Reply<ContentLocation>> {
         Some(match command {
             Command::GetQueueUrl { queue } => self.catalog.find(queue).map(|_| Outcome::Exists),
-            Command::ListQueues {
-                account,
-                region,
-                prefix,
-                after,
-                limit,
-            } => Ok(self
-                .catalog
-                .list(account, region, prefix, after.as_deref(), *limit)),
+            Command::ListQueues { account, region, prefix, after, limit } => {
+                Ok(self.catalog.list(account, region, prefix, after.as_deref(), *limit))
+            }
             Command::GetQueueAttributes { queue } => self.describe_queue(queue),
             Command::ListQueueTags { queue } => {
                 let entry = self.catalog.find(queue);
                 entry.map(|it| Outcome::Tags(it.tags.clone()))
             }
-            Command::ListDeadLetterSourceQueues {
-                queue,
-                after,
-                limit,
-            } => self.list_dead_letter_sources(queue, after.as_deref(), *limit),
+            Command::ListDeadLetterSourceQueues { queue, after, limit } => {
+                self.list_dead_letter_sources(queue, after.as_deref(), *limit)
+            }
             Command::ListMessageMoveTasks { source, limit } => self.list_move_tasks(source, *limit),
             Command::Topic(command) => self.query_topics(command)?.map_err(CommandError::from),
             _ => return None,
@@ -77,10 +66,7 @@ mod tests {
         let queue = || testing::queue_key("q");
         let mut message = testing::message("body");
         message.delay = Some(Seconds(10));
-        let send = Command::SendMessages {
-            queue: queue(),
-            messages: vec![message],
-        };
+        let send = Command::SendMessages { queue: queue(), messages: vec![message] };
         let receive = Command::ReceiveMessages {
             queue: queue(),
             max_messages: 1,
@@ -91,11 +77,7 @@ mod tests {
         let describe = Command::GetQueueAttributes { queue: queue() };
         logged.execute(testing::create_queue(queue())).unwrap();
         let four_days = 4 * 24 * 3_600_000;
-        for (command, ends) in [
-            (send, 10_000),
-            (receive, 30_000),
-            (describe.clone(), four_days),
-        ] {
+        for (command, ends) in [(send, 10_000), (receive, 30_000), (describe.clone(), four_days)] {
             logged.execute(command).unwrap();
             logged.now = Millis(ends - 1);
             let read = logged.state.read(&describe, logged.now);

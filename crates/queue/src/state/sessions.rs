@@ -56,19 +56,12 @@ impl Session {
     /// The index in `replies` of the reply to this request or, as `Err`, the index at which it would be inserted.
     fn find(&self, sequence: u64) -> Result<usize, usize> {
         match self.replies.back() {
-            Some((last, _)) if sequence <= *last => {
-                self.replies.binary_search_by_key(&sequence, |(it, _)| *it)
-            }
+            Some((last, _)) if sequence <= *last => self.replies.binary_search_by_key(&sequence, |(it, _)| *it),
             _ => Err(self.replies.len()),
         }
     }
 
-    fn remember(
-        &mut self,
-        sequence: u64,
-        reply: Reply<ContentLocation>,
-        memory: &mut MemoryCounter,
-    ) {
+    fn remember(&mut self, sequence: u64, reply: Reply<ContentLocation>, memory: &mut MemoryCounter) {
         memory.add(memory_bytes(&reply));
         match self.find(sequence) {
             Ok(at) => {
@@ -103,11 +96,7 @@ impl Session {
 /// A part of a snapshot, much smaller than a chunk.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) enum SessionsPart {
-    Session {
-        id: SessionId,
-        last_used: Millis,
-        finished_below: u64,
-    },
+    Session { id: SessionId, last_used: Millis, finished_below: u64 },
     Reply(RequestId, Box<Reply<ContentLocation>>),
 }
 
@@ -139,9 +128,7 @@ fn memory_bytes(reply: &Reply<ContentLocation>) -> usize {
 fn allocated_bytes(outcome: &Outcome<ContentLocation>) -> usize {
     match outcome {
         Outcome::Received(each) => size_of_val(each.as_slice()),
-        Outcome::Notified(each) => {
-            size_of_val(each.as_slice()) + each.len() * arc_bytes(size_of::<Notification>())
-        }
+        Outcome::Notified(each) => size_of_val(each.as_slice()) + each.len() * arc_bytes(size_of::<Notification>()),
         Outcome::Sent(each) => size_of_val(each.as_slice()),
         Outcome::Each(each) => size_of_val(each.as_slice()),
         Outcome::Sending(it) => size_of_val(&**it) + allocated_bytes(&it.outcome),
@@ -184,10 +171,7 @@ impl Sessions {
         if let Some(session) = self.by_id.get_mut(&request.id.session)
             && !is_injected(Bug::RequestIdsForgotten)
         {
-            debug_assert!(
-                request.id.sequence >= session.finished_below,
-                "an abandoned request is not executed"
-            );
+            debug_assert!(request.id.sequence >= session.finished_below, "an abandoned request is not executed");
             session.remember(request.id.sequence, reply, &mut self.memory);
         }
     }
@@ -196,11 +180,7 @@ impl Sessions {
     fn touch(&mut self, wall: Millis, id: SessionId) -> &mut Session {
         let session = self.by_id.entry(id).or_insert_with(|| {
             self.by_last_use.insert((wall, id));
-            Session {
-                last_used: wall,
-                finished_below: 0,
-                replies: VecDeque::new(),
-            }
+            Session { last_used: wall, finished_below: 0, replies: VecDeque::new() }
         });
         // All requests of an entry have the same time stamp.
         if session.last_used != wall {
@@ -214,16 +194,8 @@ impl Sessions {
     /// Drops the sessions that have been idle for [`IDLE_LIMIT_MILLIS`], and the least recently used ones while there are
     /// too many.
     pub(crate) fn expire(&mut self, wall: Millis, rules: RulesVersion) {
-        let limit = if rules.supports_whole_long_polls() {
-            SESSION_LIMIT_WITH_LONG_POLLS
-        } else {
-            SESSION_LIMIT
-        };
-        debug_assert_eq!(
-            self.by_id.len(),
-            self.by_last_use.len(),
-            "both indexes have all sessions"
-        );
+        let limit = if rules.supports_whole_long_polls() { SESSION_LIMIT_WITH_LONG_POLLS } else { SESSION_LIMIT };
+        debug_assert_eq!(self.by_id.len(), self.by_last_use.len(), "both indexes have all sessions");
         while let Some(&(last_used, id)) = self.by_last_use.first()
             && (wall.millis_since(last_used) >= IDLE_LIMIT_MILLIS || self.by_id.len() > limit)
         {
@@ -253,16 +225,10 @@ impl Sessions {
     /// The parts for a snapshot. Each session is followed by its replies.
     pub(crate) fn into_parts(self) -> impl Iterator<Item = SessionsPart> + Send {
         self.by_id.into_iter().flat_map(|(id, session)| {
-            let head = SessionsPart::Session {
-                id,
-                last_used: session.last_used,
-                finished_below: session.finished_below,
-            };
+            let head =
+                SessionsPart::Session { id, last_used: session.last_used, finished_below: session.finished_below };
             let replies = session.replies.into_iter().map(move |(sequence, reply)| {
-                let request = RequestId {
-                    session: id,
-                    sequence,
-                };
+                let request = RequestId { session: id, sequence };
                 SessionsPart::Reply(request, Box::new(reply))
             });
             std::iter::once(head).chain(replies)
@@ -272,11 +238,7 @@ impl Sessions {
     /// Restores the next part. `None` if the part is inconsistent with those before.
     pub(crate) fn restore(&mut self, part: SessionsPart) -> Option<()> {
         match part {
-            SessionsPart::Session {
-                id,
-                last_used,
-                finished_below,
-            } => {
+            SessionsPart::Session { id, last_used, finished_below } => {
                 self.touch(last_used, id).finished_below = finished_below;
             }
             SessionsPart::Reply(request, reply) => {
@@ -295,19 +257,11 @@ mod tests {
     use crate::testing;
 
     fn request(session: u64, sequence: u64, finished_below: u64) -> Request {
-        testing::request(
-            session,
-            sequence,
-            finished_below,
-            Command::AdvanceClock { millis: 0 },
-        )
+        testing::request(session, sequence, finished_below, Command::AdvanceClock { millis: 0 })
     }
 
     fn execute(sessions: &mut Sessions, wall: u64, request: &Request) {
-        assert_eq!(
-            sessions.reply_without_executing(Millis(wall), request),
-            None
-        );
+        assert_eq!(sessions.reply_without_executing(Millis(wall), request), None);
         sessions.remember(request, Ok(Outcome::Done));
     }
 
@@ -318,20 +272,11 @@ mod tests {
             execute(&mut sessions, 0, &request(1, sequence, 0));
         }
         let done = Some(Ok(Outcome::Done));
-        assert_eq!(
-            sessions.reply_without_executing(Millis(0), &request(1, 1, 0)),
-            done
-        );
+        assert_eq!(sessions.reply_without_executing(Millis(0), &request(1, 1, 0)), done);
         execute(&mut sessions, 0, &request(1, 4, 3));
         let abandoned = Some(Err(CommandError::RequestAbandoned));
-        assert_eq!(
-            sessions.reply_without_executing(Millis(0), &request(1, 2, 0)),
-            abandoned
-        );
-        assert_eq!(
-            sessions.reply_without_executing(Millis(0), &request(1, 3, 0)),
-            done
-        );
+        assert_eq!(sessions.reply_without_executing(Millis(0), &request(1, 2, 0)), abandoned);
+        assert_eq!(sessions.reply_without_executing(Millis(0), &request(1, 3, 0)), done);
     }
 
     #[test]
@@ -344,8 +289,7 @@ mod tests {
             sessions.remember(&request, reply(sequence));
         }
         for sequence in 3..=5 {
-            let reply_without_executing =
-                sessions.reply_without_executing(Millis(0), &request(1, sequence, 3));
+            let reply_without_executing = sessions.reply_without_executing(Millis(0), &request(1, sequence, 3));
             assert_eq!(reply_without_executing, Some(reply(sequence)));
         }
         assert_eq!(sessions.replies(), 3);
@@ -362,13 +306,7 @@ mod tests {
         sessions.expire(Millis(SESSION_LIMIT as u64), RulesVersion::FIRST);
         assert_eq!(sessions.by_id.len(), SESSION_LIMIT);
         let done = Some(Ok(Outcome::Done));
-        assert_eq!(
-            sessions.reply_without_executing(Millis(0), &request(0, 1, 0)),
-            None
-        );
-        assert_eq!(
-            sessions.reply_without_executing(Millis(0), &request(1, 1, 0)),
-            done
-        );
+        assert_eq!(sessions.reply_without_executing(Millis(0), &request(0, 1, 0)), None);
+        assert_eq!(sessions.reply_without_executing(Millis(0), &request(1, 1, 0)), done);
     }
 }

@@ -26,8 +26,7 @@ impl SkippedTime {
     /// Records that the clock has reached `now` by skipping `millis` milliseconds.
     pub(crate) fn add(&mut self, now: Millis, millis: u64) {
         let earliest = self.0.last().map_or(Millis(0), |last| last.end);
-        self.0
-            .push(Millis(now.0.saturating_sub(millis)).max(earliest)..now);
+        self.0.push(Millis(now.0.saturating_sub(millis)).max(earliest)..now);
         if self.0.len() > MAX_SPANS {
             self.0[0].start = self.0.remove(0).start;
         }
@@ -39,9 +38,7 @@ impl SkippedTime {
         let mut end = start + period;
         for span in &self.0[self.0.partition_point(|span| span.end <= start)..] {
             if span.start < end {
-                end.0 = end
-                    .0
-                    .saturating_add(span.end.millis_since(span.start.max(start)));
+                end.0 = end.0.saturating_add(span.end.millis_since(span.start.max(start)));
             }
         }
         end

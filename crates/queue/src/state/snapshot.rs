@@ -166,15 +166,9 @@ impl State {
         std::iter::from_fn(move || {
             let first = parts.next()?;
             let mut size_bytes = first.size_bytes();
-            let mut chunk = SnapshotChunk {
-                number,
-                position: ChunkPosition::Last,
-                parts: vec![first],
-            };
+            let mut chunk = SnapshotChunk { number, position: ChunkPosition::Last, parts: vec![first] };
             number += 1;
-            while let Some(part) =
-                parts.next_if(|part| size_bytes + part.size_bytes() <= FULL_BYTES)
-            {
+            while let Some(part) = parts.next_if(|part| size_bytes + part.size_bytes() <= FULL_BYTES) {
                 size_bytes += part.size_bytes();
                 chunk.parts.push(part);
             }
@@ -209,18 +203,11 @@ impl State {
         let tasks = tasks.into_iter().flatten();
         let guarded_queues = guarded_queues.into_iter();
         let (catalog, entries) = catalog.into_parts();
-        let metadata = SnapshotMetadata {
-            clock,
-            move_tasks,
-            catalog,
-        };
+        let metadata = SnapshotMetadata { clock, move_tasks, catalog };
         // The catalog and the partitions have the same queues in the same order.
         let queues = entries.zip(partitions.into_parts());
         let queues = queues.flat_map(|((key, entry), partition)| {
-            debug_assert_eq!(
-                entry.id, partition.queue,
-                "the entry and the partition are of the same queue"
-            );
+            debug_assert_eq!(entry.id, partition.queue, "the entry and the partition are of the same queue");
             std::iter::once(Part::Queue(key, entry))
                 .chain(partition.deduplication.into_parts().map(Part::Accepted))
                 .chain(partition.messages.into_parts().map(Part::Messages))
@@ -234,11 +221,7 @@ impl State {
             .chain(members.into_parts().map(Part::Members))
             .chain(legacy_policies.into_parts().map(Part::LegacyPolicies))
             .chain(channels.into_parts().map(Part::Channels))
-            .chain(
-                policies_without_partitions
-                    .into_parts()
-                    .map(Part::PoliciesWithoutPartitions),
-            )
+            .chain(policies_without_partitions.into_parts().map(Part::PoliciesWithoutPartitions))
             .chain(spread.into_parts().map(Part::Spread))
             .chain((skipped != SkippedTime::default()).then_some(Part::SkippedTime(skipped)))
             .chain(deletions.into_iter().flatten().map(Part::Deletion))
@@ -300,16 +283,11 @@ impl SnapshotAssembly {
     pub fn push(&mut self, chunk: SnapshotChunk) -> Result<(), AssemblyError> {
         let number = chunk.number;
         if number != self.chunks || self.is_complete {
-            return Err(AssemblyError::OutOfOrder {
-                expected: self.chunks,
-                found: number,
-            });
+            return Err(AssemblyError::OutOfOrder { expected: self.chunks, found: number });
         }
         self.chunks += 1;
         let mut parts = chunk.parts.into_iter();
-        parts
-            .try_for_each(|part| self.take(part))
-            .ok_or(AssemblyError::DoesNotFit { number })?;
+        parts.try_for_each(|part| self.take(part)).ok_or(AssemblyError::DoesNotFit { number })?;
         self.is_complete = chunk.position == ChunkPosition::Last;
         Ok(())
     }
@@ -322,11 +300,7 @@ impl SnapshotAssembly {
     fn take(&mut self, part: Part) -> Option<()> {
         match part {
             Part::SnapshotMetadata(metadata) => {
-                let SnapshotMetadata {
-                    clock,
-                    move_tasks,
-                    catalog,
-                } = *metadata;
+                let SnapshotMetadata { clock, move_tasks, catalog } = *metadata;
                 let catalog = Catalog::restore(catalog);
                 let before = self.metadata.replace((clock, move_tasks, catalog));
                 before.is_none().then_some(())
@@ -389,13 +363,9 @@ impl SnapshotAssembly {
     /// The restored state, if all chunks have arrived.
     pub fn finish(mut self) -> Result<State, AssemblyError> {
         if !self.is_complete {
-            return Err(AssemblyError::Incomplete {
-                chunks: self.chunks,
-            });
+            return Err(AssemblyError::Incomplete { chunks: self.chunks });
         }
-        let last = AssemblyError::DoesNotFit {
-            number: self.chunks - 1,
-        };
+        let last = AssemblyError::DoesNotFit { number: self.chunks - 1 };
         self.finish_partition().ok_or(last)?;
         let (clock, move_tasks, catalog) = self.metadata.ok_or(last)?;
         Ok(State {

@@ -21,9 +21,7 @@ pub(crate) struct WorkBudget {
 
 impl WorkBudget {
     pub(crate) fn for_one_batch() -> WorkBudget {
-        WorkBudget {
-            steps_left: limit(Limit::MaintenanceSteps, STEPS_PER_BATCH),
-        }
+        WorkBudget { steps_left: limit(Limit::MaintenanceSteps, STEPS_PER_BATCH) }
     }
 
     #[cfg(test)]

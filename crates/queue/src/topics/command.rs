@@ -11,9 +11,7 @@ use serde::{Deserialize, Serialize};
 use crate::ids::{QueueKey, SubscriptionId, TopicKey};
 use crate::message::NewMessage;
 use crate::queues::attributes::Tags;
-use crate::topics::endpoint::{
-    Confirmation, EmailProtocol, HttpEndpoint, NewSubscriber, Scheme, Token,
-};
+use crate::topics::endpoint::{Confirmation, EmailProtocol, HttpEndpoint, NewSubscriber, Scheme, Token};
 use crate::topics::subscription::{DeliveryFormat, FilterScope, Subscription, SubscriptionOptions};
 
 /// Attributes of a topic by SNS name.
@@ -44,16 +42,9 @@ pub enum TopicCommand {
     /// Returns attributes and subscription counts of a topic.
     Describe { topic: TopicKey },
     /// Subscribes a queue. Also succeeds if it is already subscribed with the given attributes.
-    Subscribe {
-        topic: TopicKey,
-        queue: QueueKey,
-        wanted: Box<SubscriptionOptions>,
-    },
+    Subscribe { topic: TopicKey, queue: QueueKey, wanted: Box<SubscriptionOptions> },
     /// Ends a subscription. Succeeds if it does not exist.
-    Unsubscribe {
-        topic: TopicKey,
-        subscription: SubscriptionId,
-    },
+    Unsubscribe { topic: TopicKey, subscription: SubscriptionId },
     /// One page of subscriptions, in the order of their topics.
     ListSubscriptions {
         of: SubscriptionsOf,
@@ -63,16 +54,9 @@ pub enum TopicCommand {
         limit: u16,
     },
     /// Returns a subscription.
-    DescribeSubscription {
-        topic: TopicKey,
-        subscription: SubscriptionId,
-    },
+    DescribeSubscription { topic: TopicKey, subscription: SubscriptionId },
     /// Changes an attribute of a subscription.
-    SetSubscription {
-        topic: TopicKey,
-        subscription: SubscriptionId,
-        change: SubscriptionChange,
-    },
+    SetSubscription { topic: TopicKey, subscription: SubscriptionId, change: SubscriptionChange },
     /// Sets or removes an attribute of a topic.
     SetAttribute {
         topic: TopicKey,
@@ -88,10 +72,7 @@ pub enum TopicCommand {
     /// Returns the tags.
     ListTags { topic: TopicKey },
     /// Like Subscribe, with all options and for all endpoints.
-    SubscribeWith {
-        topic: TopicKey,
-        subscriber: Box<NewSubscriber>,
-    },
+    SubscribeWith { topic: TopicKey, subscriber: Box<NewSubscriber> },
     /// Confirms the subscription of an HTTP endpoint.
     Confirm {
         /// The token that was sent to the endpoint.
@@ -193,9 +174,7 @@ impl TopicCommand {
     /// The topic that the command is about. `None` for Confirm and for lists, even of the subscriptions of one topic.
     pub fn topic(&self) -> Option<&TopicKey> {
         match self {
-            TopicCommand::List { .. }
-            | TopicCommand::ListSubscriptions { .. }
-            | TopicCommand::Confirm { .. } => None,
+            TopicCommand::List { .. } | TopicCommand::ListSubscriptions { .. } | TopicCommand::Confirm { .. } => None,
             TopicCommand::Create { topic, .. }
             | TopicCommand::Delete { topic, .. }
             | TopicCommand::Describe { topic, .. }
@@ -226,18 +205,14 @@ impl TopicCommand {
             TopicCommand::Subscribe { .. }
             | TopicCommand::SubscribeWith { .. }
             | TopicCommand::SubscribeHttpEndpoint { .. } => "Subscribe",
-            TopicCommand::Confirm { .. } | TopicCommand::ConfirmWith { .. } => {
-                "ConfirmSubscription"
-            }
+            TopicCommand::Confirm { .. } | TopicCommand::ConfirmWith { .. } => "ConfirmSubscription",
             TopicCommand::AddPermission { .. } => "AddPermission",
             TopicCommand::RemovePermission { .. } => "RemovePermission",
             TopicCommand::Unsubscribe { .. } => "Unsubscribe",
             TopicCommand::ListSubscriptions { .. } => "ListSubscriptions",
             TopicCommand::DescribeSubscription { .. } => "GetSubscriptionAttributes",
             TopicCommand::SetSubscription { .. } => "SetSubscriptionAttributes",
-            TopicCommand::SetAttribute { .. } | TopicCommand::SetContract { .. } => {
-                "SetTopicAttributes"
-            }
+            TopicCommand::SetAttribute { .. } | TopicCommand::SetContract { .. } => "SetTopicAttributes",
             TopicCommand::Tag { .. } => "TagResource",
             TopicCommand::Untag { .. } => "UntagResource",
             TopicCommand::ListTags { .. } => "ListTagsForResource",
@@ -305,8 +280,7 @@ impl Subscriber {
     /// `AuthenticateOnUnsubscribe`.
     pub fn was_authenticated(&self) -> bool {
         let endpoint = self.http_endpoint.as_ref();
-        endpoint
-            .is_none_or(|endpoint| matches!(endpoint.confirmation, Confirmation::GivenBy { .. }))
+        endpoint.is_none_or(|endpoint| matches!(endpoint.confirmation, Confirmation::GivenBy { .. }))
     }
 
     /// The owner: the account of the queue, or the account that signed the confirmation, or else the account of the
@@ -314,10 +288,7 @@ impl Subscriber {
     pub fn owner(&self) -> &str {
         match self.http_endpoint.as_deref() {
             None => &self.subscription.queue.account,
-            Some(HttpEndpoint {
-                confirmation: Confirmation::GivenBy { account },
-                ..
-            }) => account,
+            Some(HttpEndpoint { confirmation: Confirmation::GivenBy { account }, .. }) => account,
             Some(_) => &self.topic.account,
         }
     }
@@ -406,9 +377,7 @@ pub enum TopicError {
     #[error("a topic can have at most 50 tags")]
     TooManyTags,
     /// Publish: the FIFO topic has no content-based deduplication, and the message has no deduplication id.
-    #[error(
-        "the message has no deduplication id, and the topic has no content-based deduplication"
-    )]
+    #[error("the message has no deduplication id, and the topic has no content-based deduplication")]
     DeduplicationIdMissing,
     /// Publish: all messages of the request together exceed the limit of the topic.
     #[error("the message is longer than {limit} bytes")]

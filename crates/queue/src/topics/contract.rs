@@ -32,15 +32,7 @@ pub enum Mode {
 }
 
 /// Keywords that do not affect validation.
-const ANNOTATIONS: [&str; 7] = [
-    "$comment",
-    "$id",
-    "default",
-    "deprecated",
-    "description",
-    "examples",
-    "title",
-];
+const ANNOTATIONS: [&str; 7] = ["$comment", "$id", "default", "deprecated", "description", "examples", "title"];
 
 impl Contract {
     /// Parses a contract.
@@ -62,17 +54,12 @@ impl Contract {
 
     /// Gives this contract its version as the successor of `before`. Fails with the path and reason of an incompatible
     /// change.
-    pub(crate) fn after(
-        self,
-        before: Option<&Contract>,
-        rules: RulesVersion,
-    ) -> Result<Contract, String> {
+    pub(crate) fn after(self, before: Option<&Contract>, rules: RulesVersion) -> Result<Contract, String> {
         let version = match before {
             None => 1,
             Some(before) if before.schema == self.schema => before.version,
             Some(before) => {
-                let definitions_grow =
-                    rules.extend_definitions() && !negates_a_reference(&before.schema, false);
+                let definitions_grow = rules.extend_definitions() && !negates_a_reference(&before.schema, false);
                 let growth = AllowedChanges { definitions_grow };
                 growth.check(&before.schema, &self.schema, "")?;
                 before.version + 1
@@ -120,9 +107,7 @@ impl AllowedChanges {
                     let is_closed = before.get("additionalProperties") == Some(&Value::Bool(false));
                     let is_new = |name: &&String| is_closed && !old.contains_key(*name);
                     if let Some(name) = new.keys().find(is_new) {
-                        return Err(format!(
-                            "{path}/{name} is new, and additionalProperties is false"
-                        ));
+                        return Err(format!("{path}/{name} is new, and additionalProperties is false"));
                     }
                     self.check_each(&old, &new, &path)?;
                 }
@@ -151,12 +136,7 @@ impl AllowedChanges {
     }
 
     /// Like [`check`](Self::check), for each schema of a map. Schemas may be added to the map, but not removed.
-    fn check_each(
-        self,
-        before: &Map<String, Value>,
-        after: &Map<String, Value>,
-        path: &str,
-    ) -> Result<(), String> {
+    fn check_each(self, before: &Map<String, Value>, after: &Map<String, Value>, path: &str) -> Result<(), String> {
         for (name, old) in before {
             let path = format!("{path}/{name}");
             let new = after.get(name).ok_or_else(|| changed(&path))?;
@@ -182,11 +162,7 @@ mod tests {
     use super::*;
 
     fn contract(schema: Value) -> Contract {
-        Contract {
-            version: 0,
-            mode: Mode::Observe,
-            schema,
-        }
+        Contract { version: 0, mode: Mode::Observe, schema }
     }
 
     fn after(schema: Value, before: Option<&Contract>) -> Result<Contract, String> {
@@ -205,10 +181,7 @@ mod tests {
             next.map(|it| it.version)
         };
         assert_eq!(version(&wider, RulesVersion::NEWEST), Ok(2));
-        assert!(
-            version(&wider, RulesVersion(7)).is_err(),
-            "as earlier releases decided it"
-        );
+        assert!(version(&wider, RulesVersion(7)).is_err(), "as earlier releases decided it");
         let mut with_another = wider;
         with_another["$defs"]["tax"] = json!({});
         assert_eq!(version(&with_another, RulesVersion::NEWEST), Ok(2));
@@ -256,14 +229,9 @@ mod tests {
             let refused = with(path, value).expect_err(path);
             assert!(refused.starts_with(path), "{refused}");
         }
-        let closed =
-            |properties: Value| json!({"additionalProperties": false, "properties": properties});
+        let closed = |properties: Value| json!({"additionalProperties": false, "properties": properties});
         let first = after(closed(json!({"a": {}})), None).expect("the first");
         let wider = after(closed(json!({"a": {}, "b": {}})), Some(&first));
-        assert!(
-            wider
-                .expect_err("readers would refuse b")
-                .starts_with("/properties/b")
-        );
+        assert!(wider.expect_err("readers would refuse b").starts_with("/properties/b"));
     }
 }

@@ -71,12 +71,7 @@ pub struct NewSubscriber {
 impl NewSubscriber {
     /// A queue without a dead-letter queue.
     pub fn of_queue(queue: QueueKey, wanted: SubscriptionOptions) -> NewSubscriber {
-        NewSubscriber {
-            endpoint: Endpoint::Queue(queue),
-            wanted,
-            dead_letter_queue: None,
-            delivery_policy: None,
-        }
+        NewSubscriber { endpoint: Endpoint::Queue(queue), wanted, dead_letter_queue: None, delivery_policy: None }
     }
 }
 
@@ -223,8 +218,6 @@ impl Token {
     /// Parses a token.
     pub fn parse(text: &str) -> Option<Token> {
         let is_hexadecimal = text.len() == 32 && text.bytes().all(|it| it.is_ascii_hexdigit());
-        is_hexadecimal
-            .then(|| u128::from_str_radix(text, 16).ok().map(Token))
-            .flatten()
+        is_hexadecimal.then(|| u128::from_str_radix(text, 16).ok().map(Token)).flatten()
     }
 }

@@ -55,11 +55,7 @@ impl FanOut {
     /// Begins the fan-out of a command with this many messages. The ordinals of the copies begin after those of the
     /// messages, whose ids may be derived from their ordinals as well.
     pub(crate) fn after(messages: usize) -> FanOut {
-        FanOut {
-            copies: messages,
-            remote: BTreeMap::new(),
-            results: Vec::new(),
-        }
+        FanOut { copies: messages, remote: BTreeMap::new(), results: Vec::new() }
     }
 
     /// Notes a copy of the current message for the channel to a group.
@@ -97,14 +93,12 @@ impl FanOut {
         published: Option<Publish>,
         context: &mut Context<'_>,
     ) {
-        context
-            .events
-            .push(Event::FannedOut(Box::new(DeliveryReport {
-                topic: Arc::clone(topic),
-                message,
-                published,
-                results: std::mem::take(&mut self.results),
-            })));
+        context.events.push(Event::FannedOut(Box::new(DeliveryReport {
+            topic: Arc::clone(topic),
+            message,
+            published,
+            results: std::mem::take(&mut self.results),
+        })));
     }
 
     /// The ordinal from which the ids of the next copy are derived.
@@ -134,8 +128,8 @@ impl State {
     ) -> bool {
         // If this group is the queue's home, `add_copy` decides, because a home looks for duplicates before it passes a
         // message on.
-        let next = (!self.is_home_of(&to.queue))
-            .then(|| self.next_group_of(&to.queue, published.message_group.as_deref()));
+        let next =
+            (!self.is_home_of(&to.queue)).then(|| self.next_group_of(&to.queue, published.message_group.as_deref()));
         let offered = match next.flatten() {
             Some(group) => Offered::PassedOn(group),
             None => self.add_copy(published, &to, ordinal, context),
@@ -169,20 +163,13 @@ impl State {
         let (topic, subscription) = (&published.topic, refused_by.subscription);
         let queue = self.topics.dead_letter_queue(topic, subscription).cloned();
         if !refused_by.is_last_resort {
-            fan_out.note(
-                subscription,
-                CopyResult::Rejected(Arc::clone(&refused_by.queue), why),
-            );
+            fan_out.note(subscription, CopyResult::Rejected(Arc::clone(&refused_by.queue), why));
         }
         let Some(queue) = queue.filter(|_| !refused_by.is_last_resort) else {
             fan_out.note(subscription, CopyResult::Dropped);
             return false;
         };
-        let to = Recipient {
-            queue: Arc::new(queue),
-            is_last_resort: true,
-            ..*refused_by
-        };
+        let to = Recipient { queue: Arc::new(queue), is_last_resort: true, ..*refused_by };
         self.offer_copy(published, to, ordinal, fan_out, context)
     }
 
@@ -223,11 +210,7 @@ impl State {
         }
         if let Some(owner) = owner {
             let is_duplicate = partition.has_seen(published)?;
-            return Some(if is_duplicate {
-                Offered::Duplicate
-            } else {
-                Offered::PassedOn(owner)
-            });
+            return Some(if is_duplicate { Offered::Duplicate } else { Offered::PassedOn(owner) });
         }
         let copy = LoggedMessage {
             identity: Identity::derived(context.nonce, context.ordinal, ordinal),
@@ -276,8 +259,7 @@ impl Partition {
         };
         let key = DeduplicationKey::of(fifo, group, published.deduplication.clone()?);
         // A copy from another group may have waited in its channel for any time.
-        let by_publish_time =
-            rules.deduplicate_by_publish_time() && !is_injected(Bug::DeduplicatedByArrival);
+        let by_publish_time = rules.deduplicate_by_publish_time() && !is_injected(Bug::DeduplicatedByArrival);
         let at = if by_publish_time { published.at } else { now };
         if self.deduplication.is_used_again(at, &key) {
             // This copy is so late that a message published five minutes after it has already used the same id. The copy
@@ -285,8 +267,7 @@ impl Partition {
             messages.notify(now, delay, copy, group, notification, rules);
         } else if self.deduplication.find(at, &key).is_none() {
             let number = messages.notify(now, delay, copy, group, notification, rules);
-            self.deduplication
-                .remember(at, key, copy.identity.id, number);
+            self.deduplication.remember(at, key, copy.identity.id, number);
         } else {
             return Some(false);
         }

@@ -25,10 +25,7 @@ pub(crate) enum Admission {
 impl TopicOrder {
     /// An order without deduplication ids, whose next sequence number is `next`.
     pub(super) fn from(next: u64) -> TopicOrder {
-        TopicOrder {
-            next,
-            deduplication: Deduplication::default(),
-        }
+        TopicOrder { next, deduplication: Deduplication::default() }
     }
 
     /// Skips this many sequence numbers, after a backup was restored.
@@ -55,12 +52,7 @@ impl TopicOrder {
     }
 
     /// Assigns a sequence number, unless the message is a duplicate.
-    pub(crate) fn admit(
-        &mut self,
-        now: Millis,
-        key: DeduplicationKey,
-        message: MessageId,
-    ) -> Admission {
+    pub(crate) fn admit(&mut self, now: Millis, key: DeduplicationKey, message: MessageId) -> Admission {
         if let Some(original) = self.deduplication.find(now, &key) {
             return Admission::Duplicate(original);
         }

@@ -48,10 +48,7 @@ impl TopicFilters {
     ) -> Option<TopicFilters> {
         let filtered = all.filter(|(_, it)| it.filter.is_some());
         let subscriptions: Vec<_> = filtered.map(|(id, it)| (id, Arc::clone(it))).collect();
-        (!subscriptions.is_empty()).then_some(TopicFilters {
-            rules,
-            subscriptions,
-        })
+        (!subscriptions.is_empty()).then_some(TopicFilters { rules, subscriptions })
     }
 
     fn iter(&self) -> impl Iterator<Item = (SubscriptionId, &Filter)> {
@@ -112,12 +109,7 @@ impl TopicFilters {
 
 impl Subscription {
     /// Whether this subscription, with the id `id`, takes the message at the position `message` of a publish.
-    pub(super) fn wants(
-        &self,
-        id: SubscriptionId,
-        message: usize,
-        results: Option<&FilterResults>,
-    ) -> bool {
+    pub(super) fn wants(&self, id: SubscriptionId, message: usize, results: Option<&FilterResults>) -> bool {
         let matched = || results?.matched.get(message);
         self.filter.is_none() || matched().is_some_and(|it| it.contains(&id))
     }
@@ -133,12 +125,7 @@ pub(super) struct FilterView<'m> {
 
 impl FilterView<'_> {
     pub(super) fn of(content: &Content, rules: RulesVersion) -> FilterView<'_> {
-        FilterView {
-            content,
-            rules,
-            attributes: OnceCell::new(),
-            body: OnceCell::new(),
-        }
+        FilterView { content, rules, attributes: OnceCell::new(), body: OnceCell::new() }
     }
 
     /// Why the policy rejects the message. `None` if it matches.
@@ -146,8 +133,7 @@ impl FilterView<'_> {
         let Some(message) = self.message(filter.scope()) else {
             return Some(Omission::NoJson);
         };
-        (!filter.matches(message, self.rules))
-            .then(|| Omission::Filtered(filter.scope(), filter.mismatches(message)))
+        (!filter.matches(message, self.rules)).then(|| Omission::Filtered(filter.scope(), filter.mismatches(message)))
     }
 
     /// The part of the message that a filter with this scope reads. `None` for a body that is not a JSON object.

@@ -18,17 +18,12 @@ impl Topics {
 
     /// The approximate memory of the deduplication ids of each FIFO topic.
     pub fn memory_of_ids(&self) -> impl Iterator<Item = (&TopicKey, u64)> {
-        self.orders
-            .iter()
-            .map(|(key, it)| (key, it.deduplication().memory_bytes() as u64))
+        self.orders.iter().map(|(key, it)| (key, it.deduplication().memory_bytes() as u64))
     }
 
     /// The approximate memory, with the deduplication ids of FIFO topics.
     pub(crate) fn memory_bytes(&self) -> usize {
-        let ids = self
-            .orders
-            .iter()
-            .map(|(_, it)| it.deduplication().memory_bytes());
+        let ids = self.orders.iter().map(|(_, it)| it.deduplication().memory_bytes());
         let subscriptions = self.subscriptions.len() + self.ended.len();
         self.by_key.len() * TOPIC_BYTES + subscriptions * SUBSCRIPTION_BYTES + ids.sum::<usize>()
     }

@@ -26,9 +26,7 @@ impl Omission {
     /// That suggests a mistake, while a message that also fails by a value is meant for other subscribers.
     pub fn is_of_form(&self) -> bool {
         match self {
-            Omission::Filtered(_, keys) => {
-                !keys.is_empty() && keys.iter().all(|it| it.wrong_type.is_some())
-            }
+            Omission::Filtered(_, keys) => !keys.is_empty() && keys.iter().all(|it| it.wrong_type.is_some()),
             other => *other == Omission::NoJson,
         }
     }
@@ -37,13 +35,9 @@ impl Omission {
 impl fmt::Display for Omission {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Omission::NotConfirmed => {
-                f.write_str("the endpoint has not confirmed the subscription")
-            }
+            Omission::NotConfirmed => f.write_str("the endpoint has not confirmed the subscription"),
             Omission::Email => f.write_str("zonemq sends no e-mail"),
-            Omission::NoJson => {
-                f.write_str("the filter policy is about the body, which is not a JSON object")
-            }
+            Omission::NoJson => f.write_str("the filter policy is about the body, which is not a JSON object"),
             Omission::TooManyAttributes => f.write_str("raw delivery allows at most 10 attributes"),
             Omission::Filtered(_, keys) if keys.is_empty() => {
                 f.write_str("the message does not match the filter policy")
@@ -53,25 +47,13 @@ impl fmt::Display for Omission {
                     FilterScope::MessageAttributes => "attribute",
                     FilterScope::MessageBody => "field",
                 };
-                let each = keys.iter().map(
-                    |Mismatch {
-                         key,
-                         is_missing,
-                         wrong_type,
-                     }| {
-                        if let Some(WrongType { found, needed }) = wrong_type {
-                            return format!(
-                                "the {part} {key} is a {found}, and the filter needs a {needed}"
-                            );
-                        }
-                        let fails = if *is_missing {
-                            "is missing"
-                        } else {
-                            "does not match the filter policy"
-                        };
-                        format!("the {part} {key} {fails}")
-                    },
-                );
+                let each = keys.iter().map(|Mismatch { key, is_missing, wrong_type }| {
+                    if let Some(WrongType { found, needed }) = wrong_type {
+                        return format!("the {part} {key} is a {found}, and the filter needs a {needed}");
+                    }
+                    let fails = if *is_missing { "is missing" } else { "does not match the filter policy" };
+                    format!("the {part} {key} {fails}")
+                });
                 f.write_str(&each.collect::<Vec<_>>().join(", and "))
             }
         }

@@ -49,29 +49,20 @@ impl State {
         let topic = Arc::new(key.clone());
         let mut fan_out = FanOut::after(publications.len());
         let mut sent = Vec::with_capacity(publications.len());
-        debug_assert_eq!(
-            publications.len(),
-            context.logged.len(),
-            "the log has each text"
-        );
+        debug_assert_eq!(publications.len(), context.logged.len(), "the log has each text");
         let texts: Vec<_> = publications.iter().zip(context.logged).collect();
         // Each chunk is a message, followed by its alternative texts.
         let published = texts.chunk_by(|_, (next, _)| !next.is_message());
         for (index, texts) in published.enumerate() {
             let (publication, logged) = texts[0];
             let deduplication_id = ids.get(index).map(String::as_str);
-            let mut accepted = SentMessage {
-                id: logged.identity.id,
-                sequence_number: None,
-            };
+            let mut accepted = SentMessage { id: logged.identity.id, sequence_number: None };
             if let (Some(fifo), Some(id)) = (fifo, deduplication_id) {
                 let id = DeduplicationKey::new(fifo, &publication.message, id.to_owned());
                 match self.topics.order_of(key).admit(now, id, accepted.id) {
                     Admission::New(numbered) => accepted = numbered,
                     Admission::Duplicate(original) => {
-                        context.events.push(Event::PublishedAgain {
-                            original: original.id,
-                        });
+                        context.events.push(Event::PublishedAgain { original: original.id });
                         sent.push(Ok(original));
                         continue;
                     }
@@ -103,8 +94,7 @@ impl State {
                 let to = Recipient {
                     subscription: *id,
                     queue: Arc::clone(queue),
-                    has_envelope: subscription.form == DeliveryFormat::Envelope
-                        || queue.is_outbox(),
+                    has_envelope: subscription.form == DeliveryFormat::Envelope || queue.is_outbox(),
                     is_last_resort: false,
                 };
                 let (text, ordinal) = (self.text_for(key, *id, texts), fan_out.next_ordinal());
@@ -167,16 +157,13 @@ impl State {
         }
         let is_full = |queue: &QueueKey, group: Option<&str>| {
             // Before rules 13, a home forwards messages even into a full channel.
-            (self.cluster.rules.deliver_to_owners() || !self.is_home_of(queue))
-                && self.needs_full_channel(queue, group)
+            (self.cluster.rules.deliver_to_owners() || !self.is_home_of(queue)) && self.needs_full_channel(queue, group)
         };
         let messages = publications.iter().filter(|it| it.is_message());
         for (index, publication) in messages.enumerate() {
             let group = publication.message.message_group.as_deref();
             for (id, it) in subscriptions {
-                let mut queues = [&*it.queue]
-                    .into_iter()
-                    .chain(self.topics.dead_letter_queue(topic, *id));
+                let mut queues = [&*it.queue].into_iter().chain(self.topics.dead_letter_queue(topic, *id));
                 if queues.any(|queue| is_full(queue, group)) && it.wants(*id, index, results) {
                     return Err(CommandError::ChannelFull);
                 }
@@ -187,31 +174,18 @@ impl State {
 
     /// The index in `texts` of the text for a subscriber: the alternative text for its protocol, or else 0 for the
     /// default.
-    fn text_for(
-        &self,
-        topic: &TopicKey,
-        id: SubscriptionId,
-        texts: &[(&Publication, &LoggedMessage)],
-    ) -> usize {
+    fn text_for(&self, topic: &TopicKey, id: SubscriptionId, texts: &[(&Publication, &LoggedMessage)]) -> usize {
         let endpoint = || self.topics.http_endpoint(topic, id);
         let own = (texts.len() > 1).then(endpoint).flatten().and_then(|it| {
             let part = Part::TextFor(it.scheme());
             let is_own = |(text, _): &(&Publication, _)| text.part == part;
-            if it.is_function() {
-                texts.iter().rposition(is_own)
-            } else {
-                texts.iter().position(is_own)
-            }
+            if it.is_function() { texts.iter().rposition(is_own) } else { texts.iter().position(is_own) }
         });
         own.unwrap_or(0)
     }
 
     /// The confirmed subscriptions whose filters match a message. `None` if the topic does not exist.
-    pub fn recipients_of(
-        &self,
-        topic: &TopicKey,
-        content: &Content,
-    ) -> Option<Vec<SubscriptionId>> {
+    pub fn recipients_of(&self, topic: &TopicKey, content: &Content) -> Option<Vec<SubscriptionId>> {
         self.topics.find(topic).ok()?;
         let view = FilterView::of(content, self.cluster.rules);
         let mut recipients = self.recipients(topic);
@@ -230,52 +204,38 @@ impl State {
         let messages = publications.iter().filter(|it| it.is_message()).count();
         let results = decisions.and_then(|it| it.filters.as_ref());
         let all = self.topics.subscriptions_to(topic);
-        all.filter(move |(_, it)| !decisions.is_some_and(|by| by.denies(topic, &it.queue)))
-            .filter_map(move |(id, it)| {
-                let count = (0..messages)
-                    .filter(|at| it.wants(id, *at, results))
-                    .count();
+        all.filter(move |(_, it)| !decisions.is_some_and(|by| by.denies(topic, &it.queue))).filter_map(
+            move |(id, it)| {
+                let count = (0..messages).filter(|at| it.wants(id, *at, results)).count();
                 (count > 0).then_some((&it.queue, count))
-            })
+            },
+        )
     }
 
     /// The subscriptions of a topic that would not be offered a message, each with the reason. Whether their queues exist
     /// and accept its size is not checked.
-    pub fn omissions_of(
-        &self,
-        topic: &TopicKey,
-        content: &Content,
-    ) -> Vec<(SubscriptionId, Omission)> {
+    pub fn omissions_of(&self, topic: &TopicKey, content: &Content) -> Vec<(SubscriptionId, Omission)> {
         let view = FilterView::of(content, self.cluster.rules);
         let omission = |id, it: &Subscription| {
             if it.queue.is_outbox() && self.topics.is_pending(topic, id) {
-                let is_email = self
-                    .topics
-                    .subscriber(topic, id)
-                    .is_some_and(|it| it.is_email());
-                return Some(if is_email {
-                    Omission::Email
-                } else {
-                    Omission::NotConfirmed
-                });
+                let is_email = self.topics.subscriber(topic, id).is_some_and(|it| it.is_email());
+                return Some(if is_email { Omission::Email } else { Omission::NotConfirmed });
             }
             if let Some(why) = it.filter.as_ref().and_then(|it| view.omission_by(it)) {
                 return Some(why);
             }
             let is_raw = it.form == DeliveryFormat::Raw && !it.queue.is_outbox();
-            (is_raw && content.attributes.len() > MAX_ATTRIBUTES)
-                .then_some(Omission::TooManyAttributes)
+            (is_raw && content.attributes.len() > MAX_ATTRIBUTES).then_some(Omission::TooManyAttributes)
         };
         let all = self.topics.subscriptions_to(topic);
-        all.filter_map(|(id, it)| Some((id, omission(id, it)?)))
-            .collect()
+        all.filter_map(|(id, it)| Some((id, omission(id, it)?))).collect()
     }
 
     /// All confirmed subscriptions.
     fn recipients(&self, key: &TopicKey) -> Vec<(SubscriptionId, Arc<Subscription>)> {
         let subscriptions = self.topics.subscriptions_to(key);
-        let subscriptions = subscriptions
-            .filter(|(id, it)| !(it.queue.is_outbox() && self.topics.is_pending(key, *id)));
+        let subscriptions =
+            subscriptions.filter(|(id, it)| !(it.queue.is_outbox() && self.topics.is_pending(key, *id)));
         let mut recipients: Vec<_> = subscriptions.map(|(id, it)| (id, Arc::clone(it))).collect();
         if is_injected(Bug::FanOutForgetsOne) && recipients.len() > 1 {
             recipients.pop();
@@ -302,13 +262,9 @@ impl Topic {
 }
 
 /// The deduplication id of each message: set by the publisher, or made from the body.
-fn deduplication_ids(
-    fifo: FifoAttributes,
-    publications: &[Publication],
-) -> Result<Vec<String>, TopicError> {
+fn deduplication_ids(fifo: FifoAttributes, publications: &[Publication]) -> Result<Vec<String>, TopicError> {
     let messages = publications.iter().filter(|it| it.is_message());
     let contents = messages.map(|it| &it.message.content);
     let ids = contents.map(|content| deduplication::id_of(fifo, content));
-    ids.collect::<Option<_>>()
-        .ok_or(TopicError::DeduplicationIdMissing)
+    ids.collect::<Option<_>>().ok_or(TopicError::DeduplicationIdMissing)
 }

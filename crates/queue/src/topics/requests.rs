@@ -26,11 +26,7 @@ impl State {
         let done = |()| Outcome::Done;
         let topics = &mut self.topics;
         let outcome = match command {
-            TopicCommand::Create {
-                topic,
-                attributes,
-                tags,
-            } => {
+            TopicCommand::Create { topic, attributes, tags } => {
                 let created = topics.create(topic, attributes, tags);
                 created.map(|()| Outcome::Exists)
             }
@@ -39,59 +35,39 @@ impl State {
             | TopicCommand::Describe { .. }
             | TopicCommand::ListSubscriptions { .. }
             | TopicCommand::DescribeSubscription { .. }
-            | TopicCommand::ListTags { .. } => {
-                self.query_topics(command).expect("it has each of these")
-            }
-            TopicCommand::Subscribe {
-                topic,
-                queue,
-                wanted,
-            } => {
+            | TopicCommand::ListTags { .. } => self.query_topics(command).expect("it has each of these"),
+            TopicCommand::Subscribe { topic, queue, wanted } => {
                 let new = NewSubscriber::of_queue(queue.clone(), wanted.as_ref().clone());
                 return self.subscribe(topic, &new, None, context);
             }
             TopicCommand::SubscribeWith { topic, subscriber } => {
                 return self.subscribe(topic, subscriber, None, context);
             }
-            TopicCommand::SubscribeHttpEndpoint {
-                topic,
-                subscriber,
-                called_at,
-            } => return self.subscribe(topic, subscriber, Some(called_at), context),
+            TopicCommand::SubscribeHttpEndpoint { topic, subscriber, called_at } => {
+                return self.subscribe(topic, subscriber, Some(called_at), context);
+            }
             TopicCommand::Confirm { token } => {
                 return self.confirm(None, *token, Confirmation::Given);
             }
-            TopicCommand::ConfirmWith {
-                topic,
-                token,
-                authenticated_by,
-            } => {
+            TopicCommand::ConfirmWith { topic, token, authenticated_by } => {
                 let given = match authenticated_by.clone() {
                     Some(account) => Confirmation::GivenBy { account },
                     None => Confirmation::Given,
                 };
                 return self.confirm(Some(topic), *token, given);
             }
-            TopicCommand::Unsubscribe {
-                topic,
-                subscription,
-            } => return self.unsubscribe(topic, *subscription, context),
-            TopicCommand::SetSubscription {
-                topic,
-                subscription,
-                change,
-            } => topics.change(topic, *subscription, change).map(done),
+            TopicCommand::Unsubscribe { topic, subscription } => {
+                return self.unsubscribe(topic, *subscription, context);
+            }
+            TopicCommand::SetSubscription { topic, subscription, change } => {
+                topics.change(topic, *subscription, change).map(done)
+            }
             TopicCommand::SetAttribute { topic, name, value } => {
                 topics.set_attribute(topic, name, value.as_ref()).map(done)
             }
             TopicCommand::Tag { topic, tags } => topics.tag(topic, tags).map(done),
             TopicCommand::Untag { topic, keys } => topics.untag(topic, keys).map(done),
-            TopicCommand::AddPermission {
-                topic,
-                label,
-                accounts,
-                actions,
-            } => {
+            TopicCommand::AddPermission { topic, label, accounts, actions } => {
                 return self.add_topic_permission(topic, label, accounts, actions);
             }
             TopicCommand::SetContract { topic, contract } => {
@@ -99,35 +75,24 @@ impl State {
                 let set = topics.set_contract(topic, contract.as_deref(), rules);
                 set.map(done)
             }
-            TopicCommand::RemovePermission { topic, label } => {
-                topics.remove_permission(topic, label).map(done)
-            }
+            TopicCommand::RemovePermission { topic, label } => topics.remove_permission(topic, label).map(done),
         };
         Ok(outcome?)
     }
 
     /// The result of a command that only reads. `None` for all others.
-    pub(crate) fn query_topics(
-        &self,
-        command: &TopicCommand,
-    ) -> Option<Result<Outcome<ContentLocation>, TopicError>> {
+    pub(crate) fn query_topics(&self, command: &TopicCommand) -> Option<Result<Outcome<ContentLocation>, TopicError>> {
         let (topics, wrap) = (&self.topics, |outcome| Outcome::Topic(Box::new(outcome)));
         Some(match command {
-            TopicCommand::List {
-                account,
-                region,
-                after,
-                limit,
-            } => Ok(wrap(topics.list(account, region, after.as_deref(), *limit))),
+            TopicCommand::List { account, region, after, limit } => {
+                Ok(wrap(topics.list(account, region, after.as_deref(), *limit)))
+            }
             TopicCommand::Describe { topic } => topics.describe(topic).map(wrap),
             TopicCommand::ListSubscriptions { of, after, limit } => {
                 let page = topics.list_subscriptions(of, after.as_ref(), *limit);
                 page.map(wrap)
             }
-            TopicCommand::DescribeSubscription {
-                topic,
-                subscription,
-            } => {
+            TopicCommand::DescribeSubscription { topic, subscription } => {
                 let subscriber = topics.subscriber(topic, *subscription);
                 let subscriber = subscriber.ok_or(TopicError::SubscriptionDoesNotExist);
                 subscriber.map(|it| wrap(TopicOutcome::Subscription(Box::new(it))))
@@ -148,21 +113,12 @@ impl State {
         actions: &[String],
     ) -> Reply<ContentLocation> {
         let partition = self.partition_in_policy(PolicyOf::Topic(topic), &topic.region);
-        let permission = Permission {
-            label,
-            accounts,
-            actions,
-            partition,
-        };
+        let permission = Permission { label, accounts, actions, partition };
         self.topics.add_permission(topic, permission)?;
         Ok(Outcome::Done)
     }
 
-    fn delete_topic(
-        &mut self,
-        topic: &TopicKey,
-        context: &mut Context<'_>,
-    ) -> Reply<ContentLocation> {
+    fn delete_topic(&mut self, topic: &TopicKey, context: &mut Context<'_>) -> Reply<ContentLocation> {
         for outbox in self.topics.delete(topic, context.garbage) {
             self.delete_outbox(&outbox, context)?;
         }
@@ -188,33 +144,24 @@ impl State {
             self.confirm(Some(topic), token, Confirmation::Given)?;
             outcome = TopicOutcome::Subscribed(id);
         }
-        if let (Some(called_at), TopicOutcome::Pending(id) | TopicOutcome::Subscribed(id)) =
-            (called_at, &outcome)
-        {
+        if let (Some(called_at), TopicOutcome::Pending(id) | TopicOutcome::Subscribed(id)) = (called_at, &outcome) {
             self.topics.remember_call(topic, *id, called_at);
         }
         Ok(Outcome::Topic(Box::new(outcome)))
     }
 
     /// Confirms a subscription and creates its internal queue.
-    fn confirm(
-        &mut self,
-        of: Option<&TopicKey>,
-        token: Token,
-        given: Confirmation,
-    ) -> Reply<ContentLocation> {
+    fn confirm(&mut self, of: Option<&TopicKey>, token: Token, given: Confirmation) -> Reply<ContentLocation> {
         let now = self.clock.now();
         // Since rules 10, the request may name any topic in the same region as the token's topic.
-        let actual = self.topics.topic_of_token(token).filter(|actual| {
-            self.cluster.rules.confirm_by_region()
-                && of.is_some_and(|of| of.region == actual.region)
-        });
+        let actual = self
+            .topics
+            .topic_of_token(token)
+            .filter(|actual| self.cluster.rules.confirm_by_region() && of.is_some_and(|of| of.region == actual.region));
         let of = actual.or(of).cloned();
         let (topic, id) = self.topics.confirm(of.as_ref(), token, given, now)?;
-        let attributes = AttributeChanges {
-            message_retention_period: Some(OUTBOX_RETENTION),
-            ..AttributeChanges::default()
-        };
+        let attributes =
+            AttributeChanges { message_retention_period: Some(OUTBOX_RETENTION), ..AttributeChanges::default() };
         let outbox = QueueKey::outbox(&topic, id);
         self.create_queue(&outbox, &attributes, &Tags::new(), Cooldown::Off)?;
         Ok(Outcome::Topic(Box::new(TopicOutcome::Confirmed(topic, id))))
@@ -230,8 +177,7 @@ impl State {
         if rules.keep_ended_subscriptions() {
             let token = Token(Identity::derived(context.nonce, context.ordinal, 0).id.0);
             let token = rules.supports_subscription_links().then_some(token);
-            self.topics
-                .keep_for_resubscribe(topic, id, token, self.clock.now());
+            self.topics.keep_for_resubscribe(topic, id, token, self.clock.now());
         }
         match self.topics.unsubscribe(topic, id) {
             Some(outbox) => self.delete_outbox(&outbox, context),
@@ -240,11 +186,7 @@ impl State {
     }
 
     /// Deletes the internal queue of an HTTP subscription, if it was confirmed and so has one.
-    fn delete_outbox(
-        &mut self,
-        outbox: &QueueKey,
-        context: &mut Context<'_>,
-    ) -> Reply<ContentLocation> {
+    fn delete_outbox(&mut self, outbox: &QueueKey, context: &mut Context<'_>) -> Reply<ContentLocation> {
         match self.catalog.find(outbox) {
             Ok(_) => self.delete_queue(outbox, context),
             Err(_) => Ok(Outcome::Done),

@@ -39,10 +39,7 @@ impl Topics {
         }
         let is_kept = subscriber.http_endpoint.is_some() && subscriber.is_confirmed();
         if is_kept && self.ended.len() < MAX_HTTP_ENDPOINTS {
-            let ended = EndedSubscription {
-                subscriber,
-                at: now,
-            };
+            let ended = EndedSubscription { subscriber, at: now };
             self.ended.insert((topic.clone(), id), Arc::new(ended));
         }
     }
@@ -75,27 +72,18 @@ impl Topics {
         self.forget_ended(|ended| ended.at + TOKEN_LIFETIME > now);
         let has_token = |endpoint: &HttpEndpoint| endpoint.token == token;
         let all = || self.ended.iter();
-        let found = all().find(|(_, ended)| {
-            ended
-                .subscriber
-                .http_endpoint
-                .as_deref()
-                .is_some_and(has_token)
-        });
+        let found = all().find(|(_, ended)| ended.subscriber.http_endpoint.as_deref().is_some_and(has_token));
         let found = found.map(|(key, ended)| (key.clone(), ended.subscriber.clone()));
         let (key, before) = found.ok_or(TopicError::TokenIsUnknown)?;
         check_topic(of, &key.0)?;
         let mut endpoint = before.http_endpoint.ok_or(TopicError::TokenIsUnknown)?;
         let others = || self.subscribers_of(&key.0);
-        let has_same_url =
-            |it: Subscriber| it.http_endpoint.is_some_and(|it| it.url == endpoint.url);
+        let has_same_url = |it: Subscriber| it.http_endpoint.is_some_and(|it| it.url == endpoint.url);
         if others().any(has_same_url) {
             // The endpoint was subscribed again, and was sent a token for that subscription.
             return Err(TopicError::TokenIsUnknown);
         }
-        if self.http_endpoints.len() >= MAX_HTTP_ENDPOINTS
-            || self.find(&key.0)?.subscriptions >= MAX_SUBSCRIPTIONS
-        {
+        if self.http_endpoints.len() >= MAX_HTTP_ENDPOINTS || self.find(&key.0)?.subscriptions >= MAX_SUBSCRIPTIONS {
             return Err(TopicError::TooManySubscriptions);
         }
         self.find_mut(&key.0)?.subscriptions += 1;

@@ -117,10 +117,7 @@ impl TryFrom<WrittenFilter> for Filter {
 
 impl From<Filter> for WrittenFilter {
     fn from(filter: Filter) -> WrittenFilter {
-        WrittenFilter {
-            text: filter.text,
-            scope: filter.scope,
-        }
+        WrittenFilter { text: filter.text, scope: filter.scope }
     }
 }
 

@@ -6,20 +6,13 @@ use std::sync::Arc;
 use super::{MAX_HTTP_ENDPOINTS, MAX_SUBSCRIPTIONS, TOKEN_LIFETIME, Topics};
 use crate::ids::{QueueKey, SubscriptionId, TopicKey};
 use crate::time::Millis;
-use crate::topics::command::{
-    Subscriber, SubscriptionChange, SubscriptionsOf, TopicError, TopicOutcome,
-};
-use crate::topics::endpoint::{
-    Confirmation, EmailProtocol, Endpoint, HttpEndpoint, NewSubscriber, Token,
-};
+use crate::topics::command::{Subscriber, SubscriptionChange, SubscriptionsOf, TopicError, TopicOutcome};
+use crate::topics::endpoint::{Confirmation, EmailProtocol, Endpoint, HttpEndpoint, NewSubscriber, Token};
 use crate::topics::subscription::{DeliveryFormat, Filter, FilterScope, Subscription};
 
 impl Topics {
     /// The subscriptions of a topic, whether they are confirmed or not.
-    pub fn subscriptions_to(
-        &self,
-        topic: &TopicKey,
-    ) -> impl Iterator<Item = (SubscriptionId, &Arc<Subscription>)> {
+    pub fn subscriptions_to(&self, topic: &TopicKey) -> impl Iterator<Item = (SubscriptionId, &Arc<Subscription>)> {
         let first = Bound::Included((topic.clone(), SubscriptionId(0)));
         let from_there = self.subscriptions.range_from(first);
         let of_topic = from_there.take_while(move |((of, _), _)| of == topic);
@@ -27,18 +20,12 @@ impl Topics {
     }
 
     /// The dead-letter queue of a subscription.
-    pub(crate) fn dead_letter_queue(
-        &self,
-        topic: &TopicKey,
-        id: SubscriptionId,
-    ) -> Option<&QueueKey> {
+    pub(crate) fn dead_letter_queue(&self, topic: &TopicKey, id: SubscriptionId) -> Option<&QueueKey> {
         self.dead_letter_queues.get(&(topic.clone(), id))
     }
 
     /// All subscriptions that have a dead-letter queue, each with that queue.
-    pub fn dead_letter_queues(
-        &self,
-    ) -> impl Iterator<Item = (&(TopicKey, SubscriptionId), &QueueKey)> {
+    pub fn dead_letter_queues(&self) -> impl Iterator<Item = (&(TopicKey, SubscriptionId), &QueueKey)> {
         self.dead_letter_queues.iter()
     }
 
@@ -49,14 +36,8 @@ impl Topics {
     }
 
     /// The endpoint of a subscription, unless that is a queue.
-    pub(crate) fn http_endpoint(
-        &self,
-        topic: &TopicKey,
-        id: SubscriptionId,
-    ) -> Option<&HttpEndpoint> {
-        self.http_endpoints
-            .get(&(topic.clone(), id))
-            .map(Arc::as_ref)
+    pub(crate) fn http_endpoint(&self, topic: &TopicKey, id: SubscriptionId) -> Option<&HttpEndpoint> {
+        self.http_endpoints.get(&(topic.clone(), id)).map(Arc::as_ref)
     }
 
     /// All subscriptions of HTTP endpoints, whether they are confirmed or not.
@@ -81,11 +62,7 @@ impl Topics {
         subscriptions.map(|(id, subscription)| self.described(&(topic.clone(), id), subscription))
     }
 
-    fn described(
-        &self,
-        key: &(TopicKey, SubscriptionId),
-        subscription: &Arc<Subscription>,
-    ) -> Subscriber {
+    fn described(&self, key: &(TopicKey, SubscriptionId), subscription: &Arc<Subscription>) -> Subscriber {
         Subscriber {
             topic: key.0.clone(),
             id: key.1,
@@ -117,8 +94,7 @@ impl Topics {
             match &new.endpoint {
                 Endpoint::Queue(queue) => *known.queue == *queue,
                 Endpoint::Http(url) | Endpoint::Email(_, url) => {
-                    let is_same_endpoint =
-                        |it: &Arc<HttpEndpoint>| it.url == *url && it.email_protocol() == email;
+                    let is_same_endpoint = |it: &Arc<HttpEndpoint>| it.url == *url && it.email_protocol() == email;
                     known.queue.is_outbox() && endpoint().is_some_and(is_same_endpoint)
                 }
             }
@@ -147,10 +123,7 @@ impl Topics {
                 let since = now;
                 let confirmation = match email {
                     Some(protocol) => Confirmation::AwaitedByEmail { since, protocol },
-                    None => Confirmation::Awaited {
-                        since,
-                        subscribed: 1,
-                    },
+                    None => Confirmation::Awaited { since, subscribed: 1 },
                 };
                 let endpoint = HttpEndpoint {
                     url: url.clone(),
@@ -197,9 +170,7 @@ impl Topics {
                 Ok(TopicOutcome::Pending(id))
             }
             Some(Confirmation::AwaitedByEmail { .. }) => Ok(TopicOutcome::Pending(id)),
-            Some(Confirmation::Given | Confirmation::GivenBy { .. }) | None => {
-                Ok(TopicOutcome::Subscribed(id))
-            }
+            Some(Confirmation::Given | Confirmation::GivenBy { .. }) | None => Ok(TopicOutcome::Subscribed(id)),
         }
     }
 
@@ -220,10 +191,7 @@ impl Topics {
 
     /// The topic of the subscription, current or ended, whose endpoint was sent this token.
     pub fn topic_of_token(&self, token: Token) -> Option<&TopicKey> {
-        let current = self
-            .http_endpoints
-            .iter()
-            .map(|(key, endpoint)| (key, Some(endpoint)));
+        let current = self.http_endpoints.iter().map(|(key, endpoint)| (key, Some(endpoint)));
         let ended = self.ended.iter();
         let ended = ended.map(|(key, ended)| (key, ended.subscriber.http_endpoint.as_ref()));
         let mut all = current.chain(ended);
@@ -257,10 +225,7 @@ impl Topics {
     /// the subscription was confirmed.
     pub(super) fn unsubscribe(&mut self, topic: &TopicKey, id: SubscriptionId) -> Option<QueueKey> {
         self.subscriptions.get(&(topic.clone(), id))?;
-        debug_assert!(
-            self.get(topic).is_some_and(|it| it.subscriptions > 0),
-            "a topic counts its subscriptions"
-        );
+        debug_assert!(self.get(topic).is_some_and(|it| it.subscriptions > 0), "a topic counts its subscriptions");
         if let Ok(topic) = self.find_mut(topic) {
             topic.subscriptions -= 1;
             topic.unsubscribed += 1;
@@ -269,11 +234,7 @@ impl Topics {
     }
 
     /// Removes the data of a subscription. Returns the key of its internal queue, as `unsubscribe` does.
-    pub(super) fn forget_subscription(
-        &mut self,
-        topic: &TopicKey,
-        id: SubscriptionId,
-    ) -> Option<QueueKey> {
+    pub(super) fn forget_subscription(&mut self, topic: &TopicKey, id: SubscriptionId) -> Option<QueueKey> {
         let key = (topic.clone(), id);
         self.dead_letter_queues.remove(&key);
         self.subscriptions.remove(&key);
@@ -308,10 +269,7 @@ impl Topics {
         let subscription = self.subscriptions.get_mut(&key);
         let subscription = subscription.ok_or(TopicError::SubscriptionDoesNotExist)?;
         let subscription = Arc::make_mut(subscription);
-        let email = self
-            .http_endpoints
-            .get(&key)
-            .and_then(|it| it.email_protocol());
+        let email = self.http_endpoints.get(&key).and_then(|it| it.email_protocol());
         match change {
             SubscriptionChange::Form(form) => {
                 check_format(email, *form)?;
@@ -353,11 +311,9 @@ impl Topics {
                 self.find(topic)?;
                 topic.clone()
             }
-            SubscriptionsOf::Account { account, region } => TopicKey {
-                account: account.clone(),
-                region: region.clone(),
-                name: String::new(),
-            },
+            SubscriptionsOf::Account { account, region } => {
+                TopicKey { account: account.clone(), region: region.clone(), name: String::new() }
+            }
         };
         let from = match after {
             Some(after) => Bound::Excluded(after.clone()),
@@ -365,27 +321,20 @@ impl Topics {
         };
         let is_asked_for = |topic: &TopicKey| match of {
             SubscriptionsOf::Topic(asked) => topic == asked,
-            SubscriptionsOf::Account { account, region } => {
-                topic.account == *account && topic.region == *region
-            }
+            SubscriptionsOf::Account { account, region } => topic.account == *account && topic.region == *region,
         };
         let found = self.subscriptions.range_from(from);
         let mut found = found.take_while(|((topic, _), _)| is_asked_for(topic));
         let page = found.by_ref().take(limit.into());
         let page = page.map(|(key, subscription)| self.described(key, subscription));
-        Ok(TopicOutcome::Subscriptions {
-            found: page.collect(),
-            more: found.next().is_some(),
-        })
+        Ok(TopicOutcome::Subscriptions { found: page.collect(), more: found.next().is_some() })
     }
 }
 
 /// Checks that a token belongs to the named topic, if one was named.
 pub(super) fn check_topic(named: Option<&TopicKey>, topic: &TopicKey) -> Result<(), TopicError> {
     let is_named = named.is_none_or(|named| named == topic);
-    is_named
-        .then_some(())
-        .ok_or(TopicError::TokenIsOfOtherTopic)
+    is_named.then_some(()).ok_or(TopicError::TokenIsOfOtherTopic)
 }
 
 fn check_format(email: Option<EmailProtocol>, format: DeliveryFormat) -> Result<(), TopicError> {
@@ -397,14 +346,10 @@ fn check_format(email: Option<EmailProtocol>, format: DeliveryFormat) -> Result<
 
 fn check_dead_letter_queue(queue: &QueueKey, dead_letters: &QueueKey) -> Result<(), TopicError> {
     let is_matching = queue.is_fifo() == dead_letters.is_fifo();
-    is_matching
-        .then_some(())
-        .ok_or(TopicError::DeadLetterQueueOfOtherType)
+    is_matching.then_some(()).ok_or(TopicError::DeadLetterQueueOfOtherType)
 }
 
 fn parsed(text: Option<&str>, scope: FilterScope) -> Result<Option<Filter>, TopicError> {
     let filter = text.map(|text| Filter::parse(text, scope)).transpose();
-    filter.map_err(|error| TopicError::FilterPolicyIsInvalid {
-        why: error.to_string(),
-    })
+    filter.map_err(|error| TopicError::FilterPolicyIsInvalid { why: error.to_string() })
 }

@@ -93,10 +93,8 @@ impl Cluster {
         };
         for queue in QUEUES {
             let next = CHAIN.iter().skip_while(|it| **it != queue).nth(1);
-            let redrive_policy = next.map(|next| RedrivePolicy {
-                dead_letter_queue: queue_key(&cluster.name(next)),
-                max_receive_count: 1,
-            });
+            let redrive_policy = next
+                .map(|next| RedrivePolicy { dead_letter_queue: queue_key(&cluster.name(next)), max_receive_count: 1 });
             let create = testing::create_queue_with(
                 queue_key(&cluster.name(queue)),
                 AttributeChanges {
@@ -110,14 +108,10 @@ impl Cluster {
         let topic = cluster.name("news");
         cluster.execute(create_topic(&topic)).unwrap();
         for queue in SUBSCRIBERS {
-            cluster
-                .execute(subscribe(&topic, &cluster.name(queue), None))
-                .unwrap();
+            cluster.execute(subscribe(&topic, &cluster.name(queue), None)).unwrap();
         }
         let (missing, undelivered) = (cluster.name("absent"), cluster.name(UNDELIVERED));
-        cluster
-            .execute(subscribe(&topic, &missing, Some(&undelivered)))
-            .unwrap();
+        cluster.execute(subscribe(&topic, &missing, Some(&undelivered))).unwrap();
         cluster
     }
 
@@ -169,12 +163,8 @@ impl Cluster {
             }
             Step::Move => self.move_back(),
             Step::Purge(queue) => {
-                let (queue, cooldown) = (
-                    queue_key(&self.name(CHAIN[queue.index(CHAIN.len())])),
-                    Cooldown::Off,
-                );
-                self.execute(Command::PurgeQueue { queue, cooldown })
-                    .unwrap();
+                let (queue, cooldown) = (queue_key(&self.name(CHAIN[queue.index(CHAIN.len())])), Cooldown::Off);
+                self.execute(Command::PurgeQueue { queue, cooldown }).unwrap();
             }
             Step::Pass { millis } => self.now.0 += millis,
         }
@@ -204,8 +194,7 @@ impl Cluster {
         });
         let state = &self.groups.by_number[&self.groups.directory.group_of_queue(&source)].state;
         let task: MoveTaskId = state.running_move_tasks().next().expect("it runs").1;
-        self.execute(Command::MoveMessages { source, task })
-            .unwrap();
+        self.execute(Command::MoveMessages { source, task }).unwrap();
     }
 
     /// The next delivery of each channel that has items.
@@ -234,10 +223,8 @@ impl Cluster {
             match event {
                 Network::Read(which) => self.deliveries.extend(pick(*which, &self.waiting())),
                 Network::ReadOn(which) => {
-                    let answer =
-                        pick(*which, &self.answers).filter(|(_, it)| it.refused.is_empty());
-                    let next = answer
-                        .and_then(|(from, it)| self.groups.delivery_after(from, it.by, it.end));
+                    let answer = pick(*which, &self.answers).filter(|(_, it)| it.refused.is_empty());
+                    let next = answer.and_then(|(from, it)| self.groups.delivery_after(from, it.by, it.end));
                     self.deliveries.extend(next);
                 }
                 Network::Deliver(which) => {
@@ -373,10 +360,7 @@ fn publish_is_rejected_atomically_while_a_cross_group_channel_is_full() {
     for _ in 0..256 {
         many.publish(body.clone(), 0).unwrap();
     }
-    assert_eq!(
-        many.publish(body.clone(), 0),
-        Err(CommandError::ChannelFull)
-    );
+    assert_eq!(many.publish(body.clone(), 0), Err(CommandError::ChannelFull));
     many.drain_channels();
     many.publish(body, 0).unwrap();
     many.drain_channels();

@@ -32,11 +32,7 @@ const SHA256: &str = "2d711642b726b04401627ca9fbac32f5c8530fb1903cc4db0225871792
 
 impl Form {
     fn message(self) -> NewMessage {
-        NewMessage {
-            content: self.content(),
-            delay: None,
-            message_group: Some("g".to_owned()),
-        }
+        NewMessage { content: self.content(), delay: None, message_group: Some("g".to_owned()) }
     }
 
     fn content(self) -> Content {
@@ -44,14 +40,8 @@ impl Form {
         let digests = match self {
             Form::Clear | Form::ExplicitId => None,
             Form::Fingerprint => Some(BodyDigests::V1 { fingerprint }),
-            Form::Both => Some(BodyDigests::V2 {
-                sha256: Some(sha256(TEXT)),
-                fingerprint,
-            }),
-            Form::Sha256 => Some(BodyDigests::V2 {
-                sha256: Some(sha256(TEXT)),
-                fingerprint: None,
-            }),
+            Form::Both => Some(BodyDigests::V2 { sha256: Some(sha256(TEXT)), fingerprint }),
+            Form::Sha256 => Some(BodyDigests::V2 { sha256: Some(sha256(TEXT)), fingerprint: None }),
         };
         let body = digests.map(|digests| {
             let mut body = BodyHeader::new("", 1, 2, digests).write(TEXT.len());
@@ -80,15 +70,10 @@ struct Fixture {
 
 impl Fixture {
     fn new() -> Fixture {
-        let mut fixture = Fixture {
-            logged: LoggedState::new(RulesVersion::NEWEST),
-        };
+        let mut fixture = Fixture { logged: LoggedState::new(RulesVersion::NEWEST) };
         let created = fixture.execute(testing::create_queue_with(
             queue(),
-            AttributeChanges {
-                content_based_deduplication: Some(true),
-                ..AttributeChanges::default()
-            },
+            AttributeChanges { content_based_deduplication: Some(true), ..AttributeChanges::default() },
         ));
         created.expect("created");
         fixture
@@ -106,10 +91,7 @@ impl Fixture {
     }
 
     fn publish(&mut self, form: Form) -> SentMessage {
-        let message = Publication {
-            message: form.message(),
-            part: Part::Message,
-        };
+        let message = Publication { message: form.message(), part: Part::Message };
         let (topic, messages) = (Box::new(topic()), vec![message]);
         self.accepted(Command::Publish { topic, messages })
     }
@@ -158,15 +140,9 @@ fn fifo_topic_deduplicates_encrypted_bodies() {
                 .into(),
             tags: Tags::new(),
         };
-        let subscribe = TopicCommand::Subscribe {
-            topic: topic(),
-            queue: queue(),
-            wanted: Box::default(),
-        };
+        let subscribe = TopicCommand::Subscribe { topic: topic(), queue: queue(), wanted: Box::default() };
         for command in [create, subscribe] {
-            fixture
-                .execute(Command::Topic(Box::new(command)))
-                .expect("done");
+            fixture.execute(Command::Topic(Box::new(command))).expect("done");
         }
         let original = fixture.publish(first);
         fixture.logged.now = fixture.logged.now + Seconds(299);

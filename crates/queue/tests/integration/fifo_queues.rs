@@ -132,9 +132,7 @@ impl Model {
         let mut expected_letters = BTreeSet::new();
         // Groups by the position of their first message, each as far as its line is visible.
         let mut seen = BTreeSet::new();
-        let is_in_line = |message: &&mut Message| {
-            !matches!(message.hidden, Hidden::DelayedUntil(_) | Hidden::Delayed)
-        };
+        let is_in_line = |message: &&mut Message| !matches!(message.hidden, Hidden::DelayedUntil(_) | Hidden::Delayed);
         let in_line = self.messages.iter_mut().filter(is_in_line);
         let mut by_group: BTreeMap<u8, Vec<&mut Message>> = BTreeMap::new();
         let mut turns = Vec::new();
@@ -167,15 +165,12 @@ impl Model {
                 self.dead_letters.push(message.body.clone());
             }
         }
-        self.messages
-            .retain(|message| !expected_letters.contains(&message.body));
+        self.messages.retain(|message| !expected_letters.contains(&message.body));
         received
     }
 
     fn find(&mut self, body: &str) -> Option<usize> {
-        self.messages
-            .iter()
-            .position(|message| message.body == body)
+        self.messages.iter().position(|message| message.body == body)
     }
 
     fn delete(&mut self, now: u64, body: &str, count: u32) -> Result<(), CommandError> {
@@ -191,13 +186,7 @@ impl Model {
         Ok(())
     }
 
-    fn change_visibility(
-        &mut self,
-        now: u64,
-        body: &str,
-        count: u32,
-        seconds: u32,
-    ) -> Result<(), CommandError> {
+    fn change_visibility(&mut self, now: u64, body: &str, count: u32, seconds: u32) -> Result<(), CommandError> {
         self.touch(now);
         let at = self.find(body).ok_or(CommandError::MessageDoesNotExist)?;
         let message = &mut self.messages[at];
@@ -223,10 +212,7 @@ impl Fixture {
     fn new(rules: RulesVersion) -> Fixture {
         let mut fixture = Fixture {
             logged: LoggedState::new(rules),
-            model: Model {
-                applies_new_delays: rules > BEFORE_NEW_DELAYS,
-                ..Model::default()
-            },
+            model: Model { applies_new_delays: rules > BEFORE_NEW_DELAYS, ..Model::default() },
             given: Vec::new(),
         };
         let create = |queue, redrive_policy| {
@@ -239,14 +225,8 @@ impl Fixture {
                 },
             )
         };
-        let policy = RedrivePolicy {
-            dead_letter_queue: queue_key("graves.fifo"),
-            max_receive_count: MAX_RECEIVES,
-        };
-        fixture
-            .logged
-            .execute(create(queue_key("graves.fifo"), None))
-            .expect("created");
+        let policy = RedrivePolicy { dead_letter_queue: queue_key("graves.fifo"), max_receive_count: MAX_RECEIVES };
+        fixture.logged.execute(create(queue_key("graves.fifo"), None)).expect("created");
         let with_redrive = create(queue_key("orders.fifo"), Some(Change::Set(policy)));
         fixture.logged.execute(with_redrive).expect("created");
         fixture
@@ -258,32 +238,26 @@ impl Fixture {
             Step::Receive { max } => {
                 let expected = self.model.receive(self.logged.now.0, *max);
                 let received = self.receive("orders.fifo", *max);
-                let actual: Vec<(String, u32)> = received
-                    .iter()
-                    .map(|message| (body_of(message), message.receive_count))
-                    .collect();
+                let actual: Vec<(String, u32)> =
+                    received.iter().map(|message| (body_of(message), message.receive_count)).collect();
                 assert_eq!(actual, expected);
                 for message in received {
                     let body = body_of(&message);
-                    self.given
-                        .push((message.receipt_handle, body, message.receive_count));
+                    self.given.push((message.receipt_handle, body, message.receive_count));
                 }
             }
             Step::Delete { latest } => {
-                let Some((handle, body, count)) = self.given.iter().rev().nth(*latest).cloned()
-                else {
+                let Some((handle, body, count)) = self.given.iter().rev().nth(*latest).cloned() else {
                     return;
                 };
                 let expected = self.model.delete(self.logged.now.0, &body, count);
-                let reply = self.logged.execute(Command::DeleteMessages {
-                    queue: queue_key("orders.fifo"),
-                    handles: vec![handle],
-                });
+                let reply = self
+                    .logged
+                    .execute(Command::DeleteMessages { queue: queue_key("orders.fifo"), handles: vec![handle] });
                 assert_eq!(reply, Ok(Outcome::Each(vec![expected])));
             }
             Step::ChangeVisibility { latest, seconds } => {
-                let Some((handle, body, count)) = self.given.iter().rev().nth(*latest).cloned()
-                else {
+                let Some((handle, body, count)) = self.given.iter().rev().nth(*latest).cloned() else {
                     return;
                 };
                 let now = self.logged.now.0;
@@ -310,10 +284,7 @@ impl Fixture {
             Step::Snapshot => self.logged.restore_from_snapshot(),
             Step::RaiseRules => {
                 let to = BEFORE_NEW_DELAYS.next();
-                assert_eq!(
-                    self.logged.execute(Command::RaiseRules { to }),
-                    Ok(Outcome::Done)
-                );
+                assert_eq!(self.logged.execute(Command::RaiseRules { to }), Ok(Outcome::Done));
                 self.model.applies_new_delays = true;
             }
             Step::Pass { millis } => self.logged.now.0 += millis,
@@ -323,17 +294,12 @@ impl Fixture {
     fn send(&mut self, group: u8, id: u16) {
         let body = format!("{group}/{id}@{}", self.logged.now.0);
         let message = NewMessage {
-            content: Content {
-                deduplication_id: Some(id.to_string()),
-                ..testing::content(body.clone())
-            },
+            content: Content { deduplication_id: Some(id.to_string()), ..testing::content(body.clone()) },
             delay: None,
             message_group: Some(group.to_string()),
         };
-        let reply = self.logged.execute(Command::SendMessages {
-            queue: queue_key("orders.fifo"),
-            messages: vec![message],
-        });
+        let reply =
+            self.logged.execute(Command::SendMessages { queue: queue_key("orders.fifo"), messages: vec![message] });
         let Ok(Outcome::Sent(mut sent)) = reply else {
             panic!("a send is answered by what was sent");
         };
@@ -341,11 +307,7 @@ impl Fixture {
         let now = self.logged.now.0;
         self.model.touch(now);
         self.model.accepted.retain(|(_, at, _)| at + 300_000 > now);
-        let original = self
-            .model
-            .accepted
-            .iter()
-            .find(|(known, _, _)| *known == id);
+        let original = self.model.accepted.iter().find(|(known, _, _)| *known == id);
         if let Some((_, _, original)) = original {
             assert_eq!(&sent, original, "a duplicate is answered as its original");
             return;
@@ -386,10 +348,7 @@ impl Fixture {
                 found.push(body_of(message));
             }
             let handles = received.iter().map(|message| message.receipt_handle);
-            let delete = Command::DeleteMessages {
-                queue: queue_key("graves.fifo"),
-                handles: handles.collect(),
-            };
+            let delete = Command::DeleteMessages { queue: queue_key("graves.fifo"), handles: handles.collect() };
             self.logged.execute(delete).expect("deleted");
         }
     }

@@ -18,11 +18,7 @@ fn policy(to: &str) -> String {
 /// A FIFO topic without subscriptions.
 fn topic(rules: RulesVersion) -> LoggedState {
     let mut logged = LoggedState::new(rules);
-    let create = TopicCommand::Create {
-        topic: topic_key(TOPIC),
-        attributes: BTreeMap::new(),
-        tags: BTreeMap::new(),
-    };
+    let create = TopicCommand::Create { topic: topic_key(TOPIC), attributes: BTreeMap::new(), tags: BTreeMap::new() };
     logged.execute(Command::Topic(Box::new(create))).unwrap();
     logged
 }
@@ -51,10 +47,8 @@ fn publish(logged: &mut LoggedState, names: &[&str]) -> Batch {
         let part = Part::Message;
         Publication { message, part }
     });
-    let mut batch = logged.next_batch(Command::Publish {
-        topic: Box::new(topic_key(TOPIC)),
-        messages: messages.collect(),
-    });
+    let mut batch =
+        logged.next_batch(Command::Publish { topic: Box::new(topic_key(TOPIC)), messages: messages.collect() });
     // Another session, in which later commands of the test do not finish this request.
     batch.requests[0].id.session.0 += 1;
     logged.evaluate_filters(&mut batch.requests[0]);
@@ -84,9 +78,7 @@ fn queues_expect_and_get_only_the_messages_that_their_filters_match() {
     for it in messages.iter_mut() {
         it.message.content.body = "unreadable, like an encrypted body".into();
     }
-    let expected = logged
-        .state
-        .matching_queues(topic, messages, request.decisions.as_deref());
+    let expected = logged.state.matching_queues(topic, messages, request.decisions.as_deref());
     let expected: BTreeMap<_, _> = expected.map(|(it, count)| (&*it.name, count)).collect();
     assert_eq!(expected, [("a", 2), ("all", 3)].into());
     apply(&mut logged, &batch).unwrap();
@@ -99,26 +91,17 @@ fn publish_that_meets_an_untried_policy_changes_nothing_and_succeeds_under_the_s
     subscribe(&mut logged, "all");
     let mut batch = publish(&mut logged, &["b"]);
     subscribe(&mut logged, "a");
-    assert_eq!(
-        apply(&mut logged, &batch),
-        Err(CommandError::FiltersChanged)
-    );
+    assert_eq!(apply(&mut logged, &batch), Err(CommandError::FiltersChanged));
 
     logged.evaluate_filters(&mut batch.requests[0]);
     let topic = topic_key(TOPIC);
     let mut all = logged.state.topics().subscriptions_to(&topic);
     let (subscription, _) = all.find(|(_, it)| it.queue.name == "a").unwrap();
     drop(all);
-    let change = TopicCommand::SetSubscription {
-        topic,
-        subscription,
-        change: SubscriptionChange::Filter(Some(policy("b"))),
-    };
+    let change =
+        TopicCommand::SetSubscription { topic, subscription, change: SubscriptionChange::Filter(Some(policy("b"))) };
     logged.execute(Command::Topic(Box::new(change))).unwrap();
-    assert_eq!(
-        apply(&mut logged, &batch),
-        Err(CommandError::FiltersChanged)
-    );
+    assert_eq!(apply(&mut logged, &batch), Err(CommandError::FiltersChanged));
     assert_eq!(visible(&logged), [("a", 0), ("all", 0)]);
 
     // The FIFO topic would drop the message if a refused try had used up its deduplication id.

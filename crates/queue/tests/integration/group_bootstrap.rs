@@ -1,9 +1,7 @@
 //! Tests how a cluster gets queue groups: their placement, and the directory with its pinned names.
 
 use zonemq_queue::channels::GroupCommand;
-use zonemq_queue::cluster::members::{
-    MemberCommand, MemberError, NodeAddresses, NodeRole, Placement,
-};
+use zonemq_queue::cluster::members::{MemberCommand, MemberError, NodeAddresses, NodeRole, Placement};
 use zonemq_queue::cluster::rules::RulesVersion;
 use zonemq_queue::command::{Command, CommandError, Reply};
 use zonemq_queue::ids::GroupId;
@@ -16,11 +14,7 @@ struct Cluster(LoggedState);
 
 impl Cluster {
     fn new() -> Cluster {
-        let addresses = NodeAddresses {
-            zone: "a".to_owned(),
-            api: "a:1".to_owned(),
-            peer: "a:2".to_owned(),
-        };
+        let addresses = NodeAddresses { zone: "a".to_owned(), api: "a:1".to_owned(), peer: "a:2".to_owned() };
         let nodes = (1..=3).map(|id| (id, addresses.clone())).collect();
         let mut cluster = Cluster(LoggedState::new(RulesVersion::NEWEST));
         cluster.member(MemberCommand::Bootstrap { nodes }).unwrap();
@@ -39,10 +33,7 @@ impl Cluster {
 
     fn place(&mut self, placement: Placement) -> Reply {
         let revision = self.0.state.members().revision();
-        self.member(MemberCommand::Place {
-            revision,
-            placement,
-        })
+        self.member(MemberCommand::Place { revision, placement })
     }
 
     fn begin_directory(&mut self) {
@@ -61,11 +52,7 @@ fn enabling_queue_groups_keeps_existing_names_in_group_0_and_rejects_new_ones_th
     for name in ["orders", "deleted"] {
         cluster.create(name).unwrap();
     }
-    cluster
-        .execute(Command::DeleteQueue {
-            queue: queue_key("deleted"),
-        })
-        .unwrap();
+    cluster.execute(Command::DeleteQueue { queue: queue_key("deleted") }).unwrap();
     cluster.place(vec![vec![1, 2, 3]; 2]).unwrap();
     cluster.execute(create_topic("news")).unwrap();
     cluster.begin_directory();
@@ -79,12 +66,7 @@ fn enabling_queue_groups_keeps_existing_names_in_group_0_and_rejects_new_ones_th
     let refused = Err(CommandError::NeedsDirectory);
     assert_eq!(cluster.create("invoices"), refused);
     assert_eq!(cluster.execute(create_topic("sports")), refused);
-    assert_eq!(
-        cluster.execute(Command::GetQueueUrl {
-            queue: queue_key("invoices")
-        }),
-        refused
-    );
+    assert_eq!(cluster.execute(Command::GetQueueUrl { queue: queue_key("invoices") }), refused);
 
     cluster.begin_directory();
     assert_eq!(*cluster.0.state.directory(), directory);
@@ -111,14 +93,8 @@ fn voters_are_fixed_during_bootstrap_and_the_number_of_groups_never_changes() {
     cluster.place(vec![vec![1, 2, 3]; 2]).unwrap();
     let bootstrapping = Err(MemberError::Bootstrapping.into());
     assert_eq!(cluster.place(vec![vec![2, 3, 1]; 2]), bootstrapping);
-    let (revision, wanted) = (
-        cluster.0.state.members().revision(),
-        vec![(1, Some(NodeRole::Drained))],
-    );
-    assert_eq!(
-        cluster.member(MemberCommand::Change { revision, wanted }),
-        bootstrapping
-    );
+    let (revision, wanted) = (cluster.0.state.members().revision(), vec![(1, Some(NodeRole::Drained))]);
+    assert_eq!(cluster.member(MemberCommand::Change { revision, wanted }), bootstrapping);
 
     cluster.begin_directory();
     assert_eq!(cluster.place(vec![vec![1, 2, 3]; 3]), invalid);

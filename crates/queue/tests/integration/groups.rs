@@ -31,11 +31,7 @@ impl Groups {
     /// A new cluster. Without queue groups, it has one group.
     pub(crate) fn new(rules: RulesVersion, queue_groups: u32) -> Groups {
         let directory = Directory::new(queue_groups);
-        let mut groups = Groups {
-            directory,
-            by_number: BTreeMap::new(),
-            log: Vec::new(),
-        };
+        let mut groups = Groups { directory, by_number: BTreeMap::new(), log: Vec::new() };
         for group in groups.directory.groups() {
             groups.found(rules, group);
         }
@@ -86,11 +82,7 @@ impl Groups {
     ) -> (Reply, Vec<Event>) {
         let mut request = testing::request(1, sequence, finished_below, command);
         self.by_number[&group].evaluate_filters(&mut request);
-        let batch = Batch {
-            stamp,
-            nonce: u128::from(sequence),
-            requests: vec![request],
-        };
+        let batch = Batch { stamp, nonce: u128::from(sequence), requests: vec![request] };
         let (mut replies, events) = self.by_number.get_mut(&group).unwrap().apply(&batch);
         self.log.push(Entry::Apply(group, batch));
         (replies.pop().expect("one request, one reply"), events)
@@ -102,12 +94,7 @@ impl Groups {
     }
 
     /// The same if the leader knows that the items before `taken` were taken.
-    pub(crate) fn delivery_after(
-        &self,
-        from: GroupId,
-        to: GroupId,
-        taken: u64,
-    ) -> Option<Delivery> {
+    pub(crate) fn delivery_after(&self, from: GroupId, to: GroupId, taken: u64) -> Option<Delivery> {
         let sender = &self.by_number[&from];
         let delivery = sender.state.next_delivery(to, taken)?;
         Some(delivery.map_contents(|location| sender.read(location)))
@@ -129,10 +116,7 @@ pub(crate) fn create_topic(name: &str) -> Command {
 
 /// With raw delivery.
 pub(crate) fn subscribe(topic: &str, queue: &str, dead_letter_queue: Option<&str>) -> Command {
-    let wanted = SubscriptionOptions {
-        form: Some(DeliveryFormat::Raw),
-        ..SubscriptionOptions::default()
-    };
+    let wanted = SubscriptionOptions { form: Some(DeliveryFormat::Raw), ..SubscriptionOptions::default() };
     Command::Topic(Box::new(TopicCommand::SubscribeWith {
         topic: topic_key(topic),
         subscriber: Box::new(NewSubscriber {

@@ -11,10 +11,7 @@ fn receive_stops_before_its_limit_in_bytes_but_takes_at_least_one_message() {
     let (mut logged, queue) = (LoggedState::new(RulesVersion::NEWEST), queue_key("q"));
     logged.execute(create_queue(queue.clone())).unwrap();
     let messages = [1, 1_000, 1_000, 1_000, 5_000, 1].map(|size| message("x".repeat(size)));
-    let send = Command::SendMessages {
-        queue: queue.clone(),
-        messages: messages.into(),
-    };
+    let send = Command::SendMessages { queue: queue.clone(), messages: messages.into() };
     logged.execute(send).unwrap();
     for expected in [3, 1, 1, 1, 0] {
         let mut batch = logged.next_batch(receive(queue.clone(), 10));

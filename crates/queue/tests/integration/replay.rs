@@ -30,7 +30,8 @@ fn hash_of_replay(log: &[Entry], rules: RulesVersion) -> Option<String> {
         match entry {
             Entry::Found(group) => drop(groups.insert(*group, LoggedState::new(rules))),
             Entry::Apply(group, batch) => {
-                let is_unreleased = |it: &Command| matches!(it, Command::RaiseRules { to } if *to > RulesVersion::OLDEST_SERVED);
+                let is_unreleased =
+                    |it: &Command| matches!(it, Command::RaiseRules { to } if *to > RulesVersion::OLDEST_SERVED);
                 if batch.requests.iter().any(|it| is_unreleased(&it.command)) {
                     return None;
                 }
@@ -48,8 +49,7 @@ fn hash_of_replay(log: &[Entry], rules: RulesVersion) -> Option<String> {
 
 fn recorded_logs(records: bool) -> BTreeMap<String, Vec<Entry>> {
     let bytes = fs::read(LOGS).unwrap();
-    let (mut logs, _): (BTreeMap<_, _>, _) =
-        bincode::serde::decode_from_slice(&bytes, standard()).unwrap();
+    let (mut logs, _): (BTreeMap<_, _>, _) = bincode::serde::decode_from_slice(&bytes, standard()).unwrap();
     if records {
         for (name, log) in scripts::logs() {
             logs.entry(name).or_insert(log);

@@ -10,9 +10,7 @@ use zonemq_queue::cluster::rules::RulesVersion;
 use zonemq_queue::command::{Batch, Command};
 use zonemq_queue::ids::{GroupId, QueueKey, TopicKey};
 use zonemq_queue::message::NewMessage;
-use zonemq_queue::queues::attributes::{
-    AttributeChanges, Change, DeduplicationScope, FifoThroughputLimit,
-};
+use zonemq_queue::queues::attributes::{AttributeChanges, Change, DeduplicationScope, FifoThroughputLimit};
 use zonemq_queue::testing::{self, create_queue, create_queue_with, queue_key, topic_key};
 use zonemq_queue::time::Millis;
 use zonemq_queue::topics::command::{Part, Publication, TopicCommand};
@@ -49,11 +47,7 @@ fn apply(groups: &mut Groups, command: Command) {
 fn log_together(groups: &mut Groups, group: GroupId, commands: impl Iterator<Item = Command>) {
     let requests = (2..).zip(commands);
     let requests = requests.map(|(session, it)| testing::request(session, 1, 0, it));
-    let batch = Batch {
-        stamp: Millis(0),
-        nonce: 0,
-        requests: requests.collect(),
-    };
+    let batch = Batch { stamp: Millis(0), nonce: 0, requests: requests.collect() };
     groups.log.push(Entry::Apply(group, batch));
 }
 
@@ -63,35 +57,21 @@ fn about_topic(command: TopicCommand) -> Command {
 
 fn publish(topic: &str, message: NewMessage) -> Command {
     let part = Part::Message;
-    Command::Publish {
-        topic: Box::new(topic_key(topic)),
-        messages: vec![Publication { message, part }],
-    }
+    Command::Publish { topic: Box::new(topic_key(topic)), messages: vec![Publication { message, part }] }
 }
 
 fn subscribe_with(topic: &TopicKey, endpoint: Endpoint, filter: Option<Filter>) -> Command {
-    let wanted = SubscriptionOptions {
-        filter,
-        ..SubscriptionOptions::default()
-    };
+    let wanted = SubscriptionOptions { filter, ..SubscriptionOptions::default() };
     about_topic(TopicCommand::SubscribeWith {
         topic: topic.clone(),
-        subscriber: Box::new(NewSubscriber {
-            endpoint,
-            wanted,
-            dead_letter_queue: None,
-            delivery_policy: None,
-        }),
+        subscriber: Box::new(NewSubscriber { endpoint, wanted, dead_letter_queue: None, delivery_policy: None }),
     })
 }
 
 /// A key, and a policy in another partition of AWS, before and after the next rules.
 fn access(rules: RulesVersion) -> Groups {
     let mut groups = Groups::new(rules, 0);
-    let queue = QueueKey {
-        region: "cn-north-1".to_owned(),
-        ..queue_key("fruit")
-    };
+    let queue = QueueKey { region: "cn-north-1".to_owned(), ..queue_key("fruit") };
     let allow = |label: &str| Command::AddPermission {
         queue: queue.clone(),
         label: label.to_owned(),
@@ -104,20 +84,14 @@ fn access(rules: RulesVersion) -> Groups {
         account: queue.account.clone(),
         sealed_secret: vec![1],
     };
-    let removal = AttributeChanges {
-        policy: Some(Change::Remove),
-        ..AttributeChanges::default()
-    };
+    let removal = AttributeChanges { policy: Some(Change::Remove), ..AttributeChanges::default() };
     for command in [
         Command::AccessKey(Box::new(key)),
         create_queue(queue.clone()),
         allow("first"),
         Command::RaiseRules { to: rules.next() },
         allow("second"),
-        Command::SetQueueAttributes {
-            queue: queue.clone(),
-            changes: Box::new(removal),
-        },
+        Command::SetQueueAttributes { queue: queue.clone(), changes: Box::new(removal) },
         allow("third"),
     ] {
         apply(&mut groups, command);
@@ -132,10 +106,7 @@ fn contracts(rules: RulesVersion) -> Groups {
     let set = |properties: Value| {
         let schema = json!({"$defs": {"line": {"properties": properties}}});
         let contract = json!({"version": 0, "mode": "observe", "schema": schema});
-        about_topic(TopicCommand::SetContract {
-            topic: topic_key("news"),
-            contract: Some(contract.to_string()),
-        })
+        about_topic(TopicCommand::SetContract { topic: topic_key("news"), contract: Some(contract.to_string()) })
     };
     apply(&mut groups, set(json!({"item": {}})));
     apply(&mut groups, set(json!({"count": {}, "item": {}})));
@@ -192,10 +163,7 @@ fn full_channel(rules: RulesVersion) -> Groups {
         fifo_throughput_limit: Some(FifoThroughputLimit::PerMessageGroupId),
         ..AttributeChanges::default()
     };
-    apply(
-        &mut groups,
-        create_queue_with(queue.clone(), high_throughput),
-    );
+    apply(&mut groups, create_queue_with(queue.clone(), high_throughput));
     let home = groups.directory.group_of_queue(&queue);
     let spread = Box::new(GroupCommand::Spread(queue.clone()));
     apply_in(&mut groups, home, Command::Group(spread));
@@ -242,18 +210,11 @@ fn http_endpoints(rules: RulesVersion) -> Groups {
     for (number, subscriber) in pending.into_iter().enumerate() {
         let token = subscriber.http_endpoint.expect("it has one").token;
         for named in [topic_key(&format!("other-{number}")), topic.clone()] {
-            let confirm = TopicCommand::ConfirmWith {
-                topic: named,
-                token,
-                authenticated_by: None,
-            };
+            let confirm = TopicCommand::ConfirmWith { topic: named, token, authenticated_by: None };
             apply_in(&mut groups, home, about_topic(confirm));
         }
         let (topic, subscription) = (topic.clone(), subscriber.id);
-        let leave = TopicCommand::Unsubscribe {
-            topic,
-            subscription,
-        };
+        let leave = TopicCommand::Unsubscribe { topic, subscription };
         apply(&mut groups, about_topic(leave));
     }
     groups
@@ -262,9 +223,7 @@ fn http_endpoints(rules: RulesVersion) -> Groups {
 /// More sessions than the first rules keep.
 fn sessions(rules: RulesVersion) -> Groups {
     let mut groups = Groups::new(rules, 0);
-    let delete = || Command::DeleteQueue {
-        queue: queue_key("none"),
-    };
+    let delete = || Command::DeleteQueue { queue: queue_key("none") };
     log_together(&mut groups, GroupId::CLUSTER, (0..10_010).map(|_| delete()));
     apply(&mut groups, delete());
     groups

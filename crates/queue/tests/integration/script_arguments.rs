@@ -5,8 +5,7 @@ use zonemq_queue::command::{Command, Cooldown};
 use zonemq_queue::ids::QueueKey;
 use zonemq_queue::message::NewMessage;
 use zonemq_queue::queues::attributes::{
-    AttributeChanges, Change, DeduplicationScope, FifoThroughputLimit, RedriveAllowPolicy,
-    RedrivePolicy,
+    AttributeChanges, Change, DeduplicationScope, FifoThroughputLimit, RedriveAllowPolicy, RedrivePolicy,
 };
 use zonemq_queue::testing::{self, queue_key, topic_key};
 use zonemq_queue::time::Seconds;
@@ -27,12 +26,7 @@ pub(crate) fn topic_command(step: &mut TestCase, queue: &QueueKey) -> Command {
             let messages = messages(step).into_iter();
             Command::Publish {
                 topic: Box::new(topic_key(&topic)),
-                messages: messages
-                    .map(|message| Publication {
-                        message,
-                        part: Part::Message,
-                    })
-                    .collect(),
+                messages: messages.map(|message| Publication { message, part: Part::Message }).collect(),
             }
         }
     }
@@ -46,10 +40,7 @@ pub(crate) fn messages(step: &mut TestCase) -> Vec<NewMessage> {
     let messages = step.input.lines().map(|body| {
         let mut message = message(body, delay);
         message.message_group.clone_from(&message_group);
-        message
-            .content
-            .deduplication_id
-            .clone_from(&deduplication_id);
+        message.content.deduplication_id.clone_from(&deduplication_id);
         message
     });
     messages.collect()
@@ -63,27 +54,21 @@ pub(crate) fn changes(step: &mut TestCase) -> AttributeChanges {
         receive_message_wait_time: number(step, "wait").map(Seconds),
         visibility_timeout: number(step, "visibility").map(Seconds),
         content_based_deduplication: flag(step, "content-dedup"),
-        deduplication_scope: flag(step, "dedup-in-groups")
-            .map(|_| DeduplicationScope::MessageGroup),
-        fifo_throughput_limit: flag(step, "high-throughput")
-            .map(|_| FifoThroughputLimit::PerMessageGroupId),
+        deduplication_scope: flag(step, "dedup-in-groups").map(|_| DeduplicationScope::MessageGroup),
+        fifo_throughput_limit: flag(step, "high-throughput").map(|_| FifoThroughputLimit::PerMessageGroupId),
         redrive_policy: text(step, "dead-letters").map(|name| {
             Change::Set(RedrivePolicy {
                 dead_letter_queue: queue_key(&name),
                 max_receive_count: number(step, "max-receives").expect("max-receives"),
             })
         }),
-        redrive_allow_policy: flag(step, "no-sources")
-            .map(|_| Change::Set(RedriveAllowPolicy::DenyAll)),
+        redrive_allow_policy: flag(step, "no-sources").map(|_| Change::Set(RedriveAllowPolicy::DenyAll)),
         ..AttributeChanges::default()
     }
 }
 
 pub(crate) fn message(body: &str, delay: Option<Seconds>) -> NewMessage {
-    NewMessage {
-        delay,
-        ..testing::message(body.to_owned())
-    }
+    NewMessage { delay, ..testing::message(body.to_owned()) }
 }
 
 pub(crate) fn number(step: &mut TestCase, name: &str) -> Option<u32> {

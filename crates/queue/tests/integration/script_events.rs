@@ -12,10 +12,7 @@ pub(crate) fn print_event(event: &Event) -> String {
         Event::Published { queue, .. } => format!("{} got a message of a topic", queue.name),
         Event::PublishedAgain { .. } => "the topic drops a duplicate".to_owned(),
         Event::FannedOut(report) => print_report(report),
-        Event::Moved(moved) => format!(
-            "a message moved from {} to {}",
-            moved.from.name, moved.to.name
-        ),
+        Event::Moved(moved) => format!("a message moved from {} to {}", moved.from.name, moved.to.name),
         Event::Appended { to, end } => format!("item {end} for group {}", to.0),
         Event::Deduplicated { queue } => format!("a duplicate for {} is dropped", queue.name),
         Event::Dropped { queue, .. } => format!("a message for {} is dropped", queue.name),

@@ -26,9 +26,7 @@ use zonemq_queue::testing::queue_key;
 use zonemq_queue::time::{Millis, Seconds};
 
 use crate::groups::{Entry, Groups};
-use crate::script_arguments::{
-    changes, cooldown, flag, message, messages, number, queue, text, topic_command,
-};
+use crate::script_arguments::{changes, cooldown, flag, message, messages, number, queue, text, topic_command};
 use crate::script_events::print_event;
 
 #[test]
@@ -45,10 +43,7 @@ pub(crate) fn logs() -> Vec<(String, Vec<Entry>)> {
     let copy = concat!(env!("CARGO_TARGET_TMPDIR"), "/script.txt");
     let files = std::fs::read_dir("tests/rules").unwrap();
     let logs = files.map(|file| {
-        let (path, mut script) = (
-            file.unwrap().path(),
-            Script::new(RulesVersion::OLDEST_SERVED),
-        );
+        let (path, mut script) = (file.unwrap().path(), Script::new(RulesVersion::OLDEST_SERVED));
         std::fs::copy(&path, copy).unwrap();
         walk(copy, |file| {
             file.run(|step| Ok::<_, Infallible>(script.step(step)));
@@ -102,8 +97,7 @@ impl Script {
             "in-groups" => {
                 let rules = rules(step, "rules").unwrap_or(self.rules);
                 self.groups = Groups::new(rules, number(step, "number").expect("a number"));
-                let group =
-                    |name| format!("{name} is in group {}", self.group_of(&queue_key(name)).0);
+                let group = |name| format!("{name} is in group {}", self.group_of(&queue_key(name)).0);
                 step.input.lines().map(group).collect::<Vec<_>>().join("\n")
             }
             "raise-rules" => {
@@ -119,14 +113,12 @@ impl Script {
             "deliver" => self.deliver(step),
             "acknowledge" => self.acknowledge(step),
             "found" => {
-                let found =
-                    GroupCommand::QueueFound(queue_key(&text(step, "name").expect("a name")));
+                let found = GroupCommand::QueueFound(queue_key(&text(step, "name").expect("a name")));
                 self.apply_in(self.group_of(&queue(step)), Command::Group(Box::new(found)))
             }
             "spread" | "restore" => {
                 let (queue, from) = (queue(step), number(step, "from").map(GroupId));
-                let known =
-                    from.and_then(|it| self.groups.by_number[&it].state.settings_of(&queue));
+                let known = from.and_then(|it| self.groups.by_number[&it].state.settings_of(&queue));
                 let command = match step.directive.as_str() {
                     "spread" => GroupCommand::Spread(queue.clone()),
                     _ => GroupCommand::RestoreSpread(queue.clone(), known),
@@ -136,8 +128,7 @@ impl Script {
             }
             "flush" => format!("{} items", self.groups.flush(self.now)),
             "abandon" => {
-                self.groups
-                    .found(self.rules, GroupId(number(step, "group").expect("a group")));
+                self.groups.found(self.rules, GroupId(number(step, "group").expect("a group")));
                 "done".to_owned()
             }
             "advance-clock" => {
@@ -158,10 +149,9 @@ impl Script {
             _ => {
                 let command = self.command(step);
                 match text(step, "checked-by") {
-                    Some(name) => self.print_reply(
-                        self.state_of(&queue_key(&name))
-                            .check_references(&command, self.now),
-                    ),
+                    Some(name) => {
+                        self.print_reply(self.state_of(&queue_key(&name)).check_references(&command, self.now))
+                    }
                     None => match number(step, "in") {
                         Some(group) => self.apply_in(GroupId(group), command),
                         None => self.apply(command),
@@ -189,10 +179,7 @@ impl Script {
             self.deliveries[again as usize - 1].clone()
         } else {
             let [from, to] = ["from", "to"].map(|end| queue_key(&text(step, end).expect("a name")));
-            let Some(next) = self
-                .groups
-                .next_delivery(self.group_of(&from), self.group_of(&to))
-            else {
+            let Some(next) = self.groups.next_delivery(self.group_of(&from), self.group_of(&to)) else {
                 return "the channel is empty".to_owned();
             };
             let is_readable = flag(step, "unreadable").is_none();
@@ -237,11 +224,7 @@ impl Script {
             messages: step.input.lines().map(|body| message(body, None)).collect(),
         };
         let finished_below = if finished { sequence + 1 } else { 0 };
-        self.apply_request(
-            self.groups.home_of(&command),
-            (sequence, finished_below),
-            command,
-        )
+        self.apply_request(self.groups.home_of(&command), (sequence, finished_below), command)
     }
 
     fn command(&mut self, step: &mut TestCase) -> Command {
@@ -253,10 +236,7 @@ impl Script {
                 tags: BTreeMap::new(),
                 cooldown: cooldown(step),
             },
-            "set" => Command::SetQueueAttributes {
-                queue,
-                changes: Box::new(changes(step)),
-            },
+            "set" => Command::SetQueueAttributes { queue, changes: Box::new(changes(step)) },
             "drop" => Command::DeleteQueue { queue },
             "find" => Command::GetQueueUrl { queue },
             "list" => Command::ListQueues {
@@ -267,14 +247,8 @@ impl Script {
                 limit: u16::try_from(number(step, "limit").unwrap_or(1000)).expect("a u16"),
             },
             "describe" => Command::GetQueueAttributes { queue },
-            "purge" => Command::PurgeQueue {
-                queue,
-                cooldown: cooldown(step),
-            },
-            "send" => Command::SendMessages {
-                queue,
-                messages: messages(step),
-            },
+            "purge" => Command::PurgeQueue { queue, cooldown: cooldown(step) },
+            "send" => Command::SendMessages { queue, messages: messages(step) },
             "create-topic" | "subscribe" | "publish" => topic_command(step, &queue),
             "receive" => Command::ReceiveMessages {
                 queue,
@@ -285,15 +259,9 @@ impl Script {
             },
             "tag" => Command::TagQueue {
                 queue,
-                tags: BTreeMap::from([(
-                    text(step, "key").expect("key"),
-                    text(step, "value").expect("value"),
-                )]),
+                tags: BTreeMap::from([(text(step, "key").expect("key"), text(step, "value").expect("value"))]),
             },
-            "untag" => Command::UntagQueue {
-                queue,
-                keys: vec![text(step, "key").expect("key")],
-            },
+            "untag" => Command::UntagQueue { queue, keys: vec![text(step, "key").expect("key")] },
             "tags" => Command::ListQueueTags { queue },
             "sources" => Command::ListDeadLetterSourceQueues {
                 queue,
@@ -305,42 +273,23 @@ impl Script {
                 destination: text(step, "to").map(|name| queue_key(&name).into()),
                 max_per_second: number(step, "rate").map(|rate| u16::try_from(rate).expect("u16")),
             },
-            "moves" => Command::ListMessageMoveTasks {
-                source: queue,
-                limit: 10,
-            },
-            "go-on-moving" => Command::MoveMessages {
-                source: queue,
-                task: self.task,
-            },
-            "return-dead-letters" => Command::ReturnDeadLetters {
-                messages: self.chosen(&queue, &step.input),
-                queue,
-            },
-            "delete-by-id" => Command::DeleteMessagesById {
-                messages: self.chosen(&queue, &step.input),
-                queue,
-            },
+            "moves" => Command::ListMessageMoveTasks { source: queue, limit: 10 },
+            "go-on-moving" => Command::MoveMessages { source: queue, task: self.task },
+            "return-dead-letters" => Command::ReturnDeadLetters { messages: self.chosen(&queue, &step.input), queue },
+            "delete-by-id" => Command::DeleteMessagesById { messages: self.chosen(&queue, &step.input), queue },
             "delete-by-other-id" => {
                 let messages = self.chosen(&queue, &step.input).into_iter();
                 let messages = messages.map(|(key, id)| (key, MessageId(!id.0))).collect();
                 Command::DeleteMessagesById { queue, messages }
             }
-            "cancel-move" => Command::CancelMessageMoveTask {
-                source: queue,
-                task: self.task,
-            },
-            "delete" => Command::DeleteMessages {
-                queue,
-                handles: step.input.lines().map(|name| self.handle(name)).collect(),
-            },
+            "cancel-move" => Command::CancelMessageMoveTask { source: queue, task: self.task },
+            "delete" => {
+                Command::DeleteMessages { queue, handles: step.input.lines().map(|name| self.handle(name)).collect() }
+            }
             "change-visibility" => {
                 let timeout = Seconds(number(step, "to").expect("to"));
                 let handles = step.input.lines().map(|name| self.handle(name));
-                Command::ChangeMessageVisibilities {
-                    queue,
-                    changes: handles.map(|handle| (handle, timeout)).collect(),
-                }
+                Command::ChangeMessageVisibilities { queue, changes: handles.map(|handle| (handle, timeout)).collect() }
             }
             unknown => panic!("{unknown} is not a step of these scripts"),
         }
@@ -348,10 +297,7 @@ impl Script {
 
     /// Names messages by their positions in the queue, a line for each: the first is 1.
     fn chosen(&self, queue: &QueueKey, positions: &str) -> Vec<(MessageKey, MessageId)> {
-        let seen = self
-            .state_of(queue)
-            .peek(queue, None, 100)
-            .expect("a queue");
+        let seen = self.state_of(queue).peek(queue, None, 100).expect("a queue");
         let positions = positions.lines().map(str::parse::<usize>);
         let messages = positions.map(|position| &seen[position.expect("a place") - 1]);
         messages.map(|message| (message.key, message.id)).collect()
@@ -360,10 +306,7 @@ impl Script {
     fn handle(&self, name: &str) -> ReceiptHandle {
         match name.strip_prefix("forged ") {
             None => self.handles[name],
-            Some(name) => ReceiptHandle {
-                token: self.handles[name].token ^ 1,
-                ..self.handles[name]
-            },
+            Some(name) => ReceiptHandle { token: self.handles[name].token ^ 1, ..self.handles[name] },
         }
     }
 
@@ -404,9 +347,7 @@ impl Script {
                 queue.attributes.visibility_timeout.0,
                 queue.last_modified_at.0,
             ),
-            Ok(Outcome::Sent(sent)) => {
-                print_each(sent.into_iter().map(|sent| sent.map(|_| "accepted")))
-            }
+            Ok(Outcome::Sent(sent)) => print_each(sent.into_iter().map(|sent| sent.map(|_| "accepted"))),
             Ok(Outcome::Each(each)) => print_each(each.into_iter().map(|each| each.map(|()| "ok"))),
             Ok(Outcome::ClockAdvanced(now)) => format!("the queues' clock shows {} ms", now.0),
             Ok(Outcome::Received(messages)) if messages.is_empty() => "nothing".to_owned(),
@@ -428,10 +369,7 @@ impl Script {
             }
             Ok(Outcome::MoveTasks(tasks)) => {
                 let tasks = tasks.iter().map(|task| {
-                    format!(
-                        "task {}: {:?}, {} of {} moved",
-                        task.id.0, task.status, task.moved, task.to_move
-                    )
+                    format!("task {}: {:?}, {} of {} moved", task.id.0, task.status, task.moved, task.to_move)
                 });
                 tasks.collect::<Vec<_>>().join("\n")
             }
@@ -440,10 +378,7 @@ impl Script {
             Ok(Outcome::DeletedById(ids)) => format!("{} deleted", ids.len()),
             Ok(Outcome::Sending(sending)) => {
                 let reply = self.print_reply(Ok(sending.outcome));
-                format!(
-                    "{reply}\n  (the reply waits for {} channels)",
-                    sending.ends.len()
-                )
+                format!("{reply}\n  (the reply waits for {} channels)", sending.ends.len())
             }
             Ok(Outcome::Delivered(answer)) => {
                 let printed = format!("has {} items, refuses {}", answer.end, answer.refused.len());
@@ -491,7 +426,5 @@ fn print_each<T: Display, E: Display>(each: impl Iterator<Item = Result<T, E>>) 
 }
 
 fn rules(step: &mut TestCase, name: &str) -> Option<RulesVersion> {
-    Some(RulesVersion(
-        u16::try_from(number(step, name)?).expect("a u16"),
-    ))
+    Some(RulesVersion(u16::try_from(number(step, name)?).expect("a u16")))
 }

@@ -68,8 +68,7 @@ impl Model {
     pub(crate) fn touch(&mut self, stamp: u64) -> u64 {
         let now = self.now(stamp);
         let retention_millis = u64::from(self.retention_seconds) * 1000;
-        self.messages
-            .retain(|message| message.sent_at + retention_millis > now);
+        self.messages.retain(|message| message.sent_at + retention_millis > now);
         let mut due: Vec<(Hidden, u64)> = self
             .messages
             .iter()
@@ -97,9 +96,7 @@ impl Model {
     }
 
     fn index_of(&self, body: u64) -> Option<usize> {
-        self.messages
-            .iter()
-            .position(|message| message.body == body)
+        self.messages.iter().position(|message| message.body == body)
     }
 
     pub(crate) fn send(&mut self, stamp: u64, messages: &[(u64, Option<u32>)]) {
@@ -120,12 +117,7 @@ impl Model {
         }
     }
 
-    pub(crate) fn receive(
-        &mut self,
-        stamp: u64,
-        max: u8,
-        visibility: Option<u32>,
-    ) -> Vec<ExpectedMessage> {
+    pub(crate) fn receive(&mut self, stamp: u64, max: u8, visibility: Option<u32>) -> Vec<ExpectedMessage> {
         let now = self.touch(stamp);
         let seconds = visibility.unwrap_or(self.visibility_seconds);
         let visible = self.messages.iter_mut().filter(|m| m.hidden == Hidden::No);
@@ -147,11 +139,7 @@ impl Model {
         received
     }
 
-    pub(crate) fn delete(
-        &mut self,
-        stamp: u64,
-        handles: &[Option<Delivery>],
-    ) -> Vec<Result<(), CommandError>> {
+    pub(crate) fn delete(&mut self, stamp: u64, handles: &[Option<Delivery>]) -> Vec<Result<(), CommandError>> {
         let now = self.touch(stamp);
         let each = handles.iter().map(|handle| {
             let Some(delivery) = handle else {
@@ -161,8 +149,7 @@ impl Model {
             if at.is_some_and(|at| self.messages[at].last_received_at + 43_200_000 < now) {
                 return Err(CommandError::ReceiptHandleHasExpired);
             }
-            self.messages
-                .retain(|message| message.body != delivery.body);
+            self.messages.retain(|message| message.body != delivery.body);
             Ok(())
         });
         each.collect()
@@ -181,18 +168,11 @@ impl Model {
         each
     }
 
-    fn change_one(
-        &mut self,
-        now: u64,
-        handle: Option<Delivery>,
-        seconds: u32,
-    ) -> Result<(), CommandError> {
+    fn change_one(&mut self, now: u64, handle: Option<Delivery>, seconds: u32) -> Result<(), CommandError> {
         let Some(delivery) = handle else {
             return Err(CommandError::ReceiptHandleIsInvalid);
         };
-        let at = self
-            .index_of(delivery.body)
-            .ok_or(CommandError::MessageDoesNotExist)?;
+        let at = self.index_of(delivery.body).ok_or(CommandError::MessageDoesNotExist)?;
         let message = &mut self.messages[at];
         if !matches!(message.hidden, Hidden::InFlightUntil(_)) {
             return Err(CommandError::MessageNotInflight);
@@ -237,13 +217,10 @@ impl Model {
     /// On the leader's clock.
     pub(crate) fn next_visible_at(&mut self, stamp: u64) -> Option<u64> {
         self.touch(stamp);
-        let hidden = self
-            .messages
-            .iter()
-            .filter_map(|message| match message.hidden {
-                Hidden::DelayedUntil(until) | Hidden::InFlightUntil(until) => Some(until),
-                Hidden::No => None,
-            });
+        let hidden = self.messages.iter().filter_map(|message| match message.hidden {
+            Hidden::DelayedUntil(until) | Hidden::InFlightUntil(until) => Some(until),
+            Hidden::No => None,
+        });
         hidden.min().map(|until| until - self.advanced_millis)
     }
 }

@@ -138,10 +138,7 @@ impl Fixture {
             Step::Receive { max, visibility } => self.receive(*max, *visibility),
             Step::Delete { handles } => {
                 let handles: Vec<_> = handles.iter().map(|at| self.handle(*at)).collect();
-                let predicted = self.model.delete(
-                    self.stamp.0,
-                    &handles.iter().map(|h| h.1).collect::<Vec<_>>(),
-                );
+                let predicted = self.model.delete(self.stamp.0, &handles.iter().map(|h| h.1).collect::<Vec<_>>());
                 let reply = self.execute(Command::DeleteMessages {
                     queue: queue(),
                     handles: handles.iter().map(|h| h.0).collect(),
@@ -149,28 +146,17 @@ impl Fixture {
                 assert_eq!(reply, Ok(Outcome::Each(predicted)));
             }
             Step::ChangeVisibility { changes } => {
-                let changes: Vec<_> = changes
-                    .iter()
-                    .map(|(at, seconds)| (self.handle(*at), *seconds))
-                    .collect();
+                let changes: Vec<_> = changes.iter().map(|(at, seconds)| (self.handle(*at), *seconds)).collect();
                 let for_model: Vec<_> = changes.iter().map(|((_, d), s)| (*d, *s)).collect();
                 let predicted = self.model.change_visibility(self.stamp.0, &for_model);
                 let reply = self.execute(Command::ChangeMessageVisibilities {
                     queue: queue(),
-                    changes: changes
-                        .iter()
-                        .map(|((h, _), s)| (*h, Seconds(*s)))
-                        .collect(),
+                    changes: changes.iter().map(|((h, _), s)| (*h, Seconds(*s))).collect(),
                 });
                 assert_eq!(reply, Ok(Outcome::Each(predicted)));
             }
-            Step::SetAttributes {
-                visibility,
-                delay,
-                retention,
-            } => {
-                self.model
-                    .set(self.stamp.0, *visibility, *delay, *retention);
+            Step::SetAttributes { visibility, delay, retention } => {
+                self.model.set(self.stamp.0, *visibility, *delay, *retention);
                 let reply = self.execute(Command::SetQueueAttributes {
                     queue: queue(),
                     changes: Box::new(AttributeChanges {
@@ -184,10 +170,7 @@ impl Fixture {
             }
             Step::Purge => {
                 self.model.purge();
-                let reply = self.execute(Command::PurgeQueue {
-                    queue: queue(),
-                    cooldown: Cooldown::Off,
-                });
+                let reply = self.execute(Command::PurgeQueue { queue: queue(), cooldown: Cooldown::Off });
                 assert_eq!(reply, Ok(Outcome::Done));
             }
             Step::Advance { seconds } => {
@@ -214,10 +197,7 @@ impl Fixture {
         self.model.send(self.stamp.0, &messages);
         let reply = self.execute(Command::SendMessages {
             queue: queue(),
-            messages: messages
-                .iter()
-                .map(|(body, delay)| message(*body, *delay))
-                .collect(),
+            messages: messages.iter().map(|(body, delay)| message(*body, *delay)).collect(),
         });
         let Ok(Outcome::Sent(sent)) = reply else {
             panic!("a send is answered by what was sent");
@@ -242,9 +222,7 @@ impl Fixture {
         let predicted: Vec<ExpectedMessage> = received
             .iter()
             .map(|message| ExpectedMessage {
-                body: String::from_utf8_lossy(&message.content.body)
-                    .parse()
-                    .expect("a number"),
+                body: String::from_utf8_lossy(&message.content.body).parse().expect("a number"),
                 sent_at: message.sent_at.0,
                 first_received_at: message.first_received_at.0,
                 receive_count: message.receive_count,
@@ -256,10 +234,7 @@ impl Fixture {
             assert_eq!(ready, Readiness::Now);
         }
         for (message, predicted) in received.iter().zip(predicted) {
-            let delivery = standard_model::Delivery {
-                body: predicted.body,
-                receive_count: predicted.receive_count,
-            };
+            let delivery = standard_model::Delivery { body: predicted.body, receive_count: predicted.receive_count };
             self.handles.push((message.receipt_handle, delivery));
         }
     }
@@ -268,18 +243,11 @@ impl Fixture {
         let Some(latest) = self.batches.last().cloned() else {
             return;
         };
-        let retry = Batch {
-            stamp: self.stamp,
-            nonce: latest.nonce + (1 << 64),
-            ..latest
-        };
+        let retry = Batch { stamp: self.stamp, nonce: latest.nonce + (1 << 64), ..latest };
         let (replies, events) = self.logged.apply(&retry);
         let did_nothing = events.is_empty();
         let found_nothing = replies == [Ok(Outcome::Received(Vec::new()))];
-        let is_read = matches!(
-            retry.requests[0].command,
-            Command::GetQueueAttributes { .. }
-        );
+        let is_read = matches!(retry.requests[0].command, Command::GetQueueAttributes { .. });
         assert!(did_nothing || found_nothing || is_read);
         self.model.touch(self.stamp.0);
         self.batches.push(retry);
@@ -292,10 +260,7 @@ impl Fixture {
         let Ok(Outcome::Described(predicted)) = reply else {
             panic!("the queue exists");
         };
-        assert_eq!(
-            (predicted.visible, predicted.in_flight, predicted.delayed),
-            expected
-        );
+        assert_eq!((predicted.visible, predicted.in_flight, predicted.delayed), expected);
         let readiness = match self.model.next_visible_at(self.stamp.0) {
             _ if expected.0 > 0 => Readiness::Now,
             Some(moment) => Readiness::At(Millis(moment)),
@@ -305,18 +270,11 @@ impl Fixture {
     }
 }
 
-const FORGED: ReceiptHandle = ReceiptHandle {
-    queue: QueueId(1),
-    message: MessageKey(u64::MAX),
-    receive_count: 1,
-    token: 0,
-};
+const FORGED: ReceiptHandle =
+    ReceiptHandle { queue: QueueId(1), message: MessageKey(u64::MAX), receive_count: 1, token: 0 };
 
 fn message(body: u64, delay: Option<u32>) -> NewMessage {
-    NewMessage {
-        delay: delay.map(Seconds),
-        ..testing::message(body.to_string())
-    }
+    NewMessage { delay: delay.map(Seconds), ..testing::message(body.to_string()) }
 }
 
 proptest! {
@@ -371,14 +329,8 @@ fn at_most_120_000_messages_are_in_flight() {
     // A short poll is refused, a long one waits: for the end of a time-out, or for a delete.
     let refused = fixture.execute(receive(10, 0));
     assert_eq!(refused, Err(zonemq_queue::command::CommandError::OverLimit));
-    assert_eq!(
-        fixture.execute(receive(10, 1)),
-        Ok(Outcome::Received(Vec::new()))
-    );
-    assert_eq!(
-        fixture.logged.state.readiness(&queue(), fixture.stamp),
-        Readiness::At(fixture.stamp + Seconds(30))
-    );
+    assert_eq!(fixture.execute(receive(10, 1)), Ok(Outcome::Received(Vec::new())));
+    assert_eq!(fixture.logged.state.readiness(&queue(), fixture.stamp), Readiness::At(fixture.stamp + Seconds(30)));
     fixture.stamp = fixture.stamp + Seconds(30);
     let received = fixture.execute(receive(10, 0)).expect("received");
     assert_matches!(received, Outcome::Received(messages) if messages.len() == 10);

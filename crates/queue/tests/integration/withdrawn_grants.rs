@@ -25,10 +25,8 @@ fn set_policy(statements: &[(&str, &str)]) -> Command {
     let statements = statements.iter();
     let statements = statements.map(|(effect, sid)| json!({"Effect": effect, "Sid": sid}));
     let policy = json!({"Statement": statements.collect::<Vec<_>>()});
-    let changes = Box::new(AttributeChanges {
-        policy: Some(Change::Set(policy.to_string())),
-        ..AttributeChanges::default()
-    });
+    let changes =
+        Box::new(AttributeChanges { policy: Some(Change::Set(policy.to_string())), ..AttributeChanges::default() });
     let queue = queue_key("q");
     Command::SetQueueAttributes { queue, changes }
 }
@@ -52,9 +50,7 @@ fn withdrawn_statements_outlast_later_changes_and_snapshots_but_not_their_queue(
     set(&mut logged, &[("Allow", "b")]);
     assert_eq!(withdrawn(&logged).as_deref(), Some("a"));
     let (queue, label) = (queue_key("q"), "b".to_owned());
-    logged
-        .execute(Command::RemovePermission { queue, label })
-        .unwrap();
+    logged.execute(Command::RemovePermission { queue, label }).unwrap();
     logged.restore_from_snapshot();
     assert_eq!(withdrawn(&logged).as_deref(), Some("ab"));
     let queue = queue_key("q");
@@ -86,11 +82,7 @@ fn rules_18_guard_a_stored_deny_in_every_partition_even_if_its_copy_arrives_late
             reply.unwrap();
         };
         let spread = Command::Group(Box::new(GroupCommand::Spread(queue_key("q"))));
-        for command in [
-            create_queue(queue_key("q")),
-            set_policy(&[(effect, "a")]),
-            spread,
-        ] {
+        for command in [create_queue(queue_key("q")), set_policy(&[(effect, "a")]), spread] {
             apply(&mut groups, home, command);
         }
         if is_copied_before {

@@ -15,10 +15,7 @@ const MANY: usize = 30_000;
 
 fn message(name: &str) -> NewMessage {
     NewMessage {
-        content: Content {
-            deduplication_id: Some(name.to_owned()),
-            ..testing::content(name.to_owned())
-        },
+        content: Content { deduplication_id: Some(name.to_owned()), ..testing::content(name.to_owned()) },
         delay: None,
         message_group: None,
     }
@@ -32,23 +29,15 @@ struct Fixture {
 
 impl Fixture {
     fn new(queue: &str, changes: AttributeChanges) -> Fixture {
-        let mut fixture = Fixture {
-            logged: LoggedState::new(RulesVersion::NEWEST),
-            queue: queue_key(queue),
-        };
-        let created = fixture
-            .logged
-            .execute(testing::create_queue_with(queue_key(queue), changes));
+        let mut fixture = Fixture { logged: LoggedState::new(RulesVersion::NEWEST), queue: queue_key(queue) };
+        let created = fixture.logged.execute(testing::create_queue_with(queue_key(queue), changes));
         assert_eq!(created, Ok(Outcome::Exists));
         fixture
     }
 
     fn send(&mut self, messages: Vec<NewMessage>) -> Vec<SentMessage> {
         let queue = self.queue.clone();
-        match self
-            .logged
-            .execute(Command::SendMessages { queue, messages })
-        {
+        match self.logged.execute(Command::SendMessages { queue, messages }) {
             Ok(Outcome::Sent(sent)) => sent.into_iter().map(|sent| sent.expect("sent")).collect(),
             reply => panic!("not sent: {reply:?}"),
         }
@@ -61,15 +50,11 @@ impl Fixture {
 
     /// Receives messages and returns their bodies.
     fn receive(&mut self) -> Vec<String> {
-        let received = self
-            .logged
-            .execute(testing::receive(self.queue.clone(), 10));
+        let received = self.logged.execute(testing::receive(self.queue.clone(), 10));
         match received {
             Ok(Outcome::Received(messages)) => {
                 let bodies = messages.into_iter().map(|message| message.content.body);
-                bodies
-                    .map(|body| String::from_utf8(body.into()).expect("text"))
-                    .collect()
+                bodies.map(|body| String::from_utf8(body.into()).expect("text")).collect()
             }
             reply => panic!("not received: {reply:?}"),
         }
@@ -86,10 +71,7 @@ impl Fixture {
 }
 
 fn kept_for_a_minute() -> AttributeChanges {
-    AttributeChanges {
-        message_retention_period: Some(Seconds(60)),
-        ..AttributeChanges::default()
-    }
+    AttributeChanges { message_retention_period: Some(Seconds(60)), ..AttributeChanges::default() }
 }
 
 #[test]
@@ -100,11 +82,7 @@ fn expired_messages_are_never_received() {
     fixture.send(vec![message("fresh")]);
     fixture.logged.now.0 += 1_000;
     assert_eq!(fixture.receive(), Vec::<String>::new());
-    assert_eq!(
-        fixture.logged.state.messages(),
-        10_001,
-        "they go in two steps"
-    );
+    assert_eq!(fixture.logged.state.messages(), 10_001, "they go in two steps");
     assert_eq!(fixture.receive(), ["fresh"]);
     assert_eq!(fixture.logged.state.messages(), 1);
 }
@@ -112,17 +90,11 @@ fn expired_messages_are_never_received() {
 #[test]
 fn move_tasks_skip_expired_messages() {
     let mut fixture = Fixture::new("letters", kept_for_a_minute());
-    let policy = RedrivePolicy {
-        dead_letter_queue: queue_key("letters"),
-        max_receive_count: 1,
-    };
+    let policy = RedrivePolicy { dead_letter_queue: queue_key("letters"), max_receive_count: 1 };
     for (name, redrive_policy) in [("source", Some(policy)), ("elsewhere", None)] {
         let created = fixture.logged.execute(testing::create_queue_with(
             queue_key(name),
-            AttributeChanges {
-                redrive_policy: redrive_policy.map(Change::Set),
-                ..AttributeChanges::default()
-            },
+            AttributeChanges { redrive_policy: redrive_policy.map(Change::Set), ..AttributeChanges::default() },
         ));
         assert_eq!(created, Ok(Outcome::Exists));
     }
@@ -138,10 +110,7 @@ fn move_tasks_skip_expired_messages() {
         panic!("not started: {task:?}");
     };
     fixture.logged.now.0 += 1_000;
-    let step = Command::MoveMessages {
-        source: queue_key("letters"),
-        task,
-    };
+    let step = Command::MoveMessages { source: queue_key("letters"), task };
     let moved = fixture.logged.execute(step.clone());
     assert_eq!(moved, Ok(Outcome::MessagesMoved { count: 0 }));
     let moved = fixture.logged.execute(step);
@@ -152,10 +121,7 @@ fn move_tasks_skip_expired_messages() {
 
 #[test]
 fn many_delayed_messages_become_visible_within_a_few_batches() {
-    let delayed = AttributeChanges {
-        delay: Some(Seconds(5)),
-        ..AttributeChanges::default()
-    };
+    let delayed = AttributeChanges { delay: Some(Seconds(5)), ..AttributeChanges::default() };
     let mut fixture = Fixture::new("orders", delayed);
     fixture.send_many();
     fixture.logged.now.0 += 5_000;
@@ -165,17 +131,11 @@ fn many_delayed_messages_become_visible_within_a_few_batches() {
 
 #[test]
 fn idle_queue_is_due_for_maintenance_when_a_delay_or_the_retention_ends() {
-    let changes = AttributeChanges {
-        delay: Some(Seconds(5)),
-        ..kept_for_a_minute()
-    };
+    let changes = AttributeChanges { delay: Some(Seconds(5)), ..kept_for_a_minute() };
     let mut fixture = Fixture::new("orders", changes);
     fixture.send(vec![message("one")]);
     let is_behind = |fixture: &Fixture| {
-        let mut behind = fixture
-            .logged
-            .state
-            .queues_with_due_maintenance(fixture.logged.now);
+        let mut behind = fixture.logged.state.queues_with_due_maintenance(fixture.logged.now);
         behind.next().is_some()
     };
     for (passed, counts) in [(5_000, (1, 0)), (55_000, (0, 0))] {
@@ -191,10 +151,7 @@ fn idle_queue_is_due_for_maintenance_when_a_delay_or_the_retention_ends() {
 #[test]
 fn deduplication_ids_expire_before_they_are_removed() {
     let mut fixture = Fixture::new("orders.fifo", AttributeChanges::default());
-    let in_a_group = |name: &str| NewMessage {
-        message_group: Some("a".to_owned()),
-        ..message(name)
-    };
+    let in_a_group = |name: &str| NewMessage { message_group: Some("a".to_owned()), ..message(name) };
     let names = (0..MANY).map(|number| number.to_string());
     let first = fixture.send(names.map(|name| in_a_group(&name)).collect());
     fixture.logged.now.0 += 300_000;
@@ -224,9 +181,7 @@ fn names_of_deleted_queues_expire_before_they_are_removed() {
     };
     for name in &names {
         assert_eq!(fixture.logged.execute(create(name)), Ok(Outcome::Exists));
-        let deleted = fixture.logged.execute(Command::DeleteQueue {
-            queue: queue_key(name),
-        });
+        let deleted = fixture.logged.execute(Command::DeleteQueue { queue: queue_key(name) });
         assert_eq!(deleted, Ok(Outcome::Done));
     }
     fixture.logged.now.0 += 59_999;
@@ -244,10 +199,7 @@ fn names_of_deleted_queues_expire_before_they_are_removed() {
 
 #[test]
 fn purge_and_delete_queue_hand_their_messages_to_the_caller_to_free() {
-    let purge = |queue| Command::PurgeQueue {
-        queue,
-        cooldown: Cooldown::Off,
-    };
+    let purge = |queue| Command::PurgeQueue { queue, cooldown: Cooldown::Off };
     let delete = |queue| Command::DeleteQueue { queue };
     for command in [purge(queue_key("orders")), delete(queue_key("orders"))] {
         let mut fixture = Fixture::new("orders", AttributeChanges::default());

@@ -18,13 +18,11 @@ type Garbage = Box<dyn Send>;
 impl BackgroundDrop {
     pub(crate) fn start<W: World>(world: &W) -> std::io::Result<BackgroundDrop> {
         let (queue, mut waiting) = mpsc::channel::<Garbage>(QUEUE_LENGTH);
-        world
-            .disk()
-            .spawn("background-drop", Urgency::Background, async move {
-                while let Some(value) = waiting.recv().await {
-                    drop(value);
-                }
-            })?;
+        world.disk().spawn("background-drop", Urgency::Background, async move {
+            while let Some(value) = waiting.recv().await {
+                drop(value);
+            }
+        })?;
         Ok(BackgroundDrop { queue })
     }
 

@@ -80,9 +80,7 @@ pub enum BackupError {
     #[error("it is not a backup file of zonemq")]
     NotABackup,
     /// The format version is unknown.
-    #[error(
-        "it has format {0}, which this release does not know: use a later release, unless the file is damaged"
-    )]
+    #[error("it has format {0}, which this release does not know: use a later release, unless the file is damaged")]
     LaterFormat(u32),
     /// The backup has a rules version that only a later release supports.
     #[error(transparent)]
@@ -151,10 +149,7 @@ impl BackupWriter {
         codec::encode_into(record, &mut bytes);
         let (header, content) = bytes[start..].split_at_mut(RECORD_HEADER_BYTES);
         self.checksum = crc32c::crc32c_append(self.checksum, content);
-        debug_assert!(
-            content.len() <= MAX_RECORD_BYTES,
-            "a longer record cannot be read again"
-        );
+        debug_assert!(content.len() <= MAX_RECORD_BYTES, "a longer record cannot be read again");
         let length = u32::try_from(content.len()).unwrap_or(u32::MAX);
         header[..4].copy_from_slice(&length.to_le_bytes());
         header[4..].copy_from_slice(&self.checksum.to_le_bytes());
@@ -227,8 +222,7 @@ impl BackupReader {
             SnapshotMessage::Frame(_) => {}
             SnapshotMessage::Contents(entries) => {
                 for (_, bytes) in entries.iter().flat_map(|entry| &entry.parts) {
-                    let content =
-                        entry::decode_content(bytes).map_err(|error| self.damaged(&error))?;
+                    let content = entry::decode_content(bytes).map_err(|error| self.damaged(&error))?;
                     self.plain_bodies += u64::from(EncryptedBody::read(&content.body).is_none());
                 }
             }
@@ -266,12 +260,7 @@ impl BackupReader {
 
     /// Checks and consumes the magic and the format version. Returns `false` if they have not arrived completely.
     fn read_file_header(&mut self) -> Result<bool, BackupError> {
-        if self
-            .buffer
-            .iter()
-            .zip(MAGIC)
-            .any(|(found, expected)| found != expected)
-        {
+        if self.buffer.iter().zip(MAGIC).any(|(found, expected)| found != expected) {
             return Err(BackupError::NotABackup);
         }
         let Some(mut version) = self.buffer.get(MAGIC.len()..FILE_HEADER_BYTES) else {
@@ -290,10 +279,7 @@ impl BackupReader {
     }
 
     pub(super) fn damaged(&self, what: &impl ToString) -> BackupError {
-        BackupError::Damaged {
-            offset: self.offset,
-            what: what.to_string(),
-        }
+        BackupError::Damaged { offset: self.offset, what: what.to_string() }
     }
 
     pub(super) fn explain(&self, error: SnapshotError) -> BackupError {
@@ -312,10 +298,7 @@ mod tests {
 
     fn sample() -> Vec<u8> {
         let mut writer = BackupWriter::default();
-        let header = BackupHeader {
-            groups: 1,
-            ..BackupHeader::default()
-        };
+        let header = BackupHeader { groups: 1, ..BackupHeader::default() };
         let parts = [SnapshotMessage::Frame("frame".into()), SnapshotMessage::End];
         let header = writer.header(header);
         let [frame, end] = parts.map(|part| writer.part(codec::encode(&part).into()));
@@ -333,16 +316,9 @@ mod tests {
         let file = sample();
         assert_eq!(checked(&file).unwrap().bytes, file.len() as u64);
         for length in 0..file.len() {
-            assert_matches!(
-                checked(&file[..length]),
-                Err(BackupError::Incomplete(_)),
-                "{length}"
-            );
+            assert_matches!(checked(&file[..length]), Err(BackupError::Incomplete(_)), "{length}");
         }
-        assert_matches!(
-            checked(&[&file[..], b"x"].concat()),
-            Err(BackupError::Damaged { .. })
-        );
+        assert_matches!(checked(&[&file[..], b"x"].concat()), Err(BackupError::Damaged { .. }));
     }
 
     #[test]

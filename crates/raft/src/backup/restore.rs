@@ -54,13 +54,7 @@ impl<'p, F: DiskFile> Pass<'p, F> {
     async fn begin(file: &'p F, progress: &'p Progress) -> Result<Pass<'p, F>, BackupError> {
         let length = file.len().await?;
         progress.add_total(length);
-        Ok(Pass {
-            file,
-            progress,
-            reader: BackupReader::default(),
-            offset: 0,
-            length,
-        })
+        Ok(Pass { file, progress, reader: BackupReader::default(), offset: 0, length })
     }
 
     /// The next part with the number of its group, or `None` at the end of a complete file.
@@ -74,8 +68,7 @@ impl<'p, F: DiskFile> Pass<'p, F> {
                 return self.reader.finish().map(|_| None);
             }
             #[expect(clippy::cast_possible_truncation, reason = "at most READ_BYTES")]
-            self.reader
-                .push(&self.file.read_at(self.offset, bytes as usize).await?);
+            self.reader.push(&self.file.read_at(self.offset, bytes as usize).await?);
             self.offset += bytes;
             self.progress.add_done(bytes);
         }
@@ -108,9 +101,7 @@ impl<F: DiskFile> CheckedBackup<F> {
                 SnapshotMessage::End => {
                     let assembled = std::mem::take(&mut assembly).finish();
                     let (_, applied) = assembled.map_err(|it| reader.explain(it))?;
-                    if std::mem::take(&mut bodies)
-                        != LocationList::in_log_order(applied.state.content_locations())
-                    {
+                    if std::mem::take(&mut bodies) != LocationList::in_log_order(applied.state.content_locations()) {
                         return Err(reader.damaged(&"message bodies are missing"));
                     }
                     groups.push(applied);
@@ -118,11 +109,7 @@ impl<F: DiskFile> CheckedBackup<F> {
             }
         }
         let summary = pass.reader.finish()?;
-        Ok(CheckedBackup {
-            file,
-            summary,
-            groups,
-        })
+        Ok(CheckedBackup { file, summary, groups })
     }
 
     /// A summary of the file's contents.
@@ -145,14 +132,7 @@ impl<F: DiskFile> CheckedBackup<F> {
         paused_webhooks: &[String],
     ) -> Result<(), BackupError> {
         let progress = log.progress.clone();
-        let (wal, _) = Wal::open(
-            world,
-            Options {
-                progress: Progress::default(),
-                ..log
-            },
-        )
-        .await?;
+        let (wal, _) = Wal::open(world, Options { progress: Progress::default(), ..log }).await?;
         let written = async {
             self.copy_bodies(&wal, &progress).await?;
             world.disk().create_dir_all(snapshots).await?;
@@ -167,9 +147,7 @@ impl<F: DiskFile> CheckedBackup<F> {
                     let kept = applied.state.access_keys().cluster_id();
                     let kept = kept.filter(|_| is_injected(Bug::RestoreKeepsClusterId));
                     let id = kept.unwrap_or(cluster_id::for_restored(world.random().next_u128()));
-                    applied
-                        .state
-                        .begin_cluster(id, RESTORED_NODE, paused_webhooks);
+                    applied.state.begin_cluster(id, RESTORED_NODE, paused_webhooks);
                 }
                 begin_group(world, &wal, group, applied, snapshots).await?;
             }
@@ -190,11 +168,7 @@ impl<F: DiskFile> CheckedBackup<F> {
                 }
                 let group = GroupId(group);
                 let records = retained(entries).into_iter();
-                let records = records.map(|(index, parts)| Record::Retained {
-                    group,
-                    index,
-                    parts,
-                });
+                let records = records.map(|(index, parts)| Record::Retained { group, index, parts });
                 wal.append_durably(records.collect()).await?;
             }
         }
@@ -228,22 +202,12 @@ async fn begin_group<W: World>(
         membership: StoredMembership::new(Some(last), members),
         state: applied.state,
     };
-    let snapshot = world
-        .disk()
-        .open(&path_of(group, snapshots), OpenMode::CreateNew)
-        .await?;
+    let snapshot = world.disk().open(&path_of(group, snapshots), OpenMode::CreateNew).await?;
     file::write(&snapshot, world.random().next_u64(), applied).await?;
     let vote = codec::encode(&Vote::new(FIRST_TERM, RESTORED_NODE)).into();
     let records = vec![
-        Record::Vote {
-            group,
-            payload: vote,
-        },
-        Record::PurgeThrough {
-            group,
-            index,
-            payload: codec::encode(&last).into(),
-        },
+        Record::Vote { group, payload: vote },
+        Record::PurgeThrough { group, index, payload: codec::encode(&last).into() },
     ];
     Ok(wal.append_durably(records).await?)
 }

@@ -71,19 +71,13 @@ impl BackupSource {
     /// Reads from a replica on this node.
     pub fn here(group: &Group) -> BackupSource {
         let location = Location::Here(Box::new(Capture::new(group.service().backups.clone())));
-        BackupSource {
-            node: group.me(),
-            location,
-        }
+        BackupSource { node: group.me(), location }
     }
 
     /// Reads from a replica on another node.
     pub fn at(peers: &Peers, node: NodeId, group: GroupId) -> Result<BackupSource, SourceError> {
         let (sender, receiver) = peers.open(node, Service::Backup, group)?;
-        Ok(BackupSource {
-            node,
-            location: Location::Peer(sender, receiver),
-        })
+        Ok(BackupSource { node, location: Location::Peer(sender, receiver) })
     }
 
     /// Captures a state with everything that was committed before this call, and holds the channels of the group for
@@ -107,9 +101,7 @@ impl BackupSource {
         match &mut self.location {
             Location::Here(capture) => {
                 let reply = capture.carry_out(order).await;
-                reply
-                    .map(Bytes::from)
-                    .map_err(|why| RpcError::Refused(self.node, why))
+                reply.map(Bytes::from).map_err(|why| RpcError::Refused(self.node, why))
             }
             Location::Peer(sender, receiver) => {
                 sender.send(codec::encode(&order).into()).await?;

@@ -163,20 +163,11 @@ impl Backlog {
         if may_be_refused && !self.is_in_time(tag, previous.is_none()) {
             return refuse(request);
         }
-        debug_assert!(
-            previous.is_none_or(|it| it <= tag),
-            "the requests of a flow keep their order"
-        );
+        debug_assert!(previous.is_none_or(|it| it <= tag), "the requests of a flow keep their order");
         self.flows.insert(flow.clone(), finish);
         self.size += request.size;
         self.arrivals += 1;
-        let queued = Queued {
-            request,
-            flow,
-            finish,
-            since: now,
-            may_be_refused,
-        };
+        let queued = Queued { request, flow, finish, since: now, may_be_refused };
         self.queued.insert((tag, self.arrivals), queued);
     }
 
@@ -194,10 +185,7 @@ impl Backlog {
             self.queued.is_empty(),
             "exactly the flows with waiting requests have a finish time"
         );
-        debug_assert!(
-            !self.queued.is_empty() || self.size == Size::default(),
-            "an empty backlog has no size"
-        );
+        debug_assert!(!self.queued.is_empty() || self.size == Size::default(), "an empty backlog has no size");
         Some(queued.request)
     }
 
@@ -220,9 +208,7 @@ impl Backlog {
         let usual_commit = commit_time.min(self.commit_time);
         self.commit_time = commit_time;
         match work {
-            Some(_) if self.is_empty() => self
-                .throughput
-                .interrupt(self.request_timeout / RATE_TTL_DIVISOR),
+            Some(_) if self.is_empty() => self.throughput.interrupt(self.request_timeout / RATE_TTL_DIVISOR),
             None => self.throughput = Throughput::default(),
             Some(work) => {
                 let now = Instant::now();
@@ -256,10 +242,7 @@ impl Backlog {
         if is_injected(Bug::OverloadNotRefused) {
             return usize::MAX;
         }
-        debug_assert!(
-            tenths <= TENTHS_TO_STAY,
-            "a part of the timeout is left as a margin"
-        );
+        debug_assert!(tenths <= TENTHS_TO_STAY, "a part of the timeout is left as a margin");
         let tenth = self.request_timeout / 10;
         let left = (tenth * tenths).saturating_sub(self.commit_time + waited);
         // Always allow a tenth of the timeout: if a stall has used up the time, a short backlog is no reason to
@@ -269,15 +252,9 @@ impl Backlog {
     }
 
     fn is_in_time(&self, tag: u64, is_first: bool) -> bool {
-        let tenths = if is_first {
-            TENTHS_TO_STAY
-        } else {
-            TENTHS_TO_JOIN
-        };
+        let tenths = if is_first { TENTHS_TO_STAY } else { TENTHS_TO_JOIN };
         let (allowed, all) = (self.allowed_ahead(tenths, Duration::ZERO), self.size.work());
-        let (place, work) = ((tag, u64::MAX), |(_, it): (_, &Queued)| {
-            it.request.size.work()
-        });
+        let (place, work) = ((tag, u64::MAX), |(_, it): (_, &Queued)| it.request.size.work());
         // Sum from the nearer end: the first send of a flow is usually near the front, and any other near the back.
         let ahead = || {
             if is_first {
@@ -293,8 +270,7 @@ impl Backlog {
     /// such a send, because they could otherwise delay it for ever.
     fn is_near_limit(&self, waited: Duration) -> bool {
         let tenth = self.request_timeout / 10;
-        self.commit_time + waited >= tenth * (TENTHS_TO_STAY - 1)
-            && self.throughput.work_in(tenth).is_some()
+        self.commit_time + waited >= tenth * (TENTHS_TO_STAY - 1) && self.throughput.work_in(tenth).is_some()
     }
 
     /// Removes the requests whose callers have gone, and refuses those that would be late by the latest measurement, or
@@ -339,25 +315,18 @@ mod tests {
         Backlog::new(10 * SECOND, usize::MAX)
     }
 
-    fn push(
-        backlog: &mut Backlog,
-        (request, reply): (WaitingRequest, PendingReply),
-    ) -> PendingReply {
+    fn push(backlog: &mut Backlog, (request, reply): (WaitingRequest, PendingReply)) -> PendingReply {
         backlog.push(request, false);
         reply
     }
 
     fn crowd(backlog: &mut Backlog, sends: usize) -> Vec<PendingReply> {
-        (0..sends)
-            .map(|at| push(backlog, send_to("busy", at, BYTES)))
-            .collect()
+        (0..sends).map(|at| push(backlog, send_to("busy", at, BYTES))).collect()
     }
 
     fn refused(replies: &mut [PendingReply]) -> usize {
         let replies = replies.iter_mut().map(|it| it.0.try_recv());
-        replies
-            .filter(|it| *it == Ok(Ok(Err(CommandError::Overloaded))))
-            .count()
+        replies.filter(|it| *it == Ok(Ok(Err(CommandError::Overloaded)))).count()
     }
 
     /// Commits this many sends of the crowd in each of three seconds.
@@ -382,10 +351,7 @@ mod tests {
         let mut burst = crowd(&mut backlog, 100);
         assert_eq!(refused(&mut burst), 0);
         measure(&mut backlog, 10).await;
-        assert_eq!(
-            (refused(&mut burst[40..]), backlog.size().requests),
-            (60, 40)
-        );
+        assert_eq!((refused(&mut burst[40..]), backlog.size().requests), (60, 40));
     }
 
     #[tokio::test(start_paused = true)]
@@ -396,11 +362,7 @@ mod tests {
         let _crowd = crowd(&mut backlog, 100);
         let (retry, reply) = send_to("busy", 200, BYTES);
         backlog.push(retry, true);
-        let others = [
-            send_to("quiet", 201, 100),
-            send_to("large", 202, 1 << 20),
-            delete(203),
-        ];
+        let others = [send_to("quiet", 201, 100), send_to("large", 202, 1 << 20), delete(203)];
         let mut others = others.map(|it| push(&mut backlog, it));
         assert_eq!(refused(&mut others) + refused(&mut [reply]), 0);
         let first = [(); 3].map(|()| backlog.pop().unwrap().request.id.sequence);

@@ -90,15 +90,7 @@ pub(crate) struct WaitingRequest {
 impl WaitingRequest {
     pub(super) fn new(request: Box<Request>, size: Size) -> (WaitingRequest, PendingReply) {
         let (reply, replied) = oneshot::channel();
-        (
-            WaitingRequest {
-                request,
-                size,
-                reply,
-                lease: Lease::current(),
-            },
-            PendingReply(replied),
-        )
+        (WaitingRequest { request, size, reply, lease: Lease::current() }, PendingReply(replied))
     }
 
     /// Whether the caller has stopped waiting, or may have because the request's lease has expired.
@@ -181,10 +173,7 @@ impl PendingBatch {
     /// Takes the requests for the next entry. Where consumers send at least as many requests as producers, sends to a
     /// long queue are postponed by one entry. A message costs one request to send and two to receive and delete, so
     /// with equal shares a long queue would only grow.
-    pub(crate) fn take_next(
-        &mut self,
-        visible_messages: impl Fn(&QueueKey) -> u64,
-    ) -> PendingBatch {
+    pub(crate) fn take_next(&mut self, visible_messages: impl Fn(&QueueKey) -> u64) -> PendingBatch {
         debug_assert!(
             self.postponed <= self.requests.len(),
             "postponed requests stay in the batch until its next entry"
@@ -194,10 +183,7 @@ impl PendingBatch {
         if 2 * consumers.count() < all.requests.len() - all.postponed {
             return all;
         }
-        let mut next_entry = PendingBatch {
-            attached: all.attached,
-            ..PendingBatch::default()
-        };
+        let mut next_entry = PendingBatch { attached: all.attached, ..PendingBatch::default() };
         for (index, waiting) in all.requests.into_iter().enumerate() {
             let is_postponed = match &waiting.request.command {
                 Command::SendMessages { queue, .. } => {
@@ -205,11 +191,7 @@ impl PendingBatch {
                 }
                 _ => false,
             };
-            let entry = if is_postponed {
-                &mut *self
-            } else {
-                &mut next_entry
-            };
+            let entry = if is_postponed { &mut *self } else { &mut next_entry };
             entry.push(waiting);
         }
         self.postponed = self.requests.len();
@@ -223,10 +205,7 @@ impl PendingBatch {
 
 /// Whether a request takes messages out of a queue.
 fn consumes(request: &Request) -> bool {
-    matches!(
-        request.command,
-        Command::ReceiveMessages { .. } | Command::DeleteMessages { .. }
-    )
+    matches!(request.command, Command::ReceiveMessages { .. } | Command::DeleteMessages { .. })
 }
 
 /// An entry that is no longer in flight.
@@ -279,15 +258,9 @@ impl InFlight {
         let bytes = if self.window.is_probing {
             *FULL_BYTES.end()
         } else {
-            self.size
-                .bytes
-                .clamp(*FULL_BYTES.start(), *FULL_BYTES.end())
+            self.size.bytes.clamp(*FULL_BYTES.start(), *FULL_BYTES.end())
         };
-        let entries = if self.is_in_lockstep() {
-            1
-        } else {
-            ENTRIES_IN_FLIGHT
-        };
+        let entries = if self.is_in_lockstep() { 1 } else { ENTRIES_IN_FLIGHT };
         next.bytes >= bytes
             || next.copies >= FULL_COPIES
             || next.work() >= self.window.work() / entries
@@ -312,23 +285,13 @@ impl InFlight {
     }
 
     /// Adds an entry, which is in flight until `answered` says whether it was committed.
-    pub(crate) fn add(
-        &mut self,
-        size: Size,
-        answered: impl Future<Output = bool> + Send + 'static,
-    ) {
+    pub(crate) fn add(&mut self, size: Size, answered: impl Future<Output = bool> + Send + 'static) {
         let proposed = Instant::now();
         self.size += size;
         let total_in_flight = self.size;
         self.entries.spawn(async move {
             let is_committed = answered.await;
-            Ended {
-                size,
-                total_in_flight,
-                proposed,
-                at: Instant::now(),
-                is_committed,
-            }
+            Ended { size, total_in_flight, proposed, at: Instant::now(), is_committed }
         });
     }
 
@@ -337,20 +300,14 @@ impl InFlight {
         match self.entries.join_next().await? {
             Ok(entry) => {
                 let (took, total_in_flight) = (entry.at - entry.proposed, entry.total_in_flight);
-                self.commit_time =
-                    (self.commit_time * (COMMIT_TIME_SMOOTHING - 1) + took) / COMMIT_TIME_SMOOTHING;
+                self.commit_time = (self.commit_time * (COMMIT_TIME_SMOOTHING - 1) + took) / COMMIT_TIME_SMOOTHING;
                 self.size -= entry.size;
                 debug_assert!(
                     total_in_flight.work() >= entry.size.work(),
                     "the work in flight includes the entry itself"
                 );
                 if entry.is_committed {
-                    self.window.committed(
-                        entry.at,
-                        took,
-                        total_in_flight.work(),
-                        total_in_flight.requests == 1,
-                    );
+                    self.window.committed(entry.at, took, total_in_flight.work(), total_in_flight.requests == 1);
                     if total_in_flight == entry.size {
                         self.window.committed_alone(took, total_in_flight.work());
                     }

@@ -139,11 +139,7 @@ impl Window {
     /// including its own. `is_single` means that all this work was one request.
     pub(crate) fn committed(&mut self, now: Instant, took: Duration, work: usize, is_single: bool) {
         // A commit counts as one without load if little was in flight.
-        let unloaded = if self.is_probing {
-            PROBING_UNLOADED_WORK
-        } else {
-            MIN_WINDOW
-        };
+        let unloaded = if self.is_probing { PROBING_UNLOADED_WORK } else { MIN_WINDOW };
         if is_single || work <= unloaded || took < self.base_time {
             self.base_time = took;
         }
@@ -155,16 +151,8 @@ impl Window {
         self.recent[0] = took;
         debug_assert!(self.work >= MIN_WINDOW, "the window never closes");
         let target = self.target();
-        self.used = if took > target {
-            0
-        } else {
-            work.min(self.work)
-        };
-        let window_for = |took| {
-            extrapolate(work, took, target)
-                .min(work * MAX_GROWTH)
-                .max(MIN_WINDOW)
-        };
+        self.used = if took > target { 0 } else { work.min(self.work) };
+        let window_for = |took| extrapolate(work, took, target).min(work * MAX_GROWTH).max(MIN_WINDOW);
         let by_slowest = window_for(self.recent.into_iter().fold(took, Duration::max));
         if by_slowest >= self.work {
             (self.work, self.confirmed) = (by_slowest, now);
@@ -176,21 +164,16 @@ impl Window {
     /// While probing, grows the window after the commit of an entry that had no other ahead of it. Two such entries of
     /// different sizes show which part of their time is fixed latency, which more work does not increase.
     pub(crate) fn committed_alone(&mut self, took: Duration, work: usize) {
-        let smaller = self
-            .last_alone
-            .replace(LoneCommit { work, took })
-            .filter(|it| it.is_much_smaller_than(work));
+        let smaller = self.last_alone.replace(LoneCommit { work, took }).filter(|it| it.is_much_smaller_than(work));
         if self.is_probing
             && let Some(left) = self.target().checked_sub(took)
         {
             let smaller = smaller.unwrap_or_default();
             // Extrapolate how much more work fits into the time that is left. If the smaller entry was the slower one,
             // other groups use the disks, and the difference is the uncertainty of the times.
-            let more = extrapolate(work - smaller.work, took.abs_diff(smaller.took), left)
-                .max(extrapolate(work, took, left));
-            self.work = self
-                .work
-                .max(work.saturating_add(more).min(work * MAX_GROWTH));
+            let more =
+                extrapolate(work - smaller.work, took.abs_diff(smaller.took), left).max(extrapolate(work, took, left));
+            self.work = self.work.max(work.saturating_add(more).min(work * MAX_GROWTH));
             self.confirmed = self.progressed;
         }
     }
@@ -205,10 +188,7 @@ impl Window {
         } else {
             STEADY_CAP_FACTOR.of(self.recent.into_iter().fold(self.base_time, Duration::min))
         };
-        let cap = allowed.clamp(
-            USUAL_CAP.of(self.request_timeout),
-            HIGHEST_CAP.of(self.request_timeout),
-        );
+        let cap = allowed.clamp(USUAL_CAP.of(self.request_timeout), HIGHEST_CAP.of(self.request_timeout));
         (self.base_time * TARGET_SLOWDOWN + TARGET_ALLOWANCE).min(cap)
     }
 
@@ -247,10 +227,7 @@ impl Throughput {
         }
         let has_grown_by_half = window.used > self.in_flight + self.in_flight / 2;
         if has_grown_by_half {
-            *self = Throughput {
-                in_flight: window.used,
-                ..Throughput::default()
-            };
+            *self = Throughput { in_flight: window.used, ..Throughput::default() };
         }
         self.in_flight = self.in_flight.min(window.work);
     }
@@ -269,10 +246,7 @@ impl Throughput {
         if now - *since < period {
             return false;
         }
-        debug_assert!(
-            self.periods.len() <= *PERIODS.end(),
-            "with more periods, the rate would count as unknown"
-        );
+        debug_assert!(self.periods.len() <= *PERIODS.end(), "with more periods, the rate would count as unknown");
         if self.periods.len() == *PERIODS.end() {
             self.periods.pop_front();
         }
@@ -293,10 +267,7 @@ impl Throughput {
     /// The work that the group commits in `time`, or `None` while the rate is unknown.
     pub(crate) fn work_in(&self, time: Duration) -> Option<usize> {
         let count = self.periods.len();
-        let each = self
-            .periods
-            .iter()
-            .map(|(work, took)| extrapolate(*work, *took, time) / count);
+        let each = self.periods.iter().map(|(work, took)| extrapolate(*work, *took, time) / count);
         self.is_known().then(|| each.sum())
     }
 }
@@ -321,10 +292,7 @@ mod tests {
     #[test]
     fn window_keeps_commits_short_on_a_narrow_disk() {
         let (work, took) = settled(1, 2_000_000);
-        assert!(
-            work > 500_000 && took < Duration::from_millis(400),
-            "{work} in {took:?}"
-        );
+        assert!(work > 500_000 && took < Duration::from_millis(400), "{work} in {took:?}");
     }
 
     #[test]

@@ -21,12 +21,7 @@ pub(crate) struct Distance {
 
 impl Distance {
     pub(crate) fn new(peers: Peers, membership: Membership) -> Distance {
-        Distance {
-            peers,
-            membership,
-            valid_until: Instant::now(),
-            round_trip: Duration::ZERO,
-        }
+        Distance { peers, membership, valid_until: Instant::now(), round_trip: Duration::ZERO }
     }
 
     /// The shortest recent round trip to a majority: what the network costs without waiting for any processor. It is zero
@@ -39,9 +34,7 @@ impl Distance {
                 self.peers.measure_round_trip(voter);
             }
             let members = self.membership.now();
-            let shortest = self
-                .peers
-                .round_trip_to_majority(&members, |it| it.shortest(now));
+            let shortest = self.peers.round_trip_to_majority(&members, |it| it.shortest(now));
             self.round_trip = shortest.unwrap_or(self.round_trip);
         }
         self.round_trip

@@ -12,9 +12,7 @@ use zonemq_world::{Random, World};
 
 use crate::applied::{self, Applied};
 use crate::batching::backlog::Backlog;
-use crate::batching::batch::{
-    Attached, Completed, InFlight, PendingBatch, ProposeError, ReplySender, WaitingRequest,
-};
+use crate::batching::batch::{Attached, Completed, InFlight, PendingBatch, ProposeError, ReplySender, WaitingRequest};
 use crate::batching::distance::Distance;
 use crate::batching::size::Size;
 use crate::batching::stamper::Stamper;
@@ -66,9 +64,7 @@ impl Proposer {
     ) -> Result<Reply<ContentLocation>, ProposeError> {
         Lease::until_valid().await?;
         let size = Size::of(&request.command, |topic| {
-            applied::read(&self.applied, |state| {
-                state.subscribed_queues(topic).count()
-            })
+            applied::read(&self.applied, |state| state.subscribed_queues(topic).count())
         });
         let (request, replied) = WaitingRequest::new(request, size);
         let sent = self.waiting.send((request, attached)).await;
@@ -105,27 +101,16 @@ impl Pipeline {
                 else => break,
             }
             self.in_flight.window.is_probing = self.backlog.lacks_rate();
-            while self
-                .in_flight
-                .has_room_for(self.waiting(), distance.round_trip())
-            {
+            while self.in_flight.has_room_for(self.waiting(), distance.round_trip()) {
                 coalescing::coalesce(|| self.add_arrived()).await;
                 let stamp = stamper.stamp().await;
                 let (requests, replies, size) = self.take_next().into_entry();
                 if requests.is_empty() {
                     continue;
                 }
-                debug_assert_eq!(
-                    requests.len(),
-                    replies.len(),
-                    "each request has a sender for its reply"
-                );
+                debug_assert_eq!(requests.len(), replies.len(), "each request has a sender for its reply");
                 let (nonce, draw) = random_parts(&random, &requests);
-                let batch = Batch {
-                    stamp,
-                    nonce,
-                    requests,
-                };
+                let batch = Batch { stamp, nonce, requests };
                 let payload = entry::encode_batch(batch, draw);
                 // Proposing in this task keeps the entries in order.
                 let answered = propose(&stamper.raft, &self.applied, payload, replies).await;
@@ -148,10 +133,7 @@ impl Pipeline {
             return;
         }
         let id = request.request.id;
-        self.backlog.push(
-            request,
-            applied::read(&self.applied, |state| state.has_reply(id)),
-        );
+        self.backlog.push(request, applied::read(&self.applied, |state| state.has_reply(id)));
         // Attached receives are queued on their own: their send may be refused, and earlier sends may have messages
         // for them.
         for Attached(receive) in attached {
@@ -165,11 +147,7 @@ impl Pipeline {
             self.add(proposal);
             added = Added::Some;
         }
-        if self.in_flight.is_full(self.waiting()) {
-            Added::Full
-        } else {
-            added
-        }
+        if self.in_flight.is_full(self.waiting()) { Added::Full } else { added }
     }
 
     /// Takes the requests for the next entry. They leave the backlog as late as possible, so that requests of other
@@ -180,18 +158,13 @@ impl Pipeline {
         {
             self.next.push(request);
         }
-        applied::read(&self.applied, |state| {
-            self.next.take_next(|queue| state.visible_messages(queue))
-        })
+        applied::read(&self.applied, |state| self.next.take_next(|queue| state.visible_messages(queue)))
     }
 }
 
 /// Draws the nonce of a batch and the identities of all its messages with one system call. Returns the nonce, and a
 /// function that yields one identity for each call.
-fn random_parts<C: Random>(
-    random: &C,
-    requests: &[Request],
-) -> (u128, impl FnMut() -> Identity + use<C>) {
+fn random_parts<C: Random>(random: &C, requests: &[Request]) -> (u128, impl FnMut() -> Identity + use<C>) {
     let messages: usize = requests.iter().map(|it| it.command.new_messages()).sum();
     let mut numbers = vec![0; 2 + 3 * messages];
     random.fill(&mut numbers);
@@ -199,9 +172,7 @@ fn random_parts<C: Random>(
     let mut next = move || numbers.next().expect("each message was counted");
     let joined = |high, low| u128::from(high) << 64 | u128::from(low);
     let nonce = joined(next(), next());
-    (nonce, move || {
-        Identity::drawn(joined(next(), next()), next())
-    })
+    (nonce, move || Identity::drawn(joined(next(), next()), next()))
 }
 
 /// Proposes an encoded batch as one entry. The returned future answers its requests once the entry is committed and
@@ -218,10 +189,7 @@ async fn propose(
         let mut guess = applied::read(applied, Clone::clone);
         let predicted = guess.apply(&batch, &logged).replies;
         // Other replies depend on entries that are not applied yet, and would be wrong even without a fault.
-        if predicted
-            .iter()
-            .all(|reply| matches!(reply, Ok(Outcome::Sent(_))))
-        {
+        if predicted.iter().all(|reply| matches!(reply, Ok(Outcome::Sent(_)))) {
             distribute(Ok(predicted), std::mem::take(&mut replies));
         }
     }
@@ -233,9 +201,7 @@ async fn propose(
             Ok(()) => match done.await {
                 Ok(Ok(response)) => Ok(response.data),
                 Ok(Err(ClientWriteError::ForwardToLeader(forward))) => {
-                    Err(ProposeError::NotLeader {
-                        leader: forward.leader_id,
-                    })
+                    Err(ProposeError::NotLeader { leader: forward.leader_id })
                 }
                 Ok(Err(_)) | Err(_) => Err(ProposeError::Unknown),
             },
@@ -246,10 +212,7 @@ async fn propose(
     }
 }
 
-fn distribute(
-    result: Result<Vec<Reply<ContentLocation>>, ProposeError>,
-    waiting: Vec<ReplySender>,
-) {
+fn distribute(result: Result<Vec<Reply<ContentLocation>>, ProposeError>, waiting: Vec<ReplySender>) {
     // The receiver is gone if the caller has stopped waiting.
     match result {
         Ok(replies) => {

@@ -27,24 +27,18 @@ impl Size {
     /// The size of one request. `subscriptions` returns the number of queues that are subscribed to a topic.
     pub(crate) fn of(command: &Command, subscriptions: impl FnOnce(&TopicKey) -> usize) -> Size {
         let (bytes, copies) = match command {
-            Command::SendMessages { messages, .. } => {
-                (messages.iter().map(|it| it.content.size_bytes()).sum(), 0)
-            }
+            Command::SendMessages { messages, .. } => (messages.iter().map(|it| it.content.size_bytes()).sum(), 0),
             Command::Publish { topic, messages } => {
                 let sizes = messages.iter().map(|it| it.message.content.size_bytes());
                 (sizes.sum(), messages.len() * subscriptions(topic))
             }
             Command::Deliver(delivery) => (delivery.size_bytes(), delivery.destinations().count()),
-            Command::ListQueues { .. }
-            | Command::ListDeadLetterSourceQueues { .. }
-            | Command::Topic(_) => (0, COPIES_PER_LISTING),
+            Command::ListQueues { .. } | Command::ListDeadLetterSourceQueues { .. } | Command::Topic(_) => {
+                (0, COPIES_PER_LISTING)
+            }
             _ => (0, 0),
         };
-        Size {
-            requests: 1,
-            bytes,
-            copies,
-        }
+        Size { requests: 1, bytes, copies }
     }
 
     /// The *work* of the requests: all their costs as one number, in bytes. A publish of 100 bytes to 10 queues is 64 +
@@ -74,9 +68,7 @@ impl AddAssign for Size {
 impl SubAssign for Size {
     fn sub_assign(&mut self, other: Size) {
         debug_assert!(
-            self.requests >= other.requests
-                && self.bytes >= other.bytes
-                && self.copies >= other.copies,
+            self.requests >= other.requests && self.bytes >= other.bytes && self.copies >= other.copies,
             "only a size that was added is subtracted"
         );
         self.requests -= other.requests;

@@ -64,12 +64,7 @@ pub(crate) struct Discovery {
 }
 
 impl Discovery {
-    pub(crate) fn new<W: World>(
-        world: &W,
-        config: &GroupConfig,
-        peers: &Peers,
-        elections: &Elections,
-    ) -> Discovery {
+    pub(crate) fn new<W: World>(world: &W, config: &GroupConfig, peers: &Peers, elections: &Elections) -> Discovery {
         Discovery {
             peers: peers.clone(),
             group: config.group,
@@ -116,12 +111,7 @@ impl Discovery {
             sleep(LEADER_CONTACT_TIMEOUT).await;
         }
         // Continue an interrupted bootstrap under the same id.
-        let cluster_id = self
-            .elections
-            .guard
-            .cluster_id()
-            .await
-            .unwrap_or(self.cluster_id);
+        let cluster_id = self.elections.guard.cluster_id().await.unwrap_or(self.cluster_id);
         loop {
             let answers = self.ask().await;
             let next = next_step(self.me, bootstrap, cluster_id, &answers);
@@ -194,9 +184,7 @@ impl Discovery {
     /// Asks all configured peers, and all that have called: nodes may have joined after this one lost its disk.
     async fn ask(&self) -> Answers {
         let nodes = self.peers.nodes().into_iter();
-        let asked = nodes.map(|node| async move {
-            (node, data_status::ask(&self.peers, node, self.group).await)
-        });
+        let asked = nodes.map(|node| async move { (node, data_status::ask(&self.peers, node, self.group).await) });
         let mut answers: Answers = join_all(asked).await.into_iter().collect();
         if self.group != GroupId::CLUSTER && self.bootstrap {
             // Nodes without a replica give no answer, and the bootstrapping node needs none.
@@ -208,9 +196,7 @@ impl Discovery {
     /// Has all other nodes note the cluster id. Returns `false` if one of them does not.
     async fn all_take_part(&self, cluster_id: ClusterId) -> bool {
         let asked = self.others().map(|node| {
-            let asked = self
-                .peers
-                .ask(node, Service::Bootstrap, self.group, &cluster_id);
+            let asked = self.peers.ask(node, Service::Bootstrap, self.group, &cluster_id);
             timeout(REPLY_TIMEOUT, asked)
         });
         join_all(asked).await.iter().all(|it| *it == Ok(Some(true)))
@@ -225,9 +211,7 @@ impl Discovery {
             Err(error) => tracing::error!(%error, "the cluster cannot be bootstrapped"),
         }
         // openraft holds the first election by itself.
-        self.elections
-            .machine
-            .update(|machine, now| machine.defer(now + CANDIDATE_GRACE.get()));
+        self.elections.machine.update(|machine, now| machine.defer(now + CANDIDATE_GRACE.get()));
         // Marking the log as complete ends the search.
         self.elections.guard.bootstrapped();
     }
@@ -246,12 +230,8 @@ impl Discovery {
             Some(DataStatus::LearnerLog(_)) => format!("n{node} has a copy, but no vote"),
         });
         let held = held.collect::<Vec<_>>().join(", ");
-        let is_new = answers.values().all(|held| {
-            matches!(
-                held,
-                Some(DataStatus::Empty { .. } | DataStatus::Bootstrapped(_))
-            )
-        });
+        let is_new =
+            answers.values().all(|held| matches!(held, Some(DataStatus::Empty { .. } | DataStatus::Bootstrapped(_))));
         let advice = if self.group != GroupId::CLUSTER {
             "this node waits until the other replicas of this queue group have a leader; if they or their data are \
              lost for good, `zonemq recover` accepts the loss"
@@ -270,12 +250,7 @@ impl Discovery {
         if is_empty {
             tracing::warn!(group, held, advice, "this node has no data");
         } else {
-            tracing::warn!(
-                group,
-                held,
-                advice,
-                "this node's disk was rolled back to an older state"
-            );
+            tracing::warn!(group, held, advice, "this node's disk was rolled back to an older state");
         }
     }
 }
@@ -284,10 +259,7 @@ impl Discovery {
 fn source_among(answers: &Answers) -> Option<NodeId> {
     let leads = |held: &Option<DataStatus>| matches!(held, Some(DataStatus::LeaderLog(_)));
     // Without a leader, a node catches up only in a cluster of two, so there is only one answer.
-    answers
-        .iter()
-        .min_by_key(|(_, held)| !leads(held))
-        .map(|(node, _)| *node)
+    answers.iter().min_by_key(|(_, held)| !leads(held)).map(|(node, _)| *node)
 }
 
 fn next_step(me: NodeId, bootstrap: bool, cluster_id: ClusterId, answers: &Answers) -> Next {
@@ -316,11 +288,7 @@ fn next_step(me: NodeId, bootstrap: bool, cluster_id: ClusterId, answers: &Answe
         )
         | None => false,
     };
-    if bootstrap && answers.iter().all(allows_bootstrap) {
-        Next::Bootstrap
-    } else {
-        Next::Wait
-    }
+    if bootstrap && answers.iter().all(allows_bootstrap) { Next::Bootstrap } else { Next::Wait }
 }
 
 #[cfg(test)]
@@ -343,18 +311,9 @@ mod tests {
     #[test]
     fn a_cluster_is_bootstrapped_if_all_nodes_answer_without_data() {
         assert_eq!(next_of_bootstrap_node([]), Next::Bootstrap);
-        assert_eq!(
-            next_of_bootstrap_node([(1, NOTHING), (3, NOTHING)]),
-            Next::Bootstrap
-        );
-        assert_eq!(
-            next_of_bootstrap_node([(1, NOTHING), (3, None)]),
-            Next::Wait
-        );
-        for held in [
-            DataStatus::PartialLog(Some(entry())),
-            DataStatus::CompleteLog(Some(entry())),
-        ] {
+        assert_eq!(next_of_bootstrap_node([(1, NOTHING), (3, NOTHING)]), Next::Bootstrap);
+        assert_eq!(next_of_bootstrap_node([(1, NOTHING), (3, None)]), Next::Wait);
+        for held in [DataStatus::PartialLog(Some(entry())), DataStatus::CompleteLog(Some(entry()))] {
             let others = [(1, NOTHING), (3, Some(held))];
             assert_eq!(next_of_bootstrap_node(others), Next::Wait);
         }
@@ -389,13 +348,7 @@ mod tests {
     #[test]
     fn empty_node_of_a_two_node_cluster_waits_for_a_peer_with_a_complete_log() {
         let log = |held| [(1, Some(held))];
-        assert_eq!(
-            next_of_bootstrap_node(log(DataStatus::CompleteLog(Some(entry())))),
-            Next::CatchUp(Some(entry()))
-        );
-        assert_eq!(
-            next_of_bootstrap_node(log(DataStatus::PartialLog(Some(entry())))),
-            Next::Wait
-        );
+        assert_eq!(next_of_bootstrap_node(log(DataStatus::CompleteLog(Some(entry())))), Next::CatchUp(Some(entry())));
+        assert_eq!(next_of_bootstrap_node(log(DataStatus::PartialLog(Some(entry())))), Next::Wait);
     }
 }

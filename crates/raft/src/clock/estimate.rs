@@ -50,10 +50,7 @@ impl Estimate {
     /// Slews towards the wall clock, and returns the stamp.
     pub(super) fn stamp(&mut self, elapsed: Duration, wall: Duration) -> Duration {
         let now = self.at(elapsed);
-        debug_assert!(
-            now >= self.latest,
-            "the estimate is never before the latest stamp"
-        );
+        debug_assert!(now >= self.latest, "the estimate is never before the latest stamp");
         let max_slew = now.saturating_sub(self.latest).min(MAX_SLEW_INTERVAL) / SLEW_DIVISOR;
         self.latest = wall.clamp(now.saturating_sub(max_slew), now.saturating_add(max_slew));
         self.set(self.latest, elapsed);
@@ -71,11 +68,7 @@ impl Estimate {
         }
         let elapsed = elapsed();
         let now = self.at(elapsed);
-        let back = if is_next_leader {
-            HANDOVER
-        } else {
-            stamp.saturating_sub(self.latest) / SLEW_DIVISOR
-        };
+        let back = if is_next_leader { HANDOVER } else { stamp.saturating_sub(self.latest) / SLEW_DIVISOR };
         // Overwrite `latest` even if it is later: stamps that this node gave in an earlier term may have reached no
         // log.
         self.latest = stamp;
@@ -142,18 +135,12 @@ pub(super) mod tests {
     #[test]
     fn timeouts_do_not_depend_on_jumps_of_the_wall_clock() {
         let walls = [EPOCH + 5 * DAY, EPOCH / 2, Duration::ZERO, EPOCH];
-        for (before, after) in walls
-            .iter()
-            .flat_map(|one| walls.map(|other| (*one, other)))
-        {
+        for (before, after) in walls.iter().flat_map(|one| walls.map(|other| (*one, other))) {
             let mut leader = settled_at(seconds(1));
             let hidden_at = leader.stamp(seconds(2), before);
             let visible_at = leader.stamp(seconds(32), after);
             let took = span(hidden_at, visible_at);
-            assert!(
-                took.abs_diff(seconds(30)) <= seconds(30) / SLEW_DIVISOR,
-                "{took:?}"
-            );
+            assert!(took.abs_diff(seconds(30)) <= seconds(30) / SLEW_DIVISOR, "{took:?}");
         }
     }
 
@@ -242,10 +229,7 @@ pub(super) mod tests {
         // The second node applies late, so it is behind when it becomes the leader. The third node never hears it.
         two.learn(1, EPOCH + seconds(1), || Duration::from_millis(1_700));
         let hidden_at = two.stamp(seconds(2), EPOCH);
-        let reported = TimeReply {
-            queues: Some(millis(three.at(seconds(4)))),
-            wall: Millis(0),
-        };
+        let reported = TimeReply { queues: Some(millis(three.at(seconds(4)))), wall: Millis(0) };
         let reported = reported.of_an_earlier_leader().queues.expect("it knows");
         let mut one = Estimate::default();
         one.settle(2, Duration::from_millis(reported.0), seconds(4));
@@ -262,9 +246,7 @@ pub(super) mod tests {
         let mut leader = settled_at(Duration::ZERO);
         leader.learn(1, EPOCH + seconds(1), || seconds(3));
         leader.term = 2;
-        let stamps: Vec<Duration> = (3..=9)
-            .map(|second| leader.stamp(seconds(second), EPOCH))
-            .collect();
+        let stamps: Vec<Duration> = (3..=9).map(|second| leader.stamp(seconds(second), EPOCH)).collect();
         // One was away; the other one has just asked a node that was ahead.
         let [away, mut asked] = [settled_at(Duration::ZERO); 2];
         asked.settle(1, EPOCH + seconds(9), seconds(9));
@@ -272,10 +254,7 @@ pub(super) mod tests {
             for stamp in &stamps {
                 follower.learn(2, *stamp, || seconds(9));
             }
-            assert!(
-                follower.at(seconds(9)) <= leader.at(seconds(9)),
-                "{follower:?}"
-            );
+            assert!(follower.at(seconds(9)) <= leader.at(seconds(9)), "{follower:?}");
         }
     }
 

@@ -33,10 +33,7 @@ pub(crate) struct LagNotes {
 
 impl LagNotes {
     pub(crate) fn load(wal: &Wal) -> Result<LagNotes, DecodeError> {
-        Ok(LagNotes {
-            wal: wal.clone(),
-            by_group: Arc::new(Mutex::new(NodeNote::ClockLags.load(wal)?)),
-        })
+        Ok(LagNotes { wal: wal.clone(), by_group: Arc::new(Mutex::new(NodeNote::ClockLags.load(wal)?)) })
     }
 
     pub(crate) fn of(&self, group: GroupId) -> Option<NotedLag> {
@@ -47,9 +44,7 @@ impl LagNotes {
     /// an older note is only less exact.
     pub(crate) fn note(&self, group: GroupId, lag: NotedLag) {
         let mut by_group = self.by_group.lock();
-        let is_same = |noted: &NotedLag| {
-            noted.term == lag.term && noted.millis.abs_diff(lag.millis) < PRECISION_MILLIS
-        };
+        let is_same = |noted: &NotedLag| noted.term == lag.term && noted.millis.abs_diff(lag.millis) < PRECISION_MILLIS;
         if !by_group.get(&group.0).is_some_and(is_same) {
             by_group.insert(group.0, lag);
             let record = NodeNote::ClockLags.record(&*by_group);

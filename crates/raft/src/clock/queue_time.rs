@@ -69,21 +69,14 @@ impl TimeReply {
     /// This report as it would read after `passed` more time.
     pub(crate) fn after(self, passed: Duration) -> TimeReply {
         let later = |time: Millis| millis(Duration::from_millis(time.0).saturating_add(passed));
-        TimeReply {
-            queues: self.queues.map(later),
-            wall: later(self.wall),
-        }
+        TimeReply { queues: self.queues.map(later), wall: later(self.wall) }
     }
 
     /// Moves the reported queue time back by [`MISSED_HANDOVER`], for a node that has not heard of the asking peer's
     /// latest leader.
     pub(crate) fn of_an_earlier_leader(self) -> TimeReply {
-        let earlier =
-            |time: Millis| millis(Duration::from_millis(time.0).saturating_sub(MISSED_HANDOVER));
-        TimeReply {
-            queues: self.queues.map(earlier),
-            wall: self.wall,
-        }
+        let earlier = |time: Millis| millis(Duration::from_millis(time.0).saturating_sub(MISSED_HANDOVER));
+        TimeReply { queues: self.queues.map(earlier), wall: self.wall }
     }
 }
 
@@ -105,11 +98,7 @@ impl QueueTime {
     /// only.
     pub fn now(&self) -> Millis {
         let now = self.locked().at(self.0.clocks.elapsed());
-        millis(if self.is_known() {
-            now
-        } else {
-            now.max(self.0.clocks.wall())
-        })
+        millis(if self.is_known() { now } else { now.max(self.0.clocks.wall()) })
     }
 
     /// Whether this node knows the queue time. This takes a moment after the start.
@@ -216,10 +205,7 @@ impl QueueTime {
     }
 
     pub(crate) fn reply_to_peer(&self) -> TimeReply {
-        TimeReply {
-            queues: self.is_known().then(|| self.now()),
-            wall: millis(self.0.clocks.wall()),
-        }
+        TimeReply { queues: self.is_known().then(|| self.now()), wall: millis(self.0.clocks.wall()) }
     }
 }
 
@@ -255,11 +241,7 @@ mod tests {
 
     #[test]
     fn follower_reports_the_offset_of_its_wall_clock_from_the_leaders_time() {
-        for (wall, ahead) in [
-            (EPOCH + DAY, 86_400_000),
-            (EPOCH, 0),
-            (span(DAY, EPOCH), -86_400_000),
-        ] {
+        for (wall, ahead) in [(EPOCH + DAY, 86_400_000), (EPOCH, 0), (span(DAY, EPOCH), -86_400_000)] {
             let time = QueueTime(Arc::new(Shared {
                 clocks: Box::new(Machine(wall)),
                 estimate: Mutex::default(),

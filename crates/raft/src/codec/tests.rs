@@ -16,13 +16,11 @@ use zonemq_queue::cluster::rules::{Build, RulesVersion};
 use zonemq_queue::command::{Batch, Command, CommandError, Cooldown, Outcome, Reply, Request};
 use zonemq_queue::ids::{MessageId, MessageKey, MoveTaskId, QueueKey, RequestId, SessionId};
 use zonemq_queue::message::{
-    AttributeContent, AttributeValue, Content, ContentLocation, LoggedMessage, NewMessage,
-    SentMessage,
+    AttributeContent, AttributeValue, Content, ContentLocation, LoggedMessage, NewMessage, SentMessage,
 };
 use zonemq_queue::messages::identity::Identity;
 use zonemq_queue::queues::attributes::{
-    AttributeChanges, Change, DeduplicationScope, FifoThroughputLimit, RedriveAllowPolicy,
-    RedrivePolicy,
+    AttributeChanges, Change, DeduplicationScope, FifoThroughputLimit, RedriveAllowPolicy, RedrivePolicy,
 };
 use zonemq_queue::state::State;
 use zonemq_queue::state::snapshot::SnapshotAssembly;
@@ -55,20 +53,13 @@ pub(crate) fn batch() -> Batch {
         stamp: Millis(1_000),
         nonce: 7,
         requests: vec![Request {
-            id: RequestId {
-                session: SessionId(3),
-                sequence: 4,
-            },
+            id: RequestId { session: SessionId(3), sequence: 4 },
             finished_below: 2,
             requester: None,
             max_bytes: None,
             decisions: None,
             command: Command::SendMessages {
-                queue: QueueKey {
-                    account: "0".to_owned(),
-                    region: "r".to_owned(),
-                    name: "q".to_owned(),
-                },
+                queue: QueueKey { account: "0".to_owned(), region: "r".to_owned(), name: "q".to_owned() },
                 messages: vec![message],
             },
         }],
@@ -78,8 +69,8 @@ pub(crate) fn batch() -> Batch {
 #[test]
 fn batch_encoding_is_stable() {
     let expected = [
-        251, 232, 3, 7, 1, 3, 4, 2, 7, 1, b'0', 1, b'r', 1, b'q', 1, 4, b'b', b'o', b'd', b'y', 1,
-        1, b'a', 6, b'B', b'i', b'n', b'a', b'r', b'y', 1, 2, 1, 2, 0, 2, b'm', b'e', 0, 1, 5, 0,
+        251, 232, 3, 7, 1, 3, 4, 2, 7, 1, b'0', 1, b'r', 1, b'q', 1, 4, b'b', b'o', b'd', b'y', 1, 1, b'a', 6, b'B',
+        b'i', b'n', b'a', b'r', b'y', 1, 2, 1, 2, 0, 2, b'm', b'e', 0, 1, 5, 0,
     ];
     assert_eq!(encode(&batch()), expected);
     assert_eq!(decode::<Batch>(&expected).unwrap(), batch());
@@ -100,8 +91,8 @@ fn identity(drawn: u64) -> Identity {
 
 /// The content of the one message of [`batch`], and its checksum.
 const CONTENT: [u8; 28] = [
-    4, b'b', b'o', b'd', b'y', 1, 1, b'a', 6, b'B', b'i', b'n', b'a', b'r', b'y', 1, 2, 1, 2, 0, 2,
-    b'm', b'e', 0, 0x5c, 0x21, 0x79, 0x1f,
+    4, b'b', b'o', b'd', b'y', 1, 1, b'a', 6, b'B', b'i', b'n', b'a', b'r', b'y', 1, 2, 1, 2, 0, 2, b'm', b'e', 0,
+    0x5c, 0x21, 0x79, 0x1f,
 ];
 
 #[test]
@@ -119,43 +110,23 @@ fn log_entry_encoding_is_stable() {
     assert_eq!(payload.0, expected.concat());
     let (read, logged) = entry::decode_batch(&payload, 9).unwrap();
     assert_eq!(read, batch());
-    let location = ContentLocation {
-        index: 9,
-        offset: 43,
-        length: 28,
-    };
-    let message = LoggedMessage {
-        identity: identity(5),
-        content: location,
-    };
+    let location = ContentLocation { index: 9, offset: 43, length: 28 };
+    let message = LoggedMessage { identity: identity(5), content: location };
     assert_eq!(logged, [message]);
-    assert!(entry::is_content(
-        &entry::slice(&payload, location).unwrap()
-    ));
+    assert!(entry::is_content(&entry::slice(&payload, location).unwrap()));
 }
 
 #[test]
 fn batches_of_the_old_format_without_message_ids_can_be_read() {
-    let written: [&[u8]; 3] = [
-        &[1, 20, 0, 0, 0],
-        &[
-            251, 232, 3, 7, 1, 3, 4, 2, 0, 1, b'0', 1, b'r', 1, b'q', 1, 1, 5, 0, 28,
-        ],
-        &CONTENT,
-    ];
+    let written: [&[u8]; 3] =
+        [&[1, 20, 0, 0, 0], &[251, 232, 3, 7, 1, 3, 4, 2, 0, 1, b'0', 1, b'r', 1, b'q', 1, 1, 5, 0, 28], &CONTENT];
     let payload = Payload(written.concat().into());
     let (read, logged) = entry::decode_batch(&payload, 9).unwrap();
     assert_eq!(read, batch());
-    let location = ContentLocation {
-        index: 9,
-        offset: 25,
-        length: 28,
-    };
+    let location = ContentLocation { index: 9, offset: 25, length: 28 };
     assert_eq!(logged, batch().logged_at([location]));
-    let seen = EntrySummary::of(&LogEntry {
-        log_id: LogId::new_term_index(1, 9),
-        payload: EntryPayload::Normal(payload),
-    });
+    let seen =
+        EntrySummary::of(&LogEntry { log_id: LogId::new_term_index(1, 9), payload: EntryPayload::Normal(payload) });
     let EntryKind::Batch { message_ids, .. } = seen.kind else {
         panic!("a batch, not {:?}", seen.kind);
     };
@@ -168,10 +139,7 @@ fn log_entries_round_trip_with_headers_of_any_length() {
     for tag_bytes in [0, 1, 10_000] {
         let tags = BTreeMap::from([("k".to_owned(), "v".repeat(tag_bytes))]);
         let queue = queue();
-        let tag = Request {
-            command: Command::TagQueue { queue, tags },
-            ..send.clone()
-        };
+        let tag = Request { command: Command::TagQueue { queue, tags }, ..send.clone() };
         let mut batch = batch();
         batch.requests.extend([tag, send.clone()]);
         let payload = encode_batch(batch.clone());
@@ -194,10 +162,7 @@ fn truncated_log_entries_are_rejected() {
 #[test]
 fn reply_encoding_is_stable() {
     let sent: Reply = Ok(Outcome::Sent(vec![
-        Ok(SentMessage {
-            id: MessageId(1),
-            sequence_number: None,
-        }),
+        Ok(SentMessage { id: MessageId(1), sequence_number: None }),
         Err(CommandError::MessageTooLong { limit: 9 }),
     ]));
     assert_eq!(encode(&sent), [0, 4, 2, 0, 1, 0, 1, 7, 9]);
@@ -228,23 +193,15 @@ fn impossible_lengths_are_rejected_before_allocation() {
 }
 
 fn queue() -> QueueKey {
-    QueueKey {
-        account: "0".to_owned(),
-        region: "r".to_owned(),
-        name: "q".to_owned(),
-    }
+    QueueKey { account: "0".to_owned(), region: "r".to_owned(), name: "q".to_owned() }
 }
 
 fn one_of_each_command() -> Vec<Command> {
     let queue = queue();
     vec![
         testing::create_queue(queue.clone()),
-        Command::DeleteQueue {
-            queue: queue.clone(),
-        },
-        Command::GetQueueUrl {
-            queue: queue.clone(),
-        },
+        Command::DeleteQueue { queue: queue.clone() },
+        Command::GetQueueUrl { queue: queue.clone() },
         Command::ListQueues {
             account: "0".to_owned(),
             region: "r".to_owned(),
@@ -252,88 +209,38 @@ fn one_of_each_command() -> Vec<Command> {
             after: None,
             limit: 1,
         },
-        Command::GetQueueAttributes {
-            queue: queue.clone(),
-        },
-        Command::SetQueueAttributes {
-            queue: queue.clone(),
-            changes: Box::default(),
-        },
-        Command::PurgeQueue {
-            queue: queue.clone(),
-            cooldown: Cooldown::Off,
-        },
-        Command::SendMessages {
-            queue: queue.clone(),
-            messages: Vec::new(),
-        },
+        Command::GetQueueAttributes { queue: queue.clone() },
+        Command::SetQueueAttributes { queue: queue.clone(), changes: Box::default() },
+        Command::PurgeQueue { queue: queue.clone(), cooldown: Cooldown::Off },
+        Command::SendMessages { queue: queue.clone(), messages: Vec::new() },
         testing::receive(queue.clone(), 1),
-        Command::DeleteMessages {
-            queue: queue.clone(),
-            handles: Vec::new(),
-        },
-        Command::ChangeMessageVisibilities {
-            queue: queue.clone(),
-            changes: Vec::new(),
-        },
+        Command::DeleteMessages { queue: queue.clone(), handles: Vec::new() },
+        Command::ChangeMessageVisibilities { queue: queue.clone(), changes: Vec::new() },
         Command::AdvanceClock { millis: 60_000 },
-        Command::TagQueue {
-            queue: queue.clone(),
-            tags: BTreeMap::from([("k".to_owned(), "v".to_owned())]),
-        },
-        Command::UntagQueue {
-            queue: queue.clone(),
-            keys: Vec::new(),
-        },
-        Command::ListQueueTags {
-            queue: queue.clone(),
-        },
+        Command::TagQueue { queue: queue.clone(), tags: BTreeMap::from([("k".to_owned(), "v".to_owned())]) },
+        Command::UntagQueue { queue: queue.clone(), keys: Vec::new() },
+        Command::ListQueueTags { queue: queue.clone() },
         Command::AddPermission {
             queue: queue.clone(),
             label: "l".to_owned(),
             accounts: vec!["1".to_owned()],
             actions: vec!["*".to_owned()],
         },
-        Command::RemovePermission {
-            queue: queue.clone(),
-            label: "other".to_owned(),
-        },
-        Command::ListDeadLetterSourceQueues {
-            queue: queue.clone(),
-            after: None,
-            limit: 1,
-        },
-        Command::StartMessageMoveTask {
-            source: queue.clone(),
-            destination: None,
-            max_per_second: Some(1),
-        },
-        Command::ListMessageMoveTasks {
-            source: queue.clone(),
-            limit: 1,
-        },
-        Command::CancelMessageMoveTask {
-            source: queue.clone(),
-            task: MoveTaskId(9),
-        },
-        Command::MoveMessages {
-            source: queue,
-            task: MoveTaskId(1),
-        },
+        Command::RemovePermission { queue: queue.clone(), label: "other".to_owned() },
+        Command::ListDeadLetterSourceQueues { queue: queue.clone(), after: None, limit: 1 },
+        Command::StartMessageMoveTask { source: queue.clone(), destination: None, max_per_second: Some(1) },
+        Command::ListMessageMoveTasks { source: queue.clone(), limit: 1 },
+        Command::CancelMessageMoveTask { source: queue.clone(), task: MoveTaskId(9) },
+        Command::MoveMessages { source: queue, task: MoveTaskId(1) },
     ]
 }
 
 #[test]
 fn command_variant_numbers_are_stable() {
     let mut commands = one_of_each_command();
-    let build = Build {
-        release: "0.1.0".to_owned(),
-        knows: RulesVersion(1),
-    };
+    let build = Build { release: "0.1.0".to_owned(), knows: RulesVersion(1) };
     commands.push(Command::RegisterNode { node: 1, build });
-    commands.push(Command::RaiseRules {
-        to: RulesVersion(2),
-    });
+    commands.push(Command::RaiseRules { to: RulesVersion(2) });
     for (number, command) in commands.iter().enumerate() {
         assert_eq!(usize::from(encode(command)[0]), number, "{command:?}");
     }
@@ -349,9 +256,7 @@ fn command_variant_numbers_are_stable() {
 fn error_variant_numbers_are_stable() {
     let refusals = [
         CommandError::QueueDoesNotExist,
-        CommandError::QueueNameExists {
-            attribute: String::new(),
-        },
+        CommandError::QueueNameExists { attribute: String::new() },
         CommandError::ReceiptHandleIsInvalid,
         CommandError::MessageDoesNotExist,
         CommandError::MessageNotInflight,
@@ -398,15 +303,12 @@ fn encoding_of_settings_is_stable() {
         kms_master_key_id: Some(Change::Set("k".to_owned())),
         kms_data_key_reuse_period: Some(Seconds(6)),
         policy: Some(Change::Remove),
-        redrive_policy: Some(Change::Set(RedrivePolicy {
-            dead_letter_queue: queue(),
-            max_receive_count: 7,
-        })),
+        redrive_policy: Some(Change::Set(RedrivePolicy { dead_letter_queue: queue(), max_receive_count: 7 })),
         redrive_allow_policy: Some(Change::Set(RedriveAllowPolicy::ByQueue(vec![queue()]))),
     };
     let expected = [
-        1, 1, 1, 2, 1, 3, 1, 4, 1, 5, 1, 1, 1, 1, 1, 1, 1, 0, 1, 0, 1, b'k', 1, 6, 1, 1, 1, 0, 1,
-        b'0', 1, b'r', 1, b'q', 7, 1, 0, 2, 1, 1, b'0', 1, b'r', 1, b'q',
+        1, 1, 1, 2, 1, 3, 1, 4, 1, 5, 1, 1, 1, 1, 1, 1, 1, 0, 1, 0, 1, b'k', 1, 6, 1, 1, 1, 0, 1, b'0', 1, b'r', 1,
+        b'q', 7, 1, 0, 2, 1, 1, b'0', 1, b'r', 1, b'q',
     ];
     assert_eq!(encode(&attributes), expected);
     assert_eq!(decode::<AttributeChanges>(&expected).unwrap(), attributes);
@@ -433,32 +335,17 @@ fn states_round_trip_through_snapshots() {
         apply(sequence, command);
     }
     // A FIFO queue with remembered deduplication ids, the other queue as its dead-letter queue, and a move task.
-    let fifo = QueueKey {
-        name: "f.fifo".to_owned(),
-        ..queue()
-    };
+    let fifo = QueueKey { name: "f.fifo".to_owned(), ..queue() };
     let mut in_fifo = batch().requests.remove(0).command;
     if let Command::SendMessages { queue, messages } = &mut in_fifo {
         *queue = fifo.clone();
         messages[0].message_group = Some("g".to_owned());
         messages[0].content.deduplication_id = Some("d".to_owned());
     }
-    let source = QueueKey {
-        name: "s".to_owned(),
-        ..queue()
-    };
-    let policy = RedrivePolicy {
-        dead_letter_queue: queue(),
-        max_receive_count: 1,
-    };
+    let source = QueueKey { name: "s".to_owned(), ..queue() };
+    let policy = RedrivePolicy { dead_letter_queue: queue(), max_receive_count: 1 };
     let create = |queue: &QueueKey, redrive_policy| {
-        testing::create_queue_with(
-            queue.clone(),
-            AttributeChanges {
-                redrive_policy,
-                ..AttributeChanges::default()
-            },
-        )
+        testing::create_queue_with(queue.clone(), AttributeChanges { redrive_policy, ..AttributeChanges::default() })
     };
     let receive = Command::ReceiveMessages {
         queue: fifo.clone(),
@@ -467,18 +354,11 @@ fn states_round_trip_through_snapshots() {
         wait_time: None,
         attempt_id: Some("a".to_owned()),
     };
-    let settings = [
-        create(&fifo, None),
-        in_fifo,
-        receive,
-        create(&source, Some(Change::Set(policy))),
-    ];
+    let settings = [create(&fifo, None), in_fifo, receive, create(&source, Some(Change::Set(policy)))];
     let kept = commands.into_iter().filter(|command| {
         matches!(
             command,
-            Command::TagQueue { .. }
-                | Command::AddPermission { .. }
-                | Command::StartMessageMoveTask { .. }
+            Command::TagQueue { .. } | Command::AddPermission { .. } | Command::StartMessageMoveTask { .. }
         )
     });
     for (sequence, command) in (10..).zip(settings.into_iter().chain(kept)) {

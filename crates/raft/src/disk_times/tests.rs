@@ -11,16 +11,8 @@ const PEER: NodeId = 2;
 const AHEAD: DiskTime = 1 << 50;
 
 fn notes() -> Notes {
-    let sent = ReportedTime {
-        confirmed: 5,
-        latest: 9,
-    };
-    Notes {
-        recovered_at: 3,
-        sent: BTreeMap::from([(PEER, sent)]),
-        heard: BTreeMap::from([(4, 7)]),
-        unstored: 0,
-    }
+    let sent = ReportedTime { confirmed: 5, latest: 9 };
+    Notes { recovered_at: 3, sent: BTreeMap::from([(PEER, sent)]), heard: BTreeMap::from([(4, 7)]), unstored: 0 }
 }
 
 fn is_older_when_shown(heard: Option<DiskTime>) -> bool {

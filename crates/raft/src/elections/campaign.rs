@@ -24,11 +24,7 @@ use crate::types::{NodeId, RaftMetrics, Vote, VoteRequest};
 
 impl Elections {
     /// Watches one leader after the other, and replaces it when it fails. Runs until Raft ends.
-    pub(crate) async fn campaign(
-        self,
-        mut leadership: watch::Receiver<Leadership>,
-        random: impl Random,
-    ) {
+    pub(crate) async fn campaign(self, mut leadership: watch::Receiver<Leadership>, random: impl Random) {
         let has_led = |vote: Vote| vote.committed && vote.leader_id.voted_for == self.membership.me;
         if is_injected(Bug::LeaderRestored) && self.log.vote().is_some_and(has_led) {
             let _ = self.raft.trigger().elect(false).await;
@@ -105,9 +101,7 @@ impl Elections {
                 }
                 Action::Ask(service, request, until) => {
                     let others = self.membership.other_voters().into_iter();
-                    replies = others
-                        .map(|node| self.ask(node, service, request.clone()))
-                        .collect();
+                    replies = others.map(|node| self.ask(node, service, request.clone())).collect();
                     action = Action::Continue;
                     while matches!(action, Action::Continue) {
                         let reply = timeout_at(self.machine.origin + until, replies.next()).await;

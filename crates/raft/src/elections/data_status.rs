@@ -44,9 +44,7 @@ impl DataStatus {
     pub(super) fn last_index(self) -> Option<u64> {
         use DataStatus::{CompleteLog, LeaderLog, LearnerLog, PartialLog};
         match self {
-            PartialLog(last) | CompleteLog(last) | LeaderLog(last) | LearnerLog(last) => {
-                Some(last?.index)
-            }
+            PartialLog(last) | CompleteLog(last) | LeaderLog(last) | LearnerLog(last) => Some(last?.index),
             DataStatus::Empty { .. } | DataStatus::Bootstrapped(_) => None,
         }
     }
@@ -60,10 +58,7 @@ pub(crate) async fn ask(peers: &Peers, node: NodeId, group: GroupId) -> Option<D
 
 /// Whether any peer answers in time that it leads the group with a majority.
 pub(crate) async fn has_leader(peers: &Peers, group: GroupId) -> bool {
-    let asked = peers
-        .nodes()
-        .into_iter()
-        .map(|node| ask(peers, node, group));
+    let asked = peers.nodes().into_iter().map(|node| ask(peers, node, group));
     let leads = |status: &_| matches!(status, Some(DataStatus::LeaderLog(_)));
     join_all(asked).await.iter().any(leads)
 }

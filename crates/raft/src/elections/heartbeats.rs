@@ -53,9 +53,7 @@ impl Elections {
             }
             let is_idle = last_entry_since.elapsed() >= IDLE_AFTER;
             let delegation = self.delegation(&node_heartbeats, last_sent, is_idle);
-            let next = delegation
-                .as_ref()
-                .map_or_else(|| node_heartbeats.next(1), |it| it.until);
+            let next = delegation.as_ref().map_or_else(|| node_heartbeats.next(1), |it| it.until);
             // Delegate before sending, because the heartbeat tells the followers whether the group is idle.
             node_heartbeats.delegate(group, delegation);
             last_sent = Instant::now();
@@ -82,12 +80,7 @@ impl Elections {
 
     /// The delegation of the next heartbeats to the node, if all followers have answered the last one. The cluster's
     /// own group delegates only once there are queue groups.
-    fn delegation(
-        &self,
-        node_heartbeats: &NodeHeartbeats,
-        last_sent: Instant,
-        is_idle: bool,
-    ) -> Option<Delegation> {
+    fn delegation(&self, node_heartbeats: &NodeHeartbeats, last_sent: Instant, is_idle: bool) -> Option<Delegation> {
         let is_one_of_many = self.guard.group != GroupId::CLUSTER
             || applied::read(&self.applied, |state| state.directory().is_in_force());
         if !is_one_of_many {
@@ -114,8 +107,7 @@ impl Elections {
         let metrics = metrics.borrow_watched();
         let last_of = |node| *metrics.replication.as_ref()?.get(node)?;
         let answers = metrics.heartbeat.iter().flatten();
-        let followers =
-            answers.filter_map(|(node, at)| Some((*node, (*at)?.elapsed(), last_of(node))));
+        let followers = answers.filter_map(|(node, at)| Some((*node, (*at)?.elapsed(), last_of(node))));
         Progress {
             last_index: metrics.last_log_index,
             committed: metrics.cluster_committed,
@@ -126,20 +118,12 @@ impl Elections {
     /// Whether a majority has received entries beyond the committed ones. If so, those entries only wait for slow
     /// disks, as they would under any other leader.
     async fn have_entries_arrived(&self, committed: Option<LogId>) -> bool {
-        let asked = self
-            .membership
-            .other_voters()
-            .into_iter()
-            .map(|node| async move {
-                let last = data_status::ask(&self.peers, node, self.guard.group)
-                    .await?
-                    .last_index();
-                (last > committed.map(|it| it.index)).then_some(node)
-            });
+        let asked = self.membership.other_voters().into_iter().map(|node| async move {
+            let last = data_status::ask(&self.peers, node, self.guard.group).await?.last_index();
+            (last > committed.map(|it| it.index)).then_some(node)
+        });
         let (ahead, me) = (join_all(asked).await, self.membership.me);
-        self.membership
-            .now()
-            .is_majority(|node| node == me || ahead.contains(&Some(node)))
+        self.membership.now().is_majority(|node| node == me || ahead.contains(&Some(node)))
     }
 
     /// Gives up leadership, so that the other voters elect a new leader.

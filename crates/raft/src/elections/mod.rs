@@ -49,10 +49,7 @@ pub(crate) struct SharedMachine {
 impl SharedMachine {
     pub(crate) fn new() -> SharedMachine {
         let now = Instant::now();
-        SharedMachine {
-            origin: now.checked_sub(timing::LEADER_LEASE.get()).unwrap_or(now),
-            machine: Arc::default(),
-        }
+        SharedMachine { origin: now.checked_sub(timing::LEADER_LEASE.get()).unwrap_or(now), machine: Arc::default() }
     }
 
     pub(crate) fn locked(&self) -> MutexGuard<'_, Machine> {
@@ -118,10 +115,7 @@ impl Elections {
 /// Makes openraft store a vote if Raft's rules allow it, bypassing openraft's own leader lease, which is far longer
 /// than ours. openraft ignores that lease for a transfer from its current vote. If its metrics do not show that vote
 /// yet, its refusal does, and the request is repeated.
-async fn store_vote(
-    raft: &Raft,
-    request: &VoteRequest,
-) -> Result<VoteResponse, RaftError<TypeConfig>> {
+async fn store_vote(raft: &Raft, request: &VoteRequest) -> Result<VoteResponse, RaftError<TypeConfig>> {
     let instead_of = |own| {
         raft.vote(RaftVoteRequest {
             leadership_transfer_from: Some(own),

@@ -47,10 +47,7 @@ pub(crate) struct NodeHeartbeats {
 
 impl NodeHeartbeats {
     pub(crate) fn new() -> NodeHeartbeats {
-        NodeHeartbeats {
-            ticks: Ticks::start(),
-            delegations: watch::Sender::default(),
-        }
+        NodeHeartbeats { ticks: Ticks::start(), delegations: watch::Sender::default() }
     }
 
     /// The next multiple of `beats` heartbeat intervals since the node's start. All groups use the same times, so the
@@ -104,9 +101,7 @@ impl NodeHeartbeats {
         for (group, delegation) in &*self.delegations.borrow() {
             let is_due = !delegation.is_idle && delegation.since < now && now < delegation.until;
             for follower in delegation.followers.iter().filter(|_| is_due) {
-                due.entry(*follower)
-                    .or_default()
-                    .push((group.0, delegation.vote));
+                due.entry(*follower).or_default().push((group.0, delegation.vote));
             }
         }
         due
@@ -138,31 +133,14 @@ mod tests {
         let (heartbeats, started) = (NodeHeartbeats::new(), Instant::now());
         let at = |beat| started + HEARTBEAT_INTERVAL.get() * beat;
         let vote = Vote::new_committed(7, 1);
-        for (group, followers, until) in [
-            (1, vec![2, 3], 5),
-            (2, vec![3, 4], 2),
-            (IDLE, vec![2, 5], 5),
-        ] {
-            let delegation = Delegation {
-                vote,
-                followers,
-                is_idle: group == IDLE,
-                since: at(0),
-                until: at(until),
-            };
+        for (group, followers, until) in [(1, vec![2, 3], 5), (2, vec![3, 4], 2), (IDLE, vec![2, 5], 5)] {
+            let delegation = Delegation { vote, followers, is_idle: group == IDLE, since: at(0), until: at(until) };
             heartbeats.delegate(GroupId(group), Some(delegation));
         }
         let (first, second) = ((1, vote), (2, vote));
-        let both = [
-            (2, vec![first]),
-            (3, vec![first, second]),
-            (4, vec![second]),
-        ];
+        let both = [(2, vec![first]), (3, vec![first, second]), (4, vec![second])];
         assert_eq!(heartbeats.due(at(1)), both.into());
-        assert_eq!(
-            heartbeats.due(at(2)),
-            [(2, vec![first]), (3, vec![first])].into()
-        );
+        assert_eq!(heartbeats.due(at(2)), [(2, vec![first]), (3, vec![first])].into());
         assert_eq!(heartbeats.due(at(5)), [].into());
         heartbeats.delegate(GroupId(1), None);
         assert_eq!(heartbeats.due(at(2)), [].into());

@@ -99,10 +99,7 @@ impl VoteGuard {
             }
         }
         if recovered.is_vote_restored {
-            tracing::error!(
-                group = group.0,
-                "the log has lost the latest vote: it was restored from the end mark"
-            );
+            tracing::error!(group = group.0, "the log has lost the latest vote: it was restored from the end mark");
         }
         Ok(guard)
     }
@@ -129,9 +126,7 @@ impl VoteGuard {
     /// Waits until the peers were asked, and returns the completeness.
     pub(crate) async fn known_completeness(&self) -> Completeness {
         let mut completeness = self.completeness.subscribe();
-        let known = completeness
-            .wait_for(|now| *now != Completeness::Unknown)
-            .await;
+        let known = completeness.wait_for(|now| *now != Completeness::Unknown).await;
         // The sender lives as long as `self`.
         known.map_or(Completeness::Unknown, |known| self.with_rollback(*known))
     }
@@ -140,8 +135,7 @@ impl VoteGuard {
     pub(crate) async fn until_complete(&self) {
         let mut completeness = self.completeness.subscribe();
         // The sender lives as long as `self`.
-        let complete =
-            completeness.wait_for(|now| self.with_rollback(*now) == Completeness::Complete);
+        let complete = completeness.wait_for(|now| self.with_rollback(*now) == Completeness::Complete);
         let _ = complete.await;
     }
 
@@ -150,8 +144,7 @@ impl VoteGuard {
     pub(crate) async fn until_loss_is_known(&self, is_known: bool) {
         let mut completeness = self.completeness.subscribe();
         // The sender lives as long as `self`.
-        let is_lost =
-            |now: &Completeness| matches!(now, Completeness::Empty | Completeness::RolledBack);
+        let is_lost = |now: &Completeness| matches!(now, Completeness::Empty | Completeness::RolledBack);
         let _ = completeness.wait_for(|now| is_lost(now) != is_known).await;
     }
 
@@ -229,12 +222,7 @@ impl VoteGuard {
             // A failure of the log stops the node.
             return;
         }
-        let is_news = || {
-            !matches!(
-                *self.completeness.borrow(),
-                Completeness::Empty | Completeness::RolledBack
-            )
-        };
+        let is_news = || !matches!(*self.completeness.borrow(), Completeness::Empty | Completeness::RolledBack);
         loop {
             tokio::select! {
                 biased;
@@ -253,15 +241,10 @@ impl VoteGuard {
     }
 
     fn log_rollback(&self) {
-        let (group, next) = (
-            self.group.0,
-            "The node waits until the others have a leader, and fetches the lost data from there",
-        );
+        let (group, next) =
+            (self.group.0, "The node waits until the others have a leader, and fetches the lost data from there");
         if self.wal.had_unknown_loss() {
-            tracing::error!(
-                group,
-                "the log is damaged, and it is unknown how much of it is lost. {next}"
-            );
+            tracing::error!(group, "the log is damaged, and it is unknown how much of it is lost. {next}");
         } else {
             tracing::error!(
                 group,
@@ -274,15 +257,9 @@ impl VoteGuard {
 
     /// Asks the peers whether a log that seems complete really is. That includes a log whose lost entries are back
     /// without a leader: from the peers, or because an operator has restored the file.
-    async fn check_at_start(
-        &self,
-        log: &LogStore,
-        repair: &ContentRepair,
-    ) -> Result<(), WalFailed> {
+    async fn check_at_start(&self, log: &LogStore, repair: &ContentRepair) -> Result<(), WalFailed> {
         match self.completeness() {
-            Completeness::MissingUntil(until)
-                if log.last() >= Some(until) && repair.missing().is_empty() =>
-            {
+            Completeness::MissingUntil(until) if log.last() >= Some(until) && repair.missing().is_empty() => {
                 self.ask_peers(log, repair).await
             }
             Completeness::Unknown => self.ask_peers(log, repair).await,
@@ -349,9 +326,7 @@ impl VoteGuard {
         loop {
             let is_done = match *completeness.borrow_and_update() {
                 Completeness::Unknown | Completeness::Empty | Completeness::RolledBack => false,
-                Completeness::MissingUntil(until) => {
-                    metrics.borrow_watched().last_applied >= Some(until)
-                }
+                Completeness::MissingUntil(until) => metrics.borrow_watched().last_applied >= Some(until),
                 Completeness::Complete => true,
             };
             if is_done {

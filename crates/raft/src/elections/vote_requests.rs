@@ -68,8 +68,7 @@ impl Elections {
         let response = voted.map_err(|ended| NoVote::Ended(ended.to_string()))?;
         if response.vote_granted {
             let took = self.log.vote_took();
-            self.machine
-                .update(|machine, now| machine.on_vote_stored(now, took));
+            self.machine.update(|machine, now| machine.on_vote_stored(now, took));
         }
         Ok(Ballot::of_openraft(response, &request))
     }

@@ -83,16 +83,11 @@ impl Group {
             }
             until = start;
             chunk.found.append(&mut search.found);
-            search = LogSearch {
-                found: chunk.found,
-                since: chunk.since.or(search.since),
-            };
+            search = LogSearch { found: chunk.found, since: chunk.since.or(search.since) };
         }
         // A retried request is in the log twice, but was executed once.
         let mut seen = BTreeSet::new();
-        search
-            .found
-            .retain(|sent| seen.insert((sent.request, sent.place_in_request)));
+        search.found.retain(|sent| seen.insert((sent.request, sent.place_in_request)));
         let too_many = search.found.len().saturating_sub(most);
         search.found.drain(..too_many);
         Ok(search)
@@ -116,10 +111,7 @@ fn collect_matches(
     let mut logged = logged.into_iter();
     for request in batch.requests {
         let is_from_channel = matches!(request.command, Command::Deliver(_));
-        let sent = contents_of(request.command)
-            .into_iter()
-            .enumerate()
-            .zip(&mut logged);
+        let sent = contents_of(request.command).into_iter().enumerate().zip(&mut logged);
         for ((place_in_request, (to, id, mut content)), logged) in sent {
             let id = id.unwrap_or(logged.identity.id);
             if let Some(to) = to
@@ -181,10 +173,7 @@ mod tests {
         batch.requests.insert(0, delivery);
         let payload = encode_batch(batch);
         let (_, logged) = decode_batch(&payload, 9).unwrap();
-        let entry = LogEntry {
-            log_id: LogId::new_term_index(1, 9),
-            payload: EntryPayload::Normal(payload),
-        };
+        let entry = LogEntry { log_id: LogId::new_term_index(1, 9), payload: EntryPayload::Normal(payload) };
         let mut search = LogSearch::default();
         collect_matches(&entry, &|_, _| true, &mut search);
         let found: Vec<_> = search.found.iter().map(|it| (it.id, it.location)).collect();

@@ -59,9 +59,7 @@ pub enum StoredProblem {
     #[error("the log has lost the latest vote, which only the end mark still has")]
     VoteLost,
     /// An earlier process has lost entries, and they are still missing.
-    #[error(
-        "this node lost entries up to {0} earlier, and does not vote without restrictions until they are restored"
-    )]
+    #[error("this node lost entries up to {0} earlier, and does not vote without restrictions until they are restored")]
     MissingEntries(u64),
     /// The snapshot is missing or unusable, so the effect of the purged entries is unknown.
     #[error("the snapshot cannot be used: {0}")]
@@ -142,11 +140,7 @@ impl StoredGroup {
     }
 
     /// Reads the vote, the note and the purge record. Returns the last purged entry.
-    fn read_head<W: World>(
-        &mut self,
-        log: &OfflineLog<W>,
-        group: GroupId,
-    ) -> Result<Option<LogId>, DecodeError> {
+    fn read_head<W: World>(&mut self, log: &OfflineLog<W>, group: GroupId) -> Result<Option<LogId>, DecodeError> {
         let Some(recovered) = log.recovered.groups.get(&group) else {
             return Ok(None);
         };
@@ -162,39 +156,28 @@ impl StoredGroup {
         let purged = purged.map(|(_, purged)| codec::decode::<LogId>(purged));
         let purged = purged.transpose()?;
         if let Some(EntryId { index, .. }) = recovered.lost {
-            self.problems.push(StoredProblem::EntriesLost {
-                whole: last.or(purged.map(|purged| purged.index)),
-                last: index,
-            });
+            self.problems
+                .push(StoredProblem::EntriesLost { whole: last.or(purged.map(|purged| purged.index)), last: index });
         }
         if !recovered.after_gap.is_empty() {
-            self.problems
-                .push(StoredProblem::EntriesAfterGap(recovered.after_gap.len()));
+            self.problems.push(StoredProblem::EntriesAfterGap(recovered.after_gap.len()));
         }
         if recovered.is_vote_restored {
             self.problems.push(StoredProblem::VoteLost);
         }
         let end = recovered.entries.back();
-        let end = end
-            .map(|it| LogId::new_term_index(it.term, it.index))
-            .or(purged);
+        let end = end.map(|it| LogId::new_term_index(it.term, it.index)).or(purged);
         if let Some(note) = &recovered.note
             && let Note::MissingUntil(until) = codec::decode(note)?
             && end < Some(until)
         {
-            self.problems
-                .push(StoredProblem::MissingEntries(until.index));
+            self.problems.push(StoredProblem::MissingEntries(until.index));
         }
         Ok(purged)
     }
 
     /// Applies the entries after the snapshot, as if all of them were committed.
-    async fn apply_entries<W: World>(
-        &mut self,
-        log: &OfflineLog<W>,
-        group: GroupId,
-        applied: &mut AppliedState,
-    ) {
+    async fn apply_entries<W: World>(&mut self, log: &OfflineLog<W>, group: GroupId, applied: &mut AppliedState) {
         let Some((first, last)) = self.entries else {
             return;
         };
@@ -253,11 +236,7 @@ impl StoredGroup {
 }
 
 /// Applies an entry unless the snapshot includes it.
-fn apply(
-    applied: &mut AppliedState,
-    index: u64,
-    payload: &Payload,
-) -> Result<(), entry::EntryError> {
+fn apply(applied: &mut AppliedState, index: u64, payload: &Payload) -> Result<(), entry::EntryError> {
     if applied.last_applied.is_none_or(|last| last.index < index) {
         let (batch, logged) = entry::decode_batch(payload, index)?;
         applied.state.apply(&batch, &logged);

@@ -82,8 +82,7 @@ impl Group {
         let members = self.members();
         let hears = || {
             let is_only_voter = members.is_majority(|node| node == self.me());
-            let is_refused =
-                !members.is_majority(|node| !self.service().heartbeat_replies.is_refused_by(node));
+            let is_refused = !members.is_majority(|node| !self.service().heartbeat_replies.is_refused_by(node));
             !self.has_failed_to_hand_over(metrics.current_term)
                 && ((hears_majority(is_only_voter, last_answer) && !is_refused)
                     || self.is_answered_by_majority(&members))
@@ -147,8 +146,7 @@ impl Group {
 
     /// On the leader: whether the replica on `node` has responded recently.
     pub fn answers(&self, node: NodeId) -> bool {
-        self.peers().answers_within(node, QUORUM_LEASE.get())
-            && !self.service().heartbeat_replies.is_refused_by(node)
+        self.peers().answers_within(node, QUORUM_LEASE.get()) && !self.service().heartbeat_replies.is_refused_by(node)
     }
 
     /// On the leader: whether a reply to `node` would arrive, judged by its recent responses. Open connections prove
@@ -157,8 +155,7 @@ impl Group {
         if node == self.me() {
             true
         } else if self.members().all().contains(&node) {
-            self.peers()
-                .answers_within(node, SILENT_HEARTBEATS * HEARTBEAT_INTERVAL.get())
+            self.peers().answers_within(node, SILENT_HEARTBEATS * HEARTBEAT_INTERVAL.get())
         } else {
             self.peers().answers_requests(node)
         }
@@ -215,9 +212,6 @@ mod tests {
         assert!(hears_majority(false, Some(Duration::from_millis(1300))));
         assert!(!hears_majority(false, Some(Duration::from_millis(1500))));
         assert!(hears_majority(false, None), "elected just now");
-        assert!(
-            hears_majority(true, Some(Duration::MAX)),
-            "the only voter is a majority"
-        );
+        assert!(hears_majority(true, Some(Duration::MAX)), "the only voter is a majority");
     }
 }

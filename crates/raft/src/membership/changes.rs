@@ -147,9 +147,7 @@ impl Group {
         // Another leader may have changed the membership in the meantime.
         let latest = self.raft().server_metrics();
         let last_membership_log_id = *latest.borrow_watched().membership_config.log_id();
-        let unchanged = Precondition::LastMembershipLogId {
-            last_membership_log_id,
-        };
+        let unchanged = Precondition::LastMembershipLogId { last_membership_log_id };
         let changing = self.raft().change_membership_if(change, true, [unchanged]);
         match timeout(CHANGED_WITHIN, changing).await {
             Ok(Ok(_)) => Ok(()),
@@ -164,10 +162,7 @@ mod tests {
     use super::*;
 
     fn now(voters: &[&[NodeId]], learners: &[NodeId]) -> GroupMembers {
-        GroupMembers {
-            voters: voters.iter().map(|voters| set(voters)).collect(),
-            learners: set(learners),
-        }
+        GroupMembers { voters: voters.iter().map(|voters| set(voters)).collect(), learners: set(learners) }
     }
 
     fn set(nodes: &[NodeId]) -> BTreeSet<NodeId> {
@@ -175,18 +170,13 @@ mod tests {
     }
 
     fn wanted(voters: &[NodeId], learners: &[NodeId]) -> WantedMembers {
-        WantedMembers {
-            voters: set(voters),
-            learners: set(learners),
-        }
+        WantedMembers { voters: set(voters), learners: set(learners) }
     }
 
     #[test]
     fn a_dead_node_is_replaced_once_the_new_one_has_caught_up() {
         let wanted = wanted(&[1, 3, 4], &[]);
-        let next = |now: &GroupMembers, is_ready: bool| {
-            Step::next(1, now, &wanted, |_| is_ready, |_| is_ready)
-        };
+        let next = |now: &GroupMembers, is_ready: bool| Step::next(1, now, &wanted, |_| is_ready, |_| is_ready);
         let bootstrapped = now(&[&[1, 2, 3]], &[]);
         assert_eq!(next(&bootstrapped, false), Step::AddLearner(4));
         let learns = now(&[&[1, 2, 3]], &[4]);

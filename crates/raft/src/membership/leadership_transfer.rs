@@ -52,9 +52,7 @@ impl Group {
     fn most_complete(&self, is_chosen: impl Fn(NodeId) -> bool) -> Option<NodeId> {
         let replication = self.raft().metrics().borrow_watched().replication.clone()?;
         let members = self.members();
-        let others = replication
-            .into_iter()
-            .filter(|(node, _)| *node != self.me());
+        let others = replication.into_iter().filter(|(node, _)| *node != self.me());
         let chosen = others.filter(|(node, _)| members.is_voter(*node) && is_chosen(*node));
         let (node, _) = chosen.max_by_key(|(_, matching)| matching.map(|id| id.index))?;
         Some(node)
@@ -95,7 +93,6 @@ impl Group {
     /// Whether this node's transfer of leadership in `term` has timed out. It then accepts no more writes, and since it
     /// sends no heartbeats, it does not learn which followers are left.
     pub(crate) fn has_failed_to_hand_over(&self, term: u64) -> bool {
-        (self.transfer.borrow())
-            .is_some_and(|(its, since)| its == term && since.elapsed() >= HAND_OVER_TIMEOUT)
+        (self.transfer.borrow()).is_some_and(|(its, since)| its == term && since.elapsed() >= HAND_OVER_TIMEOUT)
     }
 }

@@ -35,23 +35,12 @@ impl Group {
         let (index, payload) = (purged.index, codec::encode(&purged).into());
         let records = vec![
             // A damaged log may have further entries after a gap.
-            Record::TruncateAfter {
-                group,
-                index: Some(index),
-            },
-            Record::PurgeThrough {
-                group,
-                index,
-                payload,
-            },
+            Record::TruncateAfter { group, index: Some(index) },
+            Record::PurgeThrough { group, index, payload },
             Note::ReplicaRemoved.record(group),
         ];
         let mut log = RecoveredGroup::default();
-        let vote = self
-            .service()
-            .log
-            .vote()
-            .filter(|_| !is_injected(Bug::ReturnsWithoutItsVote));
+        let vote = self.service().log.vote().filter(|_| !is_injected(Bug::ReturnsWithoutItsVote));
         log.vote = vote.map(|it| codec::encode(&it).into());
         for record in &records {
             log.replay(record);
@@ -60,11 +49,7 @@ impl Group {
         let written = disk_times.recover(group, records).await;
         written.map_err(io::Error::other)?;
         disk_times.remove_group(group);
-        self.service()
-            .snapshot_receiver
-            .snapshot_store
-            .discard()
-            .await?;
+        self.service().snapshot_receiver.snapshot_store.discard().await?;
         Ok(log)
     }
 }
@@ -73,11 +58,7 @@ impl Host {
     /// Releases all sealed log segments for a group that does not run here. The current segment needs another call once
     /// it is sealed.
     pub fn release_segments(&self, group: GroupId) {
-        let nothing = LiveData {
-            through: u64::MAX,
-            before: self.wal.current_segment(),
-            bytes: BTreeMap::new(),
-        };
+        let nothing = LiveData { through: u64::MAX, before: self.wal.current_segment(), bytes: BTreeMap::new() };
         self.wal.retire(group, nothing);
     }
 }

@@ -28,14 +28,12 @@ impl Accepted {
     /// A peer has too many if it has given some up while the network dropped its packets. They would otherwise keep it
     /// out until they time out.
     pub(super) fn end_one(&mut self) {
-        let peers: Vec<Option<NodeId>> =
-            self.0.iter().map(|(_, peer)| peer.get().copied()).collect();
+        let peers: Vec<Option<NodeId>> = self.0.iter().map(|(_, peer)| peer.get().copied()).collect();
         let mut counts = BTreeMap::<NodeId, usize>::new();
         for peer in peers.iter().flatten() {
             *counts.entry(*peer).or_default() += 1;
         }
-        let has_surplus =
-            |peer: &Option<NodeId>| peer.is_some_and(|it| counts[&it] > TrafficClass::ALL.len());
+        let has_surplus = |peer: &Option<NodeId>| peer.is_some_and(|it| counts[&it] > TrafficClass::ALL.len());
         let surplus = peers.iter().position(has_surplus);
         if let Some(at) = surplus.or_else(|| peers.iter().position(Option::is_none)) {
             self.0.remove(at).0.abort();

@@ -15,11 +15,7 @@ use crate::types::{NodeId, StoredMembership};
 pub(crate) fn may_lead(raft: &Raft) -> bool {
     let metrics = raft.server_metrics();
     let now = metrics.borrow_watched();
-    votes_in_either(
-        &now.membership_config,
-        &now.committed_membership_config,
-        now.id,
-    )
+    votes_in_either(&now.membership_config, &now.committed_membership_config, now.id)
 }
 
 fn votes_in_either(latest: &StoredMembership, committed: &StoredMembership, node: NodeId) -> bool {
@@ -73,10 +69,7 @@ mod tests {
     #[test]
     fn a_removed_voter_may_have_to_lead_until_the_change_is_committed() {
         let voters = |index, sets: &[&[NodeId]]| {
-            let sets: Vec<BTreeSet<NodeId>> = sets
-                .iter()
-                .map(|voters| voters.iter().copied().collect())
-                .collect();
+            let sets: Vec<BTreeSet<NodeId>> = sets.iter().map(|voters| voters.iter().copied().collect()).collect();
             let membership = crate::types::Membership::new_with_defaults(sets, []);
             StoredMembership::new(Some(LogId::new_term_index(1, index)), membership)
         };

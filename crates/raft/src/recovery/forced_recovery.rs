@@ -14,9 +14,7 @@ use zonemq_queue::state::State;
 use crate::applied::{self, AppliedState};
 use crate::group::Group;
 use crate::snapshots::file::Snapshot;
-use crate::types::{
-    AppendRequest, LogId, Membership, NO_NODE, SKIPPED_TERMS, StoredMembership, Vote,
-};
+use crate::types::{AppendRequest, LogId, Membership, NO_NODE, SKIPPED_TERMS, StoredMembership, Vote};
 
 /// The number of indexes that a recovery skips, because lost nodes may have used more than the remaining ones know.
 const SKIPPED_INDEXES: u64 = 1_000_000;
@@ -44,10 +42,7 @@ impl Group {
     /// Makes this replica the only voter of its group. Entries that only other replicas have are lost, even if they
     /// were acknowledged. If this is interrupted, it can be repeated.
     pub async fn continue_alone(&self, how: Continuation) -> Result<(), ContinueError> {
-        let _only_call = self
-            .recovering
-            .try_lock()
-            .map_err(|_| ContinueError::Busy)?;
+        let _only_call = self.recovering.try_lock().map_err(|_| ContinueError::Busy)?;
         let (raft, service, status) = (self.raft(), self.service(), self.status());
         service.guard.known_completeness().await;
         if status.copy == crate::CopyState::Complete && self.confirm_leadership().await {
@@ -68,42 +63,21 @@ impl Group {
         let state = if how.is_empty { State::default() } else { kept };
 
         let last_applied = Some(LogId::new_term_index(term, index));
-        let members =
-            Membership::new_with_defaults(vec![BTreeSet::from([self.me()])], how.learners);
-        let applied = AppliedState {
-            last_applied,
-            membership: StoredMembership::new(last_applied, members),
-            state,
-        };
+        let members = Membership::new_with_defaults(vec![BTreeSet::from([self.me()])], how.learners);
+        let applied = AppliedState { last_applied, membership: StoredMembership::new(last_applied, members), state };
         let meta = applied.meta();
-        let snapshot = service
-            .snapshot_receiver
-            .snapshot_store
-            .save(applied)
-            .await
-            .map_err(failed)?;
+        let snapshot = service.snapshot_receiver.snapshot_store.save(applied).await.map_err(failed)?;
         // No other leader has stamped anything in the new term.
         self.time().lead(term);
-        raft.install_full_snapshot(vote, Snapshot { meta, snapshot })
-            .await
-            .map_err(failed)?;
+        raft.install_full_snapshot(vote, Snapshot { meta, snapshot }).await.map_err(failed)?;
         service.guard.set_missing(None).await.map_err(failed)?;
         raft.trigger().elect(false).await.map_err(failed)
     }
 
     /// Commits the log up to `last`, by passing openraft an append of a made-up leader with this `vote`. Returns the
     /// resulting state.
-    async fn commit_own_log(
-        &self,
-        vote: Vote,
-        last: Option<LogId>,
-    ) -> Result<State, ContinueError> {
-        let request = AppendRequest {
-            vote,
-            prev_log_id: last,
-            entries: Vec::new(),
-            leader_commit: last,
-        };
+    async fn commit_own_log(&self, vote: Vote, last: Option<LogId>) -> Result<State, ContinueError> {
+        let request = AppendRequest { vote, prev_log_id: last, entries: Vec::new(), leader_commit: last };
         let response = self.raft().append_entries(request).await.map_err(failed)?;
         if response.is_err() || self.service().log.last() != last {
             return Err(ContinueError::HasLeader);

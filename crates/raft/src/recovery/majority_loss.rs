@@ -25,9 +25,7 @@ pub enum RecoveryError {
     #[error("this node has all its data")]
     Whole,
     /// There is a leader that a majority follows.
-    #[error(
-        "n{0} leads, and a majority follows it: nothing is lost, and the leader is sending this node its data"
-    )]
+    #[error("n{0} leads, and a majority follows it: nothing is lost, and the leader is sending this node its data")]
     Led(NodeId),
     /// The named node has no data to continue from.
     #[error("n{0} has no data")]
@@ -39,9 +37,7 @@ pub enum RecoveryError {
     #[error("n{0} has a copy, but no vote: `zonemq recover --copy` lets a voter continue from it")]
     NoVote(NodeId),
     /// No running node has data of this queue group.
-    #[error(
-        "no running node has data of queue group {0}: start one that has, or restore one from a backup"
-    )]
+    #[error("no running node has data of queue group {0}: start one that has, or restore one from a backup")]
     NoReplica(u32),
     /// The damaged files cannot be copied.
     #[error(transparent)]
@@ -57,18 +53,12 @@ impl Group {
     /// among the nodes that answer counts.
     pub async fn recover_from(&self, from: NodeId) -> Result<(), RecoveryError> {
         let guard = &self.service().guard;
-        if matches!(
-            guard.known_completeness().await,
-            Completeness::Complete | Completeness::Unknown
-        ) {
+        if matches!(guard.known_completeness().await, Completeness::Complete | Completeness::Unknown) {
             return Err(RecoveryError::Whole);
         }
         if from != self.me() && self.id() == GroupId::CLUSTER {
             let connected = async {
-                while data_status::ask(self.peers(), from, self.id())
-                    .await
-                    .is_none()
-                {
+                while data_status::ask(self.peers(), from, self.id()).await.is_none() {
                     sleep(RETRY_AFTER).await;
                 }
             };
@@ -76,23 +66,16 @@ impl Group {
             let _ = timeout(CONNECT_WITHIN, connected).await;
         }
         let others = self.peers().nodes().into_iter();
-        let asked = others.map(|node| async move {
-            (node, data_status::ask(self.peers(), node, self.id()).await)
-        });
+        let asked = others.map(|node| async move { (node, data_status::ask(self.peers(), node, self.id()).await) });
         let answers = join_all(asked).await;
-        let led = answers
-            .iter()
-            .find(|(_, held)| matches!(held, Some(DataStatus::LeaderLog(_))));
+        let led = answers.iter().find(|(_, held)| matches!(held, Some(DataStatus::LeaderLog(_))));
         if let Some((leader, _)) = led {
             return Err(RecoveryError::Led(*leader));
         }
         let from = self.source(from, &answers)?;
         let missing_until = if from == self.me() {
             // This node's own log counts as complete from now on, provided that it has any entry.
-            self.service()
-                .log
-                .last()
-                .ok_or(RecoveryError::Empty(from))?;
+            self.service().log.last().ok_or(RecoveryError::Empty(from))?;
             None
         } else {
             let answer = answers.into_iter().find(|(node, _)| *node == from);
@@ -111,11 +94,7 @@ impl Group {
 
     /// The node whose data counts: the `named` one, or for a queue group of which that has no data, the one with the
     /// most recent log.
-    fn source(
-        &self,
-        named: NodeId,
-        answers: &[(NodeId, Option<DataStatus>)],
-    ) -> Result<NodeId, RecoveryError> {
+    fn source(&self, named: NodeId, answers: &[(NodeId, Option<DataStatus>)]) -> Result<NodeId, RecoveryError> {
         if self.id() == GroupId::CLUSTER {
             return Ok(named);
         }
@@ -133,14 +112,8 @@ impl Group {
 fn last_of(from: NodeId, held: Option<DataStatus>) -> Result<Option<LogId>, RecoveryError> {
     match held {
         None => Err(RecoveryError::Silent(from)),
-        Some(DataStatus::Empty { .. } | DataStatus::Bootstrapped(_)) => {
-            Err(RecoveryError::Empty(from))
-        }
-        Some(
-            DataStatus::PartialLog(last)
-            | DataStatus::CompleteLog(last)
-            | DataStatus::LeaderLog(last),
-        ) => Ok(last),
+        Some(DataStatus::Empty { .. } | DataStatus::Bootstrapped(_)) => Err(RecoveryError::Empty(from)),
+        Some(DataStatus::PartialLog(last) | DataStatus::CompleteLog(last) | DataStatus::LeaderLog(last)) => Ok(last),
         Some(DataStatus::LearnerLog(_)) => Err(RecoveryError::NoVote(from)),
     }
 }

@@ -20,9 +20,7 @@ pub enum PromoteError {
     Damaged,
     /// The cluster has queue groups. Their replicas in this data folder have voted under the learner's id, so the
     /// folder cannot take another one.
-    #[error(
-        "a cluster with queue groups needs no converted copy: start this node as it is, and run `zonemq recover`"
-    )]
+    #[error("a cluster with queue groups needs no converted copy: start this node as it is, and run `zonemq recover`")]
     QueueGroups,
     /// The log cannot be opened.
     #[error(transparent)]

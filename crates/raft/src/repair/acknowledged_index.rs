@@ -42,9 +42,7 @@ impl Acknowledged {
     /// The last entry that `peer` has acknowledged to this node.
     pub(crate) fn of(&self, peer: NodeId) -> AcknowledgedReply {
         let known = self.0.lock();
-        AcknowledgedReply {
-            last: known.get(&peer).copied(),
-        }
+        AcknowledgedReply { last: known.get(&peer).copied() }
     }
 
     /// The peers that have acknowledged more entries than `peer`.

@@ -80,12 +80,7 @@ async fn send_time(peers: &Peers, peer: NodeId, time: DiskTime) -> bool {
     let message = Bytes::from(codec::encode(&time));
     let call = peers.call(peer, Service::Acknowledged, GroupId::CLUSTER, message);
     let knows = matches!(timeout(REPLY_TIMEOUT, call).await, Ok(Ok(_)));
-    tracing::debug!(
-        peer,
-        time,
-        knows,
-        "reported this node's disk time to a peer"
-    );
+    tracing::debug!(peer, time, knows, "reported this node's disk time to a peer");
     if knows {
         peers.me.disk_times.confirm(peer, time);
     }

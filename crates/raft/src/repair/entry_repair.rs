@@ -78,12 +78,7 @@ impl EntryRepair<'_> {
             return Ok(());
         }
         let payload = codec::encode(&snapshot).into();
-        self.append(vec![Record::PurgeThrough {
-            group,
-            index,
-            payload,
-        }])
-        .await
+        self.append(vec![Record::PurgeThrough { group, index, payload }]).await
     }
 
     /// Fetches all missing entries. Changes nothing if one of them is not found in time, or if the repair would write
@@ -98,11 +93,7 @@ impl EntryRepair<'_> {
         };
         let entries = records.len() - self.log.after_gap.len();
         self.append(records).await?;
-        tracing::warn!(
-            group = self.group.0,
-            entries,
-            "restored damaged entries from the peers"
-        );
+        tracing::warn!(group = self.group.0, entries, "restored damaged entries from the peers");
         Ok(())
     }
 
@@ -134,12 +125,7 @@ impl EntryRepair<'_> {
             };
             for (term, payload) in entries {
                 bytes += (payload.len() + ENTRY_BYTES) as u64;
-                records.push(Record::Entry {
-                    group,
-                    term,
-                    index,
-                    payload,
-                });
+                records.push(Record::Entry { group, term, index, payload });
                 index += 1;
             }
             if bytes > limit {
@@ -152,26 +138,17 @@ impl EntryRepair<'_> {
     /// Asks all peers for the entries of a gap, and returns the first usable reply, which may cover only its beginning.
     async fn ask_all(&self, gap: Range<u64>) -> Option<EntriesReply> {
         let nodes = self.peers.nodes();
-        let earlier = nodes
-            .iter()
-            .filter(|node| **node < self.peers.me.node)
-            .count();
+        let earlier = nodes.iter().filter(|node| **node < self.peers.me.node).count();
         let rank = u32::try_from(earlier + 1).map_or(MAX_RANK, |rank| rank.min(MAX_RANK));
-        let mut asked: FuturesUnordered<_> =
-            nodes.into_iter().map(|node| self.ask(node, &gap)).collect();
+        let mut asked: FuturesUnordered<_> = nodes.into_iter().map(|node| self.ask(node, &gap)).collect();
         timeout(WAIT_PER_RANK * rank, asked.next()).await.ok()?
     }
 
     /// Asks until the peer delivers. It may still be starting.
     async fn ask(&self, node: NodeId, gap: &Range<u64>) -> EntriesReply {
-        let request = EntriesRequest {
-            indexes: gap.clone(),
-        };
+        let request = EntriesRequest { indexes: gap.clone() };
         loop {
-            let reply = self
-                .peers
-                .ask(node, Service::Entries, self.group, &request)
-                .await;
+            let reply = self.peers.ask(node, Service::Entries, self.group, &request).await;
             if let Some(entries) = reply.and_then(|reply| self.verified(gap.start, reply)) {
                 return entries;
             }
@@ -181,9 +158,7 @@ impl EntryRepair<'_> {
 
     /// Truncates `entries`, which begin at the index `first`, to those whose terms match this log. `None` if none does.
     fn verified(&self, first: u64, mut entries: EntriesReply) -> Option<EntriesReply> {
-        let ids = (first..)
-            .zip(&entries)
-            .map(|(index, &(term, _))| EntryId { term, index });
+        let ids = (first..).zip(&entries).map(|(index, &(term, _))| EntryId { term, index });
         let count = ids.take_while(|id| self.log.should_have(*id)).count();
         entries.truncate(count);
         (count > 0).then_some(entries)

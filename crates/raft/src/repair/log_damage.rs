@@ -35,10 +35,7 @@ pub(crate) struct KeptFiles {
 impl KeptFiles {
     /// Names the copy after the start of the process, `started`, in milliseconds since the Unix epoch.
     pub(crate) fn new(started: u64) -> Arc<KeptFiles> {
-        Arc::new(KeptFiles {
-            name: format!("before-recovery-{started}"),
-            done: OnceCell::new(),
-        })
+        Arc::new(KeptFiles { name: format!("before-recovery-{started}"), done: OnceCell::new() })
     }
 }
 
@@ -62,11 +59,7 @@ impl DamagedLog {
         kept_files: &Arc<KeptFiles>,
     ) -> Option<DamagedLog> {
         let (wal, last) = (&repair.wal, repair.log.last());
-        let missing_bodies = if wal.had_damage() {
-            repair.count_missing()
-        } else {
-            0
-        };
+        let missing_bodies = if wal.had_damage() { repair.count_missing() } else { 0 };
         let is_end_unknown = wal.had_unknown_loss() && (last.is_some() || log.lost.is_some());
         let last_index = log.lost.map(|it| it.index).or(last.map(|it| it.index));
         (is_end_unknown || log.lost.is_some() || missing_bodies > 0).then(|| DamagedLog {

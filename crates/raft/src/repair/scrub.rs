@@ -88,9 +88,7 @@ impl Scrub {
             self.read_contents().await;
             self.stats.passes.fetch_add(1, Ordering::Relaxed);
             let has_found_damage = self.stats.damaged() > damaged;
-            early = early
-                .filter(|_| has_found_damage)
-                .map(|pause| pause.saturating_mul(2));
+            early = early.filter(|_| has_found_damage).map(|pause| pause.saturating_mul(2));
         }
     }
 
@@ -137,10 +135,7 @@ impl Scrub {
     async fn read_entries(&self) {
         let (mut next, until) = self.log.durable_range();
         while next < until {
-            let read = self
-                .wal
-                .read_entries(self.repair.group, next, until, READ_BYTES)
-                .await;
+            let read = self.wal.read_entries(self.repair.group, next, until, READ_BYTES).await;
             match read {
                 Ok(entries) => next += entries.len() as u64,
                 // The entries were purged or truncated meanwhile.
@@ -184,11 +179,8 @@ impl Scrub {
         // A clone is cheap, and does not block the state machine: pages of messages are copied on write.
         let state = applied::read(&self.repair.applied, Clone::clone);
         let locations = with_segments(&self.wal, self.repair.group, state.content_locations());
-        let is_there =
-            |segment: Option<SegmentId>| segment.is_some_and(|segment| segments.contains(&segment));
-        LocationList::in_log_order(
-            locations.filter_map(|(location, segment)| is_there(segment).then_some(location)),
-        )
+        let is_there = |segment: Option<SegmentId>| segment.is_some_and(|segment| segments.contains(&segment));
+        LocationList::in_log_order(locations.filter_map(|(location, segment)| is_there(segment).then_some(location)))
     }
 
     /// Reads these bodies, and restores the damaged ones. Returns whether some are gone because their messages were

@@ -81,12 +81,8 @@ pub(crate) fn encode(request: AppendRequest) -> Vec<Bytes> {
 
 /// Decodes a request. Its payloads are slices of `message`.
 pub(crate) fn decode(message: &Bytes) -> Result<AppendRequest, AppendError> {
-    let (length, rest) = message
-        .split_first_chunk::<LENGTH_BYTES>()
-        .ok_or(AppendError::Length)?;
-    let (head, payloads) = rest
-        .split_at_checked(u32::from_le_bytes(*length) as usize)
-        .ok_or(AppendError::Length)?;
+    let (length, rest) = message.split_first_chunk::<LENGTH_BYTES>().ok_or(AppendError::Length)?;
+    let (head, payloads) = rest.split_at_checked(u32::from_le_bytes(*length) as usize).ok_or(AppendError::Length)?;
     let head: Head = codec::decode(head)?;
     let mut payloads = message.slice_ref(payloads);
     let mut entries = Vec::with_capacity(head.entries.len());
@@ -102,20 +98,12 @@ pub(crate) fn decode(message: &Bytes) -> Result<AppendRequest, AppendError> {
             }
             PayloadHead::Membership(membership) => EntryPayload::Membership(membership),
         };
-        entries.push(LogEntry {
-            log_id: entry.log_id,
-            payload,
-        });
+        entries.push(LogEntry { log_id: entry.log_id, payload });
     }
     if !payloads.is_empty() {
         return Err(AppendError::Length);
     }
-    Ok(AppendRequest {
-        vote: head.vote,
-        prev_log_id: head.previous,
-        entries,
-        leader_commit: head.committed,
-    })
+    Ok(AppendRequest { vote: head.vote, prev_log_id: head.previous, entries, leader_commit: head.committed })
 }
 
 #[cfg(test)]
@@ -126,19 +114,11 @@ mod tests {
     use super::*;
 
     fn request() -> AppendRequest {
-        let payload =
-            |bytes: &'static [u8]| EntryPayload::Normal(Payload(Bytes::from_static(bytes)));
+        let payload = |bytes: &'static [u8]| EntryPayload::Normal(Payload(Bytes::from_static(bytes)));
         let members = Membership::new_with_defaults(vec![BTreeSet::from([1, 2])], [1, 2]);
-        let payloads = [
-            EntryPayload::Blank,
-            payload(b"first"),
-            EntryPayload::Membership(members),
-            payload(b"second"),
-        ];
-        let entries = (6..).zip(payloads).map(|(index, payload)| LogEntry {
-            log_id: LogId::new_term_index(3, index),
-            payload,
-        });
+        let payloads = [EntryPayload::Blank, payload(b"first"), EntryPayload::Membership(members), payload(b"second")];
+        let entries =
+            (6..).zip(payloads).map(|(index, payload)| LogEntry { log_id: LogId::new_term_index(3, index), payload });
         AppendRequest {
             vote: Vote::new_committed(3, 1),
             prev_log_id: Some(LogId::new_term_index(2, 5)),

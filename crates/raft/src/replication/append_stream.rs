@@ -25,19 +25,13 @@ pub(super) fn failed(error: &(impl std::error::Error + 'static)) -> RaftRpcError
 }
 
 /// Decodes the reply of a follower to this leader.
-pub(super) fn decode_reply(
-    reply: &[u8],
-    me: NodeId,
-    follower: NodeId,
-) -> Result<AppendResult, RaftRpcError> {
+pub(super) fn decode_reply(reply: &[u8], me: NodeId, follower: NodeId) -> Result<AppendResult, RaftRpcError> {
     let result: StreamAppendResult = codec::decode(reply).map_err(|error| failed(&error))?;
     Ok(result.map_err(|error| match error {
         // The follower has voted for this node in a later term: it ran again before it knew that it had won. openraft
         // does not notice that a vote for itself deposes it, so report a vote for the follower in the next term
         // instead.
-        StreamAppendError::HigherVote(vote)
-            if vote.leader_id.voted_for == me && !vote.committed =>
-        {
+        StreamAppendError::HigherVote(vote) if vote.leader_id.voted_for == me && !vote.committed => {
             AppendError::HigherVote(Vote::new(vote.leader_id.term + 1, follower))
         }
         error => error.into(),
@@ -64,9 +58,7 @@ fn commit_pause() -> Duration {
 
 /// Returns the next append that is worth sending. An append without entries only reports the commit index, so it waits
 /// a moment, and is replaced if a later append arrives. Replies are cumulative, so openraft misses none.
-pub(super) async fn next_to_send(
-    requests: &mut (impl Stream<Item = AppendRequest> + Unpin),
-) -> Option<AppendRequest> {
+pub(super) async fn next_to_send(requests: &mut (impl Stream<Item = AppendRequest> + Unpin)) -> Option<AppendRequest> {
     let mut latest = requests.next().await?;
     let until = Instant::now() + commit_pause();
     while latest.entries.is_empty() {
@@ -139,10 +131,7 @@ mod tests {
     use crate::types::{LogEntry, LogId};
 
     fn append(entries: &[u64], committed: u64) -> AppendRequest {
-        let entry = |index: &u64| LogEntry {
-            log_id: LogId::new_term_index(1, *index),
-            payload: EntryPayload::Blank,
-        };
+        let entry = |index: &u64| LogEntry { log_id: LogId::new_term_index(1, *index), payload: EntryPayload::Blank };
         AppendRequest {
             vote: Vote::new_committed(1, 1),
             prev_log_id: None,
@@ -151,10 +140,7 @@ mod tests {
         }
     }
 
-    fn requests() -> (
-        mpsc::UnboundedSender<AppendRequest>,
-        impl Stream<Item = AppendRequest> + Unpin,
-    ) {
+    fn requests() -> (mpsc::UnboundedSender<AppendRequest>, impl Stream<Item = AppendRequest> + Unpin) {
         let (sender, mut receiver) = mpsc::unbounded_channel();
         let stream = stream::poll_fn(move |context| receiver.poll_recv(context));
         (sender, stream)

@@ -28,9 +28,7 @@ use crate::members::Membership;
 use crate::raft::message_summary;
 use crate::repair::acknowledged_index::Acknowledged;
 use crate::replication::append_entries;
-use crate::replication::append_stream::{
-    Appending, LAG_PAUSE, decode_reply, failed, lacks_committed, next_to_send,
-};
+use crate::replication::append_stream::{Appending, LAG_PAUSE, decode_reply, failed, lacks_committed, next_to_send};
 use crate::snapshots::file::Snapshot;
 use crate::snapshots::file::SnapshotFile;
 use crate::snapshots::transfer;
@@ -41,8 +39,7 @@ use crate::transport::peers::Peers;
 use crate::transport::rpc_client::RpcError;
 use crate::transport::send_window::SendWindow;
 use crate::types::{
-    AppendRequest, AppendResult, NodeId, RaftRpcError, RaftVoteRequest, TypeConfig, Vote,
-    VoteRequest, VoteResponse,
+    AppendRequest, AppendResult, NodeId, RaftRpcError, RaftVoteRequest, TypeConfig, Vote, VoteRequest, VoteResponse,
 };
 
 /// Creates the clients with which openraft reaches the peers of one group.
@@ -64,18 +61,11 @@ impl RaftNetworkFactory<TypeConfig> for PeerNetwork {
     type Network = PeerClient;
 
     async fn new_client(&mut self, target: NodeId, _node: &EmptyNode) -> PeerClient {
-        PeerClient {
-            network: self.clone(),
-            target,
-            appends: Service::Append,
-        }
+        PeerClient { network: self.clone(), target, appends: Service::Append }
     }
 
     async fn new_heartbeat_client(&mut self, target: NodeId, node: &EmptyNode) -> PeerClient {
-        PeerClient {
-            appends: Service::Heartbeat,
-            ..self.new_client(target, node).await
-        }
+        PeerClient { appends: Service::Heartbeat, ..self.new_client(target, node).await }
     }
 }
 
@@ -94,34 +84,19 @@ impl PeerClient {
         request: &Q,
         option: &RPCOption,
     ) -> Result<R, RaftRpcError> {
-        let reply = self
-            .ask(service, codec::encode(request).into(), option)
-            .await?;
+        let reply = self.ask(service, codec::encode(request).into(), option).await?;
         codec::decode(&reply).map_err(|error| failed(&error))
     }
 
-    async fn ask(
-        &self,
-        service: Service,
-        message: Bytes,
-        option: &RPCOption,
-    ) -> Result<Bytes, RaftRpcError> {
+    async fn ask(&self, service: Service, message: Bytes, option: &RPCOption) -> Result<Bytes, RaftRpcError> {
         let network = &self.network;
-        let call = network
-            .peers
-            .call(self.target, service, network.group, message);
+        let call = network.peers.call(self.target, service, network.group, message);
         let reply = timeout(option.hard_ttl(), call).await;
-        reply
-            .map_err(|elapsed| failed(&elapsed))?
-            .map_err(|error| failed(&error))
+        reply.map_err(|elapsed| failed(&elapsed))?.map_err(|error| failed(&error))
     }
 
     /// Sends one append outside of a stream.
-    async fn append(
-        &self,
-        request: AppendRequest,
-        option: &RPCOption,
-    ) -> Result<AppendResult, RaftRpcError> {
+    async fn append(&self, request: AppendRequest, option: &RPCOption) -> Result<AppendResult, RaftRpcError> {
         let network = &self.network;
         self.describe_append(self.appends, &request);
         let message = append_entries::encode(request).concat().into();
@@ -133,21 +108,14 @@ impl PeerClient {
     /// after an answer, and a distant follower would hear too few to keep its leader.
     async fn heartbeat(&self, request: AppendRequest) -> Result<AppendResult, RaftRpcError> {
         let network = &self.network;
-        let service = if network.heartbeats.is_idle(network.group) {
-            Service::IdleHeartbeat
-        } else {
-            Service::Heartbeat
-        };
+        let service =
+            if network.heartbeats.is_idle(network.group) { Service::IdleHeartbeat } else { Service::Heartbeat };
         self.describe_append(service, &request);
         let message = Bytes::from(append_entries::encode(request).concat());
         let mut sent = FuturesUnordered::new();
         loop {
             let message = message.clone();
-            sent.push(
-                network
-                    .peers
-                    .call(self.target, service, network.group, message),
-            );
+            sent.push(network.peers.call(self.target, service, network.group, message));
             // There is at least one call, so this is never `None`.
             if let Ok(Some(answer)) = timeout(HEARTBEAT_INTERVAL.get(), sent.next()).await {
                 if let Err(RpcError::Refused(..)) = answer {
@@ -215,9 +183,7 @@ impl RaftNetworkV2<TypeConfig> for PeerClient {
                 first.entries.clear();
                 let answer = self.append(first, &option).await?;
                 if answer.is_ok() {
-                    let resumed = network
-                        .peers
-                        .until_entries_resume(self.target, network.group);
+                    let resumed = network.peers.until_entries_resume(self.target, network.group);
                     if timeout(PAUSE_CHECK, resumed).await.is_err() {
                         // Only after an error does openraft decide again whether a snapshot is needed, and purge the
                         // entries that it has meant to send.
@@ -227,10 +193,8 @@ impl RaftNetworkV2<TypeConfig> for PeerClient {
                 }
                 return Ok(stream::iter([Ok(answer)]).boxed());
             }
-            let (sender, receiver) = network
-                .peers
-                .open(self.target, self.appends, network.group)
-                .map_err(|error| failed(&error))?;
+            let (sender, receiver) =
+                network.peers.open(self.target, self.appends, network.group).map_err(|error| failed(&error))?;
             let target = self.target;
             let client = &*self;
             let requests = async move {
@@ -262,11 +226,7 @@ impl RaftNetworkV2<TypeConfig> for PeerClient {
         .boxed()
     }
 
-    async fn vote(
-        &mut self,
-        request: RaftVoteRequest,
-        option: RPCOption,
-    ) -> Result<VoteResponse, RaftRpcError> {
+    async fn vote(&mut self, request: RaftVoteRequest, option: RPCOption) -> Result<VoteResponse, RaftRpcError> {
         let network = &self.network;
         let request = VoteRequest::from(request);
         // The candidate has collected this vote before openraft began its election (`elections/machine/candidate.rs`).
@@ -279,9 +239,7 @@ impl RaftNetworkV2<TypeConfig> for PeerClient {
             // Defer this node's own election once more, since a last message of the old leader may have ended the
             // deferral.
             let took = network.log.vote_took();
-            network
-                .machine
-                .update(|it, now| it.await_transfer(now, took));
+            network.machine.update(|it, now| it.await_transfer(now, took));
         }
         let recorder = &network.peers.me.recorder_of(network.group);
         message_summary::about_vote(recorder, self.target, Service::Vote, &request);

@@ -55,19 +55,8 @@ pub(crate) struct ReadIndex {
 }
 
 impl ReadIndex {
-    pub(crate) fn new(
-        raft: Raft,
-        peers: Peers,
-        group: GroupId,
-        membership: Membership,
-    ) -> ReadIndex {
-        ReadIndex {
-            raft,
-            peers,
-            group,
-            membership,
-            windows: Mutex::default(),
-        }
+    pub(crate) fn new(raft: Raft, peers: Peers, group: GroupId, membership: Membership) -> ReadIndex {
+        ReadIndex { raft, peers, group, membership, windows: Mutex::default() }
     }
 
     /// Like [`confirm_leadership`], but calls overlap. A single voter sends nothing.
@@ -102,8 +91,7 @@ impl ReadIndex {
             let accepted_at = self.raft.metrics().borrow_watched().last_quorum_acked;
             accepted_at.is_some_and(|it| it.elapsed() < LEADER_LEASE.get() * 3 / 4)
         };
-        is_injected(Bug::LateReplyConfirmsLeader)
-            || (is_injected(Bug::ReadFromLease) && is_recent())
+        is_injected(Bug::LateReplyConfirmsLeader) || (is_injected(Bug::ReadFromLease) && is_recent())
     }
 
     async fn majority_accepts(&self, vote: Vote) -> bool {
@@ -124,19 +112,9 @@ impl ReadIndex {
     /// Sends a heartbeat that says nothing about the log. Returns the follower if it accepts this leader.
     async fn heartbeat(&self, follower: NodeId, vote: Vote) -> Option<NodeId> {
         let new_window = || Arc::new(Semaphore::new(MAX_UNANSWERED));
-        let window = Arc::clone(
-            self.windows
-                .lock()
-                .entry(follower)
-                .or_insert_with(new_window),
-        );
+        let window = Arc::clone(self.windows.lock().entry(follower).or_insert_with(new_window));
         let permit = window.acquire_owned().await.ok()?;
-        let request = AppendRequest {
-            vote,
-            prev_log_id: None,
-            entries: Vec::new(),
-            leader_commit: None,
-        };
+        let request = AppendRequest { vote, prev_log_id: None, entries: Vec::new(), leader_commit: None };
         let (peers, group) = (self.peers.clone(), self.group);
         let recorder = peers.me.recorder_of(group);
         message_summary::about_append(&recorder, follower, Service::Heartbeat, &request);

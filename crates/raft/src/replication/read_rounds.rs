@@ -51,11 +51,7 @@ impl ReadRounds {
             if next.as_ref().is_none_or(|it| due < it.due) {
                 self.0.changed.notify_one();
             }
-            let round = next.get_or_insert_with(|| Round {
-                due,
-                requests: 0,
-                is_confirmed: Arc::default(),
-            });
+            let round = next.get_or_insert_with(|| Round { due, requests: 0, is_confirmed: Arc::default() });
             round.due = round.due.min(due);
             round.requests += 1;
             round.is_confirmed.clone()
@@ -118,14 +114,7 @@ impl ReadRounds {
     async fn gather(&self) {
         let requests = || self.0.next.lock().as_ref().map(|it| it.requests);
         let mut seen = requests();
-        coalesce(|| {
-            if std::mem::replace(&mut seen, requests()) < seen {
-                Added::Some
-            } else {
-                Added::Nothing
-            }
-        })
-        .await;
+        coalesce(|| if std::mem::replace(&mut seen, requests()) < seen { Added::Some } else { Added::Nothing }).await;
     }
 }
 

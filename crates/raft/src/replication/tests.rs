@@ -26,10 +26,7 @@ use crate::types::{AppendRequest, LogEntry, LogId, Vote};
 async fn snapshot_of_term_2() -> Snapshot {
     let node = TestNode::start().await;
     let mut machine = node.store().await.machine;
-    let entry = LogEntry {
-        log_id: LogId::new_term_index(2, 5),
-        payload: EntryPayload::Blank,
-    };
+    let entry = LogEntry { log_id: LogId::new_term_index(2, 5), payload: EntryPayload::Blank };
     let entries = stream::iter([Ok((entry, None))]);
     machine.apply(entries).await.unwrap();
     let mut builder = machine.get_snapshot_builder().await;
@@ -43,9 +40,7 @@ async fn queue_time_goes_back_with_a_leader_that_is_known_only_from_a_snapshot()
     let mut store = node.store().await;
     let (began, ahead) = (Instant::now(), Duration::from_hours(500_000));
     store.time.settle(1, Millis(millis(ahead)));
-    let installed = store
-        .machine
-        .install_snapshot(&snapshot.meta, snapshot.snapshot);
+    let installed = store.machine.install_snapshot(&snapshot.meta, snapshot.snapshot);
     installed.await.unwrap();
     let now = Duration::from_millis(store.time.now().0);
     assert_eq!(store.time.term(), 2);
@@ -72,12 +67,7 @@ async fn network(node: &TestNode) -> (PeerNetwork, TcpListener) {
 }
 
 fn empty_append() -> AppendRequest {
-    AppendRequest {
-        vote: Vote::new_committed(1, 1),
-        prev_log_id: None,
-        entries: Vec::new(),
-        leader_commit: None,
-    }
+    AppendRequest { vote: Vote::new_committed(1, 1), prev_log_id: None, entries: Vec::new(), leader_commit: None }
 }
 
 #[tokio::test]

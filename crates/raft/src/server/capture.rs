@@ -76,13 +76,7 @@ pub(crate) struct Capture {
 
 impl Capture {
     pub(crate) fn new(support: BackupSupport) -> Capture {
-        Capture {
-            _pause: support.compactor.pause(),
-            support,
-            parts: None,
-            held_until: None,
-            written_bytes: 0,
-        }
+        Capture { _pause: support.compactor.pause(), support, parts: None, held_until: None, written_bytes: 0 }
     }
 
     /// Returns the encoded reply, or why there is none.
@@ -108,21 +102,13 @@ impl Capture {
         if support.time.is_known() {
             // A restore takes the distance between the latest stamp and the wall clock for a lag of the queue time. An
             // idle group has an old stamp without any lag.
-            let tick = Batch {
-                stamp: support.time.now(),
-                nonce: 0,
-                requests: Vec::new(),
-            };
+            let tick = Batch { stamp: support.time.now(), nonce: 0, requests: Vec::new() };
             applied.state.apply(&tick, &[]);
         }
         let state = &applied.state;
         let captured = Captured {
             exchanges: state.hash_of_exchanges(),
-            groups: state
-                .directory()
-                .all_groups()
-                .next_back()
-                .map_or(1, |last| last.0 + 1),
+            groups: state.directory().all_groups().next_back().map_or(1, |last| last.0 + 1),
             messages: state.messages(),
             content_bytes: state.content_bytes(),
         };

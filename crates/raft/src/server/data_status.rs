@@ -21,9 +21,7 @@ impl GroupService {
         if self.log.last().is_none() && applied::applied_index(&self.applied).is_none() {
             return match (completeness, self.guard.cluster_id().await) {
                 // A node that has started a bootstrap and not heard from all others has nothing yet.
-                (Completeness::Empty, _) | (_, None) => DataStatus::Empty {
-                    bootstraps: self.bootstrap,
-                },
+                (Completeness::Empty, _) | (_, None) => DataStatus::Empty { bootstraps: self.bootstrap },
                 (_, Some(cluster_id)) => DataStatus::Bootstrapped(cluster_id),
             };
         }

@@ -37,9 +37,7 @@ use crate::storage::log_store::LogStore;
 use crate::transport::frame::{FrameContent, Service};
 use crate::transport::responder::{Refusal, RequestStream};
 use crate::transport::send_window::SendWindow;
-use crate::types::{
-    AppendRequest, AppendResult, NodeId, SKIPPED_TERMS, StreamAppendResult, TypeConfig, Vote,
-};
+use crate::types::{AppendRequest, AppendResult, NodeId, SKIPPED_TERMS, StreamAppendResult, TypeConfig, Vote};
 
 /// The parts of a group that serve its peers.
 #[derive(Clone, Debug)]
@@ -67,12 +65,7 @@ fn refusal(error: impl ToString) -> Refusal {
 
 impl GroupService {
     /// Handles a call.
-    pub(crate) async fn answer(
-        &self,
-        peer: NodeId,
-        service: Service,
-        message: Bytes,
-    ) -> Result<Bytes, Refusal> {
+    pub(crate) async fn answer(&self, peer: NodeId, service: Service, message: Bytes) -> Result<Bytes, Refusal> {
         let raft = &self.raft;
         let reply = match service {
             Service::PreVote => {
@@ -85,16 +78,11 @@ impl GroupService {
                 let ballot = self.elections.vote(request).await.map_err(refusal)?;
                 self.voted(peer, service, &ballot)
             }
-            Service::TransferLeader
-                if self.guard.known_completeness().await != Completeness::Complete =>
-            {
-                return Err(refusal(
-                    "a part of this node's log is missing, so it cannot lead",
-                ));
+            Service::TransferLeader if self.guard.known_completeness().await != Completeness::Complete => {
+                return Err(refusal("a part of this node's log is missing, so it cannot lead"));
             }
             Service::TransferLeader => {
-                let request: TransferLeaderRequest<TypeConfig> =
-                    codec::decode(&message).map_err(refusal)?;
+                let request: TransferLeaderRequest<TypeConfig> = codec::decode(&message).map_err(refusal)?;
                 if *request.to_node_id() == self.elections.membership.me {
                     let (machine, took) = (&self.elections.machine, self.elections.log.vote_took());
                     machine.update(|it, now| it.await_transfer(now, took));
@@ -193,10 +181,7 @@ impl GroupService {
     async fn contents(&self, locations: &ContentsRequest) -> ContentsReply {
         let contents = self.log.contents(locations).await;
         let is_intact = |bytes: &Bytes| entry::is_content(bytes);
-        contents
-            .into_iter()
-            .map(|read| read.ok().filter(is_intact))
-            .collect()
+        contents.into_iter().map(|read| read.ok().filter(is_intact)).collect()
     }
 
     /// Handles a stream to its end.
@@ -232,8 +217,7 @@ impl GroupService {
         let (_, closed) = mpsc::channel(1);
         let incoming = std::mem::replace(&mut rpc.incoming, closed);
         let this = self.clone();
-        let followed = decoded(incoming)
-            .take_while(move |request| ready(this.check_leader(&request.vote).is_ok()));
+        let followed = decoded(incoming).take_while(move |request| ready(this.check_leader(&request.vote).is_ok()));
         let mut results = pin!(self.raft.stream_append(followed));
         while let Some(result) = results.next().await {
             let result = result.map_err(refusal)?;
@@ -248,9 +232,7 @@ impl GroupService {
     fn appended(&self, peer: NodeId, service: Service, result: AppendResult) -> Vec<u8> {
         if let Err(error) = &result {
             let why = match error {
-                AppendError::HigherVote(own) => Objection::LaterTerm {
-                    term: own.leader_id.term,
-                },
+                AppendError::HigherVote(own) => Objection::LaterTerm { term: own.leader_id.term },
                 AppendError::Conflict { .. } => Objection::LacksPrevious,
             };
             let recorder = &self.elections.peers.me.recorder_of(self.guard.group);
@@ -278,20 +260,11 @@ impl GroupService {
         let meta = info.meta.clone();
         let incoming_snapshot = self.snapshot_receiver.begin(info, contents_through).await;
         let mut incoming_snapshot = incoming_snapshot.map_err(refusal)?;
-        rpc.responder
-            .reply(codec::encode(&incoming_snapshot.resume))
-            .await;
-        while let Some(part) = incoming_snapshot
-            .wait_for(rpc.incoming.recv())
-            .await
-            .map_err(refusal)?
-        {
+        rpc.responder.reply(codec::encode(&incoming_snapshot.resume)).await;
+        while let Some(part) = incoming_snapshot.wait_for(rpc.incoming.recv()).await.map_err(refusal)? {
             incoming_snapshot.take(&part).await.map_err(refusal)?;
         }
-        let snapshot = Snapshot {
-            meta,
-            snapshot: incoming_snapshot.finish().await.map_err(refusal)?,
-        };
+        let snapshot = Snapshot { meta, snapshot: incoming_snapshot.finish().await.map_err(refusal)? };
         let response = self.raft.install_full_snapshot(vote, snapshot).await;
         let response = response.map_err(refusal)?;
         rpc.responder.reply(codec::encode(&response)).await;
@@ -311,9 +284,7 @@ impl GroupService {
             return Err(refusal("a newer snapshot is being taken"));
         };
         let snapshot_file = snapshot.snapshot;
-        rpc.responder
-            .reply(codec::encode(&snapshot_file.info))
-            .await;
+        rpc.responder.reply(codec::encode(&snapshot_file.info)).await;
         let resume = first_message(rpc).await?;
         let resume = codec::decode(&resume).map_err(refusal)?;
         let mut parts = Parts::new(snapshot_file, self.log.clone(), resume);
@@ -350,8 +321,5 @@ fn decoded(incoming: mpsc::Receiver<Bytes>) -> impl Stream<Item = AppendRequest>
 }
 
 async fn first_message(rpc: &mut RequestStream) -> Result<Bytes, Refusal> {
-    rpc.incoming
-        .recv()
-        .await
-        .ok_or_else(|| refusal("the stream ended before its first message"))
+    rpc.incoming.recv().await.ok_or_else(|| refusal("the stream ended before its first message"))
 }

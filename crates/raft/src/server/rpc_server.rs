@@ -102,9 +102,7 @@ impl Services {
     fn hear(&self, message: &[u8]) -> Result<Bytes, Refusal> {
         let heartbeat: NodeHeartbeat = codec::decode(message).map_err(|error| error.to_string())?;
         for (group, vote) in heartbeat {
-            let _ = self
-                .group(GroupId(group))
-                .and_then(|group| group.check_leader(&vote));
+            let _ = self.group(GroupId(group)).and_then(|group| group.check_leader(&vote));
         }
         Ok(Bytes::new())
     }
@@ -188,13 +186,7 @@ impl RunningRpcs {
     }
 
     /// Starts a call.
-    pub(crate) async fn ask(
-        &mut self,
-        rpc_id: u64,
-        service: Service,
-        group: GroupId,
-        message: Bytes,
-    ) {
+    pub(crate) async fn ask(&mut self, rpc_id: u64, service: Service, group: GroupId, message: Bytes) {
         self.note_request(service, group, (rpc_id, 0));
         let responder = self.responder(rpc_id, service, group);
         match service {
@@ -208,8 +200,7 @@ impl RunningRpcs {
             Service::Inspect => {
                 let forwarded = self.pass_on(responder, group, message);
                 let services = self.services.clone();
-                self.running
-                    .spawn(async move { drop(services.inspections.send(forwarded).await) });
+                self.running.spawn(async move { drop(services.inspections.send(forwarded).await) });
             }
             Service::NodeHeartbeat => responder.answer(self.services.hear(&message)).await,
             Service::PreVote
@@ -249,26 +240,13 @@ impl RunningRpcs {
         }
     }
 
-    fn pass_on(
-        &mut self,
-        responder: Responder,
-        group: GroupId,
-        request: Bytes,
-    ) -> ForwardedRequest {
+    fn pass_on(&mut self, responder: Responder, group: GroupId, request: Bytes) -> ForwardedRequest {
         let (caller, gone) = oneshot::channel();
         self.insert(responder.rpc_id, RunningRpc::Forwarded(caller));
         let is_request = responder.service == Service::Forward;
-        let lease = is_request
-            .then(|| self.leases.begin(responder.rpc_id))
-            .flatten();
+        let lease = is_request.then(|| self.leases.begin(responder.rpc_id)).flatten();
         let responder = Some(responder);
-        ForwardedRequest {
-            from: self.peer,
-            group,
-            request,
-            reply: ReplyTo { responder, gone },
-            lease,
-        }
+        ForwardedRequest { from: self.peer, group, request, reply: ReplyTo { responder, gone }, lease }
     }
 
     fn answer(&mut self, responder: Responder, group: GroupId, message: Bytes) {
@@ -276,11 +254,7 @@ impl RunningRpcs {
         let rpc_id = responder.rpc_id;
         let task = self.running.spawn(async move {
             let answered = match services.group(group) {
-                Ok(group) => {
-                    group
-                        .answer(responder.node, responder.service, message)
-                        .await
-                }
+                Ok(group) => group.answer(responder.node, responder.service, message).await,
                 Err(refusal) => Err(refusal),
             };
             responder.answer(answered).await;
@@ -292,10 +266,7 @@ impl RunningRpcs {
     pub(crate) fn open(&mut self, rpc_id: u64, service: Service, group: GroupId) {
         let (messages, incoming) = mpsc::channel(WAITING_MESSAGES);
         let responder = self.responder(rpc_id, service, group);
-        let rpc = RequestStream {
-            responder,
-            incoming,
-        };
+        let rpc = RequestStream { responder, incoming };
         let services = self.services.clone();
         let task = self.running.spawn(async move {
             match services.group(group) {
@@ -303,25 +274,14 @@ impl RunningRpcs {
                 Err(refusal) => rpc.responder.refuse(refusal).await,
             }
         });
-        let rpc = RunningRpc::Stream {
-            service,
-            group,
-            messages: Some(messages),
-            received: 0,
-            task,
-        };
+        let rpc = RunningRpc::Stream { service, group, messages: Some(messages), received: 0, task };
         self.insert(rpc_id, rpc);
     }
 
     /// Passes on a message of a stream. Waits if many messages are not handled yet.
     pub(crate) async fn message(&mut self, rpc_id: u64, message: Bytes) {
-        if let Some(RunningRpc::Stream {
-            service,
-            group,
-            messages: Some(messages),
-            received,
-            ..
-        }) = self.by_number.get_mut(&rpc_id)
+        if let Some(RunningRpc::Stream { service, group, messages: Some(messages), received, .. }) =
+            self.by_number.get_mut(&rpc_id)
         {
             let (service, group, number) = (*service, *group, (rpc_id, *received));
             *received = received.wrapping_add(1);
@@ -357,26 +317,12 @@ mod tests {
     const GROUP: GroupId = GroupId(0);
 
     /// The RPCs of a node without groups, its forwarded requests, and the frames that it sends.
-    fn rpcs() -> (
-        RunningRpcs,
-        mpsc::Receiver<ForwardedRequest>,
-        mpsc::Receiver<Frame>,
-    ) {
+    fn rpcs() -> (RunningRpcs, mpsc::Receiver<ForwardedRequest>, mpsc::Receiver<Frame>) {
         let (forwarded, passed_on) = mpsc::channel(1);
-        let services = Services {
-            groups: ServedGroups::default(),
-            inspections: forwarded.clone(),
-            forwarded,
-        };
+        let services = Services { groups: ServedGroups::default(), inspections: forwarded.clone(), forwarded };
         let (frames, written) = mpsc::channel(1);
         (
-            RunningRpcs::new(
-                Arc::new(services),
-                2,
-                frames,
-                Recorder::default(),
-                Arc::new(Leases::new(1, clock())),
-            ),
+            RunningRpcs::new(Arc::new(services), 2, frames, Recorder::default(), Arc::new(Leases::new(1, clock()))),
             passed_on,
             written,
         )
@@ -436,19 +382,10 @@ mod tests {
     async fn pending_console_queries_do_not_delay_client_requests() {
         let (inspections, _not_taken) = mpsc::channel(1);
         let (forwarded, mut passed_on) = mpsc::channel(1);
-        let services = Services {
-            groups: ServedGroups::default(),
-            forwarded,
-            inspections,
-        };
+        let services = Services { groups: ServedGroups::default(), forwarded, inspections };
         let (frames, _written) = mpsc::channel(1);
-        let mut rpcs = RunningRpcs::new(
-            Arc::new(services),
-            2,
-            frames,
-            Recorder::default(),
-            Arc::new(Leases::new(1, clock())),
-        );
+        let mut rpcs =
+            RunningRpcs::new(Arc::new(services), 2, frames, Recorder::default(), Arc::new(Leases::new(1, clock())));
         for number in 0..10 {
             let service = Service::Inspect;
             rpcs.ask(number, service, GROUP, Bytes::new()).await;

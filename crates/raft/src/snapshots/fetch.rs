@@ -49,10 +49,7 @@ pub(crate) async fn fetch(
 ) -> Result<(SnapshotFile, AppliedState), UnsupportedRules> {
     loop {
         // The group may have moved to nodes that have joined since.
-        let joined = peers
-            .nodes()
-            .into_iter()
-            .filter(|node| !others.contains(node));
+        let joined = peers.nodes().into_iter().filter(|node| !others.contains(node));
         for node in others.iter().copied().chain(joined) {
             match fetch_from(peers, node, snapshot_receiver, at_least, contents_through).await {
                 Ok(installed) => {
@@ -78,8 +75,7 @@ async fn fetch_from(
     at_least: Option<u64>,
     contents_through: Option<u64>,
 ) -> Result<(SnapshotFile, AppliedState), FetchError> {
-    let (sender, mut receiver) =
-        peers.open(node, Service::FetchSnapshot, snapshot_receiver.group)?;
+    let (sender, mut receiver) = peers.open(node, Service::FetchSnapshot, snapshot_receiver.group)?;
     let request = FetchRequest { at_least };
     sender.send(codec::encode(&request).into()).await?;
     let info = receiver.next().await?;
@@ -91,9 +87,6 @@ async fn fetch_from(
         incoming.take(&part).await?;
     }
     let snapshot_file = incoming.finish().await?;
-    let applied = snapshot_receiver
-        .snapshot_store
-        .install(&snapshot_file)
-        .await?;
+    let applied = snapshot_receiver.snapshot_store.install(&snapshot_file).await?;
     Ok((snapshot_file, applied))
 }

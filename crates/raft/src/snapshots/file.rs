@@ -97,11 +97,7 @@ pub struct UnsupportedRules {
 impl UnsupportedRules {
     /// Checks that a build can apply entries by the needed rules.
     pub(crate) fn check(needed: RulesVersion, known: RulesVersion) -> Result<(), UnsupportedRules> {
-        if needed <= known {
-            Ok(())
-        } else {
-            Err(UnsupportedRules { needed, known })
-        }
+        if needed <= known { Ok(()) } else { Err(UnsupportedRules { needed, known }) }
     }
 }
 
@@ -118,10 +114,7 @@ pub(crate) fn encode_frame(frame: &Frame, offset: u64, into: &mut Vec<u8>) {
     into.extend([0; FRAME_HEADER_BYTES]);
     codec::encode_into(frame, into);
     let (header, content) = into[start..].split_at_mut(FRAME_HEADER_BYTES);
-    debug_assert!(
-        content.len() <= FRAME_LIMIT,
-        "a longer frame cannot be read again"
-    );
+    debug_assert!(content.len() <= FRAME_LIMIT, "a longer frame cannot be read again");
     let length = u32::try_from(content.len()).unwrap_or(u32::MAX);
     header[..4].copy_from_slice(&length.to_le_bytes());
     header[4..].copy_from_slice(&checksum(offset, content).to_le_bytes());
@@ -139,30 +132,20 @@ pub(crate) fn decode_frame(bytes: &[u8], offset: u64) -> Result<Frame, SnapshotE
     };
     let expected = checksum(offset, content).to_le_bytes();
     if header[4..] != expected || header[..4] != (content.len() as u64).to_le_bytes()[..4] {
-        return Err(SnapshotError::Damaged(format!(
-            "the checksum at byte {offset} does not match"
-        )));
+        return Err(SnapshotError::Damaged(format!("the checksum at byte {offset} does not match")));
     }
     codec::decode(content).map_err(SnapshotError::damaged)
 }
 
 /// The frames of a snapshot, which are made one at a time.
 pub(crate) fn frames(id: u64, applied: AppliedState) -> impl Iterator<Item = Frame> + Send {
-    let begin = Frame::Begin {
-        id,
-        last_applied: applied.last_applied,
-        membership: applied.membership,
-    };
+    let begin = Frame::Begin { id, last_applied: applied.last_applied, membership: applied.membership };
     let pieces = applied.state.into_chunks().map(Frame::Piece);
     std::iter::once(begin).chain(pieces).chain([Frame::End])
 }
 
 /// Writes a snapshot into an empty file, durably, and returns its length.
-pub(crate) async fn write<F: DiskFile>(
-    file: &F,
-    id: u64,
-    applied: AppliedState,
-) -> io::Result<u64> {
+pub(crate) async fn write<F: DiskFile>(file: &F, id: u64, applied: AppliedState) -> io::Result<u64> {
     let mut buffer = file_header();
     let mut written = 0;
     for frame in frames(id, applied) {
@@ -190,11 +173,7 @@ pub(crate) fn file_header() -> Vec<u8> {
 }
 
 /// Reads the frame at an offset; `None` at the end of the file.
-async fn frame_bytes<F: DiskFile>(
-    file: &F,
-    offset: u64,
-    length: u64,
-) -> Result<Option<Vec<u8>>, SnapshotError> {
+async fn frame_bytes<F: DiskFile>(file: &F, offset: u64, length: u64) -> Result<Option<Vec<u8>>, SnapshotError> {
     if offset == length {
         return Ok(None);
     }
@@ -203,9 +182,7 @@ async fn frame_bytes<F: DiskFile>(
         return Err(SnapshotError::damaged("it ends within a frame"));
     }
     let header = file.read_at(offset, FRAME_HEADER_BYTES).await?;
-    let content = header
-        .first_chunk::<4>()
-        .map_or(0, |length| u32::from_le_bytes(*length));
+    let content = header.first_chunk::<4>().map_or(0, |length| u32::from_le_bytes(*length));
     let total = FRAME_HEADER_BYTES + content as usize;
     if content as usize > FRAME_LIMIT || total as u64 > rest {
         return Err(SnapshotError::damaged("a frame is longer than the file"));
@@ -218,20 +195,11 @@ async fn check_file_header<F: DiskFile>(file: &F, length: u64) -> Result<(), Sna
         return Err(SnapshotError::damaged("it is too short"));
     }
     let header = file.read_at(0, file_header().len()).await?;
-    if header == file_header() {
-        Ok(())
-    } else {
-        Err(SnapshotError::damaged(
-            "this release does not know its format",
-        ))
-    }
+    if header == file_header() { Ok(()) } else { Err(SnapshotError::damaged("this release does not know its format")) }
 }
 
 /// Reads a whole snapshot.
-pub(crate) async fn read<F: DiskFile>(
-    file: &F,
-    progress: &Progress,
-) -> Result<(u64, AppliedState), SnapshotError> {
+pub(crate) async fn read<F: DiskFile>(file: &F, progress: &Progress) -> Result<(u64, AppliedState), SnapshotError> {
     let length = file.len().await?;
     progress.add_total(length);
     progress.add_done(length.min(FILE_HEADER_BYTES));
@@ -261,11 +229,7 @@ impl Assembly {
 
     pub(crate) fn push(&mut self, bytes: &[u8]) -> Result<(), SnapshotError> {
         match decode_frame(bytes, self.offset())? {
-            Frame::Begin {
-                id,
-                last_applied,
-                membership,
-            } => self.begun = Some((id, last_applied, membership)),
+            Frame::Begin { id, last_applied, membership } => self.begun = Some((id, last_applied, membership)),
             Frame::Piece(piece) => {
                 self.state.push(piece).map_err(SnapshotError::damaged)?;
                 // With newer rules, the following frames may have an unknown format.
@@ -282,11 +246,8 @@ impl Assembly {
         let (Some((id, last_applied, membership)), true) = (self.begun, self.is_complete) else {
             return Err(SnapshotError::damaged("frames are missing"));
         };
-        let applied = AppliedState {
-            last_applied,
-            membership,
-            state: self.state.finish().map_err(SnapshotError::damaged)?,
-        };
+        let applied =
+            AppliedState { last_applied, membership, state: self.state.finish().map_err(SnapshotError::damaged)? };
         Ok((id, applied))
     }
 }
@@ -305,11 +266,7 @@ pub(crate) struct SnapshotFile {
 
 impl SnapshotFile {
     /// Opens a file that has a snapshot, and starts its reader.
-    pub(crate) fn open(
-        reader: &Worker,
-        file: Arc<impl DiskFile>,
-        info: SnapshotInfo,
-    ) -> SnapshotFile {
+    pub(crate) fn open(reader: &Worker, file: Arc<impl DiskFile>, info: SnapshotInfo) -> SnapshotFile {
         let length = info.length;
         let (requests, mut waiting) = mpsc::channel::<FrameRequest>(2);
         reader.spawn(async move {
@@ -324,8 +281,7 @@ impl SnapshotFile {
     /// Reads the frame at an offset; `None` at the end.
     pub(crate) async fn frame(&self, offset: u64) -> Result<Option<Vec<u8>>, SnapshotError> {
         let (reply, frame) = oneshot::channel();
-        let closed =
-            || SnapshotError::Disk(io::Error::other("the task that reads snapshots has ended"));
+        let closed = || SnapshotError::Disk(io::Error::other("the task that reads snapshots has ended"));
         let request = FrameRequest { offset, reply };
         self.requests.send(request).await.map_err(|_| closed())?;
         frame.await.map_err(|_| closed())?

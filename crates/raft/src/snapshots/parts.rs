@@ -96,10 +96,7 @@ impl Parts {
     pub(crate) fn complete(applied: AppliedState, repair: ContentRepair) -> Parts {
         let frames = Frames::OfState(Box::new(file::frames(0, applied)));
         let parts = Parts::of(frames, repair.log.clone(), Resume::default());
-        Parts {
-            repair: Some(repair),
-            ..parts
-        }
+        Parts { repair: Some(repair), ..parts }
     }
 
     fn of(frames: Frames, log: LogStore, resume: Resume) -> Parts {
@@ -154,10 +151,7 @@ async fn read_contents(
     repair: Option<&ContentRepair>,
     locations: &[ContentLocation],
 ) -> Result<Vec<EntryContents>, SnapshotError> {
-    debug_assert!(
-        locations.is_sorted(),
-        "the receiver resumes after the last entry that it has got"
-    );
+    debug_assert!(locations.is_sorted(), "the receiver resumes after the last entry that it has got");
     let mut entries: Vec<EntryContents> = Vec::new();
     for (location, read) in locations.iter().zip(log.contents(locations).await) {
         let bytes = match (read.ok().filter(|bytes| entry::is_content(bytes)), repair) {
@@ -171,10 +165,7 @@ async fn read_contents(
         let part = (location.offset, bytes);
         match entries.last_mut() {
             Some(entry) if entry.index == location.index => entry.parts.push(part),
-            _ => entries.push(EntryContents {
-                index: location.index,
-                parts: vec![part],
-            }),
+            _ => entries.push(EntryContents { index: location.index, parts: vec![part] }),
         }
     }
     Ok(entries)
@@ -183,8 +174,5 @@ async fn read_contents(
 /// Converts received bodies into the form in which the log stores them: the parts of each entry, by its index.
 pub(crate) fn retained(entries: Vec<EntryContents>) -> Vec<(u64, Vec<Part>)> {
     let part = |(offset, bytes)| Part { offset, bytes };
-    entries
-        .into_iter()
-        .map(|entry| (entry.index, entry.parts.into_iter().map(part).collect()))
-        .collect()
+    entries.into_iter().map(|entry| (entry.index, entry.parts.into_iter().map(part).collect())).collect()
 }

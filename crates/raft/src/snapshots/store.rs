@@ -13,19 +13,14 @@ use zonemq_world::{Disk, DiskFile, OpenMode, Random, World, is_lack_of_space, li
 
 use crate::applied::AppliedState;
 use crate::background::{Background, Worker};
-use crate::snapshots::file::{
-    self, FILE_HEADER_BYTES, SnapshotError, SnapshotFile, SnapshotInfo, file_header,
-};
+use crate::snapshots::file::{self, FILE_HEADER_BYTES, SnapshotError, SnapshotFile, SnapshotInfo, file_header};
 
 /// The pause before another attempt if the disk is full.
 const RETRY: Duration = Duration::from_secs(1);
 
 enum Request {
     Save(Box<AppliedState>, oneshot::Sender<io::Result<SnapshotFile>>),
-    Load(
-        Progress,
-        oneshot::Sender<Result<Option<Loaded>, SnapshotError>>,
-    ),
+    Load(Progress, oneshot::Sender<Result<Option<Loaded>, SnapshotError>>),
     Expect(SnapshotInfo, oneshot::Sender<io::Result<u64>>),
     Take(Bytes, oneshot::Sender<Result<(), SnapshotError>>),
     Finish(oneshot::Sender<io::Result<SnapshotFile>>),
@@ -104,10 +99,7 @@ impl SnapshotStore {
     }
 
     /// Replaces the latest snapshot by this one, and loads it. Frames that were not received yet are copied.
-    pub(crate) async fn install(
-        &self,
-        snapshot_file: &SnapshotFile,
-    ) -> Result<AppliedState, SnapshotError> {
+    pub(crate) async fn install(&self, snapshot_file: &SnapshotFile) -> Result<AppliedState, SnapshotError> {
         let mut offset = self.expect(snapshot_file.info.clone()).await?;
         while let Some(frame) = snapshot_file.frame(offset).await? {
             offset += frame.len() as u64;
@@ -248,10 +240,7 @@ impl<W: World> Folder<W> {
         let length = file.len().await?;
         let meta = applied.meta();
         let snapshot_file = self.open(file, SnapshotInfo { meta, id, length });
-        Ok(Some(Loaded {
-            snapshot_file,
-            applied,
-        }))
+        Ok(Some(Loaded { snapshot_file, applied }))
     }
 
     async fn discard(&self) -> io::Result<()> {
@@ -283,11 +272,7 @@ impl<W: World> Folder<W> {
         self.incoming = None;
         let file = self.create(&self.incoming_path()).await?;
         file.write_at(0, &file_header()).await?;
-        self.incoming = Some(Incoming {
-            info,
-            file: Arc::new(file),
-            offset: FILE_HEADER_BYTES,
-        });
+        self.incoming = Some(Incoming { info, file: Arc::new(file), offset: FILE_HEADER_BYTES });
         Ok(FILE_HEADER_BYTES)
     }
 
@@ -306,9 +291,7 @@ impl<W: World> Folder<W> {
             return Err(unexpected());
         };
         if incoming.offset != incoming.info.length {
-            return Err(io::Error::other(
-                "the snapshot does not have the announced length",
-            ));
+            return Err(io::Error::other("the snapshot does not have the announced length"));
         }
         incoming.file.sync_data().await?;
         Ok(self.open(incoming.file.clone(), incoming.info.clone()))
@@ -344,11 +327,7 @@ pub(crate) async fn peek<W: World>(
     directory: &Path,
     progress: &Progress,
 ) -> Result<Option<AppliedState>, SnapshotError> {
-    match world
-        .disk()
-        .open(&path_of(group, directory), OpenMode::Read)
-        .await
-    {
+    match world.disk().open(&path_of(group, directory), OpenMode::Read).await {
         Ok(file) => Ok(Some(file::read(&file, progress).await?.1)),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
         Err(error) => Err(error.into()),

@@ -67,10 +67,7 @@ pub(crate) async fn send(
     snapshot: Snapshot,
 ) -> Result<SnapshotResponse<TypeConfig>, SendError> {
     let snapshot_file = snapshot.snapshot;
-    let header = SnapshotHeader {
-        vote,
-        info: snapshot_file.info.clone(),
-    };
+    let header = SnapshotHeader { vote, info: snapshot_file.info.clone() };
     let out_of_turn = || RpcError::OutOfTurn(target);
     let bytes = snapshot_file.info.length;
     until_it_fits(peers, target, group, bytes).await?;
@@ -112,12 +109,7 @@ pub(crate) fn time_to_copy(bytes: usize) -> Duration {
 /// Returns at once if `bytes` of a snapshot may be sent to `target`: replication to it is not paused, or is paused for
 /// a full disk and they are at most [`FITS_A_FULL_DISK`]. Otherwise waits up to [`NO_SPACE_PAUSE`], and succeeds if the
 /// pause ends meanwhile. After an error, openraft tries again with its latest snapshot, which may be smaller.
-async fn until_it_fits(
-    peers: &Peers,
-    target: NodeId,
-    group: GroupId,
-    bytes: u64,
-) -> Result<(), SendError> {
+async fn until_it_fits(peers: &Peers, target: NodeId, group: GroupId, bytes: u64) -> Result<(), SendError> {
     match peers.pause_of(target, group) {
         None => return Ok(()),
         Some(Pause::FullDisk) if bytes <= FITS_A_FULL_DISK => return Ok(()),
@@ -143,9 +135,7 @@ impl ReceivedBodies {
     fn continue_with(&mut self, info: &SnapshotInfo) {
         let ((id, before), next) = (self.snapshot, info.meta.last_log_id);
         // A later term without a later index follows a recovery, and has different entries at the same indexes.
-        let is_set_back = before
-            .zip(next)
-            .is_some_and(|(before, next)| next > before && next.index <= before.index);
+        let is_set_back = before.zip(next).is_some_and(|(before, next)| next > before && next.index <= before.index);
         if is_set_back || (is_injected(Bug::CopyStartsOver) && id != info.id) {
             self.contents_through = None;
         }
@@ -210,14 +200,7 @@ impl SnapshotReceiver {
             offset: self.snapshot_store.expect(info).await?,
             contents_through: latest.contents_through.max(contents_through),
         };
-        Ok(IncomingSnapshot {
-            receiver: self,
-            latest,
-            begun,
-            number,
-            resume,
-            is_complete: false,
-        })
+        Ok(IncomingSnapshot { receiver: self, latest, begun, number, resume, is_complete: false })
     }
 }
 
@@ -235,10 +218,7 @@ pub(crate) struct IncomingSnapshot<'a> {
 
 impl IncomingSnapshot<'_> {
     /// Waits for the next part, unless a new transfer starts.
-    pub(crate) async fn wait_for<T>(
-        &mut self,
-        next: impl Future<Output = T>,
-    ) -> Result<T, ReceiveError> {
+    pub(crate) async fn wait_for<T>(&mut self, next: impl Future<Output = T>) -> Result<T, ReceiveError> {
         let number = self.number;
         tokio::select! {
             biased;

@@ -98,10 +98,7 @@ enum Verdict {
 fn judge(mine: u64, others: &[u64], replicas: usize) -> Verdict {
     let count = |hash: u64| others.iter().filter(|other| **other == hash).count();
     let is_majority = |voices: usize| voices * 2 > replicas;
-    if others
-        .iter()
-        .any(|it| *it != mine && is_majority(count(*it)))
-    {
+    if others.iter().any(|it| *it != mine && is_majority(count(*it))) {
         return Verdict::OddOneOut;
     }
     match (is_majority(1 + count(mine)), count(mine) == others.len()) {
@@ -139,14 +136,12 @@ async fn find_own_difference<F: Future<Output = Verdict>>(
             undecided = is_open.then_some((index, mine));
             match verdict {
                 Verdict::OddOneOut => return Some(index),
-                Verdict::OthersDiffer => tracing::error!(
-                    index,
-                    "the state of another node differs from that of the majority"
-                ),
-                Verdict::Open if reported.replace(index) != Some(index) => tracing::error!(
-                    index,
-                    "the states of two nodes differ: the others are asked which one is right"
-                ),
+                Verdict::OthersDiffer => {
+                    tracing::error!(index, "the state of another node differs from that of the majority")
+                }
+                Verdict::Open if reported.replace(index) != Some(index) => {
+                    tracing::error!(index, "the states of two nodes differ: the others are asked which one is right")
+                }
                 Verdict::Agreed | Verdict::Open | Verdict::Unanswered => {}
             }
         }
@@ -175,21 +170,9 @@ impl ConsistencyCheck {
         let (states, waiting) = mpsc::channel(1);
         let (sender, verdict) = watch::channel(None);
         let hashes = Hashes::default();
-        let work = ComparisonTask {
-            group,
-            peers,
-            membership,
-            hashes: hashes.clone(),
-            snapshot_store,
-            sender,
-        };
+        let work = ComparisonTask { group, peers, membership, hashes: hashes.clone(), snapshot_store, sender };
         worker.spawn(work.run(waiting));
-        ConsistencyCheck {
-            every,
-            states,
-            hashes,
-            verdict,
-        }
+        ConsistencyCheck { every, states, hashes, verdict }
     }
 
     /// Passes on the state after an entry, if it is to be compared. Skipped if an earlier state still waits for its
@@ -242,9 +225,7 @@ impl ComparisonTask {
     async fn ask(&self, index: u64) -> Vec<u64> {
         let (others, request) = (self.membership.others(), &HashRequest { index });
         let asked = others.iter().map(|node| async move {
-            let asked = self
-                .peers
-                .ask(*node, Service::StateHash, self.group, request);
+            let asked = self.peers.ask(*node, Service::StateHash, self.group, request);
             let reply: HashReply = timeout(REPLY_TIMEOUT, asked).await.ok()??;
             reply.hash
         });

@@ -77,11 +77,7 @@ impl std::fmt::Debug for SnapshotTaken {
 
 impl Compactor {
     /// Starts the task that compacts the log of a group.
-    pub(crate) fn start(
-        background: &Background,
-        repair: ContentRepair,
-        lacks_space: Arc<AtomicBool>,
-    ) -> Compactor {
+    pub(crate) fn start(background: &Background, repair: ContentRepair, lacks_space: Arc<AtomicBool>) -> Compactor {
         let (taken, mut waiting) = mpsc::channel(1);
         let compactor = Compactor {
             next: Arc::default(),
@@ -116,9 +112,7 @@ impl Compactor {
 
     /// Lets no compaction begin until the result is dropped, unless space is short.
     pub(crate) fn pause(&self) -> CompactionPause {
-        CompactionPause {
-            _counted: self.pauses.subscribe(),
-        }
+        CompactionPause { _counted: self.pauses.subscribe() }
     }
 
     /// Compacts the log after this snapshot. If a compaction is running, the next one follows it, for the latest
@@ -160,11 +154,7 @@ impl CompactionTask {
                 None => missing.push(location),
             }
         }
-        let live = LiveData {
-            through,
-            before,
-            bytes,
-        };
+        let live = LiveData { through, before, bytes };
         self.wal.retire(self.group, live.clone());
         // Most likely these messages were deleted after the snapshot.
         self.repair.restore_missing(missing).await;
@@ -176,9 +166,8 @@ impl CompactionTask {
         let purged = self.log.purged_index();
         let sealed = self.wal.sealed_segments(self.group);
         let sparse = sealed.iter().filter(|it| is_sparse(it, &live, purged));
-        let mut sparse: BTreeMap<SegmentId, LocationList> = sparse
-            .map(|segment| (segment.id, LocationList::default()))
-            .collect();
+        let mut sparse: BTreeMap<SegmentId, LocationList> =
+            sparse.map(|segment| (segment.id, LocationList::default())).collect();
         if sparse.is_empty() {
             return;
         }
@@ -251,20 +240,10 @@ enum ReadBody {
 
 /// Groups the bodies by entry, and tells whether all could be read. The copy replaces the whole entry, so an entry with
 /// an unreadable body stays where it is: it may be readable later.
-fn to_rewrite(
-    locations: &[ContentLocation],
-    found: Vec<ReadBody>,
-) -> (Vec<(u64, Vec<Part>)>, bool) {
+fn to_rewrite(locations: &[ContentLocation], found: Vec<ReadBody>) -> (Vec<(u64, Vec<Part>)>, bool) {
     let mut kept: Vec<(u64, Vec<Part>)> = Vec::new();
-    debug_assert_eq!(
-        locations.len(),
-        found.len(),
-        "a body without a result would be dropped from its entry"
-    );
-    debug_assert!(
-        locations.is_sorted(),
-        "a second record for an entry would replace the first"
-    );
+    debug_assert_eq!(locations.len(), found.len(), "a body without a result would be dropped from its entry");
+    debug_assert!(locations.is_sorted(), "a second record for an entry would replace the first");
     let mut lacking = BTreeSet::new();
     for (location, found) in locations.iter().zip(found) {
         let (index, offset) = (location.index, location.offset);
@@ -289,40 +268,18 @@ mod tests {
     use super::*;
 
     fn location(index: u64, offset: u32) -> ContentLocation {
-        ContentLocation {
-            index,
-            offset,
-            length: 10,
-        }
+        ContentLocation { index, offset, length: 10 }
     }
 
     #[test]
     fn compaction_skips_entries_with_unreadable_bodies() {
-        let locations = [
-            location(1, 0),
-            location(1, 10),
-            location(2, 0),
-            location(2, 10),
-        ];
+        let locations = [location(1, 0), location(1, 10), location(2, 0), location(2, 10)];
         let content = ReadBody::Content(Bytes::from_static(b"content"));
-        let part = |offset| Part {
-            offset,
-            bytes: Bytes::from_static(b"content"),
-        };
-        let unreadable = vec![
-            content.clone(),
-            ReadBody::Unreadable,
-            content.clone(),
-            content.clone(),
-        ];
+        let part = |offset| Part { offset, bytes: Bytes::from_static(b"content") };
+        let unreadable = vec![content.clone(), ReadBody::Unreadable, content.clone(), content.clone()];
         let second = (2, vec![part(0), part(10)]);
         assert_eq!(to_rewrite(&locations, unreadable), (vec![second], false));
-        let deleted = vec![
-            content.clone(),
-            ReadBody::Deleted,
-            ReadBody::Deleted,
-            content,
-        ];
+        let deleted = vec![content.clone(), ReadBody::Deleted, ReadBody::Deleted, content];
         let of_both = vec![(1, vec![part(0)]), (2, vec![part(10)])];
         assert_eq!(to_rewrite(&locations, deleted), (of_both, true));
     }
@@ -330,17 +287,8 @@ mod tests {
     #[test]
     fn segment_compaction_considers_the_live_data_of_all_raft_groups() {
         let is_sparse_with = |live_bytes_of_others| {
-            let segment = SealedSegment {
-                id: SegmentId(1),
-                payload_bytes: 100,
-                last_index: 9,
-                live_bytes_of_others,
-            };
-            let live = LiveData {
-                through: 9,
-                before: SegmentId(2),
-                bytes: BTreeMap::from([(segment.id, 10)]),
-            };
+            let segment = SealedSegment { id: SegmentId(1), payload_bytes: 100, last_index: 9, live_bytes_of_others };
+            let live = LiveData { through: 9, before: SegmentId(2), bytes: BTreeMap::from([(segment.id, 10)]) };
             is_sparse(&segment, &live, Some(9))
         };
         assert!(is_sparse_with(Some(39)));

@@ -80,10 +80,7 @@ impl ContentRepair {
 
     /// Filters sorted `locations` down to the bodies that messages still use. Scans all messages.
     pub(crate) fn wanted_among(&self, locations: LocationList) -> LocationList {
-        debug_assert!(
-            locations.iter().is_sorted(),
-            "both lists are walked in the order of the log"
-        );
+        debug_assert!(locations.iter().is_sorted(), "both lists are walked in the order of the log");
         let wanted = self.wanted_in_entries(locations.iter());
         let mut wanted = wanted.into_iter().peekable();
         let among = locations.into_iter().filter(|location| {
@@ -99,9 +96,7 @@ impl ContentRepair {
     pub(crate) async fn restore_all(&self, locations: &[ContentLocation]) -> Restored {
         let asked: BTreeSet<&ContentLocation> = locations.iter().collect();
         let wanted = self.wanted_in_entries(locations.iter().copied());
-        let damaged = wanted
-            .into_entries()
-            .filter(|entry| entry.iter().any(|it| asked.contains(it)));
+        let damaged = wanted.into_entries().filter(|entry| entry.iter().any(|it| asked.contains(it)));
         let damaged: LocationList = damaged.flatten().collect();
         let (mut restored, mut damaged) = (Restored::new(), damaged.into_entries());
         while let Some(batch) = next_batch(&mut damaged) {
@@ -123,9 +118,7 @@ impl ContentRepair {
             contents.push(read.ok().filter(|bytes| entry::is_content(bytes)));
         }
         for node in self.membership.others() {
-            let missing: Vec<usize> = (0..locations.len())
-                .filter(|at| contents[*at].is_none())
-                .collect();
+            let missing: Vec<usize> = (0..locations.len()).filter(|at| contents[*at].is_none()).collect();
             if missing.is_empty() {
                 break;
             }
@@ -189,10 +182,7 @@ impl ContentRepair {
             sleep(DELETION_CHECK_INTERVAL).await;
         }
         if fetched > 0 {
-            tracing::info!(
-                entries = fetched,
-                "fetched missing message contents from other nodes"
-            );
+            tracing::info!(entries = fetched, "fetched missing message contents from other nodes");
         }
         let lost = not_found.into_entries().count();
         if lost > 0 {
@@ -205,9 +195,7 @@ impl ContentRepair {
     }
 
     async fn ask(&self, node: NodeId, locations: ContentsRequest) -> Option<ContentsReply> {
-        let asked = self
-            .peers
-            .ask(node, Service::Contents, self.group, &locations);
+        let asked = self.peers.ask(node, Service::Contents, self.group, &locations);
         timeout(REPLY_TIMEOUT, asked).await.ok()?
     }
 
@@ -229,11 +217,7 @@ impl ContentRepair {
 
     /// The new log record for the bodies of one purged entry: its index and parts. The record replaces everything that
     /// this node has of the entry, so this returns `None` while a body that cannot be read now may be readable later.
-    fn replacement(
-        &self,
-        entry: &[ContentLocation],
-        fetched: &Restored,
-    ) -> Option<(u64, Vec<Part>)> {
+    fn replacement(&self, entry: &[ContentLocation], fetched: &Restored) -> Option<(u64, Vec<Part>)> {
         debug_assert!(!entry.is_empty(), "an entry is named by its bodies");
         let index = entry.first()?.index;
         if self.log.purged_index() < Some(index) {
@@ -256,10 +240,7 @@ impl ContentRepair {
 
 /// Splits sorted locations into those of each entry.
 fn by_entry(locations: &[ContentLocation]) -> impl Iterator<Item = &[ContentLocation]> {
-    debug_assert!(
-        locations.is_sorted(),
-        "the bodies of one entry follow each other"
-    );
+    debug_assert!(locations.is_sorted(), "the bodies of one entry follow each other");
     locations.chunk_by(|one, next| one.index == next.index)
 }
 
@@ -277,16 +258,8 @@ fn next_batch(entries: &mut Entries) -> Option<Vec<ContentLocation>> {
 }
 
 /// Writes parts of entries durably. Returns `false` if the log has failed.
-pub(crate) async fn append_retained(
-    wal: &Wal,
-    group: GroupId,
-    kept: Vec<(u64, Vec<Part>)>,
-) -> bool {
-    let records = kept.into_iter().map(|(index, parts)| Record::Retained {
-        group,
-        index,
-        parts,
-    });
+pub(crate) async fn append_retained(wal: &Wal, group: GroupId, kept: Vec<(u64, Vec<Part>)>) -> bool {
+    let records = kept.into_iter().map(|(index, parts)| Record::Retained { group, index, parts });
     wal.append_durably(records.collect()).await.is_ok()
 }
 
@@ -311,20 +284,14 @@ mod tests {
         logged.execute(create_queue(queue_key("q"))).unwrap();
         for _ in 0..100 {
             let (queue, messages) = (queue_key("q"), vec![message("a"), message("b")]);
-            logged
-                .execute(Command::SendMessages { queue, messages })
-                .unwrap();
+            logged.execute(Command::SendMessages { queue, messages }).unwrap();
         }
         repair.applied.write().state = logged.state;
         repair.missing().into_iter().collect()
     }
 
     fn of_deleted_messages() -> Vec<ContentLocation> {
-        let location = |index| ContentLocation {
-            index,
-            offset: 9,
-            length: 1,
-        };
+        let location = |index| ContentLocation { index, offset: 9, length: 1 };
         (1_000..2_000).map(location).collect()
     }
 

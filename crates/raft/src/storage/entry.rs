@@ -21,9 +21,7 @@ use zonemq_queue::channels::Delivery;
 use zonemq_queue::cluster::requester::Requester;
 use zonemq_queue::command::{Batch, Command, Decisions, Request};
 use zonemq_queue::ids::{QueueKey, RequestId, TopicKey};
-use zonemq_queue::message::{
-    Content, ContentLocation, LoggedMessage, MessageAttributes, NewMessage,
-};
+use zonemq_queue::message::{Content, ContentLocation, LoggedMessage, MessageAttributes, NewMessage};
 use zonemq_queue::messages::identity::Identity;
 use zonemq_queue::time::{Millis, Seconds};
 use zonemq_queue::topics::command::{Part, Publication};
@@ -77,12 +75,7 @@ pub(crate) fn to_record(group: GroupId, entry: &LogEntry) -> Record {
             bytes.into()
         }
     };
-    Record::Entry {
-        group,
-        term: entry.log_id.leader_id.term,
-        index: entry.log_id.index,
-        payload,
-    }
+    Record::Entry { group, term: entry.log_id.leader_id.term, index: entry.log_id.index, payload }
 }
 
 /// The reverse of [`to_record`].
@@ -94,10 +87,7 @@ pub(crate) fn from_record(term: u64, index: u64, payload: Bytes) -> Result<LogEn
         Some((&MEMBERSHIP, rest)) => EntryPayload::Membership(codec::decode(rest)?),
         Some((&kind, _)) => return Err(EntryError::Kind(kind)),
     };
-    Ok(LogEntry {
-        log_id: LogId::new_term_index(term, index),
-        payload,
-    })
+    Ok(LogEntry { log_id: LogId::new_term_index(term, index), payload })
 }
 
 /// A [`Batch`] with the identities of its messages, without their contents.
@@ -193,24 +183,15 @@ pub(crate) fn encode_batch(batch: Batch, mut draw: impl FnMut() -> Identity) -> 
                 messages: messages
                     .into_iter()
                     .map(|publication| {
-                        let head = PublicationHead {
-                            message: put(publication.message),
-                            part: publication.part,
-                        };
+                        let head = PublicationHead { message: put(publication.message), part: publication.part };
                         (draw(), head)
                     })
                     .collect(),
             },
-            Command::Deliver(delivery) => {
-                CommandHead::Deliver(Box::new(delivery.map_contents(|content| {
-                    let head = put(NewMessage {
-                        content,
-                        delay: None,
-                        message_group: None,
-                    });
-                    Some((draw(), head))
-                })))
-            }
+            Command::Deliver(delivery) => CommandHead::Deliver(Box::new(delivery.map_contents(|content| {
+                let head = put(NewMessage { content, delay: None, message_group: None });
+                Some((draw(), head))
+            }))),
             other => match (request.max_bytes, request.requester) {
                 // The caller of a receive is not recorded.
                 (Some(bytes), _) => CommandHead::Limited(bytes, other),
@@ -227,11 +208,7 @@ pub(crate) fn encode_batch(batch: Batch, mut draw: impl FnMut() -> Identity) -> 
             },
         }
     });
-    let head = codec::encode(&BatchHead {
-        stamp: batch.stamp,
-        nonce: batch.nonce,
-        requests: requests.collect(),
-    });
+    let head = codec::encode(&BatchHead { stamp: batch.stamp, nonce: batch.nonce, requests: requests.collect() });
     let start = [&[BATCH][..], &length_of(&head).to_le_bytes(), &head].concat();
     let unused = room.saturating_sub(start.len());
     // If the room is too small, this moves the contents.
@@ -244,9 +221,7 @@ fn room_for_head(batch: &Batch) -> usize {
     let requests = batch.requests.iter().map(|request| match &request.command {
         Command::SendMessages { queue, messages } => {
             let names = queue.account.len() + queue.region.len() + queue.name.len();
-            let groups = messages
-                .iter()
-                .filter_map(|message| message.message_group.as_ref());
+            let groups = messages.iter().filter_map(|message| message.message_group.as_ref());
             let groups: usize = groups.map(String::len).sum();
             names + MESSAGE_HEAD_BYTES * messages.len() + groups
         }
@@ -264,14 +239,12 @@ pub(crate) fn length_of(bytes: &[u8]) -> u32 {
 /// Estimates the size of all contents, so that the buffer need not grow.
 fn contents_bytes(batch: &Batch) -> usize {
     let contents = batch.requests.iter().map(|request| match &request.command {
-        Command::SendMessages { messages, .. } => messages
-            .iter()
-            .map(|message| message.content.size_bytes() + OTHER_CONTENT_BYTES)
-            .sum(),
-        Command::Publish { messages, .. } => messages
-            .iter()
-            .map(|it| it.message.content.size_bytes() + OTHER_CONTENT_BYTES)
-            .sum(),
+        Command::SendMessages { messages, .. } => {
+            messages.iter().map(|message| message.content.size_bytes() + OTHER_CONTENT_BYTES).sum()
+        }
+        Command::Publish { messages, .. } => {
+            messages.iter().map(|it| it.message.content.size_bytes() + OTHER_CONTENT_BYTES).sum()
+        }
         Command::Deliver(delivery) => delivery.size_bytes(),
         _ => 0,
     });
@@ -288,15 +261,11 @@ fn put_content(content: &Content, into: &mut Vec<u8>) -> u32 {
 
 /// Returns the encoded head of a batch, and the offset of the first content.
 fn head_of(bytes: &[u8]) -> Result<(&[u8], usize), EntryError> {
-    let (&[kind, ref length @ ..], _) = bytes
-        .split_first_chunk::<HEAD_OFFSET>()
-        .ok_or(EntryError::Short)?;
+    let (&[kind, ref length @ ..], _) = bytes.split_first_chunk::<HEAD_OFFSET>().ok_or(EntryError::Short)?;
     if kind != BATCH {
         return Err(EntryError::Kind(kind));
     }
-    let end = (u32::from_le_bytes(*length) as usize)
-        .checked_add(HEAD_OFFSET)
-        .ok_or(EntryError::Short)?;
+    let end = (u32::from_le_bytes(*length) as usize).checked_add(HEAD_OFFSET).ok_or(EntryError::Short)?;
     let head = bytes.get(HEAD_OFFSET..end).ok_or(EntryError::Short)?;
     Ok((head, end))
 }
@@ -309,10 +278,7 @@ fn decode_head(payload: &Payload) -> Result<(BatchHead, usize), EntryError> {
 
 /// Decodes a batch, and returns the identities and locations of its messages. The checksums of contents are for reading
 /// them alone, and are not verified here: the log verifies each whole entry that it reads.
-pub(crate) fn decode_batch(
-    payload: &Payload,
-    index: u64,
-) -> Result<(Batch, Vec<LoggedMessage>), EntryError> {
+pub(crate) fn decode_batch(payload: &Payload, index: u64) -> Result<(Batch, Vec<LoggedMessage>), EntryError> {
     let (head, mut offset) = decode_head(payload)?;
     let mut logged = Vec::with_capacity(head.requests.len());
     let mut read = |identity, message: MessageHead| {
@@ -325,10 +291,7 @@ pub(crate) fn decode_batch(
         offset += message.content_bytes as usize;
         let content = payload.0.get(location.offset as usize..offset);
         let content = content.ok_or(EntryError::Short)?;
-        logged.push(LoggedMessage {
-            identity,
-            content: location,
-        });
+        logged.push(LoggedMessage { identity, content: location });
         Ok::<_, EntryError>(NewMessage {
             content: decode_trusted_content(content, &payload.0)?,
             delay: message.delay,
@@ -390,11 +353,7 @@ pub(crate) fn decode_batch(
             command,
         });
     }
-    let batch = Batch {
-        stamp: head.stamp,
-        nonce: head.nonce,
-        requests,
-    };
+    let batch = Batch { stamp: head.stamp, nonce: head.nonce, requests };
     Ok((batch, logged))
 }
 
@@ -436,11 +395,7 @@ pub(crate) fn intact_content(read: Result<Bytes, ReadError>) -> Result<Bytes, St
 
 /// Converts the location of a content for the log.
 pub(crate) fn part_at(location: ContentLocation) -> PartLocation {
-    PartLocation {
-        index: location.index,
-        offset: location.offset,
-        length: location.length,
-    }
+    PartLocation { index: location.index, offset: location.offset, length: location.length }
 }
 
 /// A [`Content`] that borrows its body: the same fields in the same order.
@@ -464,9 +419,7 @@ pub(crate) fn decode_content(bytes: &Bytes) -> Result<Content, EntryError> {
 
 /// Decodes a content that is a part of `whole`.
 fn decode_trusted_content(bytes: &[u8], whole: &Bytes) -> Result<Content, EntryError> {
-    let (encoded, _) = bytes
-        .split_last_chunk::<CHECKSUM_BYTES>()
-        .ok_or(EntryError::Short)?;
+    let (encoded, _) = bytes.split_last_chunk::<CHECKSUM_BYTES>().ok_or(EntryError::Short)?;
     let content: ContentView<'_> = codec::decode_borrowed(encoded)?;
     Ok(Content {
         body: whole.slice_ref(content.body),

@@ -21,11 +21,7 @@ const BLOCK_BYTES: usize = 4_050;
 /// How many locations a [`Sorter`] holds unpacked: 256 KiB.
 const SORTED_AT_ONCE: usize = 1 << 14;
 /// The location to which the first location of a list is relative.
-const ORIGIN: ContentLocation = ContentLocation {
-    index: 0,
-    offset: 0,
-    length: 0,
-};
+const ORIGIN: ContentLocation = ContentLocation { index: 0, offset: 0, length: 0 };
 
 /// Locations in the order in which they were added.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -38,11 +34,7 @@ pub(crate) struct LocationList {
 /// The base for the offset of a location in the entry `index`: the end of `previous` if that is in the same entry, or
 /// else 0.
 fn base_offset(previous: ContentLocation, index: u64) -> u32 {
-    if previous.index == index {
-        previous.offset.wrapping_add(previous.length)
-    } else {
-        0
-    }
+    if previous.index == index { previous.offset.wrapping_add(previous.length) } else { 0 }
 }
 
 impl LocationList {
@@ -112,12 +104,7 @@ impl IntoIterator for LocationList {
 
     fn into_iter(mut self) -> Locations {
         self.full.push(self.open.into());
-        Locations {
-            blocks: self.full.into_iter(),
-            block: Arc::default(),
-            at: 0,
-            previous: ORIGIN,
-        }
+        Locations { blocks: self.full.into_iter(), block: Arc::default(), at: 0, previous: ORIGIN }
     }
 }
 
@@ -132,10 +119,7 @@ pub(crate) struct Locations {
 
 impl Locations {
     fn number(&mut self) -> u64 {
-        debug_assert!(
-            self.at < self.block.len(),
-            "no location is split between two blocks"
-        );
+        debug_assert!(self.at < self.block.len(), "no location is split between two blocks");
         let (mut number, mut shift) = (0, 0);
         loop {
             let byte = self.block[self.at];
@@ -263,11 +247,7 @@ impl Merge {
         let mut runs: Vec<Locations> = runs.into_iter().map(IntoIterator::into_iter).collect();
         let heads = runs.iter_mut().enumerate();
         let heads = heads.filter_map(|(at, run)| Some(Reverse((run.next()?, at))));
-        Merge {
-            heads: heads.collect(),
-            runs,
-            last: None,
-        }
+        Merge { heads: heads.collect(), runs, last: None }
     }
 
     fn into_entries(self) -> Entries {
@@ -301,11 +281,7 @@ mod tests {
     use super::*;
 
     fn location(index: u64, offset: u64, length: u64) -> ContentLocation {
-        ContentLocation {
-            index,
-            offset: u32::try_from(offset).unwrap(),
-            length: u32::try_from(length).unwrap(),
-        }
+        ContentLocation { index, offset: u32::try_from(offset).unwrap(), length: u32::try_from(length).unwrap() }
     }
 
     /// Numbers below a limit, which depend only on the seed.

@@ -65,11 +65,7 @@ pub(crate) struct LogStore {
 }
 
 fn appended(first: LogId, last: LogId) -> EventKind {
-    EventKind::Appended {
-        from: first.index,
-        to: last.index,
-        term: last.leader_id.term,
-    }
+    EventKind::Appended { from: first.index, to: last.index, term: last.leader_id.term }
 }
 
 /// Records a vote for a candidate. openraft also stores the leaders that a node follows as votes.
@@ -102,13 +98,7 @@ impl LogStore {
         if let Some(last) = log.last {
             recorder.record(EventKind::Opened(last.index));
         }
-        Ok(LogStore {
-            me,
-            group,
-            wal,
-            log: Arc::new(Mutex::new(log)),
-            recorder,
-        })
+        Ok(LogStore { me, group, wal, log: Arc::new(Mutex::new(log)), recorder })
     }
 
     /// The index of the last purged entry.
@@ -173,12 +163,7 @@ impl LogStore {
 
     /// Reads entries from `from` on, up to `limit` bytes, but at least one if there is any. A purged `from` is an
     /// error: returning later entries instead would hide a gap.
-    async fn read(
-        &self,
-        from: u64,
-        until: u64,
-        limit: usize,
-    ) -> Result<Vec<LogEntry>, ReadLogError> {
+    async fn read(&self, from: u64, until: u64, limit: usize) -> Result<Vec<LogEntry>, ReadLogError> {
         let until = {
             let log = self.locked();
             let until = until.min(log.next_index());
@@ -196,13 +181,9 @@ impl LogStore {
         };
         let read = self.wal.read_entries(self.group, from, until, limit).await;
         let first = self.locked().first;
-        let decoded = read
-            .map_err(|error| {
-                if from < first {
-                    ReadLogError::Purged(from, first)
-                } else {
-                    io::Error::other(error).into()
-                }
+        let decoded =
+            read.map_err(|error| {
+                if from < first { ReadLogError::Purged(from, first) } else { io::Error::other(error).into() }
             })?
             .into_iter()
             .map(|read| entry::from_record(read.term, read.index, read.payload));
@@ -211,10 +192,7 @@ impl LogStore {
     }
 
     /// Reads encoded contents by location, in the same order. The caller has to check their checksums.
-    pub(crate) async fn contents(
-        &self,
-        locations: &[ContentLocation],
-    ) -> Vec<Result<Bytes, ReadError>> {
+    pub(crate) async fn contents(&self, locations: &[ContentLocation]) -> Vec<Result<Bytes, ReadError>> {
         let mut contents: Vec<Option<Result<Bytes, ReadError>>> = {
             let log = self.locked();
             let in_memory = |location: &ContentLocation| match &log.get(location.index)?.payload {
@@ -238,15 +216,8 @@ impl LogStore {
     }
 
     /// Adds contents that are in the page cache. Reading them here takes less time than waking a thread.
-    fn add_cached(
-        &self,
-        locations: &[ContentLocation],
-        contents: &mut [Option<Result<Bytes, ReadError>>],
-    ) {
-        let missing = locations
-            .iter()
-            .zip(contents)
-            .filter(|(_, found)| found.is_none());
+    fn add_cached(&self, locations: &[ContentLocation], contents: &mut [Option<Result<Bytes, ReadError>>]) {
+        let missing = locations.iter().zip(contents).filter(|(_, found)| found.is_none());
         let mut bytes = 0;
         for (location, content) in missing {
             bytes += location.length as usize;
@@ -259,10 +230,7 @@ impl LogStore {
     }
 
     /// Reads encoded contents from the disk, even if they are in memory.
-    pub(crate) async fn contents_on_disk(
-        &self,
-        locations: &[ContentLocation],
-    ) -> Vec<Result<Bytes, ReadError>> {
+    pub(crate) async fn contents_on_disk(&self, locations: &[ContentLocation]) -> Vec<Result<Bytes, ReadError>> {
         if locations.is_empty() {
             return Vec::new();
         }
@@ -324,11 +292,7 @@ impl RaftLogReader<TypeConfig> for LogStore {
         }
     }
 
-    async fn limited_get_log_entries(
-        &mut self,
-        start: u64,
-        end: u64,
-    ) -> Result<Vec<LogEntry>, io::Error> {
+    async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> Result<Vec<LogEntry>, io::Error> {
         Ok(self.read(start, end, READ_BYTES).await?)
     }
 
@@ -342,10 +306,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
 
     async fn get_log_state(&mut self) -> Result<LogState<TypeConfig>, io::Error> {
         let log = self.locked();
-        Ok(LogState {
-            last_purged_log_id: log.purged,
-            last_log_id: log.last,
-        })
+        Ok(LogState { last_purged_log_id: log.purged, last_log_id: log.last })
     }
 
     async fn get_log_reader(&mut self) -> LogStore {
@@ -355,10 +316,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
     async fn save_vote(&mut self, vote: &Vote) -> Result<(), io::Error> {
         let began = Instant::now();
         let (done, durable) = oneshot::channel();
-        let record = Record::Vote {
-            group: self.group,
-            payload: codec::encode(vote).into(),
-        };
+        let record = Record::Vote { group: self.group, payload: codec::encode(vote).into() };
         self.wal.append(
             vec![record],
             Box::new(move |result| {
@@ -367,10 +325,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
             }),
         );
         if !is_injected(Bug::VoteNotAwaited) {
-            durable
-                .await
-                .map_err(|_| io::Error::other("the log was closed"))?
-                .map_err(io::Error::other)?;
+            durable.await.map_err(|_| io::Error::other("the log was closed"))?.map_err(io::Error::other)?;
         }
         record_vote(&self.recorder, vote);
         let mut log = self.locked();
@@ -379,19 +334,13 @@ impl RaftLogStorage<TypeConfig> for LogStore {
         Ok(())
     }
 
-    async fn append<I>(
-        &mut self,
-        entries: I,
-        callback: IOFlushed<TypeConfig>,
-    ) -> Result<(), io::Error>
+    async fn append<I>(&mut self, entries: I, callback: IOFlushed<TypeConfig>) -> Result<(), io::Error>
     where
         I: IntoIterator<Item = LogEntry> + OptionalSend,
         I::IntoIter: OptionalSend,
     {
         let entries: Vec<LogEntry> = entries.into_iter().collect();
-        let records = entries
-            .iter()
-            .map(|entry| entry::to_record(self.group, entry));
+        let records = entries.iter().map(|entry| entry::to_record(self.group, entry));
         let records: Vec<Record> = records.collect();
         let term = |entry: &LogEntry| entry.log_id.leader_id.term;
         for run in entries.chunk_by(|one, next| term(one) == term(next)) {
@@ -477,10 +426,7 @@ mod tests {
         let node = TestNode::start().await;
         let mut log = node.store().await.log;
         let at = |index| LogId::new_term_index(1, index);
-        let entries = (0..10).map(|index| LogEntry {
-            log_id: at(index),
-            payload: EntryPayload::Blank,
-        });
+        let entries = (0..10).map(|index| LogEntry { log_id: at(index), payload: EntryPayload::Blank });
         log.blocking_append(entries).await.unwrap();
         log.purge(at(5)).await.unwrap();
 

@@ -43,25 +43,18 @@ impl RecentEntries {
             seen.truncations = truncations;
         }
         let new = entries.iter();
-        seen.entries
-            .extend(new.map(|(at, entry)| (*at, entry.clone())));
+        seen.entries.extend(new.map(|(at, entry)| (*at, entry.clone())));
         while seen.entries.len() as u64 > MAX_RECENT_ENTRIES {
             seen.entries.pop_first();
         }
     }
 
     /// Returns the last entries of the log, and reads those that are not cached.
-    pub(crate) async fn last(
-        &self,
-        mut log: LogStore,
-        count: u64,
-    ) -> io::Result<Vec<EntrySummary>> {
+    pub(crate) async fn last(&self, mut log: LogStore, count: u64) -> io::Result<Vec<EntrySummary>> {
         let truncations = log.truncations();
         let until = log.last().map_or(0, |last| last.index + 1);
         let (first_kept, _) = log.durable_range();
-        let first = until
-            .saturating_sub(count.min(MAX_RECENT_ENTRIES))
-            .max(first_kept);
+        let first = until.saturating_sub(count.min(MAX_RECENT_ENTRIES)).max(first_kept);
         let mut entries = self.known(first, truncations);
         let end = |entries: &BTreeMap<u64, EntrySummary>| {
             let last = entries.last_key_value();
@@ -97,12 +90,7 @@ mod tests {
     use crate::storage::entry::EntryKind;
 
     fn entry(index: u64, term: u64) -> EntrySummary {
-        EntrySummary {
-            index,
-            term,
-            bytes: 0,
-            kind: EntryKind::Blank,
-        }
+        EntrySummary { index, term, bytes: 0, kind: EntryKind::Blank }
     }
 
     fn entries(range: std::ops::Range<u64>, term: u64) -> BTreeMap<u64, EntrySummary> {

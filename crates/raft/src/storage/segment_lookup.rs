@@ -37,27 +37,15 @@ mod tests {
 
     #[test]
     fn adjacent_message_bodies_in_one_log_entry_share_a_segment_lookup() {
-        let location = |index, offset| ContentLocation {
-            index,
-            offset,
-            length: 10,
-        };
-        let locations = [
-            location(7, 0),
-            location(7, 10),
-            location(8, 0),
-            location(7, 20),
-        ];
+        let location = |index, offset| ContentLocation { index, offset, length: 10 };
+        let locations = [location(7, 0), location(7, 10), location(8, 0), location(7, 20)];
         let mut asked = Vec::new();
         let segment_of = |index| {
             asked.push(index);
             index / 8
         };
         let found: Vec<_> = once_for_each_entry(segment_of, locations.into_iter()).collect();
-        assert_eq!(
-            found,
-            locations.map(|location| (location, location.index / 8))
-        );
+        assert_eq!(found, locations.map(|location| (location, location.index / 8)));
         assert_eq!(asked, [7, 8, 7]);
     }
 }

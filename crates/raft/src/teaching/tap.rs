@@ -34,10 +34,7 @@ pub enum RaftMessage {
 impl RaftMessage {
     /// Whether the message carries entries of the log, or the snapshot that replaces them.
     pub fn has_entries(self) -> bool {
-        matches!(
-            self,
-            RaftMessage::Entries { .. } | RaftMessage::SnapshotPart
-        )
+        matches!(self, RaftMessage::Entries { .. } | RaftMessage::SnapshotPart)
     }
 }
 
@@ -46,10 +43,7 @@ impl fmt::Display for RaftMessage {
         let vote = |is_pre_vote| if is_pre_vote { "pre-vote" } else { "vote" };
         match *self {
             RaftMessage::VoteRequest { is_pre_vote } => write!(f, "{} request", vote(is_pre_vote)),
-            RaftMessage::VoteReply {
-                is_pre_vote,
-                granted,
-            } => {
+            RaftMessage::VoteReply { is_pre_vote, granted } => {
                 let result = if granted { "granted" } else { "refused" };
                 write!(f, "{result} {}", vote(is_pre_vote))
             }
@@ -100,8 +94,7 @@ impl Tap {
         self.outgoing.extend_from_slice(bytes);
         while let Some((frame, _)) = take_frame(&mut self.outgoing) {
             if let FrameContent::Open(service, _)
-            | FrameContent::Call(service @ (Service::PreVote | Service::Vote), ..) =
-                frame.content
+            | FrameContent::Call(service @ (Service::PreVote | Service::Vote), ..) = frame.content
             {
                 self.services.insert(frame.rpc_id, (service, true));
             }
@@ -133,9 +126,7 @@ impl Tap {
 fn message_in(content: &FrameContent, known: Option<(Service, bool)>) -> Option<RaftMessage> {
     Some(match (content, known) {
         (FrameContent::Call(service @ (Service::PreVote | Service::Vote), ..), _) => {
-            RaftMessage::VoteRequest {
-                is_pre_vote: *service == Service::PreVote,
-            }
+            RaftMessage::VoteRequest { is_pre_vote: *service == Service::PreVote }
         }
         (FrameContent::Reply(reply), Some((service, true))) => RaftMessage::VoteReply {
             is_pre_vote: service == Service::PreVote,
@@ -143,10 +134,7 @@ fn message_in(content: &FrameContent, known: Option<(Service, bool)>) -> Option<
         },
         (FrameContent::Message(request), Some((Service::Append, false))) => {
             let entries = append_entries::decode(request).ok()?.entries;
-            RaftMessage::Entries {
-                first: entries.first()?.log_id.index,
-                last: entries.last()?.log_id.index,
-            }
+            RaftMessage::Entries { first: entries.first()?.log_id.index, last: entries.last()?.log_id.index }
         }
         (FrameContent::Message(_), Some((Service::Append, true))) => RaftMessage::AppendReply,
         (FrameContent::Message(_), Some((Service::Snapshot, false))) => RaftMessage::SnapshotPart,
@@ -173,25 +161,14 @@ mod tests {
     fn reply_is_recognized_by_its_request_even_if_it_arrives_in_pieces() {
         let mut tap = Tap::default();
         for (rpc_id, service) in [(7, Service::Vote), (8, Service::Heartbeat)] {
-            tap.sent(&written(
-                rpc_id,
-                FrameContent::Call(service, GroupId::CLUSTER, Bytes::new()),
-            ));
+            tap.sent(&written(rpc_id, FrameContent::Call(service, GroupId::CLUSTER, Bytes::new())));
         }
         let response = VoteResponse::new(Vote::new(2, 1), None, true);
         let reply = |rpc_id| written(rpc_id, FrameContent::Reply(codec::encode(&response).into()));
         let bytes = [reply(8), reply(7)].concat();
-        let frames: Vec<TappedFrame> = bytes
-            .chunks(5)
-            .flat_map(|piece| tap.arrived(piece))
-            .collect();
-        let found = frames
-            .iter()
-            .map(|frame| frame.message.map(|it| it.to_string()));
-        assert_eq!(
-            found.collect::<Vec<_>>(),
-            [None, Some("granted vote".to_owned())]
-        );
+        let frames: Vec<TappedFrame> = bytes.chunks(5).flat_map(|piece| tap.arrived(piece)).collect();
+        let found = frames.iter().map(|frame| frame.message.map(|it| it.to_string()));
+        assert_eq!(found.collect::<Vec<_>>(), [None, Some("granted vote".to_owned())]);
         assert_eq!(frames[1].bytes, reply(7));
     }
 }

@@ -24,18 +24,13 @@ pub(crate) async fn admit<S: AsyncRead + AsyncWrite + Send + Unpin + 'static>(
     stream: S,
     peers: &Peers,
     refusals: &LogThrottle,
-) -> io::Result<(
-    impl AsyncRead + Unpin + use<S>,
-    impl AsyncWrite + Unpin + use<S>,
-    Greeting,
-)> {
+) -> io::Result<(impl AsyncRead + Unpin + use<S>, impl AsyncWrite + Unpin + use<S>, Greeting)> {
     let log_refusal = |reason: &str| {
         if refusals.admits(reason) {
             tracing::warn!(%reason, "refused a connection of a peer");
         }
     };
-    let (stream, proven) = match timeout(GREETING_TIMEOUT, peers.me.security.accept(stream)).await?
-    {
+    let (stream, proven) = match timeout(GREETING_TIMEOUT, peers.me.security.accept(stream)).await? {
         Ok(accepted) => accepted,
         Err(error) => {
             // A connection that was merely closed is not worth a log line: the peer has stopped, or a port scan has
@@ -70,9 +65,7 @@ pub(crate) async fn admit<S: AsyncRead + AsyncWrite + Send + Unpin + 'static>(
             peers.note_other_cluster(from);
             Err(GreetingError::OtherCluster { from })
         }
-        Ok(greeting) if peers.may_be_of_a_copy(&greeting) => Err(GreetingError::UnknownCopy {
-            from: greeting.from,
-        }),
+        Ok(greeting) if peers.may_be_of_a_copy(&greeting) => Err(GreetingError::UnknownCopy { from: greeting.from }),
         checked => checked,
     };
     match checked {
@@ -88,10 +81,7 @@ pub(crate) async fn admit<S: AsyncRead + AsyncWrite + Send + Unpin + 'static>(
 }
 
 /// Tells a peer why its connection is refused.
-async fn write_frame(
-    writer: &mut (impl AsyncWrite + Unpin),
-    content: FrameContent,
-) -> io::Result<()> {
+async fn write_frame(writer: &mut (impl AsyncWrite + Unpin), content: FrameContent) -> io::Result<()> {
     let mut outgoing = WriteBuffer::default();
     let rpc_id = 0;
     Frame { rpc_id, content }.write_to(&mut outgoing);

@@ -119,11 +119,7 @@ impl OwnClusterId {
     /// Resolves when [`differs_from`](Self::differs_from) becomes true for this peer.
     pub(crate) async fn until_differs_from(&self, theirs: &Greeting) {
         // The sender lives as long as `self`.
-        let _ = self
-            .0
-            .subscribe()
-            .wait_for(|it| it.differs_from(theirs))
-            .await;
+        let _ = self.0.subscribe().wait_for(|it| it.differs_from(theirs)).await;
     }
 
     /// Whether this node is empty, and the caller belongs to a restored cluster that this node did not find when it

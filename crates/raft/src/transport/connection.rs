@@ -55,16 +55,9 @@ impl<N: Network> Connector<N> {
     pub(crate) async fn run(self, mut waiting: mpsc::Receiver<Frame>) {
         while let Some(first) = waiting.recv().await {
             // Only a new RPC or a ping justifies a new connection: the other RPCs have ended with the previous one.
-            let is_new = matches!(
-                first.content,
-                FrameContent::Open(..) | FrameContent::Call(..)
-            ) && self.pending.locked().contains_key(&first.rpc_id);
-            if !is_new
-                && !matches!(
-                    first.content,
-                    FrameContent::Ping | FrameContent::PaddedPing(_)
-                )
-            {
+            let is_new = matches!(first.content, FrameContent::Open(..) | FrameContent::Call(..))
+                && self.pending.locked().contains_key(&first.rpc_id);
+            if !is_new && !matches!(first.content, FrameContent::Ping | FrameContent::PaddedPing(_)) {
                 continue;
             }
             let peer = self.peer_addresses.borrow().clone();
@@ -103,9 +96,7 @@ impl<N: Network> Connector<N> {
             }
         };
         let differs = async {
-            self.cluster_id
-                .until_differs_from(answer.wait().await)
-                .await;
+            self.cluster_id.until_differs_from(answer.wait().await).await;
         };
         let ended = tokio::select! {
             biased;
@@ -116,22 +107,15 @@ impl<N: Network> Connector<N> {
         ended
     }
 
-    async fn read(
-        &self,
-        mut reader: impl AsyncRead + Unpin,
-        accepted: &SetOnce<Greeting>,
-    ) -> io::Result<()> {
+    async fn read(&self, mut reader: impl AsyncRead + Unpin, accepted: &SetOnce<Greeting>) -> io::Result<()> {
         loop {
-            let frame =
-                Frame::read_with_progress(&mut reader, || self.reach.unanswered.heard()).await?;
+            let frame = Frame::read_with_progress(&mut reader, || self.reach.unanswered.heard()).await?;
             self.reach.unanswered.heard();
             match frame.content {
                 // Rpc id 0 concerns the connection itself.
                 FrameContent::Reset(reason) if frame.rpc_id == 0 => {
                     let reason = String::from_utf8_lossy(&reason);
-                    return Err(io::Error::other(format!(
-                        "the peer refuses the connection: {reason}"
-                    )));
+                    return Err(io::Error::other(format!("the peer refuses the connection: {reason}")));
                 }
                 FrameContent::Pong => self.reach.round_trips.note_pong(frame.rpc_id),
                 FrameContent::Clock => self.reach.note_clock(frame.rpc_id),
@@ -155,8 +139,7 @@ impl<N: Network> Connector<N> {
                     let _ = accepted.set(greeting.clone());
                     self.disk_times.compare(greeting.from, greeting.heard);
                     if let Some(known_at) = greeting.known_at {
-                        self.peer_report
-                            .send_if_modified(|peer_report| peer_report.known_at(known_at));
+                        self.peer_report.send_if_modified(|peer_report| peer_report.known_at(known_at));
                     }
                     self.reach.met();
                 }
@@ -177,11 +160,7 @@ impl<N: Network> Connector<N> {
         let mut greeting = self.greeting.clone();
         self.cluster_id.add_to(&mut greeting);
         greeting.heard = self.disk_times.heard(self.reach.node);
-        Frame {
-            rpc_id: 0,
-            content: FrameContent::Greeting(greeting.encode()),
-        }
-        .write_to(&mut outgoing);
+        Frame { rpc_id: 0, content: FrameContent::Greeting(greeting.encode()) }.write_to(&mut outgoing);
         if !self.disk_times.has_met(self.reach.node) {
             unanswered.asked();
             write_out(&mut writer, &mut outgoing).await?;
@@ -239,19 +218,13 @@ impl<N: Network> Connector<N> {
         let met = self.disk_times.until_met(self.reach.node);
         timeout(SILENCE_LIMIT, met).await?;
         if self.disk_times.is_rolled_back() {
-            return Err(io::Error::other(
-                "this node's disk was rolled back to an older state",
-            ));
+            return Err(io::Error::other("this node's disk was rolled back to an older state"));
         }
         Ok(())
     }
 
     /// Adds waiting frames to the next write until it is full.
-    fn add_waiting(
-        &self,
-        waiting: &mut mpsc::Receiver<Frame>,
-        outgoing: &mut WriteBuffer,
-    ) -> Added {
+    fn add_waiting(&self, waiting: &mut mpsc::Receiver<Frame>, outgoing: &mut WriteBuffer) -> Added {
         let mut found = Added::Nothing;
         while outgoing.remaining() < WRITE_BYTES {
             let Ok(frame) = waiting.try_recv() else {
@@ -266,11 +239,9 @@ impl<N: Network> Connector<N> {
     /// Adds a frame to the next write, unless its RPC has ended with an earlier connection.
     fn add(&self, frame: &Frame, outgoing: &mut WriteBuffer) {
         match frame.content {
-            FrameContent::Ping | FrameContent::PaddedPing(_) => Frame {
-                rpc_id: self.reach.round_trips.ping_id(),
-                content: frame.content.clone(),
+            FrameContent::Ping | FrameContent::PaddedPing(_) => {
+                Frame { rpc_id: self.reach.round_trips.ping_id(), content: frame.content.clone() }.write_to(outgoing)
             }
-            .write_to(outgoing),
             FrameContent::Reset(_) => frame.write_to(outgoing),
             FrameContent::Call(Service::Forward, ..) => {
                 // Under the lock, so that the call is still open at the time of its grant.
@@ -287,10 +258,7 @@ impl<N: Network> Connector<N> {
 
 /// Writes everything. A connection that accepts no data for as long as a peer may be silent is given up: a ping behind
 /// that data would wait until TCP gives up, which takes a quarter of an hour.
-async fn write_out(
-    writer: &mut (impl AsyncWrite + Unpin),
-    outgoing: &mut WriteBuffer,
-) -> io::Result<()> {
+async fn write_out(writer: &mut (impl AsyncWrite + Unpin), outgoing: &mut WriteBuffer) -> io::Result<()> {
     while outgoing.has_remaining() {
         if timeout(SILENCE_LIMIT, writer.write_buf(outgoing)).await?? == 0 {
             return Err(io::ErrorKind::WriteZero.into());

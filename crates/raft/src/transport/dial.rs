@@ -29,10 +29,7 @@ pub(crate) struct Dialer<N> {
 
 impl<N: Network> Dialer<N> {
     /// Connects to the first address that works.
-    pub(crate) async fn connect(
-        &self,
-        addresses: impl Iterator<Item = &Address>,
-    ) -> io::Result<Box<dyn PeerStream>> {
+    pub(crate) async fn connect(&self, addresses: impl Iterator<Item = &Address>) -> io::Result<Box<dyn PeerStream>> {
         let mut refused = io::ErrorKind::NotFound.into();
         for address in addresses {
             match self.connect_to(address).await {

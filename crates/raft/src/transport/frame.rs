@@ -43,12 +43,8 @@ pub(crate) enum TrafficClass {
 }
 
 impl TrafficClass {
-    pub(crate) const ALL: [TrafficClass; 4] = [
-        TrafficClass::Control,
-        TrafficClass::Log,
-        TrafficClass::Snapshot,
-        TrafficClass::Request,
-    ];
+    pub(crate) const ALL: [TrafficClass; 4] =
+        [TrafficClass::Control, TrafficClass::Log, TrafficClass::Snapshot, TrafficClass::Request];
 }
 
 macro_rules! services {
@@ -187,9 +183,7 @@ impl Frame {
             }
             FrameContent::Clock => (11, None, &[]),
             FrameContent::Pong => (7, None, &[]),
-            FrameContent::Call(service, group, message) => {
-                (8, Some((service, group)), slice::from_ref(message))
-            }
+            FrameContent::Call(service, group, message) => (8, Some((service, group)), slice::from_ref(message)),
             FrameContent::Reply(message) => (9, None, slice::from_ref(message)),
         };
         let body_bytes = body.iter().map(Bytes::len).sum::<usize>();
@@ -257,9 +251,7 @@ impl Frame {
                 FrameContent::Call(service, group, body.slice(TARGET_BYTES..))
             }
             9 => FrameContent::Reply(body),
-            10 => FrameContent::Grant(u32::from_be_bytes(
-                *body.first_chunk().ok_or_else(|| malformed("grant"))?,
-            )),
+            10 => FrameContent::Grant(u32::from_be_bytes(*body.first_chunk().ok_or_else(|| malformed("grant"))?)),
             11 => FrameContent::Clock,
             _ => return Err(malformed("kind")),
         };
@@ -300,10 +292,7 @@ async fn read_body(
 }
 
 fn malformed(what: &str) -> io::Error {
-    io::Error::new(
-        io::ErrorKind::InvalidData,
-        format!("invalid {what} in a frame"),
-    )
+    io::Error::new(io::ErrorKind::InvalidData, format!("invalid {what} in a frame"))
 }
 
 #[cfg(test)]
@@ -348,10 +337,7 @@ mod tests {
     #[tokio::test]
     async fn frame_written_from_several_buffers_is_read_as_one_message() {
         let parts = [&b"mess"[..], b"", b"age"].map(Bytes::from_static);
-        let bytes = written(&Frame {
-            rpc_id: 7,
-            content: FrameContent::Parts(parts.to_vec()),
-        });
+        let bytes = written(&Frame { rpc_id: 7, content: FrameContent::Parts(parts.to_vec()) });
         let read = Frame::read_from(&mut bytes.as_ref()).await.unwrap();
         let message = FrameContent::Message(Bytes::from_static(b"message"));
         assert_eq!(read.content, message);
@@ -359,10 +345,7 @@ mod tests {
 
     #[tokio::test]
     async fn truncated_frames_are_rejected() {
-        let bytes = written(&Frame {
-            rpc_id: 7,
-            content: FrameContent::Message(Bytes::from_static(b"message")),
-        });
+        let bytes = written(&Frame { rpc_id: 7, content: FrameContent::Message(Bytes::from_static(b"message")) });
         let mut short = &bytes[..bytes.len() - 1];
         let error = Frame::read_from(&mut short).await.unwrap_err();
         assert_eq!(error.kind(), io::ErrorKind::UnexpectedEof);
@@ -370,32 +353,18 @@ mod tests {
 
     #[test]
     fn frame_encoding_is_stable() {
-        let bytes = written(&Frame {
-            rpc_id: 0x0102,
-            content: FrameContent::Open(Service::Append, GroupId(1)),
-        });
-        assert_eq!(
-            bytes.as_ref(),
-            [0, 0, 0, 14, 2, 0, 0, 0, 0, 0, 0, 1, 2, 5, 0, 0, 0, 1]
-        );
+        let bytes = written(&Frame { rpc_id: 0x0102, content: FrameContent::Open(Service::Append, GroupId(1)) });
+        assert_eq!(bytes.as_ref(), [0, 0, 0, 14, 2, 0, 0, 0, 0, 0, 0, 1, 2, 5, 0, 0, 0, 1]);
         let bytes = written(&Frame {
             rpc_id: 0x0102,
             content: FrameContent::Call(Service::Forward, GroupId(1), Bytes::from_static(b"?!")),
         });
-        assert_eq!(
-            bytes.as_ref(),
-            [
-                0, 0, 0, 16, 8, 0, 0, 0, 0, 0, 0, 1, 2, 7, 0, 0, 0, 1, b'?', b'!'
-            ]
-        );
+        assert_eq!(bytes.as_ref(), [0, 0, 0, 16, 8, 0, 0, 0, 0, 0, 0, 1, 2, 7, 0, 0, 0, 1, b'?', b'!']);
     }
 
     #[tokio::test]
     async fn rpc_frames_without_a_known_service_are_rejected() {
-        for body in [
-            &[8, 0, 0, 0, 0, 0, 0, 1, 2, 7, 0, 0, 0][..],
-            &[8, 0, 0, 0, 0, 0, 0, 1, 2, 99, 0, 0, 0, 1],
-        ] {
+        for body in [&[8, 0, 0, 0, 0, 0, 0, 1, 2, 7, 0, 0, 0][..], &[8, 0, 0, 0, 0, 0, 0, 1, 2, 99, 0, 0, 0, 1]] {
             let mut bytes = BytesMut::new();
             bytes.put_u32(u32::try_from(body.len()).unwrap());
             bytes.put_slice(body);

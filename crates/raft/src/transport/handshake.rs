@@ -91,23 +91,11 @@ pub(crate) enum GreetingError {
         "node {from} supports protocols {oldest} to {newest}, this node {OLDEST_PROTOCOL} to {NEWEST_PROTOCOL}: run \
          the same release of zonemq on all nodes"
     )]
-    Protocol {
-        from: NodeId,
-        oldest: u16,
-        newest: u16,
-    },
+    Protocol { from: NodeId, oldest: u16, newest: u16 },
     #[error("node {from} belongs to cluster {theirs:?}, and this node to cluster {ours:?}")]
-    Cluster {
-        from: NodeId,
-        theirs: String,
-        ours: String,
-    },
+    Cluster { from: NodeId, theirs: String, ours: String },
     #[error("node {from} tried to reach node {to}, but this is node {me}")]
-    Addressee {
-        from: NodeId,
-        to: NodeId,
-        me: NodeId,
-    },
+    Addressee { from: NodeId, to: NodeId, me: NodeId },
     #[error("node {proven} claims to be node {from}")]
     OtherNode { from: NodeId, proven: NodeId },
     #[error("node {from} was removed from this cluster")]
@@ -160,27 +148,19 @@ impl Greeting {
 
     /// Returns the answer to a node that was removed.
     pub(crate) fn answer_to_removed(&self) -> Greeting {
-        Greeting {
-            status: MemberStatus::Removed,
-            ..self.answer()
-        }
+        Greeting { status: MemberStatus::Removed, ..self.answer() }
     }
 
     pub(crate) fn encode(&self) -> Bytes {
         let mut fields = BytesMut::new();
-        for (tag, value) in [
-            (CLUSTER, self.cluster.as_bytes()),
-            (FROM, &self.from.to_be_bytes()),
-            (TO, &self.to.to_be_bytes()),
-        ] {
+        for (tag, value) in
+            [(CLUSTER, self.cluster.as_bytes()), (FROM, &self.from.to_be_bytes()), (TO, &self.to.to_be_bytes())]
+        {
             fields.put_u16(tag);
             fields.put_u32(length_of(value));
             fields.put_slice(value);
         }
-        for (tag, is_set) in [
-            (REMOVED, self.status == MemberStatus::Removed),
-            (EMPTY, self.is_empty),
-        ] {
+        for (tag, is_set) in [(REMOVED, self.status == MemberStatus::Removed), (EMPTY, self.is_empty)] {
             if is_set {
                 fields.put_u16(tag);
                 fields.put_u32(0);
@@ -275,9 +255,7 @@ impl Greeting {
     pub(crate) fn check_proven(&self, proven: VerifiedIdentity) -> Result<(), GreetingError> {
         let from = self.from;
         match proven {
-            VerifiedIdentity::Node(proven) if proven != from => {
-                Err(GreetingError::OtherNode { from, proven })
-            }
+            VerifiedIdentity::Node(proven) if proven != from => Err(GreetingError::OtherNode { from, proven }),
             VerifiedIdentity::Node(_) | VerifiedIdentity::Nothing => Ok(()),
         }
     }
@@ -286,11 +264,7 @@ impl Greeting {
     pub(crate) fn check(&self, cluster: &str, me: NodeId) -> Result<(), GreetingError> {
         let from = self.from;
         if self.newest < OLDEST_PROTOCOL || NEWEST_PROTOCOL < self.oldest {
-            Err(GreetingError::Protocol {
-                from,
-                oldest: self.oldest,
-                newest: self.newest,
-            })
+            Err(GreetingError::Protocol { from, oldest: self.oldest, newest: self.newest })
         } else if self.cluster != cluster {
             Err(GreetingError::Cluster {
                 from,
@@ -369,10 +343,7 @@ mod tests {
 
     #[test]
     fn handshake_reports_the_removal_of_a_node_in_an_optional_field() {
-        let greeting = Greeting {
-            status: MemberStatus::Removed,
-            ..Greeting::new("blue", 1, 2)
-        };
+        let greeting = Greeting { status: MemberStatus::Removed, ..Greeting::new("blue", 1, 2) };
         let [start, _, cluster, from, to] = GOLDEN;
         let bytes = [start, b"\0\0\0\x2c", cluster, from, to, b"\0\x04\0\0\0\0"].concat();
         assert_eq!(greeting.encode(), bytes);
@@ -381,10 +352,7 @@ mod tests {
 
     #[test]
     fn handshake_announces_the_address_in_an_optional_field() {
-        let greeting = Greeting {
-            at: "n1:9424".parse().ok(),
-            ..Greeting::new("blue", 1, 2)
-        };
+        let greeting = Greeting { at: "n1:9424".parse().ok(), ..Greeting::new("blue", 1, 2) };
         let [start, _, cluster, from, to] = GOLDEN;
         let at = b"\0\x05\0\0\0\x07n1:9424";
         let bytes = [start, b"\0\0\0\x33", cluster, from, to, at].concat();
@@ -402,26 +370,14 @@ mod tests {
         let [start, _, cluster, from, to] = GOLDEN;
         let known_at = b"\0\x07\0\0\0\x07n2:9424";
         let incarnation = b"\0\x06\0\0\0\x08\0\0\0\0\0\0\0\x07";
-        let bytes = [
-            start,
-            b"\0\0\0\x41",
-            cluster,
-            from,
-            to,
-            known_at,
-            incarnation,
-        ]
-        .concat();
+        let bytes = [start, b"\0\0\0\x41", cluster, from, to, known_at, incarnation].concat();
         assert_eq!(greeting.encode(), bytes);
         assert_eq!(Greeting::decode(&bytes), Ok(greeting));
     }
 
     #[test]
     fn handshake_contains_the_cluster_id() {
-        let greeting = Greeting {
-            cluster_id: Some(5),
-            ..Greeting::new("blue", 1, 2)
-        };
+        let greeting = Greeting { cluster_id: Some(5), ..Greeting::new("blue", 1, 2) };
         let [start, _, cluster, from, to] = GOLDEN;
         let cluster_id = b"\0\x08\0\0\0\x10\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\x05";
         let bytes = [start, b"\0\0\0\x3c", cluster, from, to, cluster_id].concat();
@@ -431,10 +387,7 @@ mod tests {
 
     #[test]
     fn handshake_contains_the_last_disk_timestamp_of_the_peer() {
-        let greeting = Greeting {
-            heard: Some(5),
-            ..Greeting::new("blue", 1, 2)
-        };
+        let greeting = Greeting { heard: Some(5), ..Greeting::new("blue", 1, 2) };
         let [start, _, cluster, from, to] = GOLDEN;
         let heard = b"\0\x09\0\0\0\x08\0\0\0\0\0\0\0\x05";
         let bytes = [start, b"\0\0\0\x34", cluster, from, to, heard].concat();
@@ -482,11 +435,7 @@ mod tests {
     #[test]
     fn releases_without_a_common_protocol_refuse_each_other() {
         let speaks = |oldest, newest| {
-            let greeting = Greeting {
-                oldest,
-                newest,
-                ..Greeting::new("blue", 1, 2)
-            };
+            let greeting = Greeting { oldest, newest, ..Greeting::new("blue", 1, 2) };
             greeting.check("blue", 2)
         };
         assert_eq!(speaks(OLDEST_PROTOCOL - 1, OLDEST_PROTOCOL), Ok(()));

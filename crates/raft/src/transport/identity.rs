@@ -40,11 +40,7 @@ impl NodeIdentity {
     }
 
     /// Creates the identity of a node, with the keys for connections to its peers, the preferred one first.
-    pub fn new(
-        cluster: &str,
-        node: NodeId,
-        keys: &[LinkKey],
-    ) -> Result<NodeIdentity, LinkKeyError> {
+    pub fn new(cluster: &str, node: NodeId, keys: &[LinkKey]) -> Result<NodeIdentity, LinkKeyError> {
         let security = LinkSecurity::new(node, keys)?;
         // Another process with the id of this node may ask whether this one is running.
         security.admit(node)?;

@@ -58,13 +58,7 @@ struct State {
 
 impl Leases {
     pub(crate) fn new(connection: u64, clock: AnyClock) -> Leases {
-        Leases {
-            connection,
-            origin: clock.elapsed(),
-            clock,
-            state: Mutex::default(),
-            has_calls: Notify::new(),
-        }
+        Leases { connection, origin: clock.elapsed(), clock, state: Mutex::default(), has_calls: Notify::new() }
     }
 
     /// Stores the grant for the next calls. Returns a reading of the connection's clock, if the caller is due for one.
@@ -74,15 +68,8 @@ impl Leases {
         let reading = FIRST_READING + millis(uptime);
         let age = Duration::from_millis(reading.saturating_sub(at_millis)).min(Lease::LIMIT);
         state.grant = Some(match now.checked_sub(age) {
-            Some(at) => Grant {
-                at,
-                valid_for: Duration::from_millis(valid_millis.into()),
-            }
-            .across(state.round_trip),
-            None => Grant {
-                at: self.origin,
-                valid_for: Duration::ZERO,
-            },
+            Some(at) => Grant { at, valid_for: Duration::from_millis(valid_millis.into()) }.across(state.round_trip),
+            None => Grant { at: self.origin, valid_for: Duration::ZERO },
         });
         (uptime >= state.clock_sent_at + CLOCK_READING_INTERVAL).then(|| {
             state.clock_sent_at = uptime;
@@ -114,9 +101,7 @@ impl Leases {
             }
             sleep(RENEWAL_PAUSE + extra).await;
             let (ids, leases) = self.due_for_renewal();
-            extra = PAUSE_PER_CALL
-                .saturating_mul(ids.len().try_into().unwrap_or(u32::MAX))
-                .min(MAX_EXTRA_PAUSE);
+            extra = PAUSE_PER_CALL.saturating_mul(ids.len().try_into().unwrap_or(u32::MAX)).min(MAX_EXTRA_PAUSE);
             let (asked, began) = (self.clock.elapsed(), Instant::now());
             if !ids.is_empty()
                 && let Ok(Some(grants)) = timeout(Lease::LIMIT, ask((self.connection, ids))).await
@@ -127,13 +112,7 @@ impl Leases {
                     if let Some((age, valid)) = grant
                         && let Some(at) = asked.checked_sub(Duration::from_millis(age))
                     {
-                        lease.renew(
-                            Grant {
-                                at,
-                                valid_for: Duration::from_millis(valid),
-                            }
-                            .across(round_trip),
-                        );
+                        lease.renew(Grant { at, valid_for: Duration::from_millis(valid) }.across(round_trip));
                     }
                 }
             }
@@ -145,11 +124,7 @@ impl Leases {
         let calls = &mut self.state.lock().calls;
         // A call that has ended has dropped its clone of the lease.
         calls.retain(|(_, lease)| lease.is_shared());
-        calls
-            .iter()
-            .filter(|(_, lease)| lease.is_older_than(RENEWAL_PAUSE))
-            .cloned()
-            .unzip()
+        calls.iter().filter(|(_, lease)| lease.is_older_than(RENEWAL_PAUSE)).cloned().unzip()
     }
 }
 
@@ -168,16 +143,10 @@ mod tests {
         assert!(!wanted.is_valid());
         let ask = |(_, ids): RenewalRequest| async move {
             sleep(Duration::from_millis(1_200)).await;
-            Some(
-                ids.iter()
-                    .map(|id| (*id == 7).then_some((0, 500)))
-                    .collect(),
-            )
+            Some(ids.iter().map(|id| (*id == 7).then_some((0, 500))).collect())
         };
         let watch = async {
-            Lease::scope(Some(wanted.clone()), Lease::until_valid())
-                .await
-                .unwrap();
+            Lease::scope(Some(wanted.clone()), Lease::until_valid()).await.unwrap();
             for _ in 0..100 {
                 sleep(Duration::from_millis(100)).await;
                 assert!(wanted.is_valid() && given_up.has_expired());

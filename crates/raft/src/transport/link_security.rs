@@ -74,9 +74,7 @@ pub(crate) enum SecurityError {
          --cluster-key"
     )]
     OtherKeyThere,
-    #[error(
-        "a node tried to connect that expects another node at this address: its member list or DNS is out of date"
-    )]
+    #[error("a node tried to connect that expects another node at this address: its member list or DNS is out of date")]
     OtherNodeExpected,
 }
 
@@ -177,12 +175,7 @@ impl LinkSecurity {
         if !keys.cluster.is_empty() {
             let theirs = Expected::from(public_keys(&keys.cluster, peer)?);
             modes.push(LinkMode::Tls {
-                config: Arc::new(raw_keys::client(
-                    &keys.provider,
-                    &keys.own,
-                    theirs,
-                    keys.members.clone(),
-                )?),
+                config: Arc::new(raw_keys::client(&keys.provider, &keys.own, theirs, keys.members.clone())?),
                 name: keys.own.server_name()?,
             });
         }
@@ -222,17 +215,11 @@ impl LinkSecurity {
         let stream = TlsAcceptor::from(config).accept(stream).await;
         let stream = stream.map_err(|error| match tls_error(&error) {
             // A client sees this node's key only if they share a cluster key, so it has rejected the node's id.
-            Some(rustls::Error::AlertReceived(_)) => {
-                io::Error::other(SecurityError::OtherNodeExpected)
-            }
+            Some(rustls::Error::AlertReceived(_)) => io::Error::other(SecurityError::OtherNodeExpected),
             Some(_) => io::Error::other(SecurityError::WrongKey),
             None => error,
         })?;
-        let key = stream
-            .get_ref()
-            .1
-            .peer_certificates()
-            .and_then(<[_]>::first);
+        let key = stream.get_ref().1.peer_certificates().and_then(<[_]>::first);
         let node = key.and_then(|key| self.0.members.node_of(key.as_ref()));
         let node = node.ok_or_else(|| io::Error::other(SecurityError::WrongKey))?;
         let proven = VerifiedIdentity::Node(node);
@@ -242,10 +229,7 @@ impl LinkSecurity {
 
 impl LinkMode {
     /// Authenticates the peer of a new connection.
-    pub(crate) async fn begin(
-        &self,
-        stream: impl PeerStream + 'static,
-    ) -> io::Result<Box<dyn PeerStream>> {
+    pub(crate) async fn begin(&self, stream: impl PeerStream + 'static) -> io::Result<Box<dyn PeerStream>> {
         let stream = BufReader::with_capacity(READ_BYTES, stream);
         match self {
             LinkMode::Plain => Ok(Box::new(stream)),

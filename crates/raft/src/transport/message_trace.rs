@@ -24,11 +24,5 @@ pub(crate) fn note(
         return;
     }
     tracing::trace!(target: TARGET, ?step, peer, ?service, exchange, part);
-    recorder.record(EventKind::Message {
-        step,
-        peer,
-        service: service.name().into(),
-        exchange,
-        part,
-    });
+    recorder.record(EventKind::Message { step, peer, service: service.name().into(), exchange, part });
 }

@@ -48,9 +48,8 @@ pub struct Peers {
 }
 
 /// Starts the RPC client for one kind of traffic to a node with these addresses.
-type StartClient = dyn Fn(NodeId, TrafficClass, watch::Receiver<PeerAddresses>) -> Result<RpcClient, LinkKeyError>
-    + Send
-    + Sync;
+type StartClient =
+    dyn Fn(NodeId, TrafficClass, watch::Receiver<PeerAddresses>) -> Result<RpcClient, LinkKeyError> + Send + Sync;
 
 /// Returns the process that runs with this node's id at an address.
 type RunsAt = dyn Fn(Address) -> BoxFuture<'static, Option<Incarnation>> + Send + Sync;
@@ -81,24 +80,12 @@ impl Peers {
     /// Starts without any known peers.
     pub fn new<W: World>(world: &W, me: &NodeIdentity) -> Peers {
         let peer_report = watch::Sender::default();
-        let me = NodeIdentity {
-            incarnation: Some(Incarnation(world.random().next_u64())),
-            ..me.clone()
-        };
+        let me = NodeIdentity { incarnation: Some(Incarnation(world.random().next_u64())), ..me.clone() };
         let (network, identity) = (world.network().clone(), me.clone());
-        let runs_at =
-            move |address| duplicate_node::at(network.clone(), identity.clone(), address).boxed();
-        let (network, identity, reports) =
-            (world.network().clone(), me.clone(), peer_report.clone());
+        let runs_at = move |address| duplicate_node::at(network.clone(), identity.clone(), address).boxed();
+        let (network, identity, reports) = (world.network().clone(), me.clone(), peer_report.clone());
         let start_client = move |node, class, peer_addresses| {
-            RpcClient::start(
-                network.clone(),
-                &identity,
-                node,
-                class,
-                peer_addresses,
-                reports.clone(),
-            )
+            RpcClient::start(network.clone(), &identity, node, class, peer_addresses, reports.clone())
         };
         Peers {
             me,
@@ -130,20 +117,13 @@ impl Peers {
 
     /// Records the address that a calling peer has announced. The peer may be unknown: it may have joined while this
     /// node was away or without its disk. Returns the address at which the peer is known, if it differs.
-    pub(crate) fn heard_at(
-        &self,
-        node: NodeId,
-        at: &Address,
-    ) -> Result<Option<Address>, LinkKeyError> {
+    pub(crate) fn heard_at(&self, node: NodeId, at: &Address) -> Result<Option<Address>, LinkKeyError> {
         let heard = Some(at.clone());
         let mut known = self.known.write();
         if let Some(peer) = known.get(&node) {
             peer.addresses.send_modify(|now| now.heard = heard);
             let known_addresses = &peer.addresses.borrow().known;
-            return Ok(known_addresses
-                .first()
-                .filter(|_| !known_addresses.contains(at))
-                .cloned());
+            return Ok(known_addresses.first().filter(|_| !known_addresses.contains(at)).cloned());
         }
         if known.values().filter(|peer| peer.has_only_called()).count() < MAX_CALLERS {
             known.insert(node, self.begin(node, Vec::new(), heard)?);
@@ -152,12 +132,7 @@ impl Peers {
     }
 
     /// Creates the RPC clients for a new peer.
-    fn begin(
-        &self,
-        node: NodeId,
-        known: Vec<Address>,
-        heard: Option<Address>,
-    ) -> Result<Peer, LinkKeyError> {
+    fn begin(&self, node: NodeId, known: Vec<Address>, heard: Option<Address>) -> Result<Peer, LinkKeyError> {
         self.me.security.admit(node)?;
         let (addresses, peer_report) = watch::channel(PeerAddresses { known, heard });
         let clients = TrafficClass::ALL.into_iter().map(|class| {
@@ -165,11 +140,7 @@ impl Peers {
             Ok((class, Arc::new(client)))
         });
         let clients = clients.collect::<Result<_, LinkKeyError>>()?;
-        Ok(Peer {
-            addresses,
-            clients,
-            paused: watch::Sender::default(),
-        })
+        Ok(Peer { addresses, clients, paused: watch::Sender::default() })
     }
 
     /// Records that `node` was removed from the cluster. If it calls, it is told so.
@@ -197,8 +168,7 @@ impl Peers {
         let known = self.known.read();
         let is_alone = known.values().all(Peer::has_only_called);
         if is_alone && self.me.cluster_id.is_mine() {
-            self.peer_report
-                .send_replace(PeerReport::BootstrappedTwice(peer));
+            self.peer_report.send_replace(PeerReport::BootstrappedTwice(peer));
         }
     }
 
@@ -236,10 +206,7 @@ impl Peers {
         if found.is_none() || found == self.me.incarnation {
             return Ok(());
         }
-        Err(DuplicateNode {
-            node: self.me.node,
-            at: address.clone(),
-        })
+        Err(DuplicateNode { node: self.me.node, at: address.clone() })
     }
 
     /// Resolves when this process must leave the cluster.
@@ -265,22 +232,12 @@ impl Peers {
     }
 
     /// Forwards a client's request to the leader, and returns its reply.
-    pub async fn forward(
-        &self,
-        node: NodeId,
-        group: GroupId,
-        request: Bytes,
-    ) -> Result<Bytes, RpcError> {
+    pub async fn forward(&self, node: NodeId, group: GroupId, request: Bytes) -> Result<Bytes, RpcError> {
         self.call(node, Service::Forward, group, request).await
     }
 
     /// Asks another node for its view, and returns its reply.
-    pub async fn inspect(
-        &self,
-        node: NodeId,
-        group: GroupId,
-        request: Bytes,
-    ) -> Result<Bytes, RpcError> {
+    pub async fn inspect(&self, node: NodeId, group: GroupId, request: Bytes) -> Result<Bytes, RpcError> {
         self.call(node, Service::Inspect, group, request).await
     }
 
@@ -292,9 +249,7 @@ impl Peers {
         group: GroupId,
         message: Bytes,
     ) -> Result<Bytes, RpcError> {
-        self.client(node, service)?
-            .call(service, group, message)
-            .await
+        self.client(node, service)?.call(service, group, message).await
     }
 
     /// Like [`call`](Self::call), but encodes the request and decodes the reply. `None` if either the call or the
@@ -335,11 +290,10 @@ impl Peers {
     pub fn pause_entries_to(&self, nodes: &BTreeMap<NodeId, Pause>, group: GroupId) {
         let known = self.known.read();
         for (node, peer) in known.iter() {
-            peer.paused
-                .send_if_modified(|paused| match nodes.get(node) {
-                    Some(why) => paused.insert(group, *why) != Some(*why),
-                    None => paused.remove(&group).is_some(),
-                });
+            peer.paused.send_if_modified(|paused| match nodes.get(node) {
+                Some(why) => paused.insert(group, *why) != Some(*why),
+                None => paused.remove(&group).is_some(),
+            });
         }
     }
 
@@ -350,13 +304,7 @@ impl Peers {
 
     /// Why the entries of a group to this node are paused, if they are.
     pub fn pause_of(&self, node: NodeId, group: GroupId) -> Option<Pause> {
-        self.known
-            .read()
-            .get(&node)?
-            .paused
-            .borrow()
-            .get(&group)
-            .copied()
+        self.known.read().get(&node)?.paused.borrow().get(&group).copied()
     }
 
     /// Whether the entries of a group to this node are paused.
@@ -377,15 +325,9 @@ impl Peers {
         known.keys().copied().collect()
     }
 
-    pub(crate) fn client(
-        &self,
-        node: NodeId,
-        service: Service,
-    ) -> Result<Arc<RpcClient>, RpcError> {
+    pub(crate) fn client(&self, node: NodeId, service: Service) -> Result<Arc<RpcClient>, RpcError> {
         let known = self.known.read();
-        let client = known
-            .get(&node)
-            .and_then(|peer| peer.clients.get(&service.class()));
+        let client = known.get(&node).and_then(|peer| peer.clients.get(&service.class()));
         client.cloned().ok_or(RpcError::UnknownNode(node))
     }
 }

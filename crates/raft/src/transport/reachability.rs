@@ -98,11 +98,8 @@ impl Reachability {
 
     /// Begins the grants of a connection, if the peer has given it a number.
     pub(super) fn begin_granting(&self, connection: Option<u64>) {
-        *self.granting.lock() = connection.map(|connection| Granting {
-            connection,
-            clock: RemoteClock::new(FIRST_READING),
-            sent: None,
-        });
+        *self.granting.lock() =
+            connection.map(|connection| Granting { connection, clock: RemoteClock::new(FIRST_READING), sent: None });
     }
 
     /// Stores a reading of the peer's clock that has just arrived.
@@ -112,11 +109,7 @@ impl Reachability {
         }
     }
 
-    pub(super) fn write_grant(
-        &self,
-        (age_millis, valid_millis): (u64, u64),
-        outgoing: &mut WriteBuffer,
-    ) {
+    pub(super) fn write_grant(&self, (age_millis, valid_millis): (u64, u64), outgoing: &mut WriteBuffer) {
         if let Some(Granting { clock, sent, .. }) = &mut *self.granting.lock() {
             let grant = Frame {
                 rpc_id: clock.millis().saturating_sub(age_millis),
@@ -131,11 +124,7 @@ impl Reachability {
     /// Asks for a new reading of the peer's clock if the last one is stale. It sends a grant that is valid for no time,
     /// which the peer answers with a reading, and which the next call replaces.
     pub(super) fn refresh_clock(&self, outgoing: &mut WriteBuffer) {
-        let is_stale = self
-            .granting
-            .lock()
-            .as_ref()
-            .is_some_and(|it| it.clock.is_stale());
+        let is_stale = self.granting.lock().as_ref().is_some_and(|it| it.clock.is_stale());
         if is_stale {
             self.write_grant((0, 0), outgoing);
         }
@@ -171,8 +160,7 @@ impl Reachability {
 
     pub(super) fn lost(&self, peer: &PeerAddresses, error: &io::Error) {
         // A refusal says more than the error of the network with which the peer was lost.
-        let is_new_refusal =
-            error.kind() == io::ErrorKind::Other && self.refusals.admits(&error.to_string());
+        let is_new_refusal = error.kind() == io::ErrorKind::Other && self.refusals.admits(&error.to_string());
         if (!self.is_lost.swap(true, Ordering::Relaxed) || is_new_refusal) && self.is_logged {
             let addresses: Vec<String> = peer.addresses().map(Address::to_string).collect();
             let address = addresses.join(", ");
@@ -182,8 +170,7 @@ impl Reachability {
 
     pub(super) fn dialed(&self, error: Option<&io::Error>) {
         let is_refused = error.is_some_and(|it| it.kind() == io::ErrorKind::ConnectionRefused);
-        self.refuses_connections
-            .store(is_refused, Ordering::Relaxed);
+        self.refuses_connections.store(is_refused, Ordering::Relaxed);
     }
 
     pub(super) fn closed(&self) {

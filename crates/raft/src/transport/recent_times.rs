@@ -50,10 +50,7 @@ impl RecentTimes {
 
     /// The first period begins at `origin`.
     pub fn new(origin: Instant) -> RecentTimes {
-        RecentTimes {
-            origin,
-            periods: VecDeque::new(),
-        }
+        RecentTimes { origin, periods: VecDeque::new() }
     }
 
     /// Adds a time whose measurement has ended `now`.
@@ -65,12 +62,7 @@ impl RecentTimes {
                 period.sum = period.sum.saturating_add(time);
                 period.shortest = period.shortest.min(time);
             }
-            None => self.periods.push_back(Period {
-                number,
-                count: 1,
-                sum: time,
-                shortest: time,
-            }),
+            None => self.periods.push_back(Period { number, count: 1, sum: time, shortest: time }),
         }
         if self.periods.len() > PERIODS as usize + 1 {
             self.periods.pop_front();
@@ -135,11 +127,7 @@ mod tests {
     fn range_has_the_means_of_the_last_seven_periods_that_have_ended() {
         let (mut times, now) = noted(&[&[1], &[10, 30], &[25], &[25], &[25], &[25], &[25], &[40]]);
         times.note(now, MILLI * 900);
-        let expected = TimeRange {
-            best: MILLI * 20,
-            worst: MILLI * 40,
-            is_complete: true,
-        };
+        let expected = TimeRange { best: MILLI * 20, worst: MILLI * 40, is_complete: true };
         assert_eq!(times.range(now), Some(expected));
         assert_eq!(times.range(now + RecentTimes::WINDOW + PERIOD), None);
     }

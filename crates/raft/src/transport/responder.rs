@@ -27,10 +27,7 @@ pub(crate) struct Responder {
 
 impl Responder {
     fn frame(&self, content: FrameContent) -> Frame {
-        Frame {
-            rpc_id: self.rpc_id,
-            content,
-        }
+        Frame { rpc_id: self.rpc_id, content }
     }
 
     fn note_reply(&self) {
@@ -66,9 +63,7 @@ impl Responder {
 
     /// Refuses without waiting. If the queue is full, the connection is lost or the peer will time out.
     pub(crate) fn refuse_at_once(&self, reason: Refusal) {
-        let _ = self
-            .frames
-            .try_send(self.frame(FrameContent::Reset(reason.into())));
+        let _ = self.frames.try_send(self.frame(FrameContent::Reset(reason.into())));
     }
 }
 

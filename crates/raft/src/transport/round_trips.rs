@@ -22,11 +22,7 @@ pub(crate) struct RoundTrips {
 impl RoundTrips {
     pub(crate) fn new() -> RoundTrips {
         let origin = Instant::now();
-        RoundTrips {
-            origin,
-            next: Mutex::new(origin),
-            times: Mutex::new(RecentTimes::new(origin)),
-        }
+        RoundTrips { origin, next: Mutex::new(origin), times: Mutex::new(RecentTimes::new(origin)) }
     }
 
     /// Whether the caller should send a ping now.

@@ -99,21 +99,12 @@ impl RpcClient {
     }
 
     /// Sends a request and waits for the reply.
-    pub(crate) async fn call(
-        &self,
-        service: Service,
-        group: GroupId,
-        message: Bytes,
-    ) -> Result<Bytes, RpcError> {
+    pub(crate) async fn call(&self, service: Service, group: GroupId, message: Bytes) -> Result<Bytes, RpcError> {
         let (reply, replied) = oneshot::channel();
-        let mut call = OpenCall {
-            client: self,
-            rpc_id: self.register(ReplySink::Call(reply, Lease::current())),
-            is_over: false,
-        };
+        let mut call =
+            OpenCall { client: self, rpc_id: self.register(ReplySink::Call(reply, Lease::current())), is_over: false };
         self.note(MessageStep::Ask, service, group, (call.rpc_id, 0));
-        self.send(call.rpc_id, FrameContent::Call(service, group, message))
-            .await?;
+        self.send(call.rpc_id, FrameContent::Call(service, group, message)).await?;
         let answer = replied.await;
         call.is_over = true;
         match answer {
@@ -131,9 +122,7 @@ impl RpcClient {
     pub(crate) fn renew(&self, (connection, ids): &RenewalRequest) -> RenewalReply {
         let is_current = self.reach.connection() == Some(*connection);
         let open = self.pending.locked();
-        ids.iter()
-            .map(|id| open.get(id).filter(|_| is_current).map(ReplySink::grant))
-            .collect()
+        ids.iter().map(|id| open.get(id).filter(|_| is_current).map(ReplySink::grant)).collect()
     }
 
     /// Asks the peer for a sign of life, which [`Reachability`] notes. Sends nothing while other frames wait.
@@ -166,11 +155,7 @@ impl RpcClient {
     }
 
     /// Opens a stream.
-    pub(crate) fn open(
-        &self,
-        service: Service,
-        group: GroupId,
-    ) -> Result<(StreamSender, StreamReceiver), RpcError> {
+    pub(crate) fn open(&self, service: Service, group: GroupId) -> Result<(StreamSender, StreamReceiver), RpcError> {
         let (replies, receiver) = mpsc::channel(WAITING_REPLIES);
         let rpc_id = self.register(ReplySink::Stream(replies));
         let receiver = StreamReceiver {
@@ -182,31 +167,18 @@ impl RpcClient {
             received: 0,
             ended: false,
         };
-        let open = Frame {
-            rpc_id,
-            content: FrameContent::Open(service, group),
-        };
+        let open = Frame { rpc_id, content: FrameContent::Open(service, group) };
         match self.frames.try_send(open) {
-            Ok(()) => Ok((
-                StreamSender {
-                    service,
-                    group,
-                    rpc_id,
-                    sent: AtomicU32::new(0),
-                    client: self.clone(),
-                },
-                receiver,
-            )),
+            Ok(()) => {
+                Ok((StreamSender { service, group, rpc_id, sent: AtomicU32::new(0), client: self.clone() }, receiver))
+            }
             Err(mpsc::error::TrySendError::Full(_)) => Err(RpcError::Busy(self.node)),
             Err(mpsc::error::TrySendError::Closed(_)) => Err(RpcError::Disconnected(self.node)),
         }
     }
 
     async fn send(&self, rpc_id: u64, content: FrameContent) -> Result<(), RpcError> {
-        self.frames
-            .send(Frame { rpc_id, content })
-            .await
-            .map_err(|_| RpcError::Disconnected(self.node))
+        self.frames.send(Frame { rpc_id, content }).await.map_err(|_| RpcError::Disconnected(self.node))
     }
 
     /// Ends an RPC on this side. The peer is notified, unless it has ended its own side already.
@@ -214,10 +186,9 @@ impl RpcClient {
         self.pending.locked().remove(&rpc_id);
         if !is_over {
             // If the queue is full, the peer is not told, and its reply will be dropped here.
-            let _ = self.frames.try_send(Frame {
-                rpc_id,
-                content: FrameContent::Reset(Bytes::from_static(b"the caller went away")),
-            });
+            let _ = self
+                .frames
+                .try_send(Frame { rpc_id, content: FrameContent::Reset(Bytes::from_static(b"the caller went away")) });
         }
     }
 }
@@ -259,8 +230,7 @@ impl StreamSender {
 
     async fn send_frame(&self, message: FrameContent) -> Result<(), RpcError> {
         let number = (self.rpc_id, self.sent.fetch_add(1, Ordering::Relaxed));
-        self.client
-            .note(MessageStep::Ask, self.service, self.group, number);
+        self.client.note(MessageStep::Ask, self.service, self.group, number);
         self.client.send(self.rpc_id, message).await
     }
 
@@ -290,8 +260,7 @@ impl StreamReceiver {
             Some(FrameContent::Message(message)) => {
                 let number = (self.rpc_id, self.received);
                 self.received = self.received.wrapping_add(1);
-                self.client
-                    .note(MessageStep::Answered, self.service, self.group, number);
+                self.client.note(MessageStep::Answered, self.service, self.group, number);
                 Ok(Some(message))
             }
             Some(FrameContent::End) => {

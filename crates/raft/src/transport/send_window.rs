@@ -43,10 +43,7 @@ impl SendWindow {
     /// Waits for room. The part counts until the connection drops it, because it is written or the connection has ended.
     pub(crate) async fn admit(&self, bytes: impl Into<Bytes>) -> Bytes {
         let permit = Arc::clone(&self.0).acquire_owned().await;
-        Bytes::from_owner(UnsentPart {
-            bytes: bytes.into(),
-            _permit: permit.expect("the semaphore is never closed"),
-        })
+        Bytes::from_owner(UnsentPart { bytes: bytes.into(), _permit: permit.expect("the semaphore is never closed") })
     }
 }
 

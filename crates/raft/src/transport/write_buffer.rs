@@ -67,10 +67,7 @@ impl Buf for WriteBuffer {
         let first = self.chunks.iter().map(|bytes| &bytes[..]);
         let chunks = first.chain([&self.tail[..]]);
         let chunks = chunks.filter(|chunk| !chunk.is_empty());
-        into.iter_mut()
-            .zip(chunks)
-            .map(|(slice, chunk)| *slice = IoSlice::new(chunk))
-            .count()
+        into.iter_mut().zip(chunks).map(|(slice, chunk)| *slice = IoSlice::new(chunk)).count()
     }
 
     fn advance(&mut self, mut count: usize) {

@@ -24,19 +24,14 @@ async fn node_votes_again_once_its_lost_message_bodies_are_restored() {
 
     let log = site.folder_of(follower).join(format!("log/{:016x}.log", 1));
     let mut bytes = std::fs::read(&log).unwrap();
-    let body = bytes
-        .windows(BODY.len())
-        .position(|at| at == BODY.as_bytes());
+    let body = bytes.windows(BODY.len()).position(|at| at == BODY.as_bytes());
     bytes[body.unwrap()] ^= 1;
     std::fs::write(&log, bytes).unwrap();
     nodes.insert(follower, site.start(follower).await);
     nodes[&follower].until_it_votes().await;
     let again = nodes[&follower].group.check_disk().await;
     assert_eq!(again.problems, Vec::<String>::new());
-    assert_eq!(
-        (again.contents, again.contents_hash),
-        (58, checked.contents_hash)
-    );
+    assert_eq!((again.contents, again.contents_hash), (58, checked.contents_hash));
     stop_all(nodes).await;
 }
 
@@ -48,10 +43,7 @@ async fn swap_the_last_two_entries(folder: &Path) {
     let last = recovered.groups[&GROUP].entries.back().unwrap().index;
     let read = wal.read_entries(GROUP, last - 1, last + 1, usize::MAX);
     let entries = read.await.unwrap();
-    let mut records = vec![Record::TruncateAfter {
-        group: GROUP,
-        index: Some(last - 2),
-    }];
+    let mut records = vec![Record::TruncateAfter { group: GROUP, index: Some(last - 2) }];
     let payloads = entries.iter().rev().map(|entry| entry.payload.clone());
     let swapped = entries.iter().zip(payloads);
     records.extend(swapped.map(|(entry, payload)| Record::Entry {
@@ -93,7 +85,8 @@ async fn replica_stops_when_its_state_diverges_from_the_others() {
         ended = timeout(TIMEOUT, odd.group.ended()) => ended.expect("it stops"),
         () = traffic => unreachable!("traffic goes on for ever"),
     };
-    let is_so = |ended: &StopReason| matches!(ended, StopReason::Failed(reason) if reason.contains("its memory may be faulty"));
+    let is_so =
+        |ended: &StopReason| matches!(ended, StopReason::Failed(reason) if reason.contains("its memory may be faulty"));
     assert!(is_so(&ended), "{ended:?}");
     odd.stop().await;
     let sent = propose(&nodes, send(sequence, "after it")).await;

@@ -23,8 +23,8 @@ use zonemq_queue::command::{Command, Outcome, Reply, Request};
 use zonemq_queue::ids::QueueKey;
 use zonemq_queue::testing;
 use zonemq_raft::{
-    ForwardedRequest, Group, GroupConfig, GroupId, GroupStatus, Host, LinkKey, NodeIdentity,
-    PeerServer, Peers, ProposeError, Role, StopReason,
+    ForwardedRequest, Group, GroupConfig, GroupId, GroupStatus, Host, LinkKey, NodeIdentity, PeerServer, Peers,
+    ProposeError, Role, StopReason,
 };
 use zonemq_wal::{Options, Wal};
 use zonemq_world::real::RealWorld;
@@ -101,10 +101,7 @@ struct Site {
 
 impl Site {
     async fn new() -> Site {
-        Site {
-            folder: tempfile::tempdir().unwrap(),
-            addresses: free_addresses().await,
-        }
+        Site { folder: tempfile::tempdir().unwrap(), addresses: free_addresses().await }
     }
 
     /// Starts three new nodes, and creates the queue.
@@ -171,13 +168,7 @@ async fn start_node(
     tokio::spawn(async move { while events.recv().await.is_some() {} });
     let listener = world.network().bind(addresses[&id]).await.unwrap();
     let groups: Vec<GroupId> = (0..groups).map(GroupId).collect();
-    let host = Host::start(
-        &world,
-        wal.clone(),
-        peers.clone(),
-        &groups,
-        SNAPSHOT_LOG_BYTES,
-    );
+    let host = Host::start(&world, wal.clone(), peers.clone(), &groups, SNAPSHOT_LOG_BYTES);
     let host = host.await.unwrap();
     let mut started = Vec::new();
     for group in groups.iter().copied() {
@@ -206,15 +197,8 @@ async fn start_node(
             reply.send(answer.into()).await;
         }
     });
-    let server =
-        PeerServer::start::<RealWorld>(listener, &host, forwarded, inspections, MAX_CONNECTIONS);
-    TestNode {
-        group: started.remove(0),
-        more_groups: started,
-        peers,
-        wal,
-        server,
-    }
+    let server = PeerServer::start::<RealWorld>(listener, &host, forwarded, inspections, MAX_CONNECTIONS);
+    TestNode { group: started.remove(0), more_groups: started, peers, wal, server }
 }
 
 async fn stop_all(nodes: BTreeMap<u64, TestNode>) {
@@ -244,10 +228,7 @@ fn create(sequence: u64) -> Request {
 
 fn send(sequence: u64, body: &'static str) -> Request {
     let message = testing::message(body);
-    let command = Command::SendMessages {
-        queue: queue(),
-        messages: vec![message],
-    };
+    let command = Command::SendMessages { queue: queue(), messages: vec![message] };
     request(sequence, command)
 }
 
@@ -284,14 +265,10 @@ async fn messages_at(nodes: &BTreeMap<u64, TestNode>) -> u64 {
 
 /// Waits until all nodes have applied the last entry that any of them has now, and returns its index.
 async fn caught_up(nodes: &BTreeMap<u64, TestNode>) -> u64 {
-    let last = nodes
-        .values()
-        .map(|node| node.group.status().last_log_index);
+    let last = nodes.values().map(|node| node.group.status().last_log_index);
     let last = last.max().unwrap();
     for node in nodes.values() {
-        node.group
-            .wait_for(|status| status.applied_index >= last)
-            .await;
+        node.group.wait_for(|status| status.applied_index >= last).await;
     }
     last
 }
@@ -301,9 +278,7 @@ async fn assert_equal_state(nodes: &BTreeMap<u64, TestNode>) {
     let hashes = async {
         loop {
             let target = caught_up(nodes).await;
-            let all = nodes
-                .values()
-                .map(|node| node.group.status().last_log_index);
+            let all = nodes.values().map(|node| node.group.status().last_log_index);
             if all.max() == Some(target) {
                 return nodes
                     .values()
@@ -327,11 +302,7 @@ async fn acknowledged_entries_survive_a_restart_of_all_nodes() {
     nodes = site.start_all().await;
     // A retry of an acknowledged request gets the first reply.
     assert_eq!(propose(&nodes, send(2, "one")).await, first);
-    let described = propose(
-        &nodes,
-        request(3, Command::GetQueueAttributes { queue: queue() }),
-    )
-    .await;
+    let described = propose(&nodes, request(3, Command::GetQueueAttributes { queue: queue() })).await;
     assert_matches!(&described, Ok(Outcome::Described(description)) if description.visible == 1);
     assert_equal_state(&nodes).await;
     stop_all(nodes).await;
@@ -339,8 +310,7 @@ async fn acknowledged_entries_survive_a_restart_of_all_nodes() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn nodes_that_restart_often_take_snapshots() {
-    const BODY: &str =
-        "a body that is longer than what a snapshot says of each message, to be worth one";
+    const BODY: &str = "a body that is longer than what a snapshot says of each message, to be worth one";
     let site = Site::new().await;
     for round in 0..3 {
         let nodes = site.start_all().await;
@@ -375,10 +345,7 @@ async fn all_nodes_show_the_same_entries_and_bodies() {
         let is_durable = |_: &GroupStatus| node.group.durable_index() >= seen[2].index;
         let durable = node.group.wait_for(is_durable);
         timeout(TIMEOUT, durable).await.expect("it becomes durable");
-        let messages = node
-            .group
-            .read(|state| state.peek(&queue(), None, 10))
-            .unwrap();
+        let messages = node.group.read(|state| state.peek(&queue(), None, 10)).unwrap();
         let content = node.group.content_at(messages[2].content).await.unwrap();
         assert_eq!(content.body, "one");
     }

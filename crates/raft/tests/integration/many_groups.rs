@@ -25,17 +25,10 @@ impl TestNode {
 impl Cluster {
     /// Three nodes, with a queue in each group.
     async fn new() -> Cluster {
-        let mut cluster = Cluster {
-            site: Site::new().await,
-            nodes: BTreeMap::new(),
-            sequence: 0,
-        };
+        let mut cluster = Cluster { site: Site::new().await, nodes: BTreeMap::new(), sequence: 0 };
         cluster.start(&[1, 2, 3]).await;
         for group in 0..GROUPS {
-            assert_eq!(
-                cluster.execute(group, create(0).command).await,
-                Outcome::Exists
-            );
+            assert_eq!(cluster.execute(group, create(0).command).await, Outcome::Exists);
         }
         cluster
     }
@@ -63,10 +56,7 @@ impl Cluster {
     /// Executes a command at the leader of a group, as soon as there is one.
     async fn execute(&mut self, group: u32, command: Command) -> Outcome {
         self.sequence += 1;
-        let request = Request {
-            finished_below: self.sequence,
-            ..request(self.sequence, command)
-        };
+        let request = Request { finished_below: self.sequence, ..request(self.sequence, command) };
         let executed = async {
             loop {
                 let leading = self.replicas(group).map(|replica| {
@@ -108,20 +98,15 @@ impl Cluster {
             self.send(0, body.into()).await;
         }
         let (queue, cooldown) = (queue(), Cooldown::Off);
-        self.execute(0, Command::PurgeQueue { queue, cooldown })
-            .await;
+        self.execute(0, Command::PurgeQueue { queue, cooldown }).await;
     }
 
     /// Keeps group 0 busy until no node has anything left of the segments that it has now.
     async fn churn_until_the_log_is_replaced(&mut self) {
         let nodes = self.nodes.iter();
-        let last: BTreeMap<_, _> = nodes
-            .map(|(id, node)| (*id, node.wal.current_segment()))
-            .collect();
+        let last: BTreeMap<_, _> = nodes.map(|(id, node)| (*id, node.wal.current_segment())).collect();
         let is_replaced = |(id, node): (&u64, &TestNode)| {
-            let mut segments = node
-                .groups()
-                .flat_map(|group| node.wal.sealed_segments(group.id()));
+            let mut segments = node.groups().flat_map(|group| node.wal.sealed_segments(group.id()));
             node.wal.current_segment() > last[id] && segments.all(|segment| segment.id > last[id])
         };
         let replaced = async {
@@ -135,9 +120,7 @@ impl Cluster {
                 }
             }
         };
-        timeout(3 * TIMEOUT, replaced)
-            .await
-            .expect("old segments are removed");
+        timeout(3 * TIMEOUT, replaced).await.expect("old segments are removed");
     }
 }
 
@@ -173,28 +156,16 @@ async fn the_space_of_a_few_large_messages_is_freed_without_further_writes() {
         cluster.send(2, body(2, number)).await;
     }
     // Otherwise, the growth of the log would cause the next snapshot.
-    let sent = cluster
-        .replicas(1)
-        .map(|it| it.status().applied_index)
-        .max()
-        .unwrap();
+    let sent = cluster.replicas(1).map(|it| it.status().applied_index).max().unwrap();
     for replica in cluster.replicas(1) {
         replica.wait_for(|now| now.snapshot_index >= sent).await;
     }
     let (queue, cooldown) = (queue(), Cooldown::Off);
-    cluster
-        .execute(1, Command::PurgeQueue { queue, cooldown })
-        .await;
+    cluster.execute(1, Command::PurgeQueue { queue, cooldown }).await;
     // The latest four segments are kept for followers.
     let is_freed = |node: &TestNode| {
-        let segments = node
-            .groups()
-            .flat_map(|group| node.wal.sealed_segments(group.id()));
-        segments
-            .map(|segment| segment.id)
-            .collect::<BTreeSet<_>>()
-            .len()
-            <= 4
+        let segments = node.groups().flat_map(|group| node.wal.sealed_segments(group.id()));
+        segments.map(|segment| segment.id).collect::<BTreeSet<_>>().len() <= 4
     };
     let mut checks = tokio::time::interval(Duration::from_millis(100));
     let freed = async {
@@ -202,9 +173,7 @@ async fn the_space_of_a_few_large_messages_is_freed_without_further_writes() {
             checks.tick().await;
         }
     };
-    timeout(3 * TIMEOUT, freed)
-        .await
-        .expect("segments are removed");
+    timeout(3 * TIMEOUT, freed).await.expect("segments are removed");
     let expected: Vec<_> = (0..10).map(|number| body(2, number)).collect();
     assert_eq!(cluster.receive(2).await, expected);
     cluster.stop(&[1, 2, 3]).await;

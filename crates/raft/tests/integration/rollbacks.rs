@@ -33,26 +33,15 @@ async fn a_duplicate_node_stops_and_the_original_continues() {
     of_copy.insert(3, free_addresses().await[&3]);
     let second = start_node(1, 3, &of_copy, &site.cluster(), &copied).await;
     let ended = timeout(TIMEOUT, second.group.ended()).await;
-    let runs = DuplicateNode {
-        node: 3,
-        at: site.addresses[&3].into(),
-    };
-    assert_eq!(
-        ended,
-        Ok(StopReason::Excluded(ExclusionReason::DuplicateNode(runs)))
-    );
+    let runs = DuplicateNode { node: 3, at: site.addresses[&3].into() };
+    assert_eq!(ended, Ok(StopReason::Excluded(ExclusionReason::DuplicateNode(runs))));
     second.stop().await;
 
     let sent = propose(&nodes, send(2, "one")).await;
     assert_matches!(sent, Ok(Outcome::Sent(_)));
     assert_equal_state(&nodes).await;
     let first = &nodes[&3].peers;
-    assert_eq!(
-        first
-            .check_single_instance(&site.addresses[&3].into())
-            .await,
-        Ok(())
-    );
+    assert_eq!(first.check_single_instance(&site.addresses[&3].into()).await, Ok(()));
     stop_all(nodes).await;
 }
 
@@ -64,9 +53,7 @@ async fn copy_while_stopped(nodes: &mut BTreeMap<u64, TestNode>, id: u64, site: 
     let node = site.start(id).await;
     for other in nodes.keys() {
         let known = node.group.until_disk_time_is_known_by(*other);
-        timeout(TIMEOUT, known)
-            .await
-            .expect("the disk time is reported");
+        timeout(TIMEOUT, known).await.expect("the disk time is reported");
     }
     nodes.insert(id, node);
 }
@@ -113,12 +100,8 @@ async fn recovery_after_a_majority_was_rolled_back_requires_an_operator() {
     }
     let nodes = site.start_all().await;
     for id in [1, 2] {
-        let older = nodes[&id]
-            .group
-            .wait_for(|status| status.copy == CopyState::Empty);
-        timeout(TIMEOUT, older)
-            .await
-            .expect("the rollback is detected");
+        let older = nodes[&id].group.wait_for(|status| status.copy == CopyState::Empty);
+        timeout(TIMEOUT, older).await.expect("the rollback is detected");
     }
     nodes[&1].group.recover_from(3).await.unwrap();
     assert_eq!(messages_at(&nodes).await, 10);
@@ -159,11 +142,7 @@ async fn previous_disk_is_rejected_once_one_of_two_groups_has_recovered() {
     fs::rename(own.with_extension("previous"), own.with_extension("copy")).unwrap();
     put_copy_back(2, &site);
     let nodes = site.start_some(&[2, 3]).await;
-    let older = nodes[&2]
-        .group
-        .wait_for(|status| status.copy == CopyState::Empty);
-    timeout(TIMEOUT, older)
-        .await
-        .expect("the rollback is detected");
+    let older = nodes[&2].group.wait_for(|status| status.copy == CopyState::Empty);
+    timeout(TIMEOUT, older).await.expect("the rollback is detected");
     stop_all(nodes).await;
 }

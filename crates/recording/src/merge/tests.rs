@@ -6,27 +6,15 @@ use crate::event::{MessageStep, Role, RpcSummary};
 fn buffer(id: u64, offset: ClockOffset, events: Vec<Event>) -> NodeBuffer {
     NodeBuffer {
         id,
-        node: Node {
-            name: format!("n{id}"),
-            zone: "a".to_owned(),
-        },
-        recorded: Some(Recorded {
-            events,
-            ..Recorded::default()
-        }),
+        node: Node { name: format!("n{id}"), zone: "a".to_owned() },
+        recorded: Some(Recorded { events, ..Recorded::default() }),
         offset,
         commands: Vec::new(),
     }
 }
 
 fn message(step: MessageStep, peer: u64, part: u32) -> EventKind {
-    EventKind::Message {
-        step,
-        peer,
-        service: "Append".into(),
-        exchange: 4,
-        part,
-    }
+    EventKind::Message { step, peer, service: "Append".into(), exchange: 4, part }
 }
 
 #[test]
@@ -37,10 +25,7 @@ fn sent_and_received_rpcs_are_paired_despite_clock_offsets() {
         peer: 2,
         service: "Append".into(),
         is_reply: false,
-        says: RpcSummary::Vote {
-            granted: true,
-            why: None,
-        },
+        says: RpcSummary::Vote { granted: true, why: None },
     };
     let merged = merge(
         &[
@@ -76,17 +61,9 @@ fn sent_and_received_rpcs_are_paired_despite_clock_offsets() {
 
 #[test]
 fn recording_keeps_the_commands_of_entries_from_a_former_leader() {
-    let at = |index, term, command: &str| EntryCommand {
-        index,
-        term,
-        command: command.into(),
-    };
+    let at = |index, term, command: &str| EntryCommand { index, term, command: command.into() };
     let appended = |at, index, term| {
-        let what = EventKind::Appended {
-            from: index,
-            to: index,
-            term,
-        };
+        let what = EventKind::Appended { from: index, to: index, term };
         Event(at, what)
     };
     let old = buffer(
@@ -100,48 +77,24 @@ fn recording_keeps_the_commands_of_entries_from_a_former_leader() {
             appended(4, 15, 2),
         ],
     );
-    let new = NodeBuffer {
-        commands: vec![at(15, 2, "new term")],
-        ..buffer(2, ClockOffset::default(), Vec::new())
-    };
+    let new = NodeBuffer { commands: vec![at(15, 2, "new term")], ..buffer(2, ClockOffset::default(), Vec::new()) };
     let merged = merge(&[old, new], 0, 9);
-    let commands: Vec<&str> = merged
-        .entries
-        .iter()
-        .map(|it| it.command.as_str())
-        .collect();
+    let commands: Vec<&str> = merged.entries.iter().map(|it| it.command.as_str()).collect();
     assert_eq!(commands, ["SendMessages", "new term"]);
     let durable = merged.progress.iter().filter(|it| it.node == 0);
     let durable: Vec<_> = durable.map(|it| (it.last, it.durable)).collect();
     let expected = [(0, 0), (15, 0), (15, 15), (14, 14), (15, 14)];
-    assert_eq!(
-        durable,
-        expected.map(|(last, durable)| (last, Some(durable)))
-    );
+    assert_eq!(durable, expected.map(|(last, durable)| (last, Some(durable))));
     assert_eq!(merged.roles[1].role, Role::Leader);
 }
 
 #[test]
 fn log_state_at_the_start_of_a_recording_is_derived_from_later_events() {
-    let at = |index| EntryCommand {
-        index,
-        term: 1,
-        command: "SendMessages".into(),
-    };
+    let at = |index| EntryCommand { index, term: 1, command: "SendMessages".into() };
     let mut one = buffer(
         1,
         ClockOffset::default(),
-        vec![
-            Event(3, EventKind::Removed(vec![at(8)])),
-            Event(
-                4,
-                EventKind::Appended {
-                    from: 8,
-                    to: 9,
-                    term: 2,
-                },
-            ),
-        ],
+        vec![Event(3, EventKind::Removed(vec![at(8)])), Event(4, EventKind::Appended { from: 8, to: 9, term: 2 })],
     );
     if let Some(recorded) = &mut one.recorded {
         recorded.before.last = 8;
@@ -149,20 +102,13 @@ fn log_state_at_the_start_of_a_recording_is_derived_from_later_events() {
     one.commands = vec![at(6), at(7), EntryCommand { term: 2, ..at(8) }];
     let merged = merge(&[one], 0, 9);
     let entries = merged.entries.iter().map(|it| (it.index, it.term));
-    assert_eq!(
-        entries.collect::<Vec<_>>(),
-        [(6, 1), (7, 1), (8, 1), (8, 2), (9, 2)]
-    );
+    assert_eq!(entries.collect::<Vec<_>>(), [(6, 1), (7, 1), (8, 1), (8, 2), (9, 2)]);
 }
 
 #[test]
 fn merged_recording_shows_a_fault_until_it_has_ended_on_every_node() {
     let began = |at| {
-        let what = EventKind::FaultBegan {
-            number: 3,
-            words: "isolate n1".into(),
-            cut: vec![(1, 2)],
-        };
+        let what = EventKind::FaultBegan { number: 3, words: "isolate n1".into(), cut: vec![(1, 2)] };
         Event(at, what)
     };
     let ended = |at| Event(at, EventKind::FaultEnded(3));
@@ -182,17 +128,6 @@ fn earlier_releases_get_no_event_that_they_cannot_read() {
     recorder.record(EventKind::Election(3, step));
     let own = recorder.last(crate::KEPT);
     assert_eq!(own.events, []);
-    let buffer = NodeBuffer {
-        recorded: Some(own),
-        ..buffer(1, ClockOffset::default(), Vec::new())
-    };
-    assert_eq!(
-        merge(&[buffer], 0, 1).elections,
-        [Election {
-            at: 0,
-            node: 0,
-            term: 3,
-            step
-        }]
-    );
+    let buffer = NodeBuffer { recorded: Some(own), ..buffer(1, ClockOffset::default(), Vec::new()) };
+    assert_eq!(merge(&[buffer], 0, 1).elections, [Election { at: 0, node: 0, term: 3, step }]);
 }

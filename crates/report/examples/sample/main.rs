@@ -12,10 +12,7 @@ fn main() -> std::io::Result<()> {
     let timeline = match std::env::args().nth(1).as_deref() {
         None => sample_run::leader_kill(sample_run::Size::Readable),
         Some("large") => sample_run::leader_kill(sample_run::Size::Large),
-        Some("pass") => Timeline {
-            verdict: Verdict::Pass,
-            ..sample_run::leader_kill(sample_run::Size::Readable)
-        },
+        Some("pass") => Timeline { verdict: Verdict::Pass, ..sample_run::leader_kill(sample_run::Size::Readable) },
         Some("application") => {
             let mut run = sample_run::leader_kill(sample_run::Size::Readable);
             run.verdict = Verdict::NotJudged;

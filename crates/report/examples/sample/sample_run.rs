@@ -3,8 +3,7 @@
 
 use zonemq_report::LeaderChange;
 use zonemq_report::{
-    Call, CallEnd, Fault, LogLine, Measurements, Node, Progress, Role, RoleChange, Rpc, Timeline,
-    Verdict, Violation,
+    Call, CallEnd, Fault, LogLine, Measurements, Node, Progress, Role, RoleChange, Rpc, Timeline, Verdict, Violation,
 };
 
 /// What tries to break out of the page wherever text is shown.
@@ -36,9 +35,7 @@ pub(crate) fn leader_kill(size: Size) -> Timeline {
     let mut calls = calls_of(calls);
     let lost = calls
         .iter_mut()
-        .rfind(|call| {
-            call.operation == "SendMessage" && call.end == CallEnd::Ok && call.from < CRASH - 20_000
-        })
+        .rfind(|call| call.operation == "SendMessage" && call.end == CallEnd::Ok && call.from < CRASH - 20_000)
         .expect("something was sent before the crash");
     lost.words = String::from("orders-6: m-4711a");
     let lost = lost.number;
@@ -62,9 +59,7 @@ pub(crate) fn leader_kill(size: Size) -> Timeline {
         },
         Violation {
             promise: "visibility exclusivity".to_owned(),
-            story: format!(
-                "Message m-1848a, which says {HOSTILE}, was received twice within its timeout."
-            ),
+            story: format!("Message m-1848a, which says {HOSTILE}, was received twice within its timeout."),
             at: Some(17_050 * MILLISECOND),
             calls: received_twice.into(),
         },
@@ -82,32 +77,17 @@ pub(crate) fn leader_kill(size: Size) -> Timeline {
         planted_bug: None,
         conditions: vec![format!("A limit is small: {HOSTILE}.")],
         seed: Some(u64::MAX - 58),
-        replay: Some(
-            "cargo sim run leader-power-loss --seed 18446744073709551557 --only 1,2".to_owned(),
-        ),
+        replay: Some("cargo sim run leader-power-loss --seed 18446744073709551557 --only 1,2".to_owned()),
         verdict: Verdict::Violation { violations },
-        summary: format!(
-            "{} calls were judged in 9 queues; 2 promises of 12 were broken.",
-            calls.len()
-        ),
+        summary: format!("{} calls were judged in 9 queues; 2 promises of 12 were broken.", calls.len()),
         end: END,
         healed: Some(24 * SECOND),
         nodes: nodes(),
         roles: roles(),
-        group_leaders: [
-            (0, Some((1, 0))),
-            (5 * SECOND, None),
-            (6 * SECOND, Some((2, 1))),
-        ]
-        .map(|(at, leader)| LeaderChange {
-            at,
-            group: 1,
-            leader,
-        })
-        .into(),
-        warnings: vec![format!(
-            "[1] {HOSTILE} began 1.2 s late. The charts show the real times."
-        )],
+        group_leaders: [(0, Some((1, 0))), (5 * SECOND, None), (6 * SECOND, Some((2, 1)))]
+            .map(|(at, leader)| LeaderChange { at, group: 1, leader })
+            .into(),
+        warnings: vec![format!("[1] {HOSTILE} began 1.2 s late. The charts show the real times.")],
         faults: faults(),
         progress: progress(),
         rpcs: rpcs_of(rpcs),
@@ -133,20 +113,14 @@ struct Dice(u64);
 
 impl Dice {
     fn below(&mut self, limit: u64) -> u64 {
-        self.0 = self
-            .0
-            .wrapping_mul(6_364_136_223_846_793_005)
-            .wrapping_add(1_442_695_040_888_963_407);
+        self.0 = self.0.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
         (self.0 >> 33) % limit
     }
 }
 
 fn nodes() -> Vec<Node> {
     [("n1", "a"), ("n2", "b"), ("n3", "c")]
-        .map(|(name, zone)| Node {
-            name: name.to_owned(),
-            zone: zone.to_owned(),
-        })
+        .map(|(name, zone)| Node { name: name.to_owned(), zone: zone.to_owned() })
         .to_vec()
 }
 
@@ -165,12 +139,7 @@ fn roles() -> Vec<RoleChange> {
         (RESTART, 0, Role::Learner, 1),
         (RESTART + 900 * MILLISECOND, 0, Role::Follower, 3),
     ]
-    .map(|(at, node, role, term)| RoleChange {
-        at,
-        node,
-        role,
-        term,
-    })
+    .map(|(at, node, role, term)| RoleChange { at, node, role, term })
     .to_vec()
 }
 
@@ -229,24 +198,11 @@ fn progress() -> Vec<Progress> {
             if is_down(node, at) {
                 continue;
             }
-            let lag = u64::from(node != 0) * 4
-                + if node == 2 && SLOW.contains(&at) {
-                    260
-                } else {
-                    0
-                };
+            let lag = u64::from(node != 0) * 4 + if node == 2 && SLOW.contains(&at) { 260 } else { 0 };
             let target = end_of_log.saturating_sub(lag);
             // A node that comes back catches up in steps.
-            *stood = if at < 300_000 {
-                target
-            } else {
-                target.min(*stood + 60).max(*stood)
-            };
-            let last = if node == 0 && leader_at(at) == Some(0) {
-                *stood + 9
-            } else {
-                *stood
-            };
+            *stood = if at < 300_000 { target } else { target.min(*stood + 60).max(*stood) };
+            let last = if node == 0 && leader_at(at) == Some(0) { *stood + 9 } else { *stood };
             samples.push(Progress {
                 at,
                 node,
@@ -276,11 +232,7 @@ fn rpcs_of(number: u64) -> Vec<Rpc> {
             1 if (RESTART..RESTART + SECOND).contains(&sent) && to == 0 => "snapshot",
             _ => "append",
         };
-        let (from, to) = if kind == "forward" {
-            (to, leader)
-        } else {
-            (leader, to)
-        };
+        let (from, to) = if kind == "forward" { (to, leader) } else { (leader, to) };
         if is_down(from, sent) {
             continue;
         }
@@ -291,11 +243,7 @@ fn rpcs_of(number: u64) -> Vec<Rpc> {
             from,
             to,
             kind: kind.to_owned(),
-            words: format!(
-                "term {}, entries {turn} to {}",
-                if leader == 0 { 1 } else { 3 },
-                turn + 3
-            ),
+            words: format!("term {}, entries {turn} to {}", if leader == 0 { 1 } else { 3 }, turn + 3),
             sent,
             received,
             ..Rpc::default()
@@ -307,9 +255,7 @@ fn rpcs_of(number: u64) -> Vec<Rpc> {
             kind: format!("{kind} answer"),
             words: "success".to_owned(),
             sent: answered + 200,
-            received: Some(
-                answered + 900 + dice.below(700) + if slow { 80 * MILLISECOND } else { 0 },
-            ),
+            received: Some(answered + 900 + dice.below(700) + if slow { 80 * MILLISECOND } else { 0 }),
             ..Rpc::default()
         });
     }
@@ -336,14 +282,7 @@ fn votes() -> Vec<Rpc> {
         vote(2, 0, 321_000, "granted", "vote answer", true),
         vote(2, 1, third, "term 2, last entry 1083", "vote", true),
         vote(2, 0, third, "term 2, last entry 1083", "vote", false),
-        vote(
-            1,
-            2,
-            third + 1_500,
-            "refused: its log is shorter",
-            "vote answer",
-            true,
-        ),
+        vote(1, 2, third + 1_500, "refused: its log is shorter", "vote answer", true),
         vote(1, 2, second, "term 3, last entry 1087", "vote", true),
         vote(1, 0, second, "term 3, last entry 1087", "vote", false),
         vote(2, 1, ELECTED - 4_000, "granted", "vote answer", true),
@@ -389,17 +328,9 @@ fn call_of(client: u64, from: u64, dice: &mut Dice) -> Call {
     };
     let leaderless = (CRASH..ELECTED).contains(&from);
     let (end, to, told) = match dice.below(60) {
-        0..20 if leaderless => (
-            CallEnd::Unknown,
-            Some(from + 2 * SECOND),
-            "no answer in 2 s",
-        ),
+        0..20 if leaderless => (CallEnd::Unknown, Some(from + 2 * SECOND), "no answer in 2 s"),
         20 if leaderless => (CallEnd::Unknown, None, ""),
-        21..40 if leaderless => (
-            CallEnd::Failed,
-            Some(from + 60_000 + took),
-            "ServiceUnavailable: no leader",
-        ),
+        21..40 if leaderless => (CallEnd::Failed, Some(from + 60_000 + took), "ServiceUnavailable: no leader"),
         _ if leaderless => (CallEnd::Ok, Some(ELECTED + took), "200"),
         0 => (CallEnd::Failed, Some(from + took), "ReceiptHandleIsInvalid"),
         _ => (CallEnd::Ok, Some(from + took), "200"),
@@ -421,34 +352,14 @@ fn logs() -> Vec<LogLine> {
     let mut lines: Vec<LogLine> = [
         (345 * MILLISECOND, 0, "INFO", "became leader of term 1"),
         (CRASH - 2_000, 0, "WARN", "sync took 48 ms"),
-        (
-            CRASH + 800 * MILLISECOND,
-            2,
-            "WARN",
-            "no word from the leader in 800 ms: asking for votes in term 2",
-        ),
-        (
-            CRASH + 822 * MILLISECOND,
-            1,
-            "INFO",
-            "refused a vote to n3: its log ends at 1083, mine at 1087",
-        ),
+        (CRASH + 800 * MILLISECOND, 2, "WARN", "no word from the leader in 800 ms: asking for votes in term 2"),
+        (CRASH + 822 * MILLISECOND, 1, "INFO", "refused a vote to n3: its log ends at 1083, mine at 1087"),
         (ELECTED, 1, "INFO", "became leader of term 3"),
-        (
-            RESTART,
-            0,
-            "ERROR",
-            "log opened after a power loss: 14 unsynced records are gone",
-        ),
+        (RESTART, 0, "ERROR", "log opened after a power loss: 14 unsynced records are gone"),
         (RESTART + 20_000, 0, "INFO", HOSTILE),
         (28_200 * MILLISECOND, 1, "INFO", "queue orders-1 is empty"),
     ]
-    .map(|(at, node, level, text)| LogLine {
-        at,
-        node,
-        level: level.to_owned(),
-        text: text.to_owned(),
-    })
+    .map(|(at, node, level, text)| LogLine { at, node, level: level.to_owned(), text: text.to_owned() })
     .to_vec();
     lines.extend((1..60_u64).map(|turn| LogLine {
         at: turn * 450 * MILLISECOND,

@@ -22,39 +22,23 @@ impl Sweep {
         header.extend(["seed", "verdict"].map(str::to_owned));
         // Programs may read columns by position, so new ones come last.
         header.extend(COMMON.iter().map(|figure| figure.key.to_owned()));
-        header.extend(
-            zones
-                .iter()
-                .map(|zone| format!("longest_gap_millis_{zone}")),
-        );
+        header.extend(zones.iter().map(|zone| format!("longest_gap_millis_{zone}")));
         header.push("fault_delay_millis".to_owned());
         header.extend(RARE.iter().chain(due).map(|it| it.key.to_owned()));
         header.extend(by_zone().map(|(it, zone)| format!("{}_{zone}", it.overall.key)));
         let has_queue = self.runs.iter().any(|run| run.measurements.queue.is_some());
-        let (queue, later) = if has_queue {
-            QUEUE.split_at(FIRST_QUEUE_FIGURES)
-        } else {
-            Default::default()
-        };
+        let (queue, later) = if has_queue { QUEUE.split_at(FIRST_QUEUE_FIGURES) } else { Default::default() };
         header.extend(queue.iter().map(|it| it.key.to_owned()));
         let has_limits = self.runs.iter().any(|run| !run.expectations.is_empty());
         header.extend(has_limits.then(|| "missed_expectations".to_owned()));
         header.extend(later.iter().map(|it| it.key.to_owned()));
         header.extend(has_queue.then(|| "recovered".to_owned()));
         let parts = parts(&self.measurements());
-        let by_part = || {
-            parts
-                .iter()
-                .flat_map(|part| QUEUE.iter().map(move |it| (*part, it)))
-        };
-        header.extend(
-            by_part().map(|(Part(kind, name), it)| format!("{}s.{name}.{}", kind.name(), it.key)),
-        );
+        let by_part = || parts.iter().flat_map(|part| QUEUE.iter().map(move |it| (*part, it)));
+        header.extend(by_part().map(|(Part(kind, name), it)| format!("{}s.{name}.{}", kind.name(), it.key)));
         let rows = self.runs.iter().map(|run| {
             let value = |figure: &Figure| figure.of(&run.measurements);
-            let gaps = zones
-                .iter()
-                .map(|zone| run.measurements.gaps.get(*zone).map(Gap::millis));
+            let gaps = zones.iter().map(|zone| run.measurements.gaps.get(*zone).map(Gap::millis));
             let numbers = COMMON
                 .iter()
                 .map(value)
@@ -70,22 +54,14 @@ impl Sweep {
             cells.extend(later.iter().map(value).map(number));
             let recovered = value(&RECOVERY).map(|it| it.is_finite().to_string());
             cells.extend(has_queue.then(|| recovered.unwrap_or_default()));
-            cells.extend(
-                by_part().map(|(part, it)| number(it.of_part(&run.measurements, Some(part)))),
-            );
+            cells.extend(by_part().map(|(part, it)| number(it.of_part(&run.measurements, Some(part)))));
             cells
         });
-        Table {
-            header,
-            rows: rows.collect(),
-        }
-        .csv()
+        Table { header, rows: rows.collect() }.csv()
     }
 }
 
 /// A time that never came is empty too.
 fn number(value: Option<f64>) -> String {
-    value
-        .filter(|it| it.is_finite())
-        .map_or_else(String::new, |it| it.to_string())
+    value.filter(|it| it.is_finite()).map_or_else(String::new, |it| it.to_string())
 }

@@ -2,8 +2,8 @@
 
 use serde_json::json;
 use zonemq_report::{
-    Call, CallEnd, Comparison, DueSends, Fault, FaultHits, Measurements, Plot, Role, RoleChange,
-    Sweep, SweepRun, Timeline, Verdict, read, render,
+    Call, CallEnd, Comparison, DueSends, Fault, FaultHits, Measurements, Plot, Role, RoleChange, Sweep, SweepRun,
+    Timeline, Verdict, read, render,
 };
 
 fn send(zone: &str, from_millis: u64, to_millis: u64, end: CallEnd) -> Call {
@@ -23,18 +23,15 @@ fn send(zone: &str, from_millis: u64, to_millis: u64, end: CallEnd) -> Call {
 /// A sweep in which each run has these values, and one send with this latency.
 fn sweep(keys: &[&str], runs: &[(&[&str], u64)]) -> Sweep {
     let owned = |texts: &[&str]| texts.iter().map(|text| (*text).to_owned()).collect();
-    let runs = runs
-        .iter()
-        .zip(1..)
-        .map(|((values, latency), seed)| SweepRun {
-            expectations: Vec::new(),
-            warnings: Vec::new(),
-            values: owned(values),
-            seed,
-            verdict: Verdict::Pass,
-            measurements: Measurements::of(&[send("a", 0, *latency, CallEnd::Ok)], &[], &[]),
-            report: "try #1/run.html".to_owned(),
-        });
+    let runs = runs.iter().zip(1..).map(|((values, latency), seed)| SweepRun {
+        expectations: Vec::new(),
+        warnings: Vec::new(),
+        values: owned(values),
+        seed,
+        verdict: Verdict::Pass,
+        measurements: Measurements::of(&[send("a", 0, *latency, CallEnd::Ok)], &[], &[]),
+        report: "try #1/run.html".to_owned(),
+    });
     Sweep {
         title: "slow.toml".to_owned(),
         x_title: None,
@@ -49,27 +46,12 @@ fn sweep(keys: &[&str], runs: &[(&[&str], u64)]) -> Sweep {
 #[test]
 fn measurements_count_acknowledged_sends_and_include_a_gap_at_the_end() {
     // Zone a has an acknowledgement every 100 ms, with latencies from 100 ms down to 1 ms.
-    let mut calls: Vec<Call> = (0..100)
-        .map(|it| send("a", it * 101, it * 100 + 100, CallEnd::Ok))
-        .collect();
+    let mut calls: Vec<Call> = (0..100).map(|it| send("a", it * 101, it * 100 + 100, CallEnd::Ok)).collect();
     calls.push(send("b", 1000, 2000, CallEnd::Failed));
     calls.push(send("b", 2000, 7000, CallEnd::Unknown));
-    calls.push(Call {
-        operation: "ReceiveMessage".to_owned(),
-        ..send("c", 0, 20_000, CallEnd::Ok)
-    });
-    let roles = [
-        (Role::Leader, 1),
-        (Role::Candidate, 2),
-        (Role::Leader, 3),
-        (Role::Leader, 3),
-    ];
-    let roles = roles.map(|(role, term)| RoleChange {
-        at: 0,
-        node: 0,
-        role,
-        term,
-    });
+    calls.push(Call { operation: "ReceiveMessage".to_owned(), ..send("c", 0, 20_000, CallEnd::Ok) });
+    let roles = [(Role::Leader, 1), (Role::Candidate, 2), (Role::Leader, 3), (Role::Leader, 3)];
+    let roles = roles.map(|(role, term)| RoleChange { at: 0, node: 0, role, term });
     let expected = json!({
         "sends_per_second": 10.0,
         "p50_millis": 50.0,
@@ -90,38 +72,21 @@ fn measurements_count_acknowledged_sends_and_include_a_gap_at_the_end() {
 #[test]
 fn failover_lasts_from_the_fault_of_a_leader_to_the_first_acknowledgement_under_the_next() {
     // The second send was committed before the fault, and its response arrives afterwards.
-    let calls =
-        [(0, 900), (990, 1001), (1002, 1450)].map(|(from, to)| send("a", from, to, CallEnd::Ok));
-    let roles = [(0, 0, 1), (1_400_000, 1, 2)].map(|(at, node, term)| RoleChange {
-        at,
-        node,
-        role: Role::Leader,
-        term,
-    });
+    let calls = [(0, 900), (990, 1001), (1002, 1450)].map(|(from, to)| send("a", from, to, CallEnd::Ok));
+    let roles =
+        [(0, 0, 1), (1_400_000, 1, 2)].map(|(at, node, term)| RoleChange { at, node, role: Role::Leader, term });
     let failover = |node, to| {
-        let fault = Fault {
-            nodes: vec![node],
-            from: 1_000_000,
-            to,
-            ..Fault::default()
-        };
+        let fault = Fault { nodes: vec![node], from: 1_000_000, to, ..Fault::default() };
         Measurements::of(&calls, &roles, &[fault]).figures()["failover_millis"].clone()
     };
     assert_eq!(failover(0, 2_000_000), 450.0);
     assert_eq!(failover(2, 2_000_000), json!(null), "a follower");
-    assert_eq!(
-        failover(0, 1_010_000),
-        json!(null),
-        "the leader outlasted it"
-    );
+    assert_eq!(failover(0, 1_010_000), json!(null), "the leader outlasted it");
 }
 
 #[test]
 fn distribution_rises_by_one_step_for_each_run() {
-    let mut sweep = sweep(
-        &["key"],
-        &[(&["x"], 30), (&["x"], 0), (&["x"], 10), (&["x"], 10)],
-    );
+    let mut sweep = sweep(&["key"], &[(&["x"], 30), (&["x"], 0), (&["x"], 10), (&["x"], 10)]);
     (sweep.plot, sweep.figures) = (Plot::Distributions, vec!["longest_gap_millis".to_owned()]);
     let svg = sweep.svg();
     let (_, rest) = svg.split_once("\"key: x\" points=\"").expect("a curve");
@@ -140,13 +105,7 @@ fn run_without_acknowledgements_reports_no_latency_instead_of_zero() {
 
 #[test]
 fn a_sweep_shows_the_median_and_the_range_for_each_value() {
-    let runs: [(&[&str], u64); 5] = [
-        (&["5"], 90),
-        (&["1"], 2),
-        (&["5"], 10),
-        (&["1"], 4),
-        (&["5"], 20),
-    ];
+    let runs: [(&[&str], u64); 5] = [(&["5"], 90), (&["1"], 2), (&["5"], 10), (&["1"], 4), (&["5"], 20)];
     let table = sweep(&["fault.0.amount"], &runs).table();
     assert_eq!(table.header[2], "Median latency, ms");
     let rows: Vec<[&str; 2]> = table.rows.iter().map(|row| [&*row[0], &*row[2]]).collect();
@@ -158,14 +117,8 @@ fn second_sweep_parameter_gives_one_curve_for_each_value() {
     let runs: [(&[&str], u64); 3] = [(&["1", "all"], 2), (&["1", "n1"], 1), (&["5", "all"], 6)];
     let svg = sweep(&["amount", "target"], &runs).svg();
     let points = |name: &str| {
-        let (_, rest) = svg
-            .split_once(&format!("\"target: {name}\" points=\""))
-            .expect("a curve");
-        rest.split_once('"')
-            .expect("its end")
-            .0
-            .matches(',')
-            .count()
+        let (_, rest) = svg.split_once(&format!("\"target: {name}\" points=\"")).expect("a curve");
+        rest.split_once('"').expect("its end").0.matches(',').count()
     };
     assert_eq!([points("all"), points("n1")], [2, 1]);
 }
@@ -188,18 +141,11 @@ fn sweep_values_are_escaped_in_csv_and_html() {
 fn a_report_without_measurements_can_be_compared_with_one_that_has_them() {
     let run = |latency| {
         let calls = vec![send("a", 0, latency, CallEnd::Ok)];
-        render(&Timeline {
-            measurements: Measurements::of(&calls, &[], &[]),
-            calls,
-            ..Timeline::default()
-        })
+        render(&Timeline { measurements: Measurements::of(&calls, &[], &[]), calls, ..Timeline::default() })
     };
     let earlier = run(7).replace("\"measurements\":", "\"unknown\":");
     let runs = [earlier, run(9)].map(|page| (String::new(), read(&page).expect("a report")));
-    assert_eq!(
-        Comparison(runs.into()).table().rows[2],
-        ["Median latency, ms", "7", "9"]
-    );
+    assert_eq!(Comparison(runs.into()).table().rows[2], ["Median latency, ms", "7", "9"]);
     assert_eq!(read("<html></html>"), None);
 }
 
@@ -208,11 +154,8 @@ fn availability_counts_late_and_unacknowledged_sends_against_their_zone() {
     let calls = ["a", "b"].map(|zone| send(zone, 0, 1, CallEnd::Ok));
     let mut measurements = Measurements::of(&calls, &[], &[]);
     let senders = [("a", vec![1_000, 5_001], 2), ("b", vec![5_000; 4], 0)];
-    let senders = senders.map(|(zone, latencies, unacknowledged)| DueSends {
-        zone: zone.to_owned(),
-        latencies,
-        unacknowledged,
-    });
+    let senders =
+        senders.map(|(zone, latencies, unacknowledged)| DueSends { zone: zone.to_owned(), latencies, unacknowledged });
     measurements.add_due_sends(&senders, 5_000);
     let figures = measurements.figures();
     assert_eq!(figures["availability_percent"], 62.5);
@@ -226,12 +169,7 @@ fn a_sweep_leaves_out_the_figures_of_a_run_whose_faults_hit_nothing() {
     let mut sweep = sweep(&["zones"], &[(&["2"], 4), (&["3"], 9)]);
     let reason = FaultHits::default().why_untested().expect("no hit");
     sweep.runs[0].verdict = Verdict::untested(reason);
-    let medians: Vec<String> = sweep
-        .table()
-        .rows
-        .iter()
-        .map(|row| row[2].clone())
-        .collect();
+    let medians: Vec<String> = sweep.table().rows.iter().map(|row| row[2].clone()).collect();
     assert_eq!(medians, ["-", "9"]);
     assert!(sweep.svg().contains("Left out for lack of faults: 1."));
 }

@@ -24,16 +24,8 @@ fn run_data_cannot_close_the_script_element() {
     let page = render(&leader_kill(Size::Readable));
     assert!(!page.contains(HOSTILE));
     assert!(!page.contains("alert(1)</script>"));
-    assert_eq!(
-        page.matches("</script").count(),
-        2,
-        "the data and the script"
-    );
-    assert_eq!(
-        page.matches("<script").count(),
-        2,
-        "the data and the script"
-    );
+    assert_eq!(page.matches("</script").count(), 2, "the data and the script");
+    assert_eq!(page.matches("<script").count(), 2, "the data and the script");
     assert!(!between(&page, DATA, "</script>").contains('<'));
 }
 
@@ -41,28 +33,21 @@ fn run_data_cannot_close_the_script_element() {
 fn report_page_embeds_all_data_of_the_run() {
     let run = leader_kill(Size::Readable);
     let page = render(&run);
-    let data: serde_json::Value =
-        serde_json::from_str(between(&page, DATA, "</script>")).expect("the data is JSON");
+    let data: serde_json::Value = serde_json::from_str(between(&page, DATA, "</script>")).expect("the data is JSON");
     let rows = |name: &str| data[name].as_array().expect("rows").len();
     assert_eq!(rows("rpc_rows"), run.rpcs.len());
     assert_eq!(rows("progress_rows"), run.progress.len());
     // A browser would round a number as large.
     assert_eq!(data["exact_seed"], (u64::MAX - 58).to_string());
     let back: Timeline = serde_json::from_value(data).expect("the rest is as it was");
-    let rest = Timeline {
-        rpcs: Vec::new(),
-        progress: Vec::new(),
-        ..run
-    };
+    let rest = Timeline { rpcs: Vec::new(), progress: Vec::new(), ..run };
     assert_eq!(back, rest);
 }
 
 #[test]
 fn report_page_loads_no_external_resources() {
     let page = render(&leader_kill(Size::Readable));
-    for loading in [
-        "src=\"", "@import", "url(", "<link", "<iframe", "fetch(", "import(",
-    ] {
+    for loading in ["src=\"", "@import", "url(", "<link", "<iframe", "fetch(", "import("] {
         assert!(!page.contains(loading), "{loading}");
     }
     for link in page.split("href=\"").skip(1) {
@@ -73,51 +58,30 @@ fn report_page_loads_no_external_resources() {
 #[test]
 fn content_security_policy_allows_only_the_embedded_script_and_style() {
     let page = render(&leader_kill(Size::Readable));
-    let policy = between(
-        &page,
-        r#"http-equiv="Content-Security-Policy" content=""#,
-        "\"",
-    );
+    let policy = between(&page, r#"http-equiv="Content-Security-Policy" content=""#, "\"");
     let script = hash(between(&page, r#"<script type="module">"#, "</script>"));
     let style = hash(between(&page, "<style>", "</style>"));
     assert_eq!(
         policy,
-        format!(
-            "default-src 'none'; script-src {script}; style-src {style}; base-uri 'none'; form-action 'none'"
-        )
+        format!("default-src 'none'; script-src {script}; style-src {style}; base-uri 'none'; form-action 'none'")
     );
-    let before = page
-        .split_once("Content-Security-Policy")
-        .expect("a policy")
-        .0;
-    assert!(
-        !before.contains("<script") && !before.contains("<style"),
-        "the policy comes first"
-    );
+    let before = page.split_once("Content-Security-Policy").expect("a policy").0;
+    assert!(!before.contains("<script") && !before.contains("<style"), "the policy comes first");
 }
 
 #[test]
 fn report_script_uses_neither_inner_html_nor_eval() {
     let page = render(&Timeline::default());
     let script = between(&page, r#"<script type="module">"#, "</script>");
-    for way in [
-        "innerHTML",
-        "outerHTML",
-        "insertAdjacentHTML",
-        "document.write",
-        "eval(",
-        "new Function",
-    ] {
+    for way in ["innerHTML", "outerHTML", "insertAdjacentHTML", "document.write", "eval(", "new Function"] {
         assert!(!script.contains(way), "{way}");
     }
 }
 
 #[test]
 fn template_placeholders_in_run_data_are_not_expanded() {
-    let page = render(&Timeline {
-        teaches: "{{script}} {{style}} {{policy}} {{run}}".to_owned(),
-        ..Timeline::default()
-    });
+    let page =
+        render(&Timeline { teaches: "{{script}} {{style}} {{policy}} {{run}}".to_owned(), ..Timeline::default() });
     assert!(between(&page, DATA, "</script>").contains("{{script}} {{style}} {{policy}} {{run}}"));
 }
 
@@ -143,11 +107,7 @@ fn source_files_of_the_report_page_stay_within_the_line_limit() {
         let text = std::fs::read_to_string(&path).expect("text");
         assert!(text.lines().count() <= 400, "{}", path.display());
         if path.extension().is_some_and(|it| it == "js") {
-            assert!(
-                text.starts_with("// "),
-                "{} says what it is for",
-                path.display()
-            );
+            assert!(text.starts_with("// "), "{} says what it is for", path.display());
         }
     }
 }

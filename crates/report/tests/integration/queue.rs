@@ -2,8 +2,8 @@
 
 use serde_json::{Value, json};
 use zonemq_report::{
-    Deletion, Expectation, Fault, Measurements, MessageLog, Node, Plot, Sweep, SweepRun, Timeline,
-    Verdict, Violation, read, render,
+    Deletion, Expectation, Fault, Measurements, MessageLog, Node, Plot, Sweep, SweepRun, Timeline, Verdict, Violation,
+    read, render,
 };
 
 const SECOND: u64 = 1_000_000;
@@ -17,29 +17,15 @@ fn stopped_from(from: u64, to: u64) -> Timeline {
         log.sent(number, number, sent);
         log.stored(number, sent);
         let begins = sent.max(free);
-        let begins = if (from..to).contains(&begins) {
-            to
-        } else {
-            begins
-        };
+        let begins = if (from..to).contains(&begins) { to } else { begins };
         free = begins + 50_000;
         log.delivered(number, number, begins);
         log.deleted(number, Deletion::Accepted, free);
     }
-    let faults = vec![Fault {
-        number: Some(0),
-        kind: "stop-workers".to_owned(),
-        from,
-        to,
-        ..Fault::default()
-    }];
+    let faults = vec![Fault { number: Some(0), kind: "stop-workers".to_owned(), from, to, ..Fault::default() }];
     let mut measurements = Measurements::of(&[], &[], &faults);
     measurements.add_queues(&[("jobs".to_owned(), log)].into(), END);
-    Timeline {
-        faults,
-        measurements,
-        ..Timeline::default()
-    }
+    Timeline { faults, measurements, ..Timeline::default() }
 }
 
 fn figures(log: &MessageLog, has_all: bool) -> Value {
@@ -61,14 +47,8 @@ fn an_outage_of_the_workers_has_the_backlog_and_the_recovery_of_the_textbook() {
     assert_eq!(figures["recovery_millis"], json!(4950.0));
     assert_eq!(figures["done_per_second"], json!(10.0));
     let [cause, effect, outcome] = run.opening();
-    assert_eq!(
-        cause,
-        "From 2.0 s to 7.0 s, the run had one fault (stop-workers)."
-    );
-    assert!(
-        effect.contains("reached 51 messages after 7.0 s"),
-        "{effect}"
-    );
+    assert_eq!(cause, "From 2.0 s to 7.0 s, the run had one fault (stop-workers).");
+    assert!(effect.contains("reached 51 messages after 7.0 s"), "{effect}");
     assert!(outcome.contains("normal again 5.0 s"), "{outcome}");
     let page = render(&run);
     assert!(page.contains(&cause) && page.contains("Messages in the queue"));
@@ -91,12 +71,7 @@ fn an_outage_of_the_cluster_until_the_end_has_no_recovery_and_its_jobs_are_not_d
     log.delivered(1, 1, 0);
     log.deleted(1, Deletion::Accepted, 0);
     log.sent(2, 2, 5 * SECOND);
-    let outage = Fault {
-        number: Some(0),
-        from: 2 * SECOND,
-        to: END,
-        ..Fault::default()
-    };
+    let outage = Fault { number: Some(0), from: 2 * SECOND, to: END, ..Fault::default() };
     let mut measurements = Measurements::of(&[], &[], &[outage]);
     measurements.add_queues(&[("jobs".to_owned(), log)].into(), END);
     assert_eq!(measurements.figures()["recovery_millis"], Value::Null);
@@ -141,11 +116,9 @@ fn share_of_dead_letters_leaves_out_the_messages_whose_failures_are_still_queued
 
 #[test]
 fn a_message_leaves_with_any_accepted_delete_and_an_unknown_one_until_it_turns_up_again() {
-    for (deletion, oldest) in [
-        (Deletion::Accepted, 3_000.0),
-        (Deletion::Unknown, 20_000.0),
-        (Deletion::Refused, 20_000.0),
-    ] {
+    for (deletion, oldest) in
+        [(Deletion::Accepted, 3_000.0), (Deletion::Unknown, 20_000.0), (Deletion::Refused, 20_000.0)]
+    {
         let mut log = MessageLog::default();
         log.sent(1, 1, 0);
         log.stored(1, 0);
@@ -153,11 +126,7 @@ fn a_message_leaves_with_any_accepted_delete_and_an_unknown_one_until_it_turns_u
         log.delivered(1, "latest", 2 * SECOND);
         log.deleted("earlier", deletion, 3 * SECOND);
         log.delivered(1, "late response", 4 * SECOND);
-        assert_eq!(
-            figures(&log, true)["oldest_age_millis"],
-            oldest,
-            "{deletion:?}"
-        );
+        assert_eq!(figures(&log, true)["oldest_age_millis"], oldest, "{deletion:?}");
     }
 }
 
@@ -190,10 +159,7 @@ fn each_queue_and_each_tenant_has_its_own_figures_and_expectations() {
     }
     let page = render(&run);
     assert!(page.contains("quick: expected at most 7") && !page.contains("<b>"));
-    assert!(
-        run.opening()[1]
-            .contains("the queue slow.fifo waited 7.5 s on average, and those of quick 1.5 s")
-    );
+    assert!(run.opening()[1].contains("the queue slow.fifo waited 7.5 s on average, and those of quick 1.5 s"));
 }
 
 #[test]
@@ -222,14 +188,8 @@ fn a_run_that_never_recovers_counts_as_that_in_a_sweep() {
     assert!(sweep.page().contains("In 3 of 3 runs: a &lt;warning&gt;"));
     let csv = sweep.csv();
     let column = |name| {
-        let at = csv
-            .split([',', '\n'])
-            .position(|it| it == name)
-            .expect("a column");
-        csv.lines()
-            .skip(1)
-            .filter_map(|line| line.split(',').nth(at))
-            .collect::<Vec<_>>()
+        let at = csv.split([',', '\n']).position(|it| it == name).expect("a column");
+        csv.lines().skip(1).filter_map(|line| line.split(',').nth(at)).collect::<Vec<_>>()
     };
     assert_eq!(column("recovery_millis"), ["4950", "", "1950"]);
     assert_eq!(column("recovered"), ["true", "false", "true"]);
@@ -239,27 +199,12 @@ fn a_run_that_never_recovers_counts_as_that_in_a_sweep() {
 fn a_fault_of_a_zone_without_senders_is_a_warning_unless_it_hits_all_zones() {
     for (nodes, count) in [(vec![1], 1), (vec![0, 1], 0), (vec![], 0)] {
         let mut run = Timeline {
-            nodes: ["a", "b"]
-                .map(|zone| Node {
-                    name: String::new(),
-                    zone: zone.to_owned(),
-                })
-                .into(),
-            faults: vec![Fault {
-                number: Some(0),
-                nodes,
-                ..Fault::default()
-            }],
+            nodes: ["a", "b"].map(|zone| Node { name: String::new(), zone: zone.to_owned() }).into(),
+            faults: vec![Fault { number: Some(0), nodes, ..Fault::default() }],
             ..Timeline::default()
         };
         run.warn_of_zones_without_senders();
-        assert_eq!(
-            run.warnings
-                .iter()
-                .filter(|it| it.contains("zone b,"))
-                .count(),
-            count
-        );
+        assert_eq!(run.warnings.iter().filter(|it| it.contains("zone b,")).count(), count);
     }
 }
 
@@ -270,11 +215,7 @@ fn figures_that_the_clients_cannot_see_are_null() {
     log.stored(1, 0);
     assert_eq!(figures(&log, true)["backlog_peak"], json!(1));
     assert_eq!(figures(&log, false)["backlog_peak"], Value::Null);
-    assert_eq!(
-        figures(&log, true)["done_p99_millis"],
-        Value::Null,
-        "nobody receives"
-    );
+    assert_eq!(figures(&log, true)["done_p99_millis"], Value::Null, "nobody receives");
     log.delivered("of another sender", "handle", SECOND);
     for key in ["backlog_peak", "wait_mean_millis", "done_p99_millis"] {
         assert_eq!(figures(&log, true)[key], Value::Null, "{key}");
@@ -284,27 +225,12 @@ fn figures_that_the_clients_cannot_see_are_null() {
 #[test]
 fn a_missed_or_unmeasured_expectation_has_its_own_exit_code_unless_a_guarantee_is_broken() {
     let mut run = stopped_from(2 * SECOND, END);
-    for (figure, max, code) in [
-        ("backlog_peak", 180.0, 0),
-        ("backlog_peak", 179.0, 4),
-        ("recovery_millis", 1e9, 4),
-    ] {
-        run.expectations = vec![Expectation::check(
-            figure,
-            None,
-            Some(max),
-            &run.measurements,
-        )];
+    for (figure, max, code) in [("backlog_peak", 180.0, 0), ("backlog_peak", 179.0, 4), ("recovery_millis", 1e9, 4)] {
+        run.expectations = vec![Expectation::check(figure, None, Some(max), &run.measurements)];
         assert_eq!(run.exit_code(), code, "{:?}", run.expectations);
     }
-    assert!(
-        run.expectations[0]
-            .line()
-            .starts_with("expectation missed: recovery_millis is never reached")
-    );
-    run.verdict = Verdict::Violation {
-        violations: vec![Violation::default()],
-    };
+    assert!(run.expectations[0].line().starts_with("expectation missed: recovery_millis is never reached"));
+    run.verdict = Verdict::Violation { violations: vec![Violation::default()] };
     assert_eq!(run.exit_code(), 1);
 }
 
@@ -325,8 +251,7 @@ fn a_limit_on_the_backlog_or_the_oldest_age_says_when_it_was_first_exceeded() {
         assert_eq!(result.first_exceeded_millis, millis, "{}", result.words);
         run.expectations = vec![result];
     }
-    let words =
-        "oldest_age_millis is 5050, and should be at most 1500; it first exceeded 1500 at 3.5 s";
+    let words = "oldest_age_millis is 5050, and should be at most 1500; it first exceeded 1500 at 3.5 s";
     assert_eq!(run.expectations[0].words, words);
     assert!(render(&run).contains(words));
 }
@@ -339,12 +264,7 @@ fn a_run_of_a_sweep_that_misses_an_expectation_is_not_called_a_pass() {
             values: vec![until.to_string()],
             seed: 1,
             verdict: Verdict::Pass,
-            expectations: vec![Expectation::check(
-                "backlog_peak",
-                None,
-                Some(20.0),
-                &measurements,
-            )],
+            expectations: vec![Expectation::check("backlog_peak", None, Some(20.0), &measurements)],
             measurements,
             warnings: Vec::new(),
             report: String::new(),
@@ -359,20 +279,8 @@ fn a_run_of_a_sweep_that_misses_an_expectation_is_not_called_a_pass() {
         plot: Plot::Medians,
         runs: runs.into(),
     };
-    assert_eq!(
-        sweep.verdicts(),
-        "1 of 2 runs passed. Missed an expectation: 1."
-    );
-    assert_eq!(
-        sweep.describe(&sweep.runs[0]),
-        "3, seed 1: pass; backlog_peak 11"
-    );
-    assert_eq!(
-        sweep.describe(&sweep.runs[1]),
-        "7, seed 1: missed backlog_peak; backlog_peak 51"
-    );
-    assert!(
-        sweep.csv().contains("\n7,1,pass,"),
-        "the column has the verdict on guarantees"
-    );
+    assert_eq!(sweep.verdicts(), "1 of 2 runs passed. Missed an expectation: 1.");
+    assert_eq!(sweep.describe(&sweep.runs[0]), "3, seed 1: pass; backlog_peak 11");
+    assert_eq!(sweep.describe(&sweep.runs[1]), "7, seed 1: missed backlog_peak; backlog_peak 51");
+    assert!(sweep.csv().contains("\n7,1,pass,"), "the column has the verdict on guarantees");
 }

@@ -24,9 +24,7 @@ impl TryFrom<String> for Name {
     fn try_from(name: String) -> Result<Name, String> {
         let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-_".contains(&byte);
         if name.is_empty() || name.len() > MAX_NAME_BYTES || !name.bytes().all(is_allowed) {
-            return Err(format!(
-                "a name has 1 to {MAX_NAME_BYTES} letters, digits, hyphens and underscores"
-            ));
+            return Err(format!("a name has 1 to {MAX_NAME_BYTES} letters, digits, hyphens and underscores"));
         }
         Ok(Name(name))
     }
@@ -34,10 +32,7 @@ impl TryFrom<String> for Name {
 
 /// A queue that is subscribed to the topic, with its workers.
 #[derive(Clone, Debug, Deserialize)]
-#[serde(
-    deny_unknown_fields,
-    expecting = "a table with the name of a subscriber, as in [subscribers.billing]"
-)]
+#[serde(deny_unknown_fields, expecting = "a table with the name of a subscriber, as in [subscribers.billing]")]
 pub(crate) struct Subscriber {
     workers: Option<Within<1, MAX_WORKERS>>,
     work_millis: Option<Within<0, 600_000>>,
@@ -49,19 +44,14 @@ pub(crate) struct Subscriber {
 
 /// A customer of the application, whose jobs share the queues with those of others.
 #[derive(Clone, Debug, Deserialize)]
-#[serde(
-    deny_unknown_fields,
-    expecting = "a table with the name of a tenant, as in [tenants.quiet]"
-)]
+#[serde(deny_unknown_fields, expecting = "a table with the name of a tenant, as in [tenants.quiet]")]
 pub(crate) struct Tenant {
     per_second: Option<Rate>,
     burst: Option<Bursts>,
 }
 
 #[derive(Clone, Copy, Debug, Deserialize)]
-struct Within<const LEAST: u64, const MOST: u64>(
-    #[serde(deserialize_with = "number::<_, LEAST, MOST>")] u64,
-);
+struct Within<const LEAST: u64, const MOST: u64>(#[serde(deserialize_with = "number::<_, LEAST, MOST>")] u64);
 
 #[derive(Clone, Copy, Debug, Deserialize)]
 struct Percent(#[serde(deserialize_with = "percent")] f64);
@@ -87,35 +77,24 @@ pub(super) fn queues(
             count: own.workers.map_or(usual.workers.count, |it| it.0),
             work_millis: own.work_millis.map_or(usual.workers.work_millis, |it| it.0),
             work: own.work.unwrap_or(usual.workers.work),
-            fail_percent: own
-                .fail_percent
-                .map_or(usual.workers.fail_percent, |it| it.0),
+            fail_percent: own.fail_percent.map_or(usual.workers.fail_percent, |it| it.0),
         },
-        visibility_seconds: own
-            .visibility_seconds
-            .map_or(usual.visibility_seconds, |it| it.0),
+        visibility_seconds: own.visibility_seconds.map_or(usual.visibility_seconds, |it| it.0),
         max_receives: own.max_receives.map_or(usual.max_receives, |it| it.0),
     });
     let queues: Vec<WorkQueue> = queues.collect();
     let workers: u64 = queues.iter().map(|it| it.workers.count).sum();
     if queues.len() > MAX_SUBSCRIBERS || workers > MAX_WORKERS {
-        Err(format!(
-            "a scenario has at most {MAX_SUBSCRIBERS} subscribers, with {MAX_WORKERS} workers in all"
-        ))
+        Err(format!("a scenario has at most {MAX_SUBSCRIBERS} subscribers, with {MAX_WORKERS} workers in all"))
     } else if queues.iter().any(|it| it.name.starts_with(DEAD_PREFIX)) {
-        Err(format!(
-            "names that begin with {DEAD_PREFIX} are those of dead-letter queues: rename that subscriber"
-        ))
+        Err(format!("names that begin with {DEAD_PREFIX} are those of dead-letter queues: rename that subscriber"))
     } else {
         Ok(queues)
     }
 }
 
 /// The source of each tenant, or without tenants the `usual` one.
-pub(super) fn sources(
-    usual: Source,
-    tenants: &BTreeMap<Name, Tenant>,
-) -> Result<Vec<Source>, String> {
+pub(super) fn sources(usual: Source, tenants: &BTreeMap<Name, Tenant>) -> Result<Vec<Source>, String> {
     if tenants.is_empty() {
         return Ok(vec![usual]);
     } else if tenants.len() > MAX_TENANTS {

@@ -25,13 +25,9 @@ fn suite() -> PathBuf {
         .expect("cargo runs");
     let metadata: Value = serde_json::from_slice(&metadata.stdout).expect("it writes JSON");
     let packages = metadata["packages"].as_array().expect("a list");
-    let signer = packages
-        .iter()
-        .find(|package| package["name"] == "aws-sigv4");
+    let signer = packages.iter().find(|package| package["name"] == "aws-sigv4");
     let manifest = signer.expect("the SDK is built in tests")["manifest_path"].as_str();
-    let folder = Path::new(manifest.expect("a path"))
-        .parent()
-        .expect("a folder");
+    let folder = Path::new(manifest.expect("a path")).parent().expect("a folder");
     folder.join("aws-signing-test-suite/v4")
 }
 
@@ -43,9 +39,7 @@ fn parsed(text: &str) -> Request<Bytes> {
     let mut lines = head.lines();
     let first = lines.next().expect("a first line");
     let (method, rest) = first.split_once(' ').expect("a method");
-    let mut request = Request::builder()
-        .method(method)
-        .uri(rest.strip_suffix(" HTTP/1.1").unwrap_or(rest));
+    let mut request = Request::builder().method(method).uri(rest.strip_suffix(" HTTP/1.1").unwrap_or(rest));
     for line in lines.filter(|line| !line.is_empty()) {
         let (name, value) = line.split_once(':').expect("a header");
         request = request.header(name, value.trim());
@@ -65,11 +59,7 @@ fn requests_of_the_aws_test_suite_are_accepted() {
     let mut taken = 0;
     for case in fs::read_dir(suite()).expect("the suite") {
         let case = case.expect("a folder").path();
-        let name = case
-            .file_name()
-            .expect("a name")
-            .to_string_lossy()
-            .into_owned();
+        let name = case.file_name().expect("a name").to_string_lossy().into_owned();
         if INVALID_HTTP_CASES.contains(&name.as_str()) {
             continue;
         }
@@ -79,16 +69,11 @@ fn requests_of_the_aws_test_suite_are_accepted() {
         }
         let forms = ["header", "query"].into_iter();
         for form in forms.filter(|form| (name.as_str(), *form) != OTHER_SERVICE_CASES) {
-            let Ok(text) = fs::read_to_string(case.join(format!("{form}-signed-request.txt")))
-            else {
+            let Ok(text) = fs::read_to_string(case.join(format!("{form}-signed-request.txt"))) else {
                 continue;
             };
             let signer = check(&parsed(&text));
-            assert_eq!(
-                signer.as_deref(),
-                Ok("AKIDEXAMPLE"),
-                "{name}, {form}: {text}"
-            );
+            assert_eq!(signer.as_deref(), Ok("AKIDEXAMPLE"), "{name}, {form}: {text}");
             taken += 1;
         }
     }

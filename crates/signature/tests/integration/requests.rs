@@ -20,10 +20,7 @@ fn signed(path: &str, body: &str) -> Request<Bytes> {
         .body(Bytes::from(body.to_owned()))
         .expect("a request");
     let signature = Signature {
-        key: &AccessKey {
-            id: "key".to_owned(),
-            secret: Secret::new(SECRET.to_owned()),
-        },
+        key: &AccessKey { id: "key".to_owned(), secret: Secret::new(SECRET.to_owned()) },
         region: "eu-west-1",
         service: "sqs",
     };
@@ -34,9 +31,7 @@ fn signed(path: &str, body: &str) -> Request<Bytes> {
 /// Verifies the signature at this time.
 fn signer(request: &Request<Bytes>, now: UnixSeconds) -> Result<String, Refusal> {
     let claim = Claim::read(request)?.expect("it is signed");
-    let signer = claim
-        .clone()
-        .check(&claim.signing_key(SECRET), request, None, "sqs", now)?;
+    let signer = claim.clone().check(&claim.signing_key(SECRET), request, None, "sqs", now)?;
     Ok(format!("{} in {}", signer.access_key(), signer.region()))
 }
 
@@ -72,17 +67,14 @@ fn refused(change: impl FnOnce(&mut Request<Bytes>)) -> Refusal {
 }
 
 fn set(request: &mut Request<Bytes>, name: &'static str, value: &'static str) {
-    request
-        .headers_mut()
-        .insert(name, HeaderValue::from_static(value));
+    request.headers_mut().insert(name, HeaderValue::from_static(value));
 }
 
 /// Replaces a part of the Authorization header.
 fn edit_authorization(request: &mut Request<Bytes>, old: &str, instead: &str) {
     let header_value = request.headers()["authorization"].to_str().expect("text");
     assert!(header_value.contains(old), "{header_value}");
-    let header_value =
-        HeaderValue::from_str(&header_value.replacen(old, instead, 1)).expect("a header");
+    let header_value = HeaderValue::from_str(&header_value.replacen(old, instead, 1)).expect("a header");
     request.headers_mut().insert("authorization", header_value);
 }
 
@@ -103,10 +95,7 @@ fn changing_one_signed_byte_invalidates_the_signature() {
         assert_matches!(refusal, Refusal::Mismatch { .. }, "{index}: {refusal}");
     }
     let message = refused(|request| set(request, "host", "proxy")).to_string();
-    assert!(
-        message.contains("host:proxy"),
-        "what a proxy has changed is seen: {message}"
-    );
+    assert!(message.contains("host:proxy"), "what a proxy has changed is seen: {message}");
 }
 
 #[test]
@@ -157,10 +146,7 @@ fn missing_and_duplicate_parts_are_reported() {
 #[test]
 fn signatures_for_another_scope_are_rejected() {
     for ((old, instead), message) in [
-        (
-            ("/sqs/", "/ec2/"),
-            "Credential should be scoped to correct service: 'sqs'. ",
-        ),
+        (("/sqs/", "/ec2/"), "Credential should be scoped to correct service: 'sqs'. "),
         (
             ("/aws4_request", "/aws5_request"),
             "Credential should be scoped with a valid terminator: 'aws4_request', not 'aws5_request'. ",
@@ -180,10 +166,7 @@ fn the_date_header_can_replace_x_amz_date() {
     let mut request = signed("/", "{}");
     request.headers_mut().remove("x-amz-date");
     let claimed = |request: &Request<Bytes>| Claim::read(request).expect("whole").expect("signed");
-    for date in [
-        "Fri, 15 Jan 2027 08:00:00 GMT",
-        "Fri, 15 Jan 2027 08:00:00 -0000",
-    ] {
+    for date in ["Fri, 15 Jan 2027 08:00:00 GMT", "Fri, 15 Jan 2027 08:00:00 -0000"] {
         set(&mut request, "date", date);
         assert_eq!(claimed(&request), claimed(&signed("/", "{}")), "{date}");
     }
@@ -191,9 +174,7 @@ fn the_date_header_can_replace_x_amz_date() {
 
 #[test]
 fn unsigned_requests_yield_no_credentials() {
-    let request = Request::post("/?Action=ListQueues")
-        .body(Bytes::new())
-        .expect("a request");
+    let request = Request::post("/?Action=ListQueues").body(Bytes::new()).expect("a request");
     assert_eq!(Claim::read(&request), Ok(None));
 }
 
@@ -243,24 +224,13 @@ proptest! {
 }
 
 /// A request that was signed for `https://queues.example:8443/sqs`, as it arrives through a proxy.
-fn proxied(
-    path: &str,
-    host: &'static str,
-    added: &[(&'static str, &'static str)],
-) -> Request<Bytes> {
-    let key = AccessKey {
-        id: "key".to_owned(),
-        secret: Secret::new(SECRET.to_owned()),
-    };
+fn proxied(path: &str, host: &'static str, added: &[(&'static str, &'static str)]) -> Request<Bytes> {
+    let key = AccessKey { id: "key".to_owned(), secret: Secret::new(SECRET.to_owned()) };
     let mut request = Request::post("/sqs/000000000000/orders")
         .header("host", "queues.example:8443")
         .body(Bytes::from_static(b"{}"))
         .expect("a request");
-    let signature = Signature {
-        key: &key,
-        region: "eu-west-1",
-        service: "sqs",
-    };
+    let signature = Signature { key: &key, region: "eu-west-1", service: "sqs" };
     signature.add_to(&mut request, NOW);
     *request.uri_mut() = path.parse().expect("a path");
     set(&mut request, "host", host);
@@ -276,19 +246,11 @@ fn signatures_are_verified_with_the_headers_of_a_proxy() {
     for (path, host, added) in [
         (whole, "queues.example:8443", &[][..]),
         (whole, "queues.example", &[("x-forwarded-port", "8443")]),
-        (
-            whole,
-            "127.0.0.1:9324",
-            &[("x-forwarded-host", "queues.example:8443, inner")],
-        ),
+        (whole, "127.0.0.1:9324", &[("x-forwarded-host", "queues.example:8443, inner")]),
         (
             stripped,
             "127.0.0.1:9324",
-            &[
-                ("x-forwarded-host", "queues.example"),
-                ("x-forwarded-port", "8443"),
-                ("x-forwarded-prefix", "/sqs/"),
-            ],
+            &[("x-forwarded-host", "queues.example"), ("x-forwarded-port", "8443"), ("x-forwarded-prefix", "/sqs/")],
         ),
     ] {
         let request = proxied(path, host, added);
@@ -301,11 +263,7 @@ fn signatures_are_verified_with_the_headers_of_a_proxy() {
     for (path, host, added) in [
         (whole, "queues.example", &[][..]),
         (stripped, "queues.example:8443", &[]),
-        (
-            stripped,
-            "queues.example:8443",
-            &[("x-forwarded-prefix", "/other")],
-        ),
+        (stripped, "queues.example:8443", &[("x-forwarded-prefix", "/other")]),
     ] {
         let refused = signer(&proxied(path, host, added), NOW);
         let refused = refused.expect_err("nobody says what was called");

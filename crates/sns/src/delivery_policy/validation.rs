@@ -98,10 +98,9 @@ fn check(value: &Value, shape: Shape, path: &str) -> Result<(), String> {
         Shape::Count => at_most(MAX_RETRIES.into()),
         Shape::Delay => at_most(LONGEST_DELAY_SECONDS),
         Shape::Rate if integer()? < 1 => Err(format!("{path} must be >= 1")),
-        Shape::BackoffFunction if Backoff::named(text()?).is_none() => Err(format!(
-            "Invalid JSON member value [{path}]: the value [{}] is not a valid backoff function",
-            text()?
-        )),
+        Shape::BackoffFunction if Backoff::named(text()?).is_none() => {
+            Err(format!("Invalid JSON member value [{path}]: the value [{}] is not a valid backoff function", text()?))
+        }
         Shape::ContentType if HeaderValue::from_str(text()?).is_err() => {
             Err(format!("{path} is not a valid Content-Type"))
         }
@@ -132,9 +131,7 @@ fn check_schedule(retries: &Value, path: &str) -> Result<(), String> {
     }
     if policy.retries > 0 && policy.delay_after(policy.retries).is_none() {
         let seconds = LONGEST.as_secs();
-        return Err(format!(
-            "{path}: Total policy retry time cannot be greater than {seconds} seconds"
-        ));
+        return Err(format!("{path}: Total policy retry time cannot be greater than {seconds} seconds"));
     }
     Ok(())
 }

@@ -9,36 +9,18 @@ fn errors(retries: &Value) -> [Option<String>; 4] {
     let mut server = server_with_a_topic();
     let of_topic = json!({"http": {"defaultHealthyRetryPolicy": retries}}).to_string();
     let own = json!({"healthyRetryPolicy": retries}).to_string();
-    let subscribe = [
-        ("TopicArn", TOPIC),
-        ("Protocol", "http"),
-        ("ReturnSubscriptionArn", "true"),
-    ];
+    let subscribe = [("TopicArn", TOPIC), ("Protocol", "http"), ("ReturnSubscriptionArn", "true")];
     let first = [("Endpoint", "http://zonemq.test/first")];
     let subscription = server.ok("Subscribe", &[&subscribe[..], &first].concat());
     let subscription = subscription.trim_start_matches("SubscriptionArn=");
     let second = [&subscribe[..], &[("Endpoint", "http://zonemq.test/second")]].concat();
-    let in_map = [
-        "Attributes.entry.1.key",
-        "Attributes.entry.1.value",
-        "Attributes Reason: ",
-    ];
+    let in_map = ["Attributes.entry.1.key", "Attributes.entry.1.value", "Attributes Reason: "];
     let alone = ["AttributeName", "AttributeValue", ""];
     let operations = [
         ("CreateTopic", vec![("Name", "new")], in_map, &of_topic),
-        (
-            "SetTopicAttributes",
-            vec![("TopicArn", TOPIC)],
-            alone,
-            &of_topic,
-        ),
+        ("SetTopicAttributes", vec![("TopicArn", TOPIC)], alone, &of_topic),
         ("Subscribe", second, in_map, &own),
-        (
-            "SetSubscriptionAttributes",
-            vec![("SubscriptionArn", subscription)],
-            alone,
-            &own,
-        ),
+        ("SetSubscriptionAttributes", vec![("SubscriptionArn", subscription)], alone, &own),
     ];
     operations.map(|(operation, mut input, [name, value, prefix], policy)| {
         input.extend([(name, "DeliveryPolicy"), (value, policy.as_str())]);
@@ -52,34 +34,13 @@ fn errors(retries: &Value) -> [Option<String>; 4] {
 #[test]
 fn invalid_retry_policies_are_rejected() {
     for (change, error) in [
-        (
-            json!({"numRetries": 500}),
-            "PATH.numRetries must be less than or equal to 100",
-        ),
-        (
-            json!({"numRetries": -1}),
-            "PATH.numRetries must be greater than or equal to 0",
-        ),
-        (
-            json!({"numRetries": "5"}),
-            "PATH.numRetries type mismatch, expecting integer, received a string",
-        ),
-        (
-            json!({"maxDelayTarget": 3_601}),
-            "PATH.maxDelayTarget must be less than or equal to 3600",
-        ),
-        (
-            json!({"minDelayTarget": 11}),
-            "PATH.maxDelayTarget must be greater than or equal to minDelayTarget",
-        ),
-        (
-            json!({"minDelayTarget": null}),
-            "PATH.minDelayTarget must be specified",
-        ),
-        (
-            json!({"retries": 5}),
-            "Unexpected JSON member: PATH.retries",
-        ),
+        (json!({"numRetries": 500}), "PATH.numRetries must be less than or equal to 100"),
+        (json!({"numRetries": -1}), "PATH.numRetries must be greater than or equal to 0"),
+        (json!({"numRetries": "5"}), "PATH.numRetries type mismatch, expecting integer, received a string"),
+        (json!({"maxDelayTarget": 3_601}), "PATH.maxDelayTarget must be less than or equal to 3600"),
+        (json!({"minDelayTarget": 11}), "PATH.maxDelayTarget must be greater than or equal to minDelayTarget"),
+        (json!({"minDelayTarget": null}), "PATH.minDelayTarget must be specified"),
+        (json!({"retries": 5}), "Unexpected JSON member: PATH.retries"),
         (
             json!({"numNoDelayRetries": 3, "numMaxDelayRetries": 3}),
             "PATH.numRetries must be greater than or equal to total of numMinDelayRetries, numNoDelayRetries and \
@@ -120,10 +81,7 @@ fn retries_may_take_up_to_an_hour() {
 fn delivery_policy_fields_that_would_be_ignored_are_rejected() {
     let mut server = server_with_a_topic();
     for (policy, why) in [
-        (
-            json!({"throttlePolicy": {}}),
-            "Unexpected JSON member: throttlePolicy",
-        ),
+        (json!({"throttlePolicy": {}}), "Unexpected JSON member: throttlePolicy"),
         (
             json!({"http": {"defaultThrottlePolicy": {"maxReceivesPerSecond": 0}}}),
             "http.defaultThrottlePolicy.maxReceivesPerSecond must be >= 1",
@@ -134,16 +92,8 @@ fn delivery_policy_fields_that_would_be_ignored_are_rejected() {
         ),
     ] {
         let policy = policy.to_string();
-        let input = [
-            ("TopicArn", TOPIC),
-            ("AttributeName", "DeliveryPolicy"),
-            ("AttributeValue", &policy),
-        ];
+        let input = [("TopicArn", TOPIC), ("AttributeName", "DeliveryPolicy"), ("AttributeValue", &policy)];
         let message = format!("Invalid parameter: DeliveryPolicy: {why}");
-        server.refuses(
-            "SetTopicAttributes",
-            &input,
-            (400, "InvalidParameter", &message),
-        );
+        server.refuses("SetTopicAttributes", &input, (400, "InvalidParameter", &message));
     }
 }

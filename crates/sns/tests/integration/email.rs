@@ -13,12 +13,7 @@ fn server_for_tests() -> Server {
 }
 
 fn subscription<'a>(protocol: &'a str, address: &'a str) -> Vec<(&'a str, &'a str)> {
-    vec![
-        ("TopicArn", TOPIC),
-        ("Protocol", protocol),
-        ("Endpoint", address),
-        ("ReturnSubscriptionArn", "true"),
-    ]
+    vec![("TopicArn", TOPIC), ("Protocol", protocol), ("Endpoint", address), ("ReturnSubscriptionArn", "true")]
 }
 
 /// Returns the ARN.
@@ -54,9 +49,7 @@ fn any_server_shows_and_ends_a_pending_address_from_a_snapshot() {
     server.logged.restore_from_snapshot();
     server.defaults.is_for_tests = false;
     let listed = server.ok("ListSubscriptionsByTopic", &[("TopicArn", TOPIC)]);
-    let member = format!(
-        "SubscriptionArn=PendingConfirmation Owner=000000000000 Protocol=email Endpoint={ADDRESS} "
-    );
+    let member = format!("SubscriptionArn=PendingConfirmation Owner=000000000000 Protocol=email Endpoint={ADDRESS} ");
     assert!(listed.contains(&member), "{listed}");
     let found = server.ok("GetSubscriptionAttributes", &[("SubscriptionArn", &arn)]);
     for (name, value) in [
@@ -65,10 +58,7 @@ fn any_server_shows_and_ends_a_pending_address_from_a_snapshot() {
         ("PendingConfirmation", "true"),
         ("ConfirmationWasAuthenticated", "false"),
     ] {
-        assert!(
-            found.contains(&format!("key={name} value={value}]")),
-            "{found}"
-        );
+        assert!(found.contains(&format!("key={name} value={value}]")), "{found}");
     }
     server.ok("Unsubscribe", &[("SubscriptionArn", &arn)]);
     assert_counts(&mut server, 1, 1);
@@ -106,40 +96,18 @@ fn address_expires_after_two_days() {
 fn address_can_have_a_filter_but_no_raw_delivery_or_delivery_policy() {
     let mut server = server_for_tests();
     let arn = subscribe(&mut server, "email");
-    let set = |name, value| {
-        [
-            ("SubscriptionArn", &*arn),
-            ("AttributeName", name),
-            ("AttributeValue", value),
-        ]
-    };
-    server.ok(
-        "SetSubscriptionAttributes",
-        &set("RawMessageDelivery", "false"),
-    );
-    server.ok(
-        "SetSubscriptionAttributes",
-        &set("FilterPolicy", r#"{"a":[1]}"#),
-    );
+    let set = |name, value| [("SubscriptionArn", &*arn), ("AttributeName", name), ("AttributeValue", value)];
+    server.ok("SetSubscriptionAttributes", &set("RawMessageDelivery", "false"));
+    server.ok("SetSubscriptionAttributes", &set("FilterPolicy", r#"{"a":[1]}"#));
     let found = server.ok("GetSubscriptionAttributes", &[("SubscriptionArn", &arn)]);
     assert!(found.contains(r#"value={"a":[1]}"#), "{found}");
     let no_raw = "Delivery protocol [email] does not support raw message delivery.";
     let no_policy = "DeliveryPolicy: only subscriptions of HTTP endpoints can have this attribute";
-    for (name, value, why) in [
-        ("RawMessageDelivery", "true", no_raw),
-        ("DeliveryPolicy", "{}", no_policy),
-    ] {
+    for (name, value, why) in [("RawMessageDelivery", "true", no_raw), ("DeliveryPolicy", "{}", no_policy)] {
         let message = format!("Invalid parameter: {why}");
-        server.refuses(
-            "SetSubscriptionAttributes",
-            &set(name, value),
-            (400, "InvalidParameter", &message),
-        );
+        server.refuses("SetSubscriptionAttributes", &set(name, value), (400, "InvalidParameter", &message));
         let mut input = subscription("email", "other@example.com");
-        input.extend([
-            ("Attributes.entry.1.key", name),
-            ("Attributes.entry.1.value", value),
-        ]);
+        input.extend([("Attributes.entry.1.key", name), ("Attributes.entry.1.value", value)]);
         let message = format!("Invalid parameter: Attributes Reason: {why}");
         server.refuses("Subscribe", &input, (400, "InvalidParameter", &message));
     }
@@ -149,25 +117,14 @@ fn address_can_have_a_filter_but_no_raw_delivery_or_delivery_policy() {
 fn invalid_addresses_and_fifo_topics_are_refused() {
     let mut server = server_for_tests();
     let too_long = format!("{}@example.com", "a".repeat(243));
-    for address in [
-        "",
-        "ops",
-        "@example.com",
-        "ops@",
-        "a@b@example.com",
-        "a b@example.com",
-        "http://a@example.com",
-        &too_long,
-    ] {
+    for address in
+        ["", "ops", "@example.com", "ops@", "a@b@example.com", "a b@example.com", "http://a@example.com", &too_long]
+    {
         let refusal = (400, "InvalidParameter", "Invalid parameter: Email address");
         server.refuses("Subscribe", &subscription("email", address), refusal);
     }
     let fifo = format!("{TOPIC}.fifo");
-    let input = [
-        ("TopicArn", &*fifo),
-        ("Protocol", "email"),
-        ("Endpoint", ADDRESS),
-    ];
+    let input = [("TopicArn", &*fifo), ("Protocol", "email"), ("Endpoint", ADDRESS)];
     let why = "Invalid parameter: Protocol Reason: FIFO topics only deliver to queues";
     server.refuses("Subscribe", &input, (400, "InvalidParameter", why));
 }

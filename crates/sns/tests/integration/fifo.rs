@@ -18,11 +18,7 @@ fn fifo_attributes(content_based: &str) -> [(&str, &str); 5] {
 
 /// Publishes to the FIFO topic, and returns the message id and the sequence number.
 fn publish_in_order(server: &mut Server, message: &str, group: &str, id: Option<&str>) -> String {
-    let mut publish = vec![
-        ("TopicArn", FIFO),
-        ("Message", message),
-        ("MessageGroupId", group),
-    ];
+    let mut publish = vec![("TopicArn", FIFO), ("Message", message), ("MessageGroupId", group)];
     publish.extend(id.map(|id| ("MessageDeduplicationId", id)));
     server.ok("Publish", &publish)
 }
@@ -37,10 +33,7 @@ fn fifo_topics_keep_order_and_deduplicate() {
         server.subscribe(FIFO, "sqs", &queue, attributes);
     }
     let first = publish_in_order(&mut server, "one", "g", None);
-    assert!(
-        first.contains(" SequenceNumber=10000000000000000000"),
-        "{first}"
-    );
+    assert!(first.contains(" SequenceNumber=10000000000000000000"), "{first}");
     server.logged.restore_from_snapshot();
     // The topic deduplicates across groups, and for queues without deduplication.
     assert_eq!(publish_in_order(&mut server, "one", "another", None), first);
@@ -62,17 +55,11 @@ fn fifo_topics_keep_order_and_deduplicate() {
     let expected = expected.map(|(body, id)| (body.to_owned(), "g".to_owned(), id.to_owned()));
     assert_eq!(response.collect::<Vec<_>>(), expected);
     let in_envelopes = server.receive("b.fifo");
-    assert_eq!(
-        in_envelopes[0]["Attributes"]["MessageDeduplicationId"],
-        hash("one")
-    );
+    assert_eq!(in_envelopes[0]["Attributes"]["MessageDeduplicationId"], hash("one"));
     let envelope = in_envelopes[0]["Body"].as_str().expect("text");
     let envelope: Value = serde_json::from_str(envelope).expect("JSON");
     assert!(first.ends_with(envelope["SequenceNumber"].as_str().expect("a number")));
-    assert_eq!(
-        (envelope.get("Signature"), envelope.get("SigningCertURL")),
-        (None, None)
-    );
+    assert_eq!((envelope.get("Signature"), envelope.get("SigningCertURL")), (None, None));
     let plain = &server.receive("plain");
     assert_eq!(plain.len(), 0, "all are in flight");
 }
@@ -83,40 +70,20 @@ fn fifo_topics_accept_true_in_any_case_and_an_archive_policy() {
     let mut attributes = fifo_attributes("True");
     attributes[2].1 = "True";
     server.ok("CreateTopic", &attributes);
-    let set = |name, value| {
-        [
-            ("TopicArn", FIFO),
-            ("AttributeName", name),
-            ("AttributeValue", value),
-        ]
-    };
+    let set = |name, value| [("TopicArn", FIFO), ("AttributeName", name), ("AttributeValue", value)];
     server.defaults.is_for_development = true;
     // The forms that CloudFormation, SDKs and Terraform write.
-    for policy in [
-        r#"{"MessageRetentionPeriod":30}"#,
-        r#"{"MessageRetentionPeriod":"365"}"#,
-    ] {
+    for policy in [r#"{"MessageRetentionPeriod":30}"#, r#"{"MessageRetentionPeriod":"365"}"#] {
         server.ok("SetTopicAttributes", &set("ArchivePolicy", policy));
         let response = server.ok("GetTopicAttributes", &[("TopicArn", FIFO)]);
-        for expected in [
-            "key=ContentBasedDeduplication value=true",
-            &format!("key=ArchivePolicy value={policy}"),
-        ] {
+        for expected in ["key=ContentBasedDeduplication value=true", &format!("key=ArchivePolicy value={policy}")] {
             assert!(response.contains(expected), "{response}");
         }
     }
-    for wrong in [
-        "30",
-        "{",
-        r#"{"MessageRetentionPeriod":366}"#,
-        r#"{"Days":1}"#,
-    ] {
+    for wrong in ["30", "{", r#"{"MessageRetentionPeriod":366}"#, r#"{"Days":1}"#] {
         let refused = server.call("SetTopicAttributes", &set("ArchivePolicy", wrong));
         let (_, _, why) = refused.expect_err(wrong);
-        assert!(
-            why.starts_with("Invalid parameter: ArchivePolicy Reason: "),
-            "{why}"
-        );
+        assert!(why.starts_with("Invalid parameter: ArchivePolicy Reason: "), "{why}");
     }
     for none in ["{}", ""] {
         server.ok("SetTopicAttributes", &set("ArchivePolicy", none));
@@ -130,11 +97,8 @@ fn fifo_topics_report_missing_parameters() {
     let mut server = Server::new();
     for name in ["orders.fifo", "orders"] {
         let is_fifo = if name == "orders" { "true" } else { "false" };
-        let attributes = [
-            ("Name", name),
-            ("Attributes.entry.1.key", "FifoTopic"),
-            ("Attributes.entry.1.value", is_fifo),
-        ];
+        let attributes =
+            [("Name", name), ("Attributes.entry.1.key", "FifoTopic"), ("Attributes.entry.1.value", is_fifo)];
         let why = (400, "InvalidParameter", "Invalid parameter: Topic Name");
         server.refuses("CreateTopic", &attributes, why);
     }
@@ -143,23 +107,12 @@ fn fifo_topics_report_missing_parameters() {
         server.ok("CreateTopic", &fifo_attributes("false")[..3]);
     }
     let response = server.ok("GetTopicAttributes", &[("TopicArn", FIFO)]);
-    for expected in [
-        "key=FifoTopic value=true",
-        "key=ContentBasedDeduplication value=false",
-    ] {
+    for expected in ["key=FifoTopic value=true", "key=ContentBasedDeduplication value=false"] {
         assert!(response.contains(expected), "{response}");
     }
-    let publish = [
-        ("TopicArn", FIFO),
-        ("Message", "m"),
-        ("MessageGroupId", "g"),
-    ];
+    let publish = [("TopicArn", FIFO), ("Message", "m"), ("MessageGroupId", "g")];
     let no_group = "Invalid parameter: The MessageGroupId parameter is required for FIFO topics";
-    server.refuses(
-        "Publish",
-        &publish[..2],
-        (400, "InvalidParameter", no_group),
-    );
+    server.refuses("Publish", &publish[..2], (400, "InvalidParameter", no_group));
     let no_id = "Invalid parameter: The topic should either have ContentBasedDeduplication enabled or \
                  MessageDeduplicationId provided explicitly";
     server.refuses("Publish", &publish, (400, "InvalidParameter", no_id));

@@ -46,10 +46,7 @@ fn function_gets_its_own_text_or_the_default_but_never_that_for_http() {
         r#"{"default": "default", "sqs": "c"}"#,
     ] {
         let structure = ("MessageStructure", "json");
-        server.ok(
-            "Publish",
-            &[("TopicArn", TOPIC), ("Message", texts), structure],
-        );
+        server.ok("Publish", &[("TopicArn", TOPIC), ("Message", texts), structure]);
     }
     assert_eq!(waiting(&server), ["own", "default", "default"]);
 }

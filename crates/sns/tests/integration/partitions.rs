@@ -8,9 +8,7 @@ use crate::server::Server;
 fn arns_have_the_partition_of_their_region_and_those_of_earlier_releases_stay_valid() {
     let mut server = Server::new();
     server.defaults.region = "eusc-de-east-1".to_owned();
-    let arn = |partition, service, name| {
-        format!("arn:{partition}:{service}:eusc-de-east-1:000000000000:{name}")
-    };
+    let arn = |partition, service, name| format!("arn:{partition}:{service}:eusc-de-east-1:000000000000:{name}");
     let topic = arn("aws-eusc", "sns", "orders");
     let created = server.ok("CreateTopic", &[("Name", "orders")]);
     assert_eq!(created, format!("TopicArn={topic}"));
@@ -23,16 +21,12 @@ fn arns_have_the_partition_of_their_region_and_those_of_earlier_releases_stay_va
     let again = server.subscribe(&earlier, "sqs", &arn("aws", "sqs", "q"), &[]);
     assert_eq!(again, subscription);
     let subscription = subscription.replace("aws-eusc", "aws");
-    let attributes = server.ok(
-        "GetSubscriptionAttributes",
-        &[("SubscriptionArn", &subscription)],
-    );
+    let attributes = server.ok("GetSubscriptionAttributes", &[("SubscriptionArn", &subscription)]);
     assert!(!attributes.contains("arn:aws:"), "{attributes}");
     server.ok("Publish", &[("TopicArn", &earlier), ("Message", "m")]);
     assert!(server.bodies("q")[0].contains(&topic));
     let redrive = json!({"deadLetterTargetArn": arn("aws", "sqs", "q"), "maxReceiveCount": 1});
-    let source =
-        json!({"QueueName": "source", "Attributes": {"RedrivePolicy": redrive.to_string()}});
+    let source = json!({"QueueName": "source", "Attributes": {"RedrivePolicy": redrive.to_string()}});
     server.queues("CreateQueue", &source);
 
     let other = arn("aws-cn", "sns", "orders");

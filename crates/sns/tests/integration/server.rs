@@ -34,10 +34,8 @@ impl Server {
 
     pub(crate) fn carry_out(&mut self, command: Command) -> Reply {
         self.requests += 1;
-        let mut batch = Batch {
-            nonce: u128::from(self.requests) << 64,
-            ..testing::batch(self.now, self.requests, command)
-        };
+        let mut batch =
+            Batch { nonce: u128::from(self.requests) << 64, ..testing::batch(self.now, self.requests, command) };
         self.logged.evaluate_filters(&mut batch.requests[0]);
         self.logged.apply(&batch).0.remove(0)
     }
@@ -53,10 +51,7 @@ impl Server {
         }
         let request = Request::post("/")
             .header("host", "zonemq.test")
-            .header(
-                "content-type",
-                "application/x-www-form-urlencoded; charset=utf-8",
-            )
+            .header("content-type", "application/x-www-form-urlencoded; charset=utf-8")
             .body(Bytes::from(form))
             .expect("a request");
         assert!(zonemq_sns::is_asked(&request));
@@ -77,16 +72,8 @@ impl Server {
             return Ok(result.map_or(String::new(), flatten));
         }
         let error = child(root, "Error").expect("an error");
-        let text = |name| {
-            child(error, name)
-                .and_then(|it| it.text())
-                .unwrap_or_default()
-        };
-        Err((
-            response.status().as_u16(),
-            text("Code").to_owned(),
-            text("Message").to_owned(),
-        ))
+        let text = |name| child(error, name).and_then(|it| it.text()).unwrap_or_default();
+        Err((response.status().as_u16(), text("Code").to_owned(), text("Message").to_owned()))
     }
 
     pub(crate) fn ok(&mut self, operation: &str, parameters: &[(&str, &str)]) -> String {
@@ -113,8 +100,7 @@ impl Server {
             .header("x-amz-target", format!("AmazonSQS.{operation}"))
             .body(Bytes::from(input.to_string()))
             .expect("a request");
-        let mut call =
-            zonemq_sqs::decode(&request, &self.defaults, &Identity::Unverified).expect("a call");
+        let mut call = zonemq_sqs::decode(&request, &self.defaults, &Identity::Unverified).expect("a call");
         let reply = call.take_command().map(|command| self.carry_out(command));
         let response = call.answer(reply, "request-1");
         assert_eq!(response.status(), 200, "{response:?}");
@@ -146,9 +132,7 @@ impl Server {
 
     pub(crate) fn bodies(&mut self, name: &str) -> Vec<String> {
         let messages = self.receive(name).into_iter();
-        messages
-            .map(|it| it["Body"].as_str().expect("a body").to_owned())
-            .collect()
+        messages.map(|it| it["Body"].as_str().expect("a body").to_owned()).collect()
     }
 
     /// Subscribes a new queue to the topic.
@@ -169,11 +153,7 @@ impl Server {
             entries.push((format!("Attributes.entry.{number}.key"), *name));
             entries.push((format!("Attributes.entry.{number}.value"), *value));
         }
-        let mut parameters = vec![
-            ("TopicArn", topic),
-            ("Protocol", protocol),
-            ("Endpoint", endpoint),
-        ];
+        let mut parameters = vec![("TopicArn", topic), ("Protocol", protocol), ("Endpoint", endpoint)];
         parameters.extend(entries.iter().map(|(name, value)| (name.as_str(), *value)));
         let response = self.ok("Subscribe", &parameters);
         response.trim_start_matches("SubscriptionArn=").to_owned()
@@ -183,8 +163,7 @@ impl Server {
 pub(crate) const TOPIC: &str = "arn:aws:sns:us-east-1:000000000000:orders";
 
 pub(crate) fn child<'a, 'i>(node: Node<'a, 'i>, name: &str) -> Option<Node<'a, 'i>> {
-    node.children()
-        .find(|child| child.tag_name().name() == name)
+    node.children().find(|child| child.tag_name().name() == name)
 }
 
 /// Formats XML as `a=1 b=[c=2, c=3]`.

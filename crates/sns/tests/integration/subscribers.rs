@@ -11,10 +11,7 @@ use crate::server::{Server, TOPIC, server_with_a_topic};
 fn queues_receive_messages_that_match_their_filter() {
     let mut server = server_with_a_topic();
     server.subscribed("all", &[("RawMessageDelivery", "true")]);
-    let by_attribute = [
-        ("RawMessageDelivery", "true"),
-        ("FilterPolicy", r#"{"store":["london"]}"#),
-    ];
+    let by_attribute = [("RawMessageDelivery", "true"), ("FilterPolicy", r#"{"store":["london"]}"#)];
     server.subscribed("london", &by_attribute);
     let by_body = [
         ("RawMessageDelivery", "true"),
@@ -39,10 +36,7 @@ fn queues_receive_messages_that_match_their_filter() {
     assert_eq!(server.bodies("london"), [r#"{"price":5}"#]);
     assert_eq!(server.bodies("dear"), [r#"{"price":500}"#]);
     let response = server.ok("GetSubscriptionAttributes", &[("SubscriptionArn", &dear)]);
-    for expected in [
-        "key=PendingConfirmation value=false",
-        "key=FilterPolicyScope value=MessageBody",
-    ] {
+    for expected in ["key=PendingConfirmation value=false", "key=FilterPolicyScope value=MessageBody"] {
         assert!(response.contains(expected), "{response}");
     }
     let nested = [
@@ -57,20 +51,13 @@ fn queues_receive_messages_that_match_their_filter() {
         ("AttributeValue", "MessageAttributes"),
     ];
     let why = "Invalid parameter: Filter policy scope MessageAttributes does not support nested filter policy";
-    server.refuses(
-        "SetSubscriptionAttributes",
-        &scope,
-        (400, "InvalidParameter", why),
-    );
+    server.refuses("SetSubscriptionAttributes", &scope, (400, "InvalidParameter", why));
 }
 
 #[test]
 fn messages_without_attributes_match_no_attribute_filter() {
     let mut server = server_with_a_topic();
-    let filter = [
-        ("RawMessageDelivery", "true"),
-        ("FilterPolicy", r#"{"store":[{"exists":false}]}"#),
-    ];
+    let filter = [("RawMessageDelivery", "true"), ("FilterPolicy", r#"{"store":[{"exists":false}]}"#)];
     server.subscribed("q", &filter);
     let plain = [("TopicArn", TOPIC), ("Message", "plain")];
     server.ok("Publish", &plain);
@@ -95,18 +82,12 @@ fn creating_and_deleting_topics_and_subscriptions_is_idempotent() {
     let listed = server.ok("ListSubscriptionsByTopic", &[("TopicArn", TOPIC)]);
     assert!(listed.contains(&first), "{listed}");
     assert_eq!(server.ok("ListSubscriptions", &[]), listed);
-    assert_eq!(
-        server.ok("ListTopics", &[]),
-        format!("Topics=[member=[TopicArn={TOPIC}]]")
-    );
+    assert_eq!(server.ok("ListTopics", &[]), format!("Topics=[member=[TopicArn={TOPIC}]]"));
     for _ in 0..2 {
         server.ok("Unsubscribe", &[("SubscriptionArn", &first)]);
     }
     let response = server.ok("GetTopicAttributes", &[("TopicArn", TOPIC)]);
-    for expected in [
-        "key=SubscriptionsConfirmed value=0",
-        "key=SubscriptionsDeleted value=1",
-    ] {
+    for expected in ["key=SubscriptionsConfirmed value=0", "key=SubscriptionsDeleted value=1"] {
         assert!(response.contains(expected), "{response}");
     }
     server.ok("Publish", &[("TopicArn", TOPIC), ("Message", "to nobody")]);
@@ -130,28 +111,14 @@ fn undeliverable_messages_go_to_the_dead_letter_queue() {
     server.ok("Publish", &[("TopicArn", TOPIC), ("Message", "m")]);
     let letter: Value = serde_json::from_str(&server.bodies("letters")[0]).expect("an envelope");
     assert_eq!(letter["Message"], "m");
-    let response = server.ok(
-        "GetSubscriptionAttributes",
-        &[("SubscriptionArn", &subscription)],
-    );
-    assert!(
-        response.contains(&format!("key=RedrivePolicy value={policy}")),
-        "{response}"
-    );
+    let response = server.ok("GetSubscriptionAttributes", &[("SubscriptionArn", &subscription)]);
+    assert!(response.contains(&format!("key=RedrivePolicy value={policy}")), "{response}");
     let set = |value| {
-        [
-            ("SubscriptionArn", subscription.as_str()),
-            ("AttributeName", "RedrivePolicy"),
-            ("AttributeValue", value),
-        ]
+        [("SubscriptionArn", subscription.as_str()), ("AttributeName", "RedrivePolicy"), ("AttributeValue", value)]
     };
     let why = "Invalid parameter: RedrivePolicy: deadLetterTargetArn is an invalid arn";
     let wrong = r#"{"deadLetterTargetArn": "letters"}"#;
-    server.refuses(
-        "SetSubscriptionAttributes",
-        &set(wrong),
-        (400, "InvalidParameter", why),
-    );
+    server.refuses("SetSubscriptionAttributes", &set(wrong), (400, "InvalidParameter", why));
     server.ok("SetSubscriptionAttributes", &set(""));
     server.ok("Publish", &[("TopicArn", TOPIC), ("Message", "lost")]);
     assert_eq!(server.bodies("letters"), [""; 0]);
@@ -166,31 +133,15 @@ fn http_endpoints_receive_nothing_until_they_confirm() {
         assert_eq!(response, "pending confirmation");
     }
     let listed = server.ok("ListSubscriptions", &[]);
-    assert!(
-        listed.contains("SubscriptionArn=PendingConfirmation"),
-        "{listed}"
-    );
+    assert!(listed.contains("SubscriptionArn=PendingConfirmation"), "{listed}");
     server.ok("Publish", &[("TopicArn", TOPIC), ("Message", "too early")]);
     assert_eq!(server.logged.state.messages(), 0);
-    let waiting = server
-        .logged
-        .state
-        .topics()
-        .webhooks()
-        .next()
-        .expect("a subscription");
+    let waiting = server.logged.state.topics().webhooks().next().expect("a subscription");
     let token = waiting.http_endpoint.expect("a server").token.to_string();
     let confirm = |token| [("TopicArn", TOPIC), ("Token", token)];
     let unknown = "0".repeat(32);
-    for (token, why) in [
-        ("abc", "Invalid parameter: Token"),
-        (&*unknown, "Invalid parameter: Token"),
-    ] {
-        server.refuses(
-            "ConfirmSubscription",
-            &confirm(token),
-            (400, "InvalidParameter", why),
-        );
+    for (token, why) in [("abc", "Invalid parameter: Token"), (&*unknown, "Invalid parameter: Token")] {
+        server.refuses("ConfirmSubscription", &confirm(token), (400, "InvalidParameter", why));
     }
     for _ in 0..2 {
         server.ok("ConfirmSubscription", &confirm(&token));
@@ -198,11 +149,7 @@ fn http_endpoints_receive_nothing_until_they_confirm() {
     server.ok("Publish", &[("TopicArn", TOPIC), ("Message", "m")]);
     server.logged.restore_from_snapshot();
     assert_eq!(server.logged.state.messages(), 1);
-    assert_eq!(
-        server.queues("ListQueues", &json!({})),
-        json!({}),
-        "its queue is nobody's"
-    );
+    assert_eq!(server.queues("ListQueues", &json!({})), json!({}), "its queue is nobody's");
     server.ok("DeleteTopic", &[("TopicArn", TOPIC)]);
     assert_eq!(server.logged.state.messages(), 0);
 }
@@ -212,26 +159,12 @@ fn subscriptions_can_require_authentication_to_unsubscribe() {
     let mut server = server_with_a_topic();
     let url = "http://127.0.0.1:8080/orders";
     server.subscribe(TOPIC, "http", url, &[]);
-    let subscriber = server
-        .logged
-        .state
-        .topics()
-        .webhooks()
-        .next()
-        .expect("it is there");
-    let token = subscriber
-        .http_endpoint
-        .expect("a server")
-        .token
-        .to_string();
+    let subscriber = server.logged.state.topics().webhooks().next().expect("it is there");
+    let token = subscriber.http_endpoint.expect("a server").token.to_string();
     let arn = format!("{TOPIC}:{}", subscriber.id);
     // A confirmation without the flag does not reset it.
     for (flag, response) in [("false", "false"), ("true", "true"), ("false", "true")] {
-        let confirm = [
-            ("TopicArn", TOPIC),
-            ("Token", &token),
-            ("AuthenticateOnUnsubscribe", flag),
-        ];
+        let confirm = [("TopicArn", TOPIC), ("Token", &token), ("AuthenticateOnUnsubscribe", flag)];
         server.ok("ConfirmSubscription", &confirm);
         server.logged.restore_from_snapshot();
         let attributes = server.ok("GetSubscriptionAttributes", &[("SubscriptionArn", &arn)]);
@@ -272,10 +205,7 @@ fn http_endpoints_can_restore_a_subscription_within_two_days() {
         assert_eq!(topics.called_at(&topic, id), Some("http://zonemq.test"));
         let ended = topics.ended(&topic, id).expect("it may come back");
         let new = ended.http_endpoint.expect("a server").token.to_string();
-        server.ok(
-            "ConfirmSubscription",
-            &[("TopicArn", TOPIC), ("Token", &new)],
-        );
+        server.ok("ConfirmSubscription", &[("TopicArn", TOPIC), ("Token", &new)]);
         assert_eq!(subscriber(&server), Some((id, new.clone())));
         assert!(tokens.insert(new), "each end has a token of its own");
     }
@@ -294,35 +224,19 @@ fn confirm_subscription_accepts_a_token_with_any_topic_arn_of_its_region() {
     let mut server = server_with_a_topic();
     server.subscribe(TOPIC, "http", "http://127.0.0.1:8080/orders", &[]);
     let subscriber = |server: &Server| server.logged.state.topics().webhooks().next().expect("one");
-    let token = subscriber(&server)
-        .http_endpoint
-        .expect("a server")
-        .token
-        .to_string();
+    let token = subscriber(&server).http_endpoint.expect("a server").token.to_string();
     let elsewhere = TOPIC.replace("us-east-1", "eu-west-1");
-    for (region, topic) in [
-        ("eu-west-1", elsewhere.as_str()),
-        ("us-east-1", elsewhere.as_str()),
-        ("us-east-1", "orders"),
-    ] {
+    for (region, topic) in
+        [("eu-west-1", elsewhere.as_str()), ("us-east-1", elsewhere.as_str()), ("us-east-1", "orders")]
+    {
         server.defaults.region = region.to_owned();
         let refusal = (400, "InvalidParameter", "Invalid parameter: Topic");
-        server.refuses(
-            "ConfirmSubscription",
-            &[("TopicArn", topic), ("Token", &token)],
-            refusal,
-        );
+        server.refuses("ConfirmSubscription", &[("TopicArn", topic), ("Token", &token)], refusal);
     }
     assert!(!subscriber(&server).is_confirmed());
     let missing = TOPIC.replace("orders", "missing");
-    let confirmed = server.ok(
-        "ConfirmSubscription",
-        &[("TopicArn", &missing), ("Token", &token)],
-    );
-    assert!(
-        confirmed.starts_with(&format!("SubscriptionArn={TOPIC}:")),
-        "{confirmed}"
-    );
+    let confirmed = server.ok("ConfirmSubscription", &[("TopicArn", &missing), ("Token", &token)]);
+    assert!(confirmed.starts_with(&format!("SubscriptionArn={TOPIC}:")), "{confirmed}");
     assert!(subscriber(&server).is_confirmed());
 }
 

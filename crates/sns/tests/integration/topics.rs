@@ -32,26 +32,10 @@ fn a_publish_reaches_all_queues_raw_or_in_an_envelope() {
     assert_eq!(response[0].get("MessageAttributes"), None);
     assert_ne!(response[0]["MessageId"], raw[0]["MessageId"]);
     let envelope = response[0]["Body"].as_str().expect("text");
-    let names = [
-        "\"Type\"",
-        "\"MessageId\"",
-        "\"TopicArn\"",
-        "\"Subject\"",
-        "\"Message\":",
-        "\"Timestamp\"",
-    ];
-    assert!(
-        names.map(|name| envelope.find(name)).is_sorted(),
-        "{envelope}"
-    );
+    let names = ["\"Type\"", "\"MessageId\"", "\"TopicArn\"", "\"Subject\"", "\"Message\":", "\"Timestamp\""];
+    assert!(names.map(|name| envelope.find(name)).is_sorted(), "{envelope}");
     let envelope: Value = serde_json::from_str(envelope).expect("JSON");
-    assert_eq!(
-        published,
-        format!(
-            "MessageId={}",
-            envelope["MessageId"].as_str().expect("text")
-        )
-    );
+    assert_eq!(published, format!("MessageId={}", envelope["MessageId"].as_str().expect("text")));
     assert_eq!(envelope["Message"], "caf\u{e9} & <more>");
     assert_eq!(envelope["Subject"], "an order");
     assert_eq!(envelope["TopicArn"], TOPIC);
@@ -60,12 +44,8 @@ fn a_publish_reaches_all_queues_raw_or_in_an_envelope() {
     assert_eq!(envelope["Signature"], "");
     let certificate = "https://sns.us-east-1.amazonaws.com/SimpleNotificationService.pem";
     assert_eq!(envelope["SigningCertURL"], certificate);
-    assert_eq!(
-        envelope["MessageAttributes"],
-        json!({"price": {"Type": "Number", "Value": "12"}})
-    );
-    let unsubscribe =
-        format!("http://zonemq.test/?Action=Unsubscribe&SubscriptionArn={subscription}");
+    assert_eq!(envelope["MessageAttributes"], json!({"price": {"Type": "Number", "Value": "12"}}));
+    let unsubscribe = format!("http://zonemq.test/?Action=Unsubscribe&SubscriptionArn={subscription}");
     assert_eq!(envelope["UnsubscribeURL"], unsubscribe);
 }
 
@@ -83,36 +63,19 @@ fn a_subject_has_up_to_a_hundred_characters() {
 fn batches_return_a_result_for_each_entry() {
     let mut server = server_with_a_topic();
     server.subscribed("q", &[("RawMessageDelivery", "true")]);
-    let entry = |number: usize, member: &str| {
-        format!("PublishBatchRequestEntries.member.{number}.{member}")
-    };
-    let names = [
-        entry(1, "Id"),
-        entry(1, "Message"),
-        entry(2, "Id"),
-        entry(2, "Message"),
-    ];
+    let entry = |number: usize, member: &str| format!("PublishBatchRequestEntries.member.{number}.{member}");
+    let names = [entry(1, "Id"), entry(1, "Message"), entry(2, "Id"), entry(2, "Message")];
     let batch = |ids: [&'static str; 2]| {
         let values = [ids[0], "one", ids[1], "two"];
         let pairs = names.iter().map(String::as_str).zip(values);
-        [("TopicArn", TOPIC)]
-            .into_iter()
-            .chain(pairs)
-            .collect::<Vec<_>>()
+        [("TopicArn", TOPIC)].into_iter().chain(pairs).collect::<Vec<_>>()
     };
     let response = server.ok("PublishBatch", &batch(["a", "b"]));
-    assert!(
-        response.starts_with("Successful=[member=[Id=a MessageId="),
-        "{response}"
-    );
+    assert!(response.starts_with("Successful=[member=[Id=a MessageId="), "{response}");
     assert!(response.ends_with("Failed="), "{response}");
     assert_eq!(server.bodies("q"), ["one", "two"]);
     let twice = "Two or more batch entries in the request have the same Id.";
-    server.refuses(
-        "PublishBatch",
-        &batch(["a", "a"]),
-        (400, "BatchEntryIdsNotDistinct", twice),
-    );
+    server.refuses("PublishBatch", &batch(["a", "a"]), (400, "BatchEntryIdsNotDistinct", twice));
 }
 
 #[test]
@@ -152,32 +115,22 @@ fn oversized_and_missing_values_are_rejected() {
     ];
     let why = "The length of all the messages put together is more than the limit.";
     server.refuses("PublishBatch", &batch, (400, "BatchRequestTooLong", why));
-    let larger = [
-        ("TopicArn", TOPIC),
-        ("AttributeName", "MaximumMessageSize"),
-        ("AttributeValue", "262145"),
-    ];
+    let larger = [("TopicArn", TOPIC), ("AttributeName", "MaximumMessageSize"), ("AttributeValue", "262145")];
     server.ok("SetTopicAttributes", &larger);
     server.ok("Publish", &publish);
-    let text = "The operation CreatePlatformEndpoint is not supported. See docs/events.md for the supported features of SNS.";
+    let text =
+        "The operation CreatePlatformEndpoint is not supported. See docs/events.md for the supported features of SNS.";
     server.refuses("CreatePlatformEndpoint", &[], (400, "InvalidAction", text));
 }
 
 #[test]
 fn tag_and_tag_key_lists_are_required_but_may_be_empty() {
     let mut server = server_with_a_topic();
-    for (operation, list, path) in [
-        ("TagResource", "Tags", "tags"),
-        ("UntagResource", "TagKeys", "tagKeys"),
-    ] {
+    for (operation, list, path) in [("TagResource", "Tags", "tags"), ("UntagResource", "TagKeys", "tagKeys")] {
         let message = format!(
             "1 validation error detected: Value null at '{path}' failed to satisfy constraint: Member must not be null"
         );
-        server.refuses(
-            operation,
-            &[("ResourceArn", TOPIC)],
-            (400, "ValidationError", &message),
-        );
+        server.refuses(operation, &[("ResourceArn", TOPIC)], (400, "ValidationError", &message));
         server.ok(operation, &[("ResourceArn", TOPIC), (list, "")]);
     }
 }
@@ -185,20 +138,13 @@ fn tag_and_tag_key_lists_are_required_but_may_be_empty() {
 #[test]
 fn unknown_attribute_of_a_new_topic_or_subscription_is_named() {
     let mut server = server_with_a_topic();
-    let subscription = [
-        ("TopicArn", TOPIC),
-        ("Protocol", "http"),
-        ("Endpoint", "http://localhost/"),
-    ];
+    let subscription = [("TopicArn", TOPIC), ("Protocol", "http"), ("Endpoint", "http://localhost/")];
     for (operation, input, name) in [
         ("CreateTopic", &[("Name", "new")][..], "Colour"),
         ("CreateTopic", &[("Name", "new")], "FifoThroughputScope"),
         ("Subscribe", &subscription, "RawDelivery"),
     ] {
-        let attribute = [
-            ("Attributes.entry.1.key", name),
-            ("Attributes.entry.1.value", "true"),
-        ];
+        let attribute = [("Attributes.entry.1.key", name), ("Attributes.entry.1.value", "true")];
         let why = format!("Invalid parameter: Attributes Reason: Unknown attribute {name}");
         let input = [input, &attribute].concat();
         server.refuses(operation, &input, (400, "InvalidParameter", &why));

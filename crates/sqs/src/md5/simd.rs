@@ -25,12 +25,7 @@ type State = [Word; 4];
 const START: [u32; 4] = [0x6745_2301, 0xefcd_ab89, 0x98ba_dcfe, 0x1032_5476];
 
 /// Rotations of each round, by step.
-const SHIFTS: [[u32; 4]; 4] = [
-    [7, 12, 17, 22],
-    [5, 9, 14, 20],
-    [4, 11, 16, 23],
-    [6, 10, 15, 21],
-];
+const SHIFTS: [[u32; 4]; 4] = [[7, 12, 17, 22], [5, 9, 14, 20], [4, 11, 16, 23], [6, 10, 15, 21]];
 
 /// RFC 1321's T: the integer part of 2^32 times the absolute sine of 1, 2, 3, ... radians.
 #[rustfmt::skip] // As a table of the RFC.
@@ -107,9 +102,7 @@ fn sums_of_some(texts: &[&[u8]]) -> Vec<Md5Sum> {
 fn words(lanes: &[Padded<'_>; LANES], index: usize) -> [Word; 16] {
     let mut words = [[u32x4::ZERO; VECTORS]; 16];
     for (vector, lanes) in lanes.as_chunks::<LANES_IN_VECTOR>().0.iter().enumerate() {
-        let blocks = lanes
-            .each_ref()
-            .map(|lane| lane.block(index).as_chunks::<16>().0);
+        let blocks = lanes.each_ref().map(|lane| lane.block(index).as_chunks::<16>().0);
         for (part, words) in words.as_chunks_mut::<4>().0.iter_mut().enumerate() {
             let rows = blocks.map(|block| four_words(&block[part]));
             for (word, column) in words.iter_mut().zip(u32x4::transpose(rows)) {
@@ -137,27 +130,9 @@ fn sum_of_lane(state: &State, lane: usize) -> Md5Sum {
 
 fn add_block(state: &mut State, words: &[Word; 16]) {
     let mut next = *state;
-    round(
-        &mut next,
-        words,
-        0,
-        |step| step,
-        |x, y, z| z ^ (x & (y ^ z)),
-    );
-    round(
-        &mut next,
-        words,
-        1,
-        |step| 5 * step + 1,
-        |x, y, z| y ^ (z & (x ^ y)),
-    );
-    round(
-        &mut next,
-        words,
-        2,
-        |step| 3 * step + 5,
-        |x, y, z| x ^ y ^ z,
-    );
+    round(&mut next, words, 0, |step| step, |x, y, z| z ^ (x & (y ^ z)));
+    round(&mut next, words, 1, |step| 5 * step + 1, |x, y, z| y ^ (z & (x ^ y)));
+    round(&mut next, words, 2, |step| 3 * step + 5, |x, y, z| x ^ y ^ z);
     round(&mut next, words, 3, |step| 7 * step, |x, y, z| y ^ (x | !z));
     for (word, added) in state.iter_mut().zip(next) {
         for (vector, added) in word.iter_mut().zip(added) {

@@ -53,11 +53,7 @@ pub(super) fn plan(input: Input<'_>, caller: &Caller<'_>) -> Result<Plan, Error>
         return Err(Error::new(
             ErrorCode::OverLimit,
             // AWS writes a trailing space.
-            format!(
-                "{} Actions were found, maximum allowed is {}. ",
-                actions.len(),
-                limits::POLICY_ACTIONS
-            ),
+            format!("{} Actions were found, maximum allowed is {}. ", actions.len(), limits::POLICY_ACTIONS),
         ));
     }
     let is_shared = |action: &&String| SHARED_ACTIONS.contains(&action.as_str());
@@ -70,12 +66,7 @@ pub(super) fn plan(input: Input<'_>, caller: &Caller<'_>) -> Result<Plan, Error>
     }
     let subject = Subject::Label(label.clone());
     Ok(Plan {
-        command: Some(Command::AddPermission {
-            queue,
-            label,
-            accounts,
-            actions,
-        }),
+        command: Some(Command::AddPermission { queue, label, accounts, actions }),
         completion: Completion::Done(subject),
     })
 }

@@ -27,10 +27,7 @@ pub(super) fn plan(input: &Input<'_>, caller: &Caller<'_>) -> Result<Plan, Error
     let handle = receipt_handle(input.receipt_handle.as_ref())?;
     let timeout = required_timeout(input.visibility_timeout)?;
     Ok(Plan {
-        command: Some(Command::ChangeMessageVisibilities {
-            queue,
-            changes: vec![(handle, timeout)],
-        }),
+        command: Some(Command::ChangeMessageVisibilities { queue, changes: vec![(handle, timeout)] }),
         completion: Completion::OneDelivery(Subject::Visibility(handle, timeout)),
     })
 }
@@ -50,19 +47,9 @@ pub(super) fn required_timeout(timeout: Option<Integer>) -> Result<Seconds, Erro
 }
 
 /// Checks an optional visibility timeout. `reason` is part of the error message if it is out of range.
-pub(super) fn visibility_timeout(
-    timeout: Option<Integer>,
-    reason: &str,
-) -> Result<Option<Seconds>, Error> {
+pub(super) fn visibility_timeout(timeout: Option<Integer>, reason: &str) -> Result<Option<Seconds>, Error> {
     timeout
-        .map(|timeout| {
-            timeout.within(
-                0,
-                limits::VISIBILITY_TIMEOUT_SECONDS,
-                "VisibilityTimeout",
-                reason,
-            )
-        })
+        .map(|timeout| timeout.within(0, limits::VISIBILITY_TIMEOUT_SECONDS, "VisibilityTimeout", reason))
         .transpose()
         .map(|timeout| timeout.map(Seconds))
 }

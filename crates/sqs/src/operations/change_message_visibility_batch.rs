@@ -65,8 +65,5 @@ pub(super) fn plan(input: Input<'_>, caller: &Caller<'_>) -> Result<Plan, Error>
     } else {
         Command::ChangeMessageVisibilities { queue, changes }
     };
-    Ok(Plan {
-        command: Some(command),
-        completion: super::Completion::Deliveries(Completion(entries)),
-    })
+    Ok(Plan { command: Some(command), completion: super::Completion::Deliveries(Completion(entries)) })
 }

@@ -29,11 +29,7 @@ pub(super) struct Input<'a> {
 pub(super) fn plan(input: Input<'_>, caller: &Caller<'_>) -> Result<Plan, Error> {
     let name = required(input.queue_name.as_ref(), "QueueName")?;
     let mut attributes = input.attributes.unwrap_or_default();
-    let ignored = if caller.is_for_tests {
-        remove_properties(&mut attributes, name)
-    } else {
-        Ignored::Nothing
-    };
+    let ignored = if caller.is_for_tests { remove_properties(&mut attributes, name) } else { Ignored::Nothing };
     let queue = own_queue(name, caller);
     check_name(&queue, wanted_type(&attributes))?;
     let url = QueueUrls::for_caller(caller).of(&queue);
@@ -46,11 +42,7 @@ pub(super) fn plan(input: Input<'_>, caller: &Caller<'_>) -> Result<Plan, Error>
     };
     Ok(Plan {
         command: Some(command),
-        completion: Completion::QueueUrl {
-            url,
-            subject: subject_of(&attributes),
-            ignored,
-        },
+        completion: Completion::QueueUrl { url, subject: subject_of(&attributes), ignored },
     })
 }
 
@@ -73,8 +65,6 @@ fn check_name(queue: &QueueKey, wanted: QueueType) -> Result<(), Error> {
             "The name of a FIFO queue can only include alphanumeric characters, hyphens, or \
              underscores, must end with .fifo suffix and be 1 to 80 in length."
         }
-        QueueType::Standard => {
-            "Can only include alphanumeric characters, hyphens, or underscores. 1 to 80 in length"
-        }
+        QueueType::Standard => "Can only include alphanumeric characters, hyphens, or underscores. 1 to 80 in length",
     }))
 }

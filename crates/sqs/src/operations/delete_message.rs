@@ -23,10 +23,7 @@ pub(super) fn plan(input: &Input<'_>, caller: &Caller<'_>) -> Result<Plan, Error
     let queue = queue_of(input.queue_url.as_ref(), caller)?;
     let handle = receipt_handle(input.receipt_handle.as_ref())?;
     Ok(Plan {
-        command: Some(Command::DeleteMessages {
-            queue,
-            handles: vec![handle],
-        }),
+        command: Some(Command::DeleteMessages { queue, handles: vec![handle] }),
         completion: Completion::OneDelivery(Subject::Delivery(handle)),
     })
 }
@@ -34,6 +31,5 @@ pub(super) fn plan(input: &Input<'_>, caller: &Caller<'_>) -> Result<Plan, Error
 /// Parses a receipt handle.
 pub(super) fn receipt_handle(text: Option<&Text<'_>>) -> Result<ReceiptHandle, Error> {
     let text = required(text, "ReceiptHandle")?;
-    text.parse()
-        .map_err(|_| Error::receipt_handle_is_invalid(text))
+    text.parse().map_err(|_| Error::receipt_handle_is_invalid(text))
 }

@@ -53,26 +53,15 @@ pub(super) fn plan(input: Input<'_>, caller: &Caller<'_>) -> Result<Plan, Error>
         });
         entries.add(entry.id.map_or_default(Text::into_string), verdict);
     }
-    let command = if handles.is_empty() {
-        Command::GetQueueUrl { queue }
-    } else {
-        Command::DeleteMessages { queue, handles }
-    };
-    Ok(Plan {
-        command: Some(command),
-        completion: super::Completion::Deliveries(Completion(entries)),
-    })
+    let command =
+        if handles.is_empty() { Command::GetQueueUrl { queue } } else { Command::DeleteMessages { queue, handles } };
+    Ok(Plan { command: Some(command), completion: super::Completion::Deliveries(Completion(entries)) })
 }
 
 impl Completion {
-    pub(super) fn complete(
-        self,
-        results: Vec<Result<(), CommandError>>,
-    ) -> BatchOutput<SucceededEntry> {
-        self.0.into_output(
-            results.into_iter().map(accept_expired).collect(),
-            Subject::clone,
-            |id, _, ()| SucceededEntry { id },
-        )
+    pub(super) fn complete(self, results: Vec<Result<(), CommandError>>) -> BatchOutput<SucceededEntry> {
+        self.0.into_output(results.into_iter().map(accept_expired).collect(), Subject::clone, |id, _, ()| {
+            SucceededEntry { id }
+        })
     }
 }

@@ -37,16 +37,10 @@ pub(crate) struct Completion {
 
 pub(super) fn plan(input: &Input<'_>, caller: &Caller<'_>) -> Result<Plan, Error> {
     let queue = queue_of(input.queue_url.as_ref(), caller)?;
-    let selection = input
-        .attribute_names
-        .as_deref()
-        .filter(|names| !names.is_empty())
-        .map(Selection::of)
-        .transpose()?;
+    let selection =
+        input.attribute_names.as_deref().filter(|names| !names.is_empty()).map(Selection::of).transpose()?;
     Ok(Plan {
-        command: Some(Command::GetQueueAttributes {
-            queue: queue.clone(),
-        }),
+        command: Some(Command::GetQueueAttributes { queue: queue.clone() }),
         completion: super::Completion::GetQueueAttributes(Completion { queue, selection }),
     })
 }

@@ -30,10 +30,6 @@ pub(super) fn plan(input: &Input<'_>, caller: &Caller<'_>) -> Result<Plan, Error
     let url = QueueUrls::for_caller(caller).of(&queue);
     Ok(Plan {
         command: Some(Command::GetQueueUrl { queue }),
-        completion: Completion::QueueUrl {
-            url,
-            subject: Subject::Request,
-            ignored: Ignored::Nothing,
-        },
+        completion: Completion::QueueUrl { url, subject: Subject::Request, ignored: Ignored::Nothing },
     })
 }

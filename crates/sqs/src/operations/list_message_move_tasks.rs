@@ -53,12 +53,9 @@ pub(super) fn plan(input: &Input<'_>, caller: &Caller<'_>) -> Result<Plan, Error
     let source = required(input.source_arn.as_ref(), "SourceArn")?;
     let source = queue_of_arn(source, "SourceArn", caller)?;
     let limit = match input.max_results {
-        Some(max_results) => max_results.within(
-            1,
-            limits::LISTED_MOVE_TASKS,
-            "MaxResults",
-            "Must be between 1 and 10, if provided.",
-        )?,
+        Some(max_results) => {
+            max_results.within(1, limits::LISTED_MOVE_TASKS, "MaxResults", "Must be between 1 and 10, if provided.")?
+        }
         None => 1,
     };
     Ok(Plan {
@@ -71,9 +68,7 @@ pub(super) fn plan(input: &Input<'_>, caller: &Caller<'_>) -> Result<Plan, Error
 }
 
 pub(super) fn complete(source: &QueueKey, tasks: &[MoveTask]) -> Output {
-    Output {
-        results: tasks.iter().map(|task| to_output(source, task)).collect(),
-    }
+    Output { results: tasks.iter().map(|task| to_output(source, task)).collect() }
 }
 
 fn to_output(source: &QueueKey, task: &MoveTask) -> ListedTask {

@@ -19,8 +19,5 @@ pub(crate) struct Output {
 
 pub(super) fn plan(input: &QueueInput<'_>, caller: &Caller<'_>) -> Result<Plan, Error> {
     let queue = queue_of(input.queue_url.as_ref(), caller)?;
-    Ok(Plan {
-        command: Some(Command::ListQueueTags { queue }),
-        completion: Completion::ListQueueTags,
-    })
+    Ok(Plan { command: Some(Command::ListQueueTags { queue }), completion: Completion::ListQueueTags })
 }

@@ -40,9 +40,8 @@ pub(crate) struct Completion {
 }
 
 pub(super) fn plan(input: &Input<'_>, caller: &Caller<'_>) -> Result<Plan, Error> {
-    let page = Page::of(input.max_results, input.next_token.as_ref(), |name| {
-        is_queue_name(name).then(|| name.to_owned())
-    })?;
+    let page =
+        Page::of(input.max_results, input.next_token.as_ref(), |name| is_queue_name(name).then(|| name.to_owned()))?;
     let completion = Completion {
         urls: QueueUrls::for_caller(caller),
         account: caller.account.to_owned(),
@@ -52,34 +51,20 @@ pub(super) fn plan(input: &Input<'_>, caller: &Caller<'_>) -> Result<Plan, Error
     let command = Command::ListQueues {
         account: caller.account.to_owned(),
         region: caller.region.to_owned(),
-        prefix: given(input.queue_name_prefix.as_ref())
-            .unwrap_or_default()
-            .to_owned(),
+        prefix: given(input.queue_name_prefix.as_ref()).unwrap_or_default().to_owned(),
         after: page.after,
         limit: page.limit,
     };
-    Ok(Plan {
-        command: Some(command),
-        completion: super::Completion::ListQueues(completion),
-    })
+    Ok(Plan { command: Some(command), completion: super::Completion::ListQueues(completion) })
 }
 
 impl Completion {
     pub(super) fn complete(self, names: &[String], more: bool) -> Output {
-        let queue = |name: &String| QueueKey {
-            account: self.account.clone(),
-            region: self.region.clone(),
-            name: name.clone(),
-        };
+        let queue =
+            |name: &String| QueueKey { account: self.account.clone(), region: self.region.clone(), name: name.clone() };
         Output {
-            next_token: names
-                .last()
-                .filter(|_| more && self.size_is_named)
-                .map(page::token),
-            queue_urls: names
-                .iter()
-                .map(|name| self.urls.of(&queue(name)))
-                .collect(),
+            next_token: names.last().filter(|_| more && self.size_is_named).map(page::token),
+            queue_urls: names.iter().map(|name| self.urls.of(&queue(name))).collect(),
         }
     }
 }

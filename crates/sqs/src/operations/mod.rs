@@ -57,31 +57,21 @@ pub(crate) fn plan(
 ) -> Result<Plan, Error> {
     match operation {
         OperationName::AddPermission => add_permission::plan(protocol.read(input)?, caller),
-        OperationName::CancelMessageMoveTask => {
-            cancel_message_move_task::plan(&protocol.read(input)?, caller)
-        }
-        OperationName::ChangeMessageVisibility => {
-            change_message_visibility::plan(&protocol.read(input)?, caller)
-        }
+        OperationName::CancelMessageMoveTask => cancel_message_move_task::plan(&protocol.read(input)?, caller),
+        OperationName::ChangeMessageVisibility => change_message_visibility::plan(&protocol.read(input)?, caller),
         OperationName::ChangeMessageVisibilityBatch => {
             change_message_visibility_batch::plan(protocol.read(input)?, caller)
         }
         OperationName::CreateQueue => create_queue::plan(protocol.read(input)?, caller),
         OperationName::DeleteMessage => delete_message::plan(&protocol.read(input)?, caller),
-        OperationName::DeleteMessageBatch => {
-            delete_message_batch::plan(protocol.read(input)?, caller)
-        }
+        OperationName::DeleteMessageBatch => delete_message_batch::plan(protocol.read(input)?, caller),
         OperationName::DeleteQueue => delete_queue::plan(&protocol.read(input)?, caller),
-        OperationName::GetQueueAttributes => {
-            get_queue_attributes::plan(&protocol.read(input)?, caller)
-        }
+        OperationName::GetQueueAttributes => get_queue_attributes::plan(&protocol.read(input)?, caller),
         OperationName::GetQueueUrl => get_queue_url::plan(&protocol.read(input)?, caller),
         OperationName::ListDeadLetterSourceQueues => {
             list_dead_letter_source_queues::plan(&protocol.read(input)?, caller)
         }
-        OperationName::ListMessageMoveTasks => {
-            list_message_move_tasks::plan(&protocol.read(input)?, caller)
-        }
+        OperationName::ListMessageMoveTasks => list_message_move_tasks::plan(&protocol.read(input)?, caller),
         OperationName::ListQueueTags => list_queue_tags::plan(&protocol.read(input)?, caller),
         OperationName::ListQueues => list_queues::plan(&protocol.read(input)?, caller),
         OperationName::PurgeQueue => purge_queue::plan(&protocol.read(input)?, caller),
@@ -89,12 +79,8 @@ pub(crate) fn plan(
         OperationName::RemovePermission => remove_permission::plan(&protocol.read(input)?, caller),
         OperationName::SendMessage => send_message::plan(protocol.read(input)?, caller),
         OperationName::SendMessageBatch => send_message_batch::plan(protocol.read(input)?, caller),
-        OperationName::SetQueueAttributes => {
-            set_queue_attributes::plan(&protocol.read(input)?, caller)
-        }
-        OperationName::StartMessageMoveTask => {
-            start_message_move_task::plan(&protocol.read(input)?, caller)
-        }
+        OperationName::SetQueueAttributes => set_queue_attributes::plan(&protocol.read(input)?, caller),
+        OperationName::StartMessageMoveTask => start_message_move_task::plan(&protocol.read(input)?, caller),
         OperationName::TagQueue => tag_queue::plan(protocol.read(input)?, caller),
         OperationName::UntagQueue => untag_queue::plan(protocol.read(input)?, caller),
     }
@@ -115,10 +101,7 @@ pub(crate) fn plan_refusal(
     let addressed: Result<QueueInput<'_>, Error> = protocol.read(input);
     let queue = addressed.and_then(|input| queue_of(input.queue_url.as_ref(), caller));
     match queue {
-        Ok(queue) => Ok(Plan {
-            command: Some(Command::GetQueueUrl { queue }),
-            completion: Completion::Refused(error),
-        }),
+        Ok(queue) => Ok(Plan { command: Some(Command::GetQueueUrl { queue }), completion: Completion::Refused(error) }),
         Err(_) => Err(error),
     }
 }
@@ -167,15 +150,11 @@ impl Completion {
                 _ => Err(Error::unexpected_reply()),
             },
             Completion::ListQueues(completion) => match carried_out(reply)? {
-                Outcome::Queues { names, more } => {
-                    Ok(Output::ListQueues(completion.complete(&names, more)))
-                }
+                Outcome::Queues { names, more } => Ok(Output::ListQueues(completion.complete(&names, more))),
                 _ => Err(Error::unexpected_reply()),
             },
             Completion::GetQueueAttributes(completion) => match carried_out(reply)? {
-                Outcome::Described(description) => Ok(Output::GetQueueAttributes(
-                    completion.complete(&description),
-                )),
+                Outcome::Described(description) => Ok(Output::GetQueueAttributes(completion.complete(&description))),
                 _ => Err(Error::unexpected_reply()),
             },
             Completion::SendMessage(sums) => match carried_out(reply)? {
@@ -195,12 +174,8 @@ impl Completion {
                 Ok(Output::SendMessageBatch(completion.complete(results)))
             }
             Completion::ReceiveMessage(mut selection) => match carried_out(reply)? {
-                Outcome::Received(messages) => {
-                    Ok(Output::ReceiveMessage(selection.complete(messages)))
-                }
-                Outcome::Notified(messages) => Ok(Output::ReceiveMessage(
-                    selection.complete_notified(messages),
-                )),
+                Outcome::Received(messages) => Ok(Output::ReceiveMessage(selection.complete(messages))),
+                Outcome::Notified(messages) => Ok(Output::ReceiveMessage(selection.complete_notified(messages))),
                 _ => Err(Error::unexpected_reply()),
             },
             Completion::OneDelivery(subject) => match carried_out(reply)? {
@@ -224,29 +199,29 @@ impl Completion {
                 _ => Err(Error::unexpected_reply()),
             },
             Completion::ListDeadLetterSourceQueues(completion) => match carried_out(reply)? {
-                Outcome::DeadLetterSourceQueues { queues, more } => Ok(
-                    Output::ListDeadLetterSourceQueues(completion.complete(&queues, more)),
-                ),
+                Outcome::DeadLetterSourceQueues { queues, more } => {
+                    Ok(Output::ListDeadLetterSourceQueues(completion.complete(&queues, more)))
+                }
                 _ => Err(Error::unexpected_reply()),
             },
             Completion::StartMessageMoveTask(source) => match carried_out(reply)? {
-                Outcome::MoveTaskStarted(task) => Ok(Output::StartMessageMoveTask(
-                    start_message_move_task::complete(&source, task),
-                )),
+                Outcome::MoveTaskStarted(task) => {
+                    Ok(Output::StartMessageMoveTask(start_message_move_task::complete(&source, task)))
+                }
                 _ => Err(Error::unexpected_reply()),
             },
             Completion::ListMessageMoveTasks(source) => match carried_out(reply)? {
-                Outcome::MoveTasks(tasks) => Ok(Output::ListMessageMoveTasks(
-                    list_message_move_tasks::complete(&source, tasks.as_slice()),
-                )),
+                Outcome::MoveTasks(tasks) => {
+                    Ok(Output::ListMessageMoveTasks(list_message_move_tasks::complete(&source, tasks.as_slice())))
+                }
                 _ => Err(Error::unexpected_reply()),
             },
             Completion::CancelMessageMoveTask => match carried_out(reply)? {
-                Outcome::MoveTaskCancelled { moved } => Ok(Output::CancelMessageMoveTask(
-                    cancel_message_move_task::Output {
+                Outcome::MoveTaskCancelled { moved } => {
+                    Ok(Output::CancelMessageMoveTask(cancel_message_move_task::Output {
                         approximate_number_of_messages_moved: moved,
-                    },
-                )),
+                    }))
+                }
                 _ => Err(Error::unexpected_reply()),
             },
             Completion::Refused(error) => match carried_out(reply)? {
@@ -302,19 +277,10 @@ fn carried_out(reply: Option<Reply>) -> Result<Outcome, Error> {
 }
 
 fn carried_out_on(reply: Option<Reply>, subject: &Subject) -> Result<Outcome, Error> {
-    reply
-        .ok_or_else(Error::unexpected_reply)?
-        .map_err(|error| refused(error, subject))
+    reply.ok_or_else(Error::unexpected_reply)?.map_err(|error| refused(error, subject))
 }
 
 /// The result of a command with a single entry.
-fn the_only<R>(
-    results: impl IntoIterator<Item = Result<R, CommandError>>,
-    subject: &Subject,
-) -> Result<R, Error> {
-    results
-        .into_iter()
-        .next()
-        .ok_or_else(Error::unexpected_reply)?
-        .map_err(|error| refused(error, subject))
+fn the_only<R>(results: impl IntoIterator<Item = Result<R, CommandError>>, subject: &Subject) -> Result<R, Error> {
+    results.into_iter().next().ok_or_else(Error::unexpected_reply)?.map_err(|error| refused(error, subject))
 }

@@ -11,10 +11,7 @@ pub(super) fn plan(input: &QueueInput<'_>, caller: &Caller<'_>) -> Result<Plan, 
     let queue = queue_of(input.queue_url.as_ref(), caller)?;
     let subject = Subject::Queue(queue.name.clone());
     Ok(Plan {
-        command: Some(Command::PurgeQueue {
-            queue,
-            cooldown: caller.cooldown,
-        }),
+        command: Some(Command::PurgeQueue { queue, cooldown: caller.cooldown }),
         completion: Completion::Done(subject),
     })
 }

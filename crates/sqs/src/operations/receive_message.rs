@@ -67,10 +67,7 @@ struct Delivery {
     body: Bytes,
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     attributes: BTreeMap<&'static str, String>,
-    #[serde(
-        rename = "MD5OfMessageAttributes",
-        skip_serializing_if = "Option::is_none"
-    )]
+    #[serde(rename = "MD5OfMessageAttributes", skip_serializing_if = "Option::is_none")]
     md5_of_message_attributes: Option<Md5Sum>,
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     message_attributes: BTreeMap<String, AttributeOutput>,
@@ -98,24 +95,12 @@ pub(super) fn plan(input: &Input<'_>, caller: &Caller<'_>) -> Result<Plan, Error
     let wait_time = input
         .wait_time_seconds
         .map(|wait| {
-            wait.within(
-                0,
-                limits::WAIT_TIME_SECONDS,
-                "WaitTimeSeconds",
-                "Must be >= 0 and <= 20, if provided.",
-            )
+            wait.within(0, limits::WAIT_TIME_SECONDS, "WaitTimeSeconds", "Must be >= 0 and <= 20, if provided.")
         })
         .transpose()?
         .map(Seconds);
-    let visibility_timeout = visibility_timeout(
-        input.visibility_timeout,
-        "Must be between 0 and 43200, if provided.",
-    )?;
-    let attempt_id = token(
-        input.receive_request_attempt_id.as_ref(),
-        "ReceiveRequestAttemptId",
-        caller,
-    )?;
+    let visibility_timeout = visibility_timeout(input.visibility_timeout, "Must be between 0 and 43200, if provided.")?;
+    let attempt_id = token(input.receive_request_attempt_id.as_ref(), "ReceiveRequestAttemptId", caller)?;
     // Standard queues ignore receive attempt ids.
     let attempt_id = attempt_id.filter(|_| queue.is_fifo());
     Ok(Plan {
@@ -177,10 +162,7 @@ impl Selection {
     /// Unknown names are ignored.
     fn of(input: &Input<'_>, caller: &Caller<'_>) -> Selection {
         let mut system_attributes = BTreeSet::new();
-        let system = [
-            &input.attribute_names,
-            &input.message_system_attribute_names,
-        ];
+        let system = [&input.attribute_names, &input.message_system_attribute_names];
         for name in system.into_iter().flatten().flatten().map(Text::as_str) {
             if name == "All" {
                 system_attributes.extend(SystemAttribute::ALL);
@@ -203,14 +185,9 @@ impl Selection {
 
     /// The same for messages that may come from topics.
     pub(crate) fn complete_notified(&mut self, messages: Vec<Notified>) -> Output {
-        let links = Links {
-            endpoint: self.endpoint.to_string(),
-            certificate_host: self.certificate_host.clone(),
-        };
+        let links = Links { endpoint: self.endpoint.to_string(), certificate_host: self.certificate_host.clone() };
         let messages = messages.into_iter();
-        let messages = messages
-            .map(|message| in_envelope(message, &links, &self.signatures))
-            .collect();
+        let messages = messages.map(|message| in_envelope(message, &links, &self.signatures)).collect();
         self.complete(messages)
     }
 
@@ -262,10 +239,7 @@ impl Selection {
             body: content.body,
             attributes,
             md5_of_message_attributes: of_attributes(&selected),
-            message_attributes: selected
-                .into_iter()
-                .map(|(name, attribute)| (name, attribute.into()))
-                .collect(),
+            message_attributes: selected.into_iter().map(|(name, attribute)| (name, attribute.into())).collect(),
         }
     }
 }
@@ -318,23 +292,15 @@ impl SystemAttribute {
     /// The value of the attribute, if this message has it.
     fn of(self, message: &ReceivedMessage) -> Option<String> {
         match self {
-            SystemAttribute::ApproximateFirstReceiveTimestamp => {
-                Some(message.first_received_at.0.to_string())
-            }
+            SystemAttribute::ApproximateFirstReceiveTimestamp => Some(message.first_received_at.0.to_string()),
             SystemAttribute::ApproximateReceiveCount => Some(message.receive_count.to_string()),
             SystemAttribute::AwsTraceHeader => message.content.trace_header.clone(),
-            SystemAttribute::DeadLetterQueueSourceArn => {
-                message.dead_letter_source.as_ref().map(arn_of)
-            }
-            SystemAttribute::MessageDeduplicationId => {
-                message.deduplication_id().map(Cow::into_owned)
-            }
+            SystemAttribute::DeadLetterQueueSourceArn => message.dead_letter_source.as_ref().map(arn_of),
+            SystemAttribute::MessageDeduplicationId => message.deduplication_id().map(Cow::into_owned),
             SystemAttribute::MessageGroupId => message.message_group.clone(),
             SystemAttribute::SenderId => Some(message.content.sender_id.clone()),
             SystemAttribute::SentTimestamp => Some(message.sent_at.0.to_string()),
-            SystemAttribute::SequenceNumber => {
-                message.sequence_number.map(|number| number.to_string())
-            }
+            SystemAttribute::SequenceNumber => message.sequence_number.map(|number| number.to_string()),
         }
     }
 }

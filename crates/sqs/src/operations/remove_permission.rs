@@ -23,8 +23,5 @@ pub(super) fn plan(input: &Input<'_>, caller: &Caller<'_>) -> Result<Plan, Error
     let queue = queue_of(input.queue_url.as_ref(), caller)?;
     let label = label(input.label.as_ref())?;
     let subject = Subject::Label(label.clone());
-    Ok(Plan {
-        command: Some(Command::RemovePermission { queue, label }),
-        completion: Completion::Done(subject),
-    })
+    Ok(Plan { command: Some(Command::RemovePermission { queue, label }), completion: Completion::Done(subject) })
 }

@@ -12,9 +12,7 @@ use crate::error::{Error, Subject, message_too_long};
 use crate::limits;
 use crate::md5::shared::BodyMd5;
 use crate::md5::{Md5Sum, of_attributes};
-use crate::message_attributes::{
-    AttributesInput, system_attributes, trace_header, user_attributes,
-};
+use crate::message_attributes::{AttributesInput, system_attributes, trace_header, user_attributes};
 use crate::message_body;
 use crate::protocol::json::as_text;
 use crate::queue_address::queue_of;
@@ -50,15 +48,9 @@ pub(crate) struct Output {
     message_id: String,
     #[serde(rename = "MD5OfMessageBody")]
     md5_of_message_body: Md5Sum,
-    #[serde(
-        rename = "MD5OfMessageAttributes",
-        skip_serializing_if = "Option::is_none"
-    )]
+    #[serde(rename = "MD5OfMessageAttributes", skip_serializing_if = "Option::is_none")]
     md5_of_message_attributes: Option<Md5Sum>,
-    #[serde(
-        rename = "MD5OfMessageSystemAttributes",
-        skip_serializing_if = "Option::is_none"
-    )]
+    #[serde(rename = "MD5OfMessageSystemAttributes", skip_serializing_if = "Option::is_none")]
     md5_of_message_system_attributes: Option<Md5Sum>,
     #[serde(rename = "SequenceNumber", skip_serializing_if = "Option::is_none")]
     sequence_number: Option<String>,
@@ -103,41 +95,25 @@ impl Input<'_> {
     }
 
     /// Validates everything but the size, which applies to a batch as a whole.
-    pub(super) fn check(
-        self,
-        caller: &Caller<'_>,
-        queue: &QueueKey,
-    ) -> Result<(NewMessage, AttributeSums), Error> {
+    pub(super) fn check(self, caller: &Caller<'_>, queue: &QueueKey) -> Result<(NewMessage, AttributeSums), Error> {
         let has_message_group = self.has_message_group();
-        let body = self
-            .message_body
-            .filter(|body| !body.as_str().is_empty())
-            .ok_or_else(|| Error::missing("MessageBody"))?;
+        let body =
+            self.message_body.filter(|body| !body.as_str().is_empty()).ok_or_else(|| Error::missing("MessageBody"))?;
         message_body::check_characters(body.as_str())?;
         let delay = self
             .delay_seconds
             .map(|delay| {
-                delay.within(
-                    0,
-                    limits::DELAY_SECONDS,
-                    "DelaySeconds",
-                    "DelaySeconds must be >= 0 and <= 900.",
-                )
+                delay.within(0, limits::DELAY_SECONDS, "DelaySeconds", "DelaySeconds must be >= 0 and <= 900.")
             })
             .transpose()?
             .map(Seconds);
         let attributes = user_attributes(self.message_attributes.unwrap_or_default())?;
-        let system_attributes =
-            system_attributes(self.message_system_attributes.unwrap_or_default())?;
+        let system_attributes = system_attributes(self.message_system_attributes.unwrap_or_default())?;
         if queue.is_fifo() && !has_message_group {
             return Err(Error::missing(MESSAGE_GROUP_ID));
         }
         let message_group = token(self.message_group_id.as_ref(), MESSAGE_GROUP_ID, caller)?;
-        let deduplication_id = token(
-            self.message_deduplication_id.as_ref(),
-            "MessageDeduplicationId",
-            caller,
-        )?;
+        let deduplication_id = token(self.message_deduplication_id.as_ref(), "MessageDeduplicationId", caller)?;
         let delay = if queue.is_fifo() {
             // In FIFO queues, only the queue has a delay. Zero counts as absent.
             if let Some(Seconds(seconds)) = delay.filter(|delay| *delay > Seconds(0)) {
@@ -151,17 +127,13 @@ impl Input<'_> {
             }
             delay
         };
-        let sums = AttributeSums {
-            of_user: of_attributes(&attributes),
-            of_system: of_attributes(&system_attributes),
-        };
+        let sums = AttributeSums { of_user: of_attributes(&attributes), of_system: of_attributes(&system_attributes) };
         let message = NewMessage {
             content: Content {
                 // A slice of the request, which stays in memory until the response is sent.
                 body: body.into_part_of(caller.body),
                 attributes,
-                trace_header: trace_header(system_attributes)
-                    .or_else(|| caller.trace_header.map(str::to_owned)),
+                trace_header: trace_header(system_attributes).or_else(|| caller.trace_header.map(str::to_owned)),
                 sender_id: caller.account.to_owned(),
                 deduplication_id,
             },
@@ -173,34 +145,25 @@ impl Input<'_> {
 }
 
 /// Checks a message group id, a deduplication id or a receive attempt id.
-pub(super) fn token(
-    text: Option<&Text<'_>>,
-    parameter: &str,
-    caller: &Caller<'_>,
-) -> Result<Option<String>, Error> {
+pub(super) fn token(text: Option<&Text<'_>>, parameter: &str, caller: &Caller<'_>) -> Result<Option<String>, Error> {
     let text = match text.map(Text::as_str) {
         None => return Ok(None),
         // Old libraries for the query protocol send every parameter, even if it is empty.
         Some("") if caller.sends_empty_ids => return Ok(None),
         Some(text) => text,
     };
-    let is_token = (1..=limits::MESSAGE_ID_CHARACTERS).contains(&text.len())
-        && text.bytes().all(|byte| byte.is_ascii_graphic());
+    let is_token =
+        (1..=limits::MESSAGE_ID_CHARACTERS).contains(&text.len()) && text.bytes().all(|byte| byte.is_ascii_graphic());
     if is_token {
         return Ok(Some(text.to_owned()));
     }
-    let reason = format!(
-        "{parameter} can only include alphanumeric and punctuation characters. 1 to 128 in length."
-    );
+    let reason = format!("{parameter} can only include alphanumeric and punctuation characters. 1 to 128 in length.");
     Err(Error::invalid_value(text, parameter, &reason))
 }
 
 impl Sums {
     pub(super) fn new(body: Md5Sum, attributes: AttributeSums) -> Sums {
-        Sums {
-            body: BodyMd5::Known(body),
-            attributes,
-        }
+        Sums { body: BodyMd5::Known(body), attributes }
     }
 
     pub(super) fn complete(self, sent: &SentMessage) -> Output {

@@ -67,10 +67,7 @@ pub(super) fn plan(input: Input<'_>, caller: &Caller<'_>) -> Result<Plan, Error>
         });
         verdicts.push((id, verdict));
     }
-    let bodies: Vec<&[u8]> = messages
-        .iter()
-        .map(|message| message.content.body.as_ref())
-        .collect();
+    let bodies: Vec<&[u8]> = messages.iter().map(|message| message.content.body.as_ref()).collect();
     let mut bodies = of_bodies(&bodies).into_iter();
     let mut entries = BatchEntries::new();
     for (id, verdict) in verdicts {
@@ -81,10 +78,7 @@ pub(super) fn plan(input: Input<'_>, caller: &Caller<'_>) -> Result<Plan, Error>
         });
         entries.add(id, sums);
     }
-    let size_bytes: usize = messages
-        .iter()
-        .map(|message| message.content.size_bytes())
-        .sum();
+    let size_bytes: usize = messages.iter().map(|message| message.content.size_bytes()).sum();
     if size_bytes > limits::MESSAGE_BYTES {
         return Err(Error::new(
             ErrorCode::BatchRequestTooLong,
@@ -94,29 +88,17 @@ pub(super) fn plan(input: Input<'_>, caller: &Caller<'_>) -> Result<Plan, Error>
             ),
         ));
     }
-    let command = if messages.is_empty() {
-        Command::GetQueueUrl { queue }
-    } else {
-        Command::SendMessages { queue, messages }
-    };
-    Ok(Plan {
-        command: Some(command),
-        completion: super::Completion::SendMessageBatch(Completion(entries)),
-    })
+    let command =
+        if messages.is_empty() { Command::GetQueueUrl { queue } } else { Command::SendMessages { queue, messages } };
+    Ok(Plan { command: Some(command), completion: super::Completion::SendMessageBatch(Completion(entries)) })
 }
 
 impl Completion {
-    pub(super) fn complete(
-        self,
-        results: Vec<Result<SentMessage, CommandError>>,
-    ) -> BatchOutput<SentEntry> {
+    pub(super) fn complete(self, results: Vec<Result<SentMessage, CommandError>>) -> BatchOutput<SentEntry> {
         self.0.into_output(
             results,
             |_| Subject::BatchEntry,
-            |id, sums, sent| SentEntry {
-                id,
-                sent: sums.complete(&sent),
-            },
+            |id, sums, sent| SentEntry { id, sent: sums.complete(&sent) },
         )
     }
 }

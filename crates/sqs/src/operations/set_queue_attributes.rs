@@ -21,10 +21,7 @@ pub(super) struct Input<'a> {
 
 pub(super) fn plan(input: &Input<'_>, caller: &Caller<'_>) -> Result<Plan, Error> {
     let queue = queue_of(input.queue_url.as_ref(), caller)?;
-    let attributes = input
-        .attributes
-        .as_ref()
-        .ok_or_else(|| Error::missing("Attributes"))?;
+    let attributes = input.attributes.as_ref().ok_or_else(|| Error::missing("Attributes"))?;
     let changes = changes(attributes, &queue, caller)?.into();
     Ok(Plan {
         command: Some(Command::SetQueueAttributes { queue, changes }),

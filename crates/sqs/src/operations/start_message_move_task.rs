@@ -32,9 +32,8 @@ pub(crate) struct Output {
 pub(super) fn plan(input: &Input<'_>, caller: &Caller<'_>) -> Result<Plan, Error> {
     let source = required(input.source_arn.as_ref(), "SourceArn")?;
     let source = queue_of_arn(source, "SourceArn", caller)?;
-    let destination = given(input.destination_arn.as_ref())
-        .map(|arn| queue_of_arn(arn, "DestinationArn", caller))
-        .transpose()?;
+    let destination =
+        given(input.destination_arn.as_ref()).map(|arn| queue_of_arn(arn, "DestinationArn", caller)).transpose()?;
     let max_per_second = input
         .max_number_of_messages_per_second
         .map(|rate| {
@@ -59,17 +58,11 @@ pub(super) fn plan(input: &Input<'_>, caller: &Caller<'_>) -> Result<Plan, Error
 
 /// The output with the handle of the new task.
 pub(super) fn complete(source: &QueueKey, task: MoveTaskId) -> Output {
-    Output {
-        task_handle: handle_of(source, task),
-    }
+    Output { task_handle: handle_of(source, task) }
 }
 
 /// The queue whose ARN is in this parameter. It must be in the caller's region.
-pub(super) fn queue_of_arn(
-    arn: &str,
-    parameter: &str,
-    caller: &Caller<'_>,
-) -> Result<QueueKey, Error> {
+pub(super) fn queue_of_arn(arn: &str, parameter: &str, caller: &Caller<'_>) -> Result<QueueKey, Error> {
     let queue = crate::arn::queue_of_arn(arn).ok_or_else(|| {
         Error::invalid_parameter(format!(
             "You must use this format to specify the {parameter}: \
@@ -92,23 +85,16 @@ struct Handle {
 
 /// Encodes a task handle as AWS does: JSON in base64.
 pub(super) fn handle_of(source: &QueueKey, task: MoveTaskId) -> String {
-    let handle = Handle {
-        task_id: MessageId(task.0.into()).to_string(),
-        source_arn: arn_of(source),
-    };
+    let handle = Handle { task_id: MessageId(task.0.into()).to_string(), source_arn: arn_of(source) };
     // Never fails: there are only strings.
     BASE64.encode(serde_json::to_vec(&handle).unwrap_or_default())
 }
 
 /// Decodes a task handle. Invalid handles are treated as those of unknown tasks.
-pub(super) fn task_of(
-    handle: &str,
-    caller: &Caller<'_>,
-) -> Result<(QueueKey, Option<MoveTaskId>), Error> {
+pub(super) fn task_of(handle: &str, caller: &Caller<'_>) -> Result<(QueueKey, Option<MoveTaskId>), Error> {
     let parts = BASE64.decode(handle).ok();
     let parts = parts.and_then(|json| serde_json::from_slice::<Handle>(&json).ok());
-    let parts = parts
-        .ok_or_else(|| Error::invalid_parameter("Value for parameter TaskHandle is invalid."))?;
+    let parts = parts.ok_or_else(|| Error::invalid_parameter("Value for parameter TaskHandle is invalid."))?;
     let source = crate::arn::queue_of_arn(&parts.source_arn)
         .filter(|source| caller.reaches(source))
         .ok_or_else(|| Error::resource_not_found("SourceArn"))?;

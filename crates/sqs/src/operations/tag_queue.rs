@@ -24,8 +24,5 @@ pub(super) fn plan(input: Input<'_>, caller: &Caller<'_>) -> Result<Plan, Error>
     let tags = input.tags.filter(|tags| !tags.is_empty());
     let tags = checked(tags.ok_or_else(|| Error::missing("Tags"))?)?;
     let subject = Subject::Queue(queue.name.clone());
-    Ok(Plan {
-        command: Some(Command::TagQueue { queue, tags }),
-        completion: Completion::Done(subject),
-    })
+    Ok(Plan { command: Some(Command::TagQueue { queue, tags }), completion: Completion::Done(subject) })
 }

@@ -23,8 +23,5 @@ pub(super) fn plan(input: Input<'_>, caller: &Caller<'_>) -> Result<Plan, Error>
     let queue = queue_of(input.queue_url.as_ref(), caller)?;
     let keys = required_list(input.tag_keys, "TagKeys")?;
     keys.iter().try_for_each(|key| check_key(key))?;
-    Ok(Plan {
-        command: Some(Command::UntagQueue { queue, keys }),
-        completion: Completion::Done(Subject::Request),
-    })
+    Ok(Plan { command: Some(Command::UntagQueue { queue, keys }), completion: Completion::Done(Subject::Request) })
 }

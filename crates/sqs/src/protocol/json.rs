@@ -55,18 +55,16 @@ pub(super) fn read<'b, T: Deserialize<'b>>(body: &'b [u8]) -> Result<T, Error> {
         let why = format!("A request can have at most {MAX_VALUES} values.");
         return Err(Error::new(ErrorCode::Serialization, why));
     }
-    serde_json::from_slice(body)
-        .map(|Structure(input)| input)
-        .map_err(|error| {
-            let mut sentence = error.to_string();
-            // AWS does not report the position of a member with the wrong type.
-            if error.is_data()
-                && let Some(end) = sentence.find(" at line ")
-            {
-                sentence.truncate(end);
-            }
-            Error::new(ErrorCode::Serialization, sentence)
-        })
+    serde_json::from_slice(body).map(|Structure(input)| input).map_err(|error| {
+        let mut sentence = error.to_string();
+        // AWS does not report the position of a member with the wrong type.
+        if error.is_data()
+            && let Some(end) = sentence.find(" at line ")
+        {
+            sentence.truncate(end);
+        }
+        Error::new(ErrorCode::Serialization, sentence)
+    })
 }
 
 /// `expected_bytes` is an estimate of the length.
@@ -95,11 +93,7 @@ pub(super) fn write_error(error: &Error) -> Bytes {
         ErrorCode::AccessDenied | ErrorCode::Serialization => (None, message),
         _ => (message, None),
     };
-    let body = Body {
-        __type: error.code.json_type(),
-        message,
-        framework_message,
-    };
+    let body = Body { __type: error.code.json_type(), message, framework_message };
     // Never fails: there are only strings.
     serde_json::to_vec(&body).map_or_default(Bytes::from)
 }

@@ -39,11 +39,7 @@ impl Protocol {
     /// The protocol of a request. Everything that is not recognized as JSON counts as the query protocol and gets an
     /// answer in XML.
     pub(crate) fn of(request: &Request<Bytes>) -> Protocol {
-        if json::is_used_by(request) {
-            Protocol::Json
-        } else {
-            Protocol::Query(query::Format::of(request))
-        }
+        if json::is_used_by(request) { Protocol::Json } else { Protocol::Query(query::Format::of(request)) }
     }
 
     /// The part of the request that holds the input and, in the query protocol, the name of the operation.
@@ -55,11 +51,7 @@ impl Protocol {
     }
 
     /// The operation that is called.
-    pub(crate) fn operation(
-        self,
-        request: &Request<Bytes>,
-        input: &[u8],
-    ) -> Result<OperationName, Refusal> {
+    pub(crate) fn operation(self, request: &Request<Bytes>, input: &[u8]) -> Result<OperationName, Refusal> {
         match self {
             Protocol::Json => json::operation(request).map_err(Refusal::Json),
             Protocol::Query(format) => {
@@ -102,12 +94,7 @@ impl Protocol {
         }
     }
 
-    pub(crate) fn respond(
-        self,
-        status: StatusCode,
-        body: Bytes,
-        request_id: &str,
-    ) -> Response<Bytes> {
+    pub(crate) fn respond(self, status: StatusCode, body: Bytes, request_id: &str) -> Response<Bytes> {
         let mut response = Response::new(body);
         *response.status_mut() = status;
         let headers = response.headers_mut();
@@ -177,11 +164,7 @@ impl Refusal {
 
 /// The `Type` of an error in the query protocol.
 fn fault(status: StatusCode) -> &'static str {
-    if status.is_server_error() {
-        "Receiver"
-    } else {
-        "Sender"
-    }
+    if status.is_server_error() { "Receiver" } else { "Sender" }
 }
 
 /// `<code>;<fault>`. SDKs report this code, so that programs see the same codes as with the query protocol.

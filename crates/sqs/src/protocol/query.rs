@@ -32,14 +32,8 @@ pub(crate) enum Format {
 impl Format {
     pub(super) fn of(request: &Request<Bytes>) -> Format {
         let accept = request.headers().get(ACCEPT);
-        let wants_json = accept
-            .and_then(|accept| accept.to_str().ok())
-            .is_some_and(|accept| accept.starts_with(JSON));
-        if wants_json {
-            Format::Json
-        } else {
-            Format::Xml
-        }
+        let wants_json = accept.and_then(|accept| accept.to_str().ok()).is_some_and(|accept| accept.starts_with(JSON));
+        if wants_json { Format::Json } else { Format::Xml }
     }
 
     pub(super) fn content_type(self) -> &'static str {
@@ -68,11 +62,7 @@ pub(crate) struct Refusal {
 /// The parameters of a request, from its URI and its form.
 pub(crate) fn parameters(request: &Request<Bytes>) -> Cow<'_, [u8]> {
     let of_uri = request.uri().query().unwrap_or_default().as_bytes();
-    let of_form: &[u8] = if is_form(request) {
-        request.body()
-    } else {
-        b""
-    };
+    let of_form: &[u8] = if is_form(request) { request.body() } else { b"" };
     if of_form.is_empty() {
         Cow::Borrowed(of_uri)
     } else if of_uri.is_empty() {
@@ -91,10 +81,7 @@ fn is_form(request: &Request<Bytes>) -> bool {
 }
 
 /// The operation that is called.
-pub(super) fn operation(
-    request: &Request<Bytes>,
-    parameters: &[u8],
-) -> Result<OperationName, Refusal> {
+pub(super) fn operation(request: &Request<Bytes>, parameters: &[u8]) -> Result<OperationName, Refusal> {
     let can_be_read = match *request.method() {
         Method::GET => true,
         // With all parameters in the URI, a request needs neither body nor content type.
@@ -115,10 +102,7 @@ pub(super) fn operation(
 
 /// At the URL of a queue, AWS only accepts operations on queues.
 fn is_called_here(operation: OperationName, path: &str) -> bool {
-    let about_a_queue = !matches!(
-        operation,
-        OperationName::CreateQueue | OperationName::ListQueues
-    );
+    let about_a_queue = !matches!(operation, OperationName::CreateQueue | OperationName::ListQueues);
     about_a_queue || !path.rsplit('/').nth(1).is_some_and(is_account)
 }
 
@@ -128,18 +112,12 @@ pub(super) fn read<'p, T: Deserialize<'p>>(parameters: &[u8]) -> Result<T, Error
         .and_then(|action| OperationName::named(&action))
         .ok_or_else(|| Error::missing("Action"))?;
     let parameters = parameters::read(parameters, input::is_member)?;
-    T::deserialize(input::read(operation, parameters)?)
-        .map_err(|error| parameters::malformed(error.to_string()))
+    T::deserialize(input::read(operation, parameters)?).map_err(|error| parameters::malformed(error.to_string()))
 }
 
-pub(super) fn write(
-    operation: OperationName,
-    json: &[u8],
-    format: Format,
-    request_id: &str,
-) -> Result<Bytes, Error> {
-    let output = serde_json::from_slice(json)
-        .map_err(|error| Error::new(ErrorCode::InternalFailure, error.to_string()))?;
+pub(super) fn write(operation: OperationName, json: &[u8], format: Format, request_id: &str) -> Result<Bytes, Error> {
+    let output =
+        serde_json::from_slice(json).map_err(|error| Error::new(ErrorCode::InternalFailure, error.to_string()))?;
     Ok(Bytes::from(match format {
         Format::Xml => output::xml(operation, &output, request_id),
         Format::Json => output::json(operation, output, request_id),
@@ -160,11 +138,7 @@ impl Refusal {
             }
             _ => error.message,
         };
-        Refusal {
-            code,
-            status: error.code.status(),
-            message,
-        }
+        Refusal { code, status: error.code.status(), message }
     }
 
     fn invalid_action(action: &str) -> Refusal {
@@ -225,8 +199,7 @@ impl Refusal {
     }
 
     fn xml(&self, request_id: &str) -> String {
-        let mut xml =
-            format!("<?xml version=\"1.0\"?><ErrorResponse xmlns=\"{NAMESPACE}\"><Error>");
+        let mut xml = format!("<?xml version=\"1.0\"?><ErrorResponse xmlns=\"{NAMESPACE}\"><Error>");
         output::write_text(&mut xml, "Type", fault(self.status));
         output::write_text(&mut xml, "Code", self.code);
         output::write_text(&mut xml, "Message", &self.message);

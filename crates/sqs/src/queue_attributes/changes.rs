@@ -2,9 +2,7 @@
 
 use zonemq_policy::{Kind, Policy, PolicyError, Size};
 use zonemq_queue::ids::QueueKey;
-use zonemq_queue::queues::attributes::{
-    AttributeChanges, Change, DeduplicationScope, FifoThroughputLimit,
-};
+use zonemq_queue::queues::attributes::{AttributeChanges, Change, DeduplicationScope, FifoThroughputLimit};
 use zonemq_queue::time::Seconds;
 
 use super::{QueueAttribute, QueueAttributesInput, redrive};
@@ -21,11 +19,7 @@ pub(crate) enum QueueType {
 
 impl QueueType {
     pub(crate) fn of(queue: &QueueKey) -> QueueType {
-        if queue.is_fifo() {
-            QueueType::Fifo
-        } else {
-            QueueType::Standard
-        }
+        if queue.is_fifo() { QueueType::Fifo } else { QueueType::Standard }
     }
 }
 
@@ -38,22 +32,15 @@ pub(crate) fn changes(
     let mut changes = AttributeChanges::default();
     for (name, text) in input {
         let name = name.as_str();
-        let attribute =
-            QueueAttribute::named(name).ok_or_else(|| Error::unknown_attribute(name))?;
-        let setting = Setting {
-            attribute,
-            text: text.as_str(),
-            policies_apply: caller.policies_apply,
-        };
+        let attribute = QueueAttribute::named(name).ok_or_else(|| Error::unknown_attribute(name))?;
+        let setting = Setting { attribute, text: text.as_str(), policies_apply: caller.policies_apply };
         match QueueType::of(queue) {
             QueueType::Standard => setting.check_is_no_fifo_attribute()?,
             QueueType::Fifo => {}
         }
         setting.put_into(&mut changes, queue, caller)?;
     }
-    if changes.sqs_managed_sse_enabled == Some(true)
-        && matches!(changes.kms_master_key_id, Some(Change::Set(_)))
-    {
+    if changes.sqs_managed_sse_enabled == Some(true) && matches!(changes.kms_master_key_id, Some(Change::Set(_))) {
         return Err(Error::new(
             ErrorCode::InvalidAttributeName,
             "You can use one type of server-side encryption (SSE) at one time. You can either \
@@ -65,21 +52,17 @@ pub(crate) fn changes(
 
 /// The type of queue that `CreateQueue` asks for.
 pub(crate) fn wanted_type(input: &QueueAttributesInput<'_>) -> QueueType {
-    let wants_fifo = input.iter().any(|(name, value)| {
-        name.as_str() == QueueAttribute::FifoQueue.as_str() && is(value.as_str(), "true")
-    });
-    if wants_fifo {
-        QueueType::Fifo
-    } else {
-        QueueType::Standard
-    }
+    let wants_fifo = input
+        .iter()
+        .any(|(name, value)| name.as_str() == QueueAttribute::FifoQueue.as_str() && is(value.as_str(), "true"));
+    if wants_fifo { QueueType::Fifo } else { QueueType::Standard }
 }
 
 /// The part of these attributes that an error of the state repeats.
 pub(crate) fn subject_of(input: &QueueAttributesInput<'_>) -> Subject {
-    let mut policies = input.iter().filter_map(|(name, value)| {
-        (name.as_str() == QueueAttribute::RedrivePolicy.as_str()).then_some(value)
-    });
+    let mut policies = input
+        .iter()
+        .filter_map(|(name, value)| (name.as_str() == QueueAttribute::RedrivePolicy.as_str()).then_some(value));
     policies.next().map_or(Subject::Request, |policy| {
         let text = policy.as_str().to_owned();
         let in_short = redrive::in_short(&text);
@@ -101,22 +84,15 @@ impl Setting<'_> {
             QueueAttribute::ContentBasedDeduplication | QueueAttribute::FifoQueue => {
                 Err(Error::unknown_attribute(name))
             }
-            QueueAttribute::DeduplicationScope | QueueAttribute::FifoThroughputLimit => {
-                Err(Error::new(
-                    ErrorCode::InvalidAttributeName,
-                    format!("You can specify the {name} only when FifoQueue is set to true."),
-                ))
-            }
+            QueueAttribute::DeduplicationScope | QueueAttribute::FifoThroughputLimit => Err(Error::new(
+                ErrorCode::InvalidAttributeName,
+                format!("You can specify the {name} only when FifoQueue is set to true."),
+            )),
             _ => Ok(()),
         }
     }
 
-    fn put_into(
-        &self,
-        changes: &mut AttributeChanges,
-        queue: &QueueKey,
-        caller: &Caller<'_>,
-    ) -> Result<(), Error> {
+    fn put_into(&self, changes: &mut AttributeChanges, queue: &QueueKey, caller: &Caller<'_>) -> Result<(), Error> {
         match self.attribute {
             QueueAttribute::DelaySeconds => {
                 changes.delay = Some(self.seconds(0, limits::DELAY_SECONDS)?);
@@ -173,8 +149,7 @@ impl Setting<'_> {
                 changes.policy = Some(self.or_nothing(|_| self.policy())?);
             }
             QueueAttribute::RedrivePolicy => {
-                changes.redrive_policy =
-                    Some(self.or_nothing(|text| redrive::read_policy(text, queue, caller))?);
+                changes.redrive_policy = Some(self.or_nothing(|text| redrive::read_policy(text, queue, caller))?);
             }
             QueueAttribute::RedriveAllowPolicy => {
                 changes.redrive_allow_policy = Some(self.or_nothing(redrive::read_allow_policy)?);
@@ -194,9 +169,7 @@ impl Setting<'_> {
 
     fn number(&self, least: u32, most: u32) -> Result<u32, Error> {
         let number = self.text.parse().ok();
-        number
-            .filter(|number| (least..=most).contains(number))
-            .ok_or_else(|| self.invalid())
+        number.filter(|number| (least..=most).contains(number)).ok_or_else(|| self.invalid())
     }
 
     fn seconds(&self, least: u32, most: u32) -> Result<Seconds, Error> {
@@ -217,15 +190,8 @@ impl Setting<'_> {
     }
 
     /// An empty value removes the attribute.
-    fn or_nothing<T>(
-        &self,
-        read: impl FnOnce(&str) -> Result<T, Error>,
-    ) -> Result<Change<T>, Error> {
-        if self.text.is_empty() {
-            Ok(Change::Remove)
-        } else {
-            read(self.text).map(Change::Set)
-        }
+    fn or_nothing<T>(&self, read: impl FnOnce(&str) -> Result<T, Error>) -> Result<Change<T>, Error> {
+        if self.text.is_empty() { Ok(Change::Remove) } else { read(self.text).map(Change::Set) }
     }
 
     /// The policy is stored as written, without whitespace between its elements. Policies with unsupported elements
@@ -237,9 +203,7 @@ impl Setting<'_> {
         let policy = match Policy::read_new(Kind::Resource, self.text) {
             Err(error @ PolicyError::ConditionKey { .. }) if self.policies_apply => {
                 let invalid = self.invalid().message;
-                return Err(Error::invalid_attribute(format!(
-                    "{invalid} Reason: {error}."
-                )));
+                return Err(Error::invalid_attribute(format!("{invalid} Reason: {error}.")));
             }
             // AWS may have added this condition key, and policies do not apply here anyway.
             Err(PolicyError::ConditionKey { .. }) => Policy::parse(self.text),
@@ -251,24 +215,14 @@ impl Setting<'_> {
     }
 
     fn invalid(&self) -> Error {
-        Error::invalid_attribute(format!(
-            "Invalid value for the parameter {}.",
-            self.attribute.as_str()
-        ))
+        Error::invalid_attribute(format!("Invalid value for the parameter {}.", self.attribute.as_str()))
     }
 }
 
 fn check_size(size: Size) -> Result<(), Error> {
-    let Size {
-        statements,
-        actions,
-        conditions,
-        principals,
-    } = size;
+    let Size { statements, actions, conditions, principals } = size;
     let found = |count: usize, what: &str, most: usize| {
-        format!(
-            "{count} {what} found in a statement from the submitted policy, max allowed is {most}"
-        )
+        format!("{count} {what} found in a statement from the submitted policy, max allowed is {most}")
     };
     if statements > limits::POLICY_STATEMENTS {
         return Err(over_limit(format!(
@@ -276,19 +230,16 @@ fn check_size(size: Size) -> Result<(), Error> {
             limits::POLICY_STATEMENTS
         )));
     }
-    for (count, what, most) in [
-        (actions, "actions were", limits::POLICY_ACTIONS),
-        (conditions, "conditions were", limits::POLICY_CONDITIONS),
-    ] {
+    for (count, what, most) in
+        [(actions, "actions were", limits::POLICY_ACTIONS), (conditions, "conditions were", limits::POLICY_CONDITIONS)]
+    {
         if count > most {
             return Err(over_limit(found(count, what, most)));
         }
     }
     if principals > limits::POLICY_PRINCIPALS {
         let found = found(principals, "principals were", limits::POLICY_PRINCIPALS);
-        return Err(Error::invalid_attribute(format!(
-            "Invalid value for the parameter {found}."
-        )));
+        return Err(Error::invalid_attribute(format!("Invalid value for the parameter {found}.")));
     }
     Ok(())
 }

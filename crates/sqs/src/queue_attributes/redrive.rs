@@ -42,34 +42,18 @@ enum Permission {
     ByQueue,
 }
 
-pub(super) fn read_policy(
-    text: &str,
-    source: &QueueKey,
-    caller: &Caller<'_>,
-) -> Result<RedrivePolicy, Error> {
+pub(super) fn read_policy(text: &str, source: &QueueKey, caller: &Caller<'_>) -> Result<RedrivePolicy, Error> {
     let invalid = |reason: &str| Error::invalid_value(text, "RedrivePolicy", reason);
-    let missing = |name: &str| {
-        invalid(&format!(
-            "Redrive policy does not contain mandatory attribute: {name}."
-        ))
-    };
+    let missing = |name: &str| invalid(&format!("Redrive policy does not contain mandatory attribute: {name}."));
     let policy = json_size::parse::<PolicyInput>(text.as_bytes())
         .ok_or_else(|| invalid("Redrive policy is not a valid JSON map."))?;
-    let target = policy
-        .dead_letter_target_arn
-        .ok_or_else(|| missing("deadLetterTargetArn"))?;
-    let dead_letter_queue = target
-        .as_str()
-        .and_then(queue_of_arn)
-        .ok_or_else(|| invalid("Invalid value for deadLetterTargetArn."))?;
+    let target = policy.dead_letter_target_arn.ok_or_else(|| missing("deadLetterTargetArn"))?;
+    let dead_letter_queue =
+        target.as_str().and_then(queue_of_arn).ok_or_else(|| invalid("Invalid value for deadLetterTargetArn."))?;
     if !caller.may_redrive(source, &dead_letter_queue) {
-        return Err(invalid(
-            "Dead letter target owner should be same as the source.",
-        ));
+        return Err(invalid("Dead letter target owner should be same as the source."));
     }
-    let count = policy
-        .max_receive_count
-        .ok_or_else(|| missing("maxReceiveCount"))?;
+    let count = policy.max_receive_count.ok_or_else(|| missing("maxReceiveCount"))?;
     // Numbers in quotes are accepted, because many templates contain them.
     let number = match &count {
         Value::String(digits) => digits.parse().ok(),
@@ -79,19 +63,14 @@ pub(super) fn read_policy(
         .and_then(|number| u32::try_from(number).ok())
         .filter(|number| (1..=limits::MAX_RECEIVE_COUNT).contains(number))
         .ok_or_else(|| {
-            let count = count
-                .as_str()
-                .map_or_else(|| count.to_string(), str::to_owned);
+            let count = count.as_str().map_or_else(|| count.to_string(), str::to_owned);
             invalid(&format!(
                 "Invalid value for maxReceiveCount: {count}, valid values are from 1 to {} both \
                  inclusive.",
                 limits::MAX_RECEIVE_COUNT
             ))
         })?;
-    Ok(RedrivePolicy {
-        dead_letter_queue,
-        max_receive_count,
-    })
+    Ok(RedrivePolicy { dead_letter_queue, max_receive_count })
 }
 
 /// The short form in which AWS repeats a policy that the dead-letter queue does not permit.
@@ -134,13 +113,11 @@ pub(super) fn read_allow_policy(text: &str) -> Result<RedriveAllowPolicy, Error>
             "Amazon SQS can't create the redrive allow policy. When you specify redrivePermission \
              as byQueue, you must specify sourceQueueArns.",
         )),
-        Permission::ByQueue if arns.len() > limits::REDRIVE_SOURCE_QUEUES => {
-            Err(invalid(&format!(
-                "Amazon SQS can't create the redrive allow policy. You can specify up to {} source \
+        Permission::ByQueue if arns.len() > limits::REDRIVE_SOURCE_QUEUES => Err(invalid(&format!(
+            "Amazon SQS can't create the redrive allow policy. You can specify up to {} source \
              queue ARNs.",
-                limits::REDRIVE_SOURCE_QUEUES
-            )))
-        }
+            limits::REDRIVE_SOURCE_QUEUES
+        ))),
         Permission::ByQueue => arns
             .iter()
             .map(|arn| queue_of_arn(arn))
@@ -156,10 +133,7 @@ pub(super) fn write_allow_policy(policy: &RedriveAllowPolicy) -> String {
         RedriveAllowPolicy::DenyAll => (Permission::DenyAll, &[][..]),
         RedriveAllowPolicy::ByQueue(sources) => (Permission::ByQueue, &sources[..]),
     };
-    write(&AllowPolicy {
-        redrive_permission,
-        source_queue_arns: sources.iter().map(arn_of).collect(),
-    })
+    write(&AllowPolicy { redrive_permission, source_queue_arns: sources.iter().map(arn_of).collect() })
 }
 
 fn write(policy: &impl Serialize) -> String {

@@ -21,8 +21,7 @@ impl Selection {
             if name == ALL {
                 selected.extend(QueueAttribute::ALL);
             } else {
-                let attribute =
-                    QueueAttribute::named(name).ok_or_else(|| Error::unknown_attribute(name))?;
+                let attribute = QueueAttribute::named(name).ok_or_else(|| Error::unknown_attribute(name))?;
                 selected.insert(attribute);
             }
         }
@@ -39,25 +38,15 @@ impl Selection {
     }
 
     /// The values of the requested attributes that this queue has.
-    pub(crate) fn describe(
-        &self,
-        queue: &QueueKey,
-        description: &QueueDescription,
-    ) -> QueueAttributesOutput {
+    pub(crate) fn describe(&self, queue: &QueueKey, description: &QueueDescription) -> QueueAttributesOutput {
         self.0
             .iter()
-            .filter_map(|&attribute| {
-                Some((attribute.as_str(), value_of(attribute, queue, description)?))
-            })
+            .filter_map(|&attribute| Some((attribute.as_str(), value_of(attribute, queue, description)?)))
             .collect()
     }
 }
 
-fn value_of(
-    attribute: QueueAttribute,
-    queue: &QueueKey,
-    description: &QueueDescription,
-) -> Option<String> {
+fn value_of(attribute: QueueAttribute, queue: &QueueKey, description: &QueueDescription) -> Option<String> {
     let settings = &description.attributes;
     let encryption = &settings.encryption;
     let fifo = settings.fifo;
@@ -83,19 +72,13 @@ fn value_of(
             encryption.kms_data_key_reuse_period.0.to_string()
         }
         QueueAttribute::KmsMasterKeyId => encryption.kms_master_key_id.clone()?,
-        QueueAttribute::LastModifiedTimestamp => {
-            description.last_modified_at.as_seconds().to_string()
-        }
+        QueueAttribute::LastModifiedTimestamp => description.last_modified_at.as_seconds().to_string(),
         QueueAttribute::MaximumMessageSize => settings.maximum_message_size.to_string(),
         QueueAttribute::MessageRetentionPeriod => settings.message_retention_period.0.to_string(),
         QueueAttribute::Policy => settings.policy.clone()?,
         QueueAttribute::QueueArn => arn_of(queue),
-        QueueAttribute::ReceiveMessageWaitTimeSeconds => {
-            settings.receive_message_wait_time.0.to_string()
-        }
-        QueueAttribute::RedriveAllowPolicy => {
-            redrive::write_allow_policy(settings.redrive_allow_policy.as_ref()?)
-        }
+        QueueAttribute::ReceiveMessageWaitTimeSeconds => settings.receive_message_wait_time.0.to_string(),
+        QueueAttribute::RedriveAllowPolicy => redrive::write_allow_policy(settings.redrive_allow_policy.as_ref()?),
         QueueAttribute::RedrivePolicy => redrive::write_policy(settings.redrive_policy.as_ref()?),
         // Nodes do the encryption, not this crate.
         QueueAttribute::SqsManagedSseEnabled => encryption.sqs_managed.to_string(),

@@ -54,9 +54,9 @@ pub(crate) fn remove_properties(attributes: &mut QueueAttributesInput<'_>, name:
 /// Whether a value contains an intrinsic function, or the ARN that the plugin writes for a queue without a name.
 fn is_unresolved(value: &Value) -> bool {
     match value {
-        Value::Object(members) => members
-            .iter()
-            .any(|(key, it)| key == "Ref" || key.starts_with("Fn::") || is_unresolved(it)),
+        Value::Object(members) => {
+            members.iter().any(|(key, it)| key == "Ref" || key.starts_with("Fn::") || is_unresolved(it))
+        }
         Value::Array(items) => items.iter().any(is_unresolved),
         Value::String(text) => text.ends_with(":undefined") || text.ends_with(":[object Object]"),
         _ => false,

@@ -13,11 +13,7 @@ use crate::server::{decoded, over_both};
 use crate::wire::{Protocol, request, set_header};
 
 fn key(account: &str, region: &str, name: &str) -> QueueKey {
-    QueueKey {
-        account: account.to_owned(),
-        region: region.to_owned(),
-        name: name.to_owned(),
-    }
+    QueueKey { account: account.to_owned(), region: region.to_owned(), name: name.to_owned() }
 }
 
 /// The queue to which a request refers.
@@ -60,12 +56,7 @@ fn twelve_digit_access_key_is_used_as_the_account_id() {
         created("AWS4-HMAC-SHA256 Credential=123456789012/20260101/us-west-2/sqs/aws4_request"),
         key("123456789012", "us-west-2", "q")
     );
-    for access_key in [
-        "12345678901",
-        "1234567890123",
-        "12345678901a",
-        "AKIDEXAMPLE",
-    ] {
+    for access_key in ["12345678901", "1234567890123", "12345678901a", "AKIDEXAMPLE"] {
         let scope = format!("Credential={access_key}/20260101/us-west-2/sqs/aws4_request");
         assert_eq!(created(&scope).account, "000000000000");
     }
@@ -83,11 +74,7 @@ fn unreadable_credentials_are_ignored() {
         "AWS4-ECDSA-P256-SHA256 Credential=test/20260101/sqs/aws4_request",
     ] {
         let queue = created(authorization);
-        assert_eq!(
-            queue,
-            key("000000000000", "us-east-1", "q"),
-            "{authorization}"
-        );
+        assert_eq!(queue, key("000000000000", "us-east-1", "q"), "{authorization}");
     }
 }
 
@@ -99,14 +86,7 @@ fn queue_urls_work_with_any_host() {
         "http://proxy/deep/er/123456789012/orders",
     ] {
         let expected = key("123456789012", "us-east-1", "orders");
-        assert_eq!(
-            asked_for(&request(
-                Protocol::Json,
-                "PurgeQueue",
-                &json!({"QueueUrl": url})
-            )),
-            expected
-        );
+        assert_eq!(asked_for(&request(Protocol::Json, "PurgeQueue", &json!({"QueueUrl": url}))), expected);
     }
 }
 
@@ -129,10 +109,7 @@ fn queue_urls_have_the_path_of_aws_in_every_region_and_may_name_the_region() {
         let queue = json!({"QueueName": "orders"});
         let urls = ["us-east-1", "eu-west-1"].map(|region| {
             let returned = ask("CreateQueue", &queue, Some(region))["QueueUrl"].take();
-            assert_eq!(
-                ask("GetQueueUrl", &queue, Some(region))["QueueUrl"],
-                returned
-            );
+            assert_eq!(ask("GetQueueUrl", &queue, Some(region))["QueueUrl"], returned);
             let listed = ask("ListQueues", &json!({}), Some(region));
             assert_eq!(listed["QueueUrls"], json!([returned]));
             returned
@@ -189,10 +166,7 @@ fn invalid_queue_urls_are_reported_as_missing_queues() {
 
 #[test]
 fn queue_urls_of_emulators_are_accepted_only_by_test_servers() {
-    let for_tests = Defaults {
-        is_for_tests: true,
-        ..Defaults::default()
-    };
+    let for_tests = Defaults { is_for_tests: true, ..Defaults::default() };
     let in_body = |url| request(Protocol::Json, "PurgeQueue", &json!({"QueueUrl": url}));
     for asked in [
         in_body("http://h:9324/queue/orders"),
@@ -269,10 +243,7 @@ fn returned_url(create: &Request<Bytes>, defaults: &Defaults) -> String {
 
 #[test]
 fn queue_urls_start_with_the_address_that_the_caller_used() {
-    let node = Defaults {
-        address: Some(([10, 0, 0, 1], 9324).into()),
-        ..Defaults::default()
-    };
+    let node = Defaults { address: Some(([10, 0, 0, 1], 9324).into()), ..Defaults::default() };
     for (headers, expected) in [
         (&[("host", "queues.example")][..], "http://queues.example"),
         (&[("host", "localhost:9999")], "http://localhost:9999"),
@@ -282,10 +253,7 @@ fn queue_urls_start_with_the_address_that_the_caller_used() {
         (&[("host", "[::1]")], "http://[::1]:9324"),
         (&[("host", "10.0.0.1")], "http://10.0.0.1:9324"),
         (&[("host", "10.0.0.2")], "http://10.0.0.2"),
-        (
-            &[("host", "queues.example"), ("x-forwarded-proto", "https")],
-            "https://queues.example",
-        ),
+        (&[("host", "queues.example"), ("x-forwarded-proto", "https")], "https://queues.example"),
         (
             &[
                 ("host", "10.0.0.1:9324"),
@@ -297,10 +265,7 @@ fn queue_urls_start_with_the_address_that_the_caller_used() {
     ] {
         assert_eq!(queue_url(&node, headers), expected, "{headers:?}");
     }
-    let named = Defaults {
-        public_url: Some("https://queues.example/sqs".to_owned()),
-        ..node
-    };
+    let named = Defaults { public_url: Some("https://queues.example/sqs".to_owned()), ..node };
     let url = queue_url(&named, &[("host", "10.0.0.1:9324")]);
     assert_eq!(url, "https://queues.example/sqs");
 }
@@ -339,9 +304,7 @@ fn a_request_is_certainly_for_sqs_only_if_target_path_and_signature_agree() {
     let is_certain = |target: &str, path: &str, service: &str| {
         let scope = format!("key/20260101/eu-west-1/{service}/aws4_request");
         let signature = format!("AWS4-HMAC-SHA256 Credential={scope}, SignedHeaders=host");
-        let request = Request::post(path)
-            .header("x-amz-target", target)
-            .header("authorization", signature);
+        let request = Request::post(path).header("x-amz-target", target).header("authorization", signature);
         is_certainly_asked(&request.body(Bytes::new()).expect("a request"))
     };
     assert!(is_certain("AmazonSQS.SendMessage", "/", "sqs"));

@@ -6,11 +6,7 @@ use zonemq_queue::command::{CommandError, Outcome};
 use crate::errors::INVALID;
 use crate::server::{Server, over_both, url};
 
-const BATCHES: [&str; 3] = [
-    "SendMessageBatch",
-    "DeleteMessageBatch",
-    "ChangeMessageVisibilityBatch",
-];
+const BATCHES: [&str; 3] = ["SendMessageBatch", "DeleteMessageBatch", "ChangeMessageVisibilityBatch"];
 
 /// An input for any batch operation, with these entry ids.
 fn batch(queue: &str, ids: &[&str]) -> Value {
@@ -42,13 +38,8 @@ fn a_batch_has_1_to_10_entries() {
                     "Maximum number of entries per request are 10. You have sent 20.",
                 ),
             );
-            let none =
-                format!("There should be at least one {operation}RequestEntry in the request.");
-            let empty = (
-                400,
-                "AWS.SimpleQueueService.EmptyBatchRequest",
-                none.as_str(),
-            );
+            let none = format!("There should be at least one {operation}RequestEntry in the request.");
+            let empty = (400, "AWS.SimpleQueueService.EmptyBatchRequest", none.as_str());
             server.refuses(operation, &batch(&queue, &[]), empty);
             let text = "The request must contain the parameter Entries.";
             let missing = (400, "MissingParameter", text);
@@ -79,16 +70,11 @@ fn batch_entry_ids_are_distinct_and_1_to_80_letters_digits_hyphens_and_underscor
             server.refuses(
                 operation,
                 &batch(&queue, &["a", "b", "a"]),
-                (
-                    400,
-                    "AWS.SimpleQueueService.BatchEntryIdsNotDistinct",
-                    "Id a repeated.",
-                ),
+                (400, "AWS.SimpleQueueService.BatchEntryIdsNotDistinct", "Id a repeated."),
             );
             let mut unnamed = batch(&queue, &["good", "x"]);
             unnamed["Entries"][1] = json!({"MessageBody": "m"});
-            let text =
-                format!("The request must contain the parameter {operation}RequestEntry.2.Id.");
+            let text = format!("The request must contain the parameter {operation}RequestEntry.2.Id.");
             server.refuses(operation, &unnamed, (400, "MissingParameter", &text));
         }
     });

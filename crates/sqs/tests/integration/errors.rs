@@ -23,11 +23,7 @@ fn fifo_queues_require_a_group_and_a_deduplication_id() {
     over_both(|server| {
         let queue = server.fifo("q", &json!({}));
         let no_group = "The request must contain the parameter MessageGroupId.";
-        server.refuses(
-            "SendMessage",
-            &send(&queue, &json!({})),
-            (400, "MissingParameter", no_group),
-        );
+        server.refuses("SendMessage", &send(&queue, &json!({})), (400, "MissingParameter", no_group));
         server.refuses_value(
             "SendMessageBatch",
             &json!({"QueueUrl": queue, "Entries": [
@@ -65,10 +61,9 @@ fn fifo_queues_reject_per_message_delays() {
 fn group_and_deduplication_ids_are_validated() {
     over_both(|server| {
         let queue = server.fifo("q", &json!({}));
-        for (parameter, other) in [
-            ("MessageGroupId", "MessageDeduplicationId"),
-            ("MessageDeduplicationId", "MessageGroupId"),
-        ] {
+        for (parameter, other) in
+            [("MessageGroupId", "MessageDeduplicationId"), ("MessageDeduplicationId", "MessageGroupId")]
+        {
             let longest = "x".repeat(128);
             let accepted = send(&queue, &json!({parameter: longest, other: "x-1!"}));
             server.ok("SendMessage", &accepted);
@@ -77,11 +72,7 @@ fn group_and_deduplication_ids_are_validated() {
                     "Value {value} for parameter {parameter} is invalid. Reason: {parameter} can \
                      only include alphanumeric and punctuation characters. 1 to 128 in length."
                 );
-                server.refuses_value(
-                    "SendMessage",
-                    &send(&queue, &json!({parameter: value, other: "x"})),
-                    &text,
-                );
+                server.refuses_value("SendMessage", &send(&queue, &json!({parameter: value, other: "x"})), &text);
             }
         }
     });
@@ -103,11 +94,7 @@ fn standard_queues_reject_fifo_parameters() {
             &text("d", "MessageDeduplicationId"),
         );
         for (name, value, text) in [
-            (
-                "ContentBasedDeduplication",
-                "true",
-                "Unknown Attribute ContentBasedDeduplication.",
-            ),
+            ("ContentBasedDeduplication", "true", "Unknown Attribute ContentBasedDeduplication."),
             ("FifoQueue", "true", "Unknown Attribute FifoQueue."),
             (
                 "DeduplicationScope",
@@ -152,11 +139,7 @@ fn missing_queue_error_has_the_code_of_each_protocol() {
         ] {
             server.refuses(operation, &missing, expected);
         }
-        server.refuses(
-            "SendMessage",
-            &send(missing["QueueUrl"].as_str().expect("text"), &json!({})),
-            expected,
-        );
+        server.refuses("SendMessage", &send(missing["QueueUrl"].as_str().expect("text"), &json!({})), expected);
         server.refuses("GetQueueUrl", &json!({"QueueName": "missing"}), expected);
     });
 }
@@ -276,14 +259,9 @@ fn labels_of_permissions_are_unique() {
 fn invalid_move_tasks_are_rejected() {
     over_both(|server| {
         let source = json!({"SourceArn": arn("dead")});
-        let no_source =
-            "The resource that you specified for the SourceArn parameter doesn't exist.";
+        let no_source = "The resource that you specified for the SourceArn parameter doesn't exist.";
         for operation in ["StartMessageMoveTask", "ListMessageMoveTasks"] {
-            server.refuses(
-                operation,
-                &source,
-                (404, "ResourceNotFoundException", no_source),
-            );
+            server.refuses(operation, &source, (404, "ResourceNotFoundException", no_source));
         }
         let dead = server.queue("dead", &json!({}));
         server.refuses_value(
@@ -311,11 +289,7 @@ fn invalid_move_tasks_are_rejected() {
              queue arn at a given time.",
         );
         server.ok("CancelMessageMoveTask", &started);
-        server.refuses_value(
-            "CancelMessageMoveTask",
-            &started,
-            "Only active tasks can be cancelled.",
-        );
+        server.refuses_value("CancelMessageMoveTask", &started, "Only active tasks can be cancelled.");
         server.refuses_value(
             "CancelMessageMoveTask",
             &json!({"TaskHandle": "garbage"}),
@@ -329,17 +303,10 @@ fn redrive_policies_are_validated() {
     over_both(|server| {
         let queue = server.queue("q", &json!({}));
         server.fifo("dead", &json!({}));
-        let set =
-            |policy: &str| json!({"QueueUrl": queue, "Attributes": {"RedrivePolicy": policy}});
+        let set = |policy: &str| json!({"QueueUrl": queue, "Attributes": {"RedrivePolicy": policy}});
         for (policy, reason) in [
-            (
-                json!({"deadLetterTargetArn": "dummy", "maxReceiveCount": 3}),
-                "Invalid value for deadLetterTargetArn.",
-            ),
-            (
-                json!({"deadLetterTargetArn": arn("none"), "maxReceiveCount": 3}),
-                "Dead letter target does not exist.",
-            ),
+            (json!({"deadLetterTargetArn": "dummy", "maxReceiveCount": 3}), "Invalid value for deadLetterTargetArn."),
+            (json!({"deadLetterTargetArn": arn("none"), "maxReceiveCount": 3}), "Dead letter target does not exist."),
             (
                 json!({
                     "deadLetterTargetArn": "arn:aws:sqs:eu-west-1:000000000000:dead",
@@ -367,8 +334,7 @@ fn redrive_policies_are_validated() {
             (json!("text"), "Redrive policy is not a valid JSON map."),
         ] {
             let policy = policy.to_string();
-            let text =
-                format!("Value {policy} for parameter RedrivePolicy is invalid. Reason: {reason}");
+            let text = format!("Value {policy} for parameter RedrivePolicy is invalid. Reason: {reason}");
             server.refuses_value("SetQueueAttributes", &set(&policy), &text);
             let create = json!({"QueueName": "other", "Attributes": {"RedrivePolicy": policy}});
             server.refuses_value("CreateQueue", &create, &text);
@@ -399,13 +365,9 @@ fn a_missing_deduplication_id_rejects_the_whole_batch() {
 fn abandoned_request_gets_a_retryable_error() {
     over_both(|server| {
         let input = send(&url("q"), &json!({}));
-        let given_up =
-            server.respond_with("SendMessage", &input, Err(CommandError::RequestAbandoned));
-        let unavailable = |text: &str| Refused {
-            status: 503,
-            code: "ServiceUnavailable".to_owned(),
-            message: text.to_owned(),
-        };
+        let given_up = server.respond_with("SendMessage", &input, Err(CommandError::RequestAbandoned));
+        let unavailable =
+            |text: &str| Refused { status: 503, code: "ServiceUnavailable".to_owned(), message: text.to_owned() };
         let text = "The request was cancelled before it was executed. Try again.";
         assert_eq!(given_up, Err(unavailable(text)));
         let request = request(server.protocol, "SendMessage", &input);
@@ -422,10 +384,7 @@ fn abandoned_request_gets_a_retryable_error() {
 fn unexpected_state_machine_reply_is_a_server_error() {
     over_both(|server| {
         let batch = json!({"QueueUrl": url("q"), "Entries": [{"Id": "a", "MessageBody": "m"}]});
-        for (operation, input) in [
-            ("SendMessage", send(&url("q"), &json!({}))),
-            ("SendMessageBatch", batch),
-        ] {
+        for (operation, input) in [("SendMessage", send(&url("q"), &json!({}))), ("SendMessageBatch", batch)] {
             let answer = server.respond_with(operation, &input, Ok(Outcome::Done));
             let refused = answer.expect_err("no answer to a send");
             assert_eq!((refused.status, &*refused.code), (500, "InternalFailure"));

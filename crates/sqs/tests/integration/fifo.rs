@@ -64,10 +64,8 @@ fn content_based_deduplication_ignores_attributes() {
 fn deduplication_scope_is_the_queue_or_the_group() {
     over_both(|server| {
         let whole = queue(server);
-        let by_group = server.fifo(
-            "by-group",
-            &json!({"ContentBasedDeduplication": "true", "DeduplicationScope": "messageGroup"}),
-        );
+        let by_group = server
+            .fifo("by-group", &json!({"ContentBasedDeduplication": "true", "DeduplicationScope": "messageGroup"}));
         for (queue, are_equal) in [(whole, true), (by_group, false)] {
             let in_a = server.send_to_group(&queue, "a", "m");
             let in_b = server.send_to_group(&queue, "b", "m");
@@ -128,10 +126,7 @@ fn delayed_messages_do_not_lock_their_group() {
         server.set_attributes(&queue, &json!({"DelaySeconds": "10"}));
         server.send_to_group(&queue, "g", "later");
         assert_eq!(server.bodies(&queue), ["now"]);
-        assert_eq!(
-            server.attributes(&queue)["ApproximateNumberOfMessagesDelayed"],
-            "1"
-        );
+        assert_eq!(server.attributes(&queue)["ApproximateNumberOfMessagesDelayed"], "1");
     });
 }
 
@@ -163,10 +158,7 @@ fn fifo_dead_letters_get_a_deduplication_id_and_keep_their_sent_timestamp() {
     over_both(|server| {
         let dead = server.fifo("dead", &json!({}));
         let policy = json!({"deadLetterTargetArn": arn("dead.fifo"), "maxReceiveCount": 1});
-        let queue = server.fifo(
-            "q",
-            &json!({"RedrivePolicy": policy.to_string(), "VisibilityTimeout": "1"}),
-        );
+        let queue = server.fifo("q", &json!({"RedrivePolicy": policy.to_string(), "VisibilityTimeout": "1"}));
         let sent = send_with_id(server, &queue, "g", "m", "d");
         let first = server.receive(&queue, &json!({}));
         server.after_seconds(5);
@@ -176,10 +168,7 @@ fn fifo_dead_letters_get_a_deduplication_id_and_keep_their_sent_timestamp() {
         let attributes = &letters[0]["Attributes"];
         assert_eq!(attributes["MessageDeduplicationId"], sent["MessageId"]);
         assert_eq!(attributes["MessageGroupId"], "g");
-        assert_eq!(
-            attributes["SentTimestamp"],
-            first[0]["Attributes"]["SentTimestamp"]
-        );
+        assert_eq!(attributes["SentTimestamp"], first[0]["Attributes"]["SentTimestamp"]);
     });
 }
 
@@ -212,19 +201,13 @@ fn high_throughput_fifo_requires_both_deduplication_scope_and_throughput_limit()
         assert_eq!(actual["FifoThroughputLimit"], "perQueue");
         let set = |attributes: Value| json!({"QueueUrl": queue, "Attributes": attributes});
         let alone = set(json!({"FifoThroughputLimit": "perMessageGroupId"}));
-        assert_eq!(
-            server.refused("SetQueueAttributes", &alone).code,
-            "InvalidAttributeValue"
-        );
+        assert_eq!(server.refused("SetQueueAttributes", &alone).code, "InvalidAttributeValue");
         let both = set(json!({
             "FifoThroughputLimit": "perMessageGroupId",
             "DeduplicationScope": "messageGroup",
         }));
         server.ok("SetQueueAttributes", &both);
-        assert_eq!(
-            server.attributes(&queue)["FifoThroughputLimit"],
-            "perMessageGroupId"
-        );
+        assert_eq!(server.attributes(&queue)["FifoThroughputLimit"], "perMessageGroupId");
     });
 }
 

@@ -51,10 +51,7 @@ fn escapes_in_bodies_are_decoded() {
             return;
         }
         let queue = server.queue("q", &json!({}));
-        for (escaped, text) in [
-            (r#""a\u00e9\n\"\/""#, "a\u{e9}\n\"/"),
-            (r#""\ud83d\ude00""#, "\u{1F600}"),
-        ] {
+        for (escaped, text) in [(r#""a\u00e9\n\"\/""#, "a\u{e9}\n\"/"), (r#""\ud83d\ude00""#, "\u{1F600}")] {
             let body = format!(r#"{{"QueueUrl":"{queue}","MessageBody":{escaped}}}"#);
             let sent = server.send("SendMessage", &request("SendMessage", body));
             assert!(sent.is_ok(), "{sent:?}");
@@ -67,10 +64,7 @@ fn escapes_in_bodies_are_decoded() {
 fn json_error_types_use_the_sqs_or_the_framework_namespace() {
     for (body, expected) in [
         ("\u{1}", "com.amazonaws.sqs#InvalidMessageContents"),
-        (
-            "",
-            "com.amazon.coral.service#MissingRequiredParameterException",
-        ),
+        ("", "com.amazon.coral.service#MissingRequiredParameterException"),
     ] {
         let input = send(&url("q"), &json!({"MessageBody": body}));
         let response = respond(&request("SendMessage", input.to_string()));
@@ -94,11 +88,7 @@ fn empty_request_body_is_treated_as_an_empty_json_object() {
 #[test]
 fn unreadable_bodies_are_reported_in_the_callers_protocol() {
     for (why, status, expected) in [
-        (
-            Unreadable::TooLarge { limit_bytes: 8 },
-            413,
-            "RequestEntityTooLargeException",
-        ),
+        (Unreadable::TooLarge { limit_bytes: 8 }, 413, "RequestEntityTooLargeException"),
         (Unreadable::Incomplete, 400, "SerializationException"),
         (Unreadable::TooSlow, 408, "RequestTimeoutException"),
     ] {
@@ -128,10 +118,7 @@ fn invalid_json_and_wrong_types_are_serialization_errors() {
         "{} {}",
     ] {
         let response = respond(&request("SendMessage", body));
-        assert!(
-            shape(&response).ends_with("#SerializationException"),
-            "{body}"
-        );
+        assert!(shape(&response).ends_with("#SerializationException"), "{body}");
         let refused = refused(&request("SendMessage", body));
         assert_eq!((refused.status, &*refused.code), (400, "MalformedInput"));
     }
@@ -148,15 +135,7 @@ fn inputs_must_be_json_objects() {
     let deep = "[".repeat(100_000);
     let deep_object = "{\"x\":".repeat(100_000);
     for operation in OperationName::ALL {
-        for body in [
-            "{",
-            "}",
-            "{\"QueueName\":\"a\"}}",
-            "{'QueueName':'a'}",
-            "5",
-            &deep,
-            &deep_object,
-        ] {
+        for body in ["{", "}", "{\"QueueName\":\"a\"}}", "{'QueueName':'a'}", "5", &deep, &deep_object] {
             let refused = refused(&request(operation.as_str(), body.to_owned()));
             assert_eq!(refused.code, "MalformedInput", "{operation}");
         }
@@ -170,34 +149,16 @@ fn members_with_a_wrong_type_are_rejected() {
         ("CreateQueue", json!({ "QueueName": 5 })),
         ("CreateQueue", json!({ "QueueName": ["a"] })),
         ("CreateQueue", json!({ "QueueName": "a", "Attributes": [] })),
-        (
-            "CreateQueue",
-            json!({ "QueueName": "a", "Attributes": { "DelaySeconds": {} } }),
-        ),
+        ("CreateQueue", json!({ "QueueName": "a", "Attributes": { "DelaySeconds": {} } })),
         ("CreateQueue", json!({ "QueueName": "a", "tags": "red" })),
         ("GetQueueUrl", json!({ "QueueName": {} })),
         ("ListQueues", json!({ "MaxResults": {} })),
         ("ListQueues", json!({ "QueueNamePrefix": 7 })),
-        (
-            "SendMessage",
-            json!({ "QueueUrl": queue, "MessageBody": 5 }),
-        ),
-        (
-            "SendMessage",
-            json!({ "QueueUrl": [queue], "MessageBody": "a" }),
-        ),
-        (
-            "SendMessage",
-            json!({ "QueueUrl": queue, "MessageBody": "a", "DelaySeconds": [] }),
-        ),
-        (
-            "SendMessage",
-            json!({ "QueueUrl": queue, "MessageBody": "a", "MessageAttributes": [] }),
-        ),
-        (
-            "SendMessage",
-            json!({ "QueueUrl": queue, "MessageBody": "a", "MessageAttributes": { "a": "b" } }),
-        ),
+        ("SendMessage", json!({ "QueueUrl": queue, "MessageBody": 5 })),
+        ("SendMessage", json!({ "QueueUrl": [queue], "MessageBody": "a" })),
+        ("SendMessage", json!({ "QueueUrl": queue, "MessageBody": "a", "DelaySeconds": [] })),
+        ("SendMessage", json!({ "QueueUrl": queue, "MessageBody": "a", "MessageAttributes": [] })),
+        ("SendMessage", json!({ "QueueUrl": queue, "MessageBody": "a", "MessageAttributes": { "a": "b" } })),
         (
             "SendMessage",
             json!({
@@ -206,44 +167,17 @@ fn members_with_a_wrong_type_are_rejected() {
                 "MessageAttributes": { "a": { "DataType": "Binary", "BinaryValue": "no base64!" } },
             }),
         ),
-        (
-            "SendMessageBatch",
-            json!({ "QueueUrl": queue, "Entries": {} }),
-        ),
-        (
-            "SendMessageBatch",
-            json!({ "QueueUrl": queue, "Entries": ["a"] }),
-        ),
-        (
-            "ReceiveMessage",
-            json!({ "QueueUrl": queue, "MaxNumberOfMessages": "many" }),
-        ),
-        (
-            "ReceiveMessage",
-            json!({ "QueueUrl": queue, "WaitTimeSeconds": [1] }),
-        ),
-        (
-            "ReceiveMessage",
-            json!({ "QueueUrl": queue, "AttributeNames": "All" }),
-        ),
-        (
-            "DeleteMessage",
-            json!({ "QueueUrl": queue, "ReceiptHandle": 5 }),
-        ),
-        (
-            "ChangeMessageVisibility",
-            json!({ "QueueUrl": queue, "ReceiptHandle": "a", "VisibilityTimeout": {} }),
-        ),
+        ("SendMessageBatch", json!({ "QueueUrl": queue, "Entries": {} })),
+        ("SendMessageBatch", json!({ "QueueUrl": queue, "Entries": ["a"] })),
+        ("ReceiveMessage", json!({ "QueueUrl": queue, "MaxNumberOfMessages": "many" })),
+        ("ReceiveMessage", json!({ "QueueUrl": queue, "WaitTimeSeconds": [1] })),
+        ("ReceiveMessage", json!({ "QueueUrl": queue, "AttributeNames": "All" })),
+        ("DeleteMessage", json!({ "QueueUrl": queue, "ReceiptHandle": 5 })),
+        ("ChangeMessageVisibility", json!({ "QueueUrl": queue, "ReceiptHandle": "a", "VisibilityTimeout": {} })),
         ("TagQueue", json!({ "QueueUrl": queue, "Tags": ["red"] })),
         ("UntagQueue", json!({ "QueueUrl": queue, "TagKeys": "red" })),
-        (
-            "SetQueueAttributes",
-            json!({ "QueueUrl": queue, "Attributes": "none" }),
-        ),
-        (
-            "AddPermission",
-            json!({ "QueueUrl": queue, "Label": "l", "Actions": "*" }),
-        ),
+        ("SetQueueAttributes", json!({ "QueueUrl": queue, "Attributes": "none" })),
+        ("AddPermission", json!({ "QueueUrl": queue, "Label": "l", "Actions": "*" })),
         ("StartMessageMoveTask", json!({ "SourceArn": 5 })),
         ("CancelMessageMoveTask", json!({ "TaskHandle": true })),
     ];
@@ -255,10 +189,7 @@ fn members_with_a_wrong_type_are_rejected() {
 
 #[test]
 fn huge_numbers_are_out_of_range() {
-    let body = format!(
-        r#"{{"QueueUrl":"{}","WaitTimeSeconds":18446744073709551615}}"#,
-        url("q")
-    );
+    let body = format!(r#"{{"QueueUrl":"{}","WaitTimeSeconds":18446744073709551615}}"#, url("q"));
     let refused = refused(&request("ReceiveMessage", body));
     assert_eq!(refused.code, "InvalidParameterValue");
 }
@@ -273,32 +204,16 @@ fn missing_or_unknown_x_amz_target_is_an_unknown_operation() {
         builder.body(Bytes::from_static(b"{}")).expect("a request")
     };
     let json = ("content-type", "application/x-amz-json-1.0");
-    for request in [
-        request("Teleport", "{}"),
-        request("sendmessage", "{}"),
-        post(&[json]),
-    ] {
+    for request in [request("Teleport", "{}"), request("sendmessage", "{}"), post(&[json])] {
         assert!(shape(&respond(&request)).ends_with("UnknownOperationException"));
-        let expected = Refused {
-            status: 400,
-            code: "InvalidAction".to_owned(),
-            message: String::new(),
-        };
+        let expected = Refused { status: 400, code: "InvalidAction".to_owned(), message: String::new() };
         assert_eq!(refused(&request), expected);
     }
-    for target in [
-        "SendMessage",
-        "AmazonSNS.ListQueues",
-        "DynamoDB_20120810.GetItem",
-    ] {
+    for target in ["SendMessage", "AmazonSNS.ListQueues", "DynamoDB_20120810.GetItem"] {
         let response = respond(&post(&[json, ("x-amz-target", target)]));
         assert_eq!(response.status(), 400);
         assert!(shape(&response).ends_with("UnknownOperationException"));
-        assert_eq!(
-            response.headers().get("x-amzn-query-error"),
-            None,
-            "{target}"
-        );
+        assert_eq!(response.headers().get("x-amzn-query-error"), None, "{target}");
     }
     let target = ("x-amz-target", "AmazonSQS.ListQueues");
     for request in [
@@ -316,14 +231,8 @@ fn missing_or_unknown_x_amz_target_is_an_unknown_operation() {
 #[test]
 fn the_value_of_a_tag_may_not_be_null() {
     for (operation, input) in [
-        (
-            "TagQueue",
-            json!({"QueueUrl": url("q"), "Tags": {"a": null, "b": ""}}),
-        ),
-        (
-            "CreateQueue",
-            json!({"QueueName": "q", "tags": {"a": null}}),
-        ),
+        ("TagQueue", json!({"QueueUrl": url("q"), "Tags": {"a": null, "b": ""}})),
+        ("CreateQueue", json!({"QueueName": "q", "tags": {"a": null}})),
     ] {
         let expected = Refused {
             status: 400,

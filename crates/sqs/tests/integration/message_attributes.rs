@@ -47,26 +47,11 @@ fn message_attribute_names_are_validated() {
             assert!(returned.into_iter().any(|returned| *returned == attributes));
         }
         for (name, expected) in [
-            (
-                "",
-                "The request must contain non-empty message (user) attribute names.",
-            ),
-            (
-                &*format!("{longest}n"),
-                "Message (user) attribute name must be shorter than 256 bytes.",
-            ),
-            (
-                ".a",
-                "Message (user) attribute name must not begin with character '.'.",
-            ),
-            (
-                "a.",
-                "Message (user) attribute name must not end with character '.'.",
-            ),
-            (
-                "a..b",
-                "Message (user) attribute name must not have successive '.' characters.",
-            ),
+            ("", "The request must contain non-empty message (user) attribute names."),
+            (&*format!("{longest}n"), "Message (user) attribute name must be shorter than 256 bytes."),
+            (".a", "Message (user) attribute name must not begin with character '.'."),
+            ("a.", "Message (user) attribute name must not end with character '.'."),
+            ("a..b", "Message (user) attribute name must not have successive '.' characters."),
         ] {
             let attributes = json!({name: string("v")});
             assert_eq!(complaint(server, &queue, &attributes), expected);
@@ -95,10 +80,7 @@ fn attribute_types_begin_with_string_number_or_binary() {
                  following supported type prefixes: Binary, Number, String."
             );
         }
-        for attribute in [
-            json!({"StringValue": "v"}),
-            json!({"DataType": "", "StringValue": "v"}),
-        ] {
+        for attribute in [json!({"StringValue": "v"}), json!({"DataType": "", "StringValue": "v"})] {
             assert_eq!(
                 complaint(server, &queue, &json!({"a": attribute})),
                 "The message (user) attribute 'a' must contain a non-empty message attribute type."
@@ -125,9 +107,7 @@ fn each_attribute_has_one_non_empty_value() {
         ] {
             assert_eq!(
                 complaint(server, &queue, &json!({"X": attribute})),
-                format!(
-                    "Message (user) attribute 'X' must contain a non-empty value of type '{base}'."
-                )
+                format!("Message (user) attribute 'X' must contain a non-empty value of type '{base}'.")
             );
         }
         let both = json!({"DataType": "String", "StringValue": "v", "BinaryValue": "AA=="});
@@ -141,10 +121,7 @@ fn each_attribute_has_one_non_empty_value() {
             "Can't cast the value of message (user) attribute 'Age' to a number."
         );
         for (attribute, code) in [
-            (
-                json!({"DataType": "String", "StringListValues": ["v"]}),
-                "AWS.SimpleQueueService.UnsupportedOperation",
-            ),
+            (json!({"DataType": "String", "StringListValues": ["v"]}), "AWS.SimpleQueueService.UnsupportedOperation"),
             (string("\u{1}"), INVALID),
         ] {
             let input = send(&queue, &json!({"MessageAttributes": {"a": attribute}}));
@@ -158,16 +135,8 @@ fn the_trace_header_is_the_only_system_attribute_in_requests() {
     over_both(|server| {
         let queue = server.queue("q", &json!({}));
         for (name, data_type, text) in [
-            (
-                "SenderId",
-                "String",
-                "Message system attribute name 'SenderId' is invalid.",
-            ),
-            (
-                "AWSTraceHeader",
-                "Number",
-                "Message (system) attribute 'AWSTraceHeader' must be of type 'String'.",
-            ),
+            ("SenderId", "String", "Message system attribute name 'SenderId' is invalid."),
+            ("AWSTraceHeader", "Number", "Message (system) attribute 'AWSTraceHeader' must be of type 'String'."),
         ] {
             let attributes = json!({name: {"DataType": data_type, "StringValue": "1"}});
             let input = send(&queue, &json!({"MessageSystemAttributes": attributes}));

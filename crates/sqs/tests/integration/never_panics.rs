@@ -16,19 +16,11 @@ use crate::server::decoded;
 const URL: &str = "http://127.0.0.1:9324/000000000000/orders";
 
 fn handle() -> ReceiptHandle {
-    ReceiptHandle {
-        queue: QueueId(1),
-        message: MessageKey(1),
-        receive_count: 1,
-        token: 7,
-    }
+    ReceiptHandle { queue: QueueId(1), message: MessageKey(1), receive_count: 1, token: 7 }
 }
 
 fn sent() -> SentMessage {
-    SentMessage {
-        id: MessageId(1),
-        sequence_number: None,
-    }
+    SentMessage { id: MessageId(1), sequence_number: None }
 }
 
 /// Members of all operations, so that arbitrary values reach their validation.
@@ -181,10 +173,7 @@ fn parameter() -> impl Strategy<Value = String> {
 }
 
 /// Decodes a request and returns the response, which must contain the request id.
-fn answer(
-    request: &Request<Bytes>,
-    reply: Option<Result<Outcome, CommandError>>,
-) -> Response<Bytes> {
+fn answer(request: &Request<Bytes>, reply: Option<Result<Outcome, CommandError>>) -> Response<Bytes> {
     let response = match decoded(request) {
         Ok(mut call) => {
             drop(call.take_command());
@@ -204,10 +193,7 @@ fn answer(
 fn status(request: &Request<Bytes>, reply: Option<Result<Outcome, CommandError>>) -> StatusCode {
     let response = answer(request, reply);
     let body: Value = serde_json::from_slice(response.body()).expect("JSON");
-    assert_eq!(
-        body.get("__type").is_some(),
-        !response.status().is_success()
-    );
+    assert_eq!(body.get("__type").is_some(), !response.status().is_success());
     response.status()
 }
 

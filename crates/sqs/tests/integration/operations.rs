@@ -67,10 +67,7 @@ impl Conversation<'_> {
             {"Id": "b", "MessageBody": "2"},
             {"Id": "c", "MessageBody": "\u{1}"},
         ]);
-        self.call(
-            "SendMessageBatch",
-            &json!({"QueueUrl": live, "Entries": entries}),
-        );
+        self.call("SendMessageBatch", &json!({"QueueUrl": live, "Entries": entries}));
         let receive = json!({"QueueUrl": live, "MaxNumberOfMessages": 10, "VisibilityTimeout": 30});
         let messages = self.call("ReceiveMessage", &receive)["Messages"].take();
         let (first, second) = (&messages[0]["ReceiptHandle"], &messages[1]["ReceiptHandle"]);
@@ -100,10 +97,7 @@ fn every_operation_returns_the_fields_of_the_aws_api_model() {
     let batch: &[&str] = &["Failed", "Successful"];
     let expected: BTreeMap<&str, &[&str]> = BTreeMap::from([
         ("AddPermission", &[][..]),
-        (
-            "CancelMessageMoveTask",
-            &["ApproximateNumberOfMessagesMoved"],
-        ),
+        ("CancelMessageMoveTask", &["ApproximateNumberOfMessagesMoved"]),
         ("ChangeMessageVisibility", &[]),
         ("ChangeMessageVisibilityBatch", batch),
         ("CreateQueue", &["QueueUrl"]),
@@ -128,10 +122,7 @@ fn every_operation_returns_the_fields_of_the_aws_api_model() {
     ]);
     assert_eq!(expected.len(), OperationName::ALL.len());
     over_both(|server| {
-        let mut conversation = Conversation {
-            server,
-            members: BTreeMap::new(),
-        };
+        let mut conversation = Conversation { server, members: BTreeMap::new() };
         conversation.about_queues();
         conversation.about_move_tasks();
         conversation.about_messages();

@@ -13,17 +13,11 @@ use crate::wire::set_header;
 
 /// The reply of the state for a single accepted message.
 fn accepted() -> Outcome {
-    Outcome::Sent(vec![Ok(SentMessage {
-        id: MessageId(1),
-        sequence_number: None,
-    })])
+    Outcome::Sent(vec![Ok(SentMessage { id: MessageId(1), sequence_number: None })])
 }
 
 fn get(uri: &str) -> Request<Bytes> {
-    Request::get(uri)
-        .header("host", "127.0.0.1:9324")
-        .body(Bytes::new())
-        .expect("a request")
+    Request::get(uri).header("host", "127.0.0.1:9324").body(Bytes::new()).expect("a request")
 }
 
 fn post(uri: &str, form: &'static [u8]) -> Request<Bytes> {
@@ -48,11 +42,7 @@ fn refused(request: &Request<Bytes>) -> (u16, String, String) {
     let response = respond(request);
     let content_type = response.headers().get("content-type");
     let content_type = content_type.map_or("", |value| value.to_str().expect("text"));
-    (
-        response.status().as_u16(),
-        content_type.to_owned(),
-        text(&response).to_owned(),
-    )
+    (response.status().as_u16(), content_type.to_owned(), text(&response).to_owned())
 }
 
 fn error(code: &str, message: &str) -> (u16, String, String) {
@@ -72,20 +62,13 @@ fn query_parameters_are_read_from_the_body_the_uri_or_both() {
         get("/000000000000/orders?Action=PurgeQueue&Version=2012-11-05"),
         get("/queue/000000000000/orders?Action=PurgeQueue"),
         post("/000000000000/orders", b"Action=PurgeQueue"),
-        post(
-            "/?Action=PurgeQueue",
-            b"QueueUrl=http://h/000000000000/orders",
-        ),
+        post("/?Action=PurgeQueue", b"QueueUrl=http://h/000000000000/orders"),
     ] {
         let uri = request.uri().clone();
         let Command::PurgeQueue { queue, .. } = command(&request) else {
             panic!("another command: {uri}");
         };
-        assert_eq!(
-            (&*queue.account, &*queue.name),
-            ("000000000000", "orders"),
-            "{uri}"
-        );
+        assert_eq!((&*queue.account, &*queue.name), ("000000000000", "orders"), "{uri}");
     }
 }
 
@@ -100,10 +83,7 @@ fn the_queue_url_takes_precedence_over_the_path() {
 
 #[test]
 fn responses_are_xml_with_the_request_id() {
-    let request = post(
-        "/000000000000/orders",
-        b"Action=SendMessage&MessageBody=a+b%21",
-    );
+    let request = post("/000000000000/orders", b"Action=SendMessage&MessageBody=a+b%21");
     let mut call = decoded(&request).expect("a call");
     let Some(Command::SendMessages { messages, .. }) = call.take_command() else {
         panic!("another command");
@@ -132,39 +112,23 @@ fn unknown_action_and_non_queue_action_on_a_queue_url_are_invalid() {
         error("InvalidAction", &message)
     };
     assert_eq!(refused(&get("/?Action=FooBar")), invalid("FooBar"));
-    assert_eq!(
-        refused(&post("/", b"Action=sendmessage")),
-        invalid("sendmessage")
-    );
-    assert_eq!(
-        refused(&get("/000000000000/q?Action=ListQueues")),
-        invalid("ListQueues")
-    );
-    assert_eq!(
-        refused(&get("/000000000000/q?Action=CreateQueue")),
-        invalid("CreateQueue")
-    );
+    assert_eq!(refused(&post("/", b"Action=sendmessage")), invalid("sendmessage"));
+    assert_eq!(refused(&get("/000000000000/q?Action=ListQueues")), invalid("ListQueues"));
+    assert_eq!(refused(&get("/000000000000/q?Action=CreateQueue")), invalid("CreateQueue"));
     assert_eq!(refused(&get("/?Action=")), invalid(""));
     assert!(decoded(&get("/?Action=ListQueues")).is_ok());
 }
 
 #[test]
 fn query_request_without_an_action_is_rejected() {
-    let missing = error(
-        "MissingAction",
-        "The request must contain the parameter Action.",
-    );
+    let missing = error("MissingAction", "The request must contain the parameter Action.");
     assert_eq!(refused(&post("/", b"Version=2012-11-05")), missing);
     assert_eq!(refused(&post("/", b"")), missing);
 }
 
 #[test]
 fn requests_that_match_no_protocol_get_unknown_operation_exception() {
-    let unknown = (
-        404,
-        String::new(),
-        "<UnknownOperationException/>".to_owned(),
-    );
+    let unknown = (404, String::new(), "<UnknownOperationException/>".to_owned());
     let with = |method: Method, content_type: &'static str| {
         let mut request = post("/?Action=ListQueues", b"Action=ListQueues");
         *request.method_mut() = method;
@@ -188,10 +152,7 @@ fn requests_that_match_no_protocol_get_unknown_operation_exception() {
 fn missing_parameters_are_reported_by_name() {
     assert_eq!(
         refused(&get("/000000000000/q?Action=SendMessage")),
-        error(
-            "MissingParameter",
-            "The request must contain the parameter MessageBody.",
-        )
+        error("MissingParameter", "The request must contain the parameter MessageBody.",)
     );
 }
 
@@ -272,10 +233,7 @@ fn query_protocol_recognizes_every_sqs_operation() {
             assert_eq!(failure.operation, Some(operation));
             assert_eq!(failure.code(), "MissingParameter", "{operation}");
             let response = failure.into_response("r");
-            assert_eq!(
-                response.extensions().get(),
-                Some(&OutcomeCode("MissingParameter"))
-            );
+            assert_eq!(response.extensions().get(), Some(&OutcomeCode("MissingParameter")));
         }
     }
 }

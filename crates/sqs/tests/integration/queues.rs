@@ -43,11 +43,7 @@ fn only_one_kind_of_encryption_can_be_enabled() {
         let period = json!({"KmsDataKeyReusePeriodSeconds": "600"});
         server.set_attributes(&queue, &period);
         let answer = server.attributes(&queue);
-        assert_eq!(
-            answer.get("KmsDataKeyReusePeriodSeconds"),
-            None,
-            "no key, no period"
-        );
+        assert_eq!(answer.get("KmsDataKeyReusePeriodSeconds"), None, "no key, no period");
         server.set_attributes(&queue, &json!({"KmsMasterKeyId": "alias/k"}));
         let answer = server.attributes(&queue);
         assert_eq!(answer["KmsMasterKeyId"], "alias/k");
@@ -98,18 +94,9 @@ fn invalid_attribute_values_are_reported_by_name() {
             ("MessageRetentionPeriod", "59"),
             ("MessageRetentionPeriod", "1209601"),
             ("Policy", "not JSON"),
-            (
-                "Policy",
-                r#"{"Statement": {"Effect": "Deny", "Principal": "*", "Acton": "*"}}"#,
-            ),
-            (
-                "Policy",
-                r#"{"Statement": {"Effect": "Deny", "Effect": "Allow", "Principal": "*", "Action": "*"}}"#,
-            ),
-            (
-                "Policy",
-                r#"{"Statement": {"Effect": "Allow", "NotPrincipal": "*", "Action": "*"}}"#,
-            ),
+            ("Policy", r#"{"Statement": {"Effect": "Deny", "Principal": "*", "Acton": "*"}}"#),
+            ("Policy", r#"{"Statement": {"Effect": "Deny", "Effect": "Allow", "Principal": "*", "Action": "*"}}"#),
+            ("Policy", r#"{"Statement": {"Effect": "Allow", "NotPrincipal": "*", "Action": "*"}}"#),
             ("ReceiveMessageWaitTimeSeconds", "21"),
             ("SqsManagedSseEnabled", "yes"),
             ("VisibilityTimeout", "43201"),
@@ -117,11 +104,7 @@ fn invalid_attribute_values_are_reported_by_name() {
         ] {
             let text = format!("Invalid value for the parameter {name}.");
             let expected = (400, "InvalidAttributeValue", text.as_str());
-            server.refuses(
-                "SetQueueAttributes",
-                &set(&queue, &json!({name: value})),
-                expected,
-            );
+            server.refuses("SetQueueAttributes", &set(&queue, &json!({name: value})), expected);
             server.refuses("CreateQueue", &create(name, value), expected);
         }
         for name in [
@@ -136,11 +119,7 @@ fn invalid_attribute_values_are_reported_by_name() {
         ] {
             let text = format!("Unknown Attribute {name}.");
             let expected = (400, "InvalidAttributeName", text.as_str());
-            server.refuses(
-                "SetQueueAttributes",
-                &set(&queue, &json!({name: "1"})),
-                expected,
-            );
+            server.refuses("SetQueueAttributes", &set(&queue, &json!({name: "1"})), expected);
             server.refuses("CreateQueue", &create(name, "1"), expected);
         }
     });
@@ -168,16 +147,12 @@ fn the_size_of_policies_is_limited() {
             json!({"Policy": policy.to_string()})
         };
         let statement = |part: &str, value: Value| {
-            let mut statement =
-                json!({"Effect": "Allow", "Principal": "*", "Action": "sqs:SendMessage"});
+            let mut statement = json!({"Effect": "Allow", "Principal": "*", "Action": "sqs:SendMessage"});
             statement[part] = value;
             statement
         };
-        let numbered = |count: usize, name: &dyn Fn(usize) -> String| -> Vec<String> {
-            (0..count).map(name).collect()
-        };
-        let actions =
-            |count| statement("Action", json!(numbered(count, &|it| format!("sqs:{it}"))));
+        let numbered = |count: usize, name: &dyn Fn(usize) -> String| -> Vec<String> { (0..count).map(name).collect() };
+        let actions = |count| statement("Action", json!(numbered(count, &|it| format!("sqs:{it}"))));
         let conditions = |count| {
             let key = |number| (format!("aws:RequestTag/{number}"), json!("a"));
             let keys: serde_json::Map<_, _> = (0..count).map(key).collect();
@@ -206,11 +181,7 @@ fn the_size_of_policies_is_limited() {
                 policy(&conditions(11), 1),
                 "11 conditions were found in a statement from the submitted policy, max allowed is 10",
             ),
-            (
-                policy(&long(8_000), 1),
-                policy(&long(8_192), 1),
-                "Submitted policy is over max allowed size.",
-            ),
+            (policy(&long(8_000), 1), policy(&long(8_192), 1), "Submitted policy is over max allowed size."),
         ] {
             server.set_attributes(&queue, &largest);
             let wanted = (403, "OverLimit", answer);
@@ -257,10 +228,7 @@ fn add_permission_adds_a_statement_to_the_policy() {
                 }],
             })
         );
-        server.ok(
-            "RemovePermission",
-            &json!({"QueueUrl": queue, "Label": "both"}),
-        );
+        server.ok("RemovePermission", &json!({"QueueUrl": queue, "Label": "both"}));
         assert_eq!(server.attributes(&queue).get("Policy"), None);
     });
 }
@@ -279,14 +247,9 @@ fn tags_can_be_added_changed_removed_and_listed() {
         server.ok("UntagQueue", &less);
         let answer = server.ok("ListQueueTags", &named);
         assert_eq!(answer, json!({"Tags": {"team": "red", "Team": "green"}}));
-        server.ok(
-            "UntagQueue",
-            &json!({"QueueUrl": queue, "TagKeys": ["team", "Team"]}),
-        );
+        server.ok("UntagQueue", &json!({"QueueUrl": queue, "TagKeys": ["team", "Team"]}));
         assert_eq!(server.ok("ListQueueTags", &named), json!({}));
-        let many: serde_json::Map<String, Value> = (0..51)
-            .map(|number| (number.to_string(), json!("v")))
-            .collect();
+        let many: serde_json::Map<String, Value> = (0..51).map(|number| (number.to_string(), json!("v"))).collect();
         let many = json!({"QueueUrl": queue, "Tags": many});
         server.refuses_value("TagQueue", &many, "Too many tags added for queue q.");
         let longest = json!({"k".repeat(128): "v".repeat(256), "Größe 1": "a_.:/=+-@ 数"});
@@ -331,10 +294,7 @@ fn lists_of_queues_are_paginated() {
             "MaxResults": 2,
             "NextToken": page["NextToken"],
         });
-        assert_eq!(
-            server.ok("ListQueues", &next),
-            json!({"QueueUrls": [url("orders-3")]})
-        );
+        assert_eq!(server.ok("ListQueues", &next), json!({"QueueUrls": [url("orders-3")]}));
         let none = json!({"QueueNamePrefix": "none"});
         assert_eq!(server.ok("ListQueues", &none), json!({}));
         for value in [0, 1001] {
@@ -352,9 +312,7 @@ fn lists_of_queues_are_paginated() {
         // Without a page size there is no next page, as with AWS.
         let names = vec!["a".to_owned()];
         let more = Ok(Outcome::Queues { names, more: true });
-        let answer = server
-            .respond_with("ListQueues", &json!({}), more)
-            .expect("a list");
+        let answer = server.respond_with("ListQueues", &json!({}), more).expect("a list");
         assert_eq!(answer.get("NextToken"), None);
     });
 }
@@ -399,15 +357,7 @@ fn queue_name_is_1_to_80_letters_digits_hyphens_and_underscores() {
         for name in ["a", "A-b_9", &longest] {
             assert_eq!(server.queue(name, &json!({})), url(name));
         }
-        for name in [
-            "with space",
-            "a/b",
-            "a.b",
-            "\u{e9}",
-            ".fifo",
-            "a.fifo",
-            &format!("{longest}q"),
-        ] {
+        for name in ["with space", "a/b", "a.b", "\u{e9}", ".fifo", "a.fifo", &format!("{longest}q")] {
             let text = "Can only include alphanumeric characters, hyphens, or underscores. 1 to 80 in length";
             server.refuses_value("CreateQueue", &json!({"QueueName": name}), text);
         }

@@ -15,27 +15,17 @@ fn an_expired_handle_deletes_in_a_standard_queue_and_not_in_a_fifo_queue() {
         server.send_with(&fifo, &json!({"MessageGroupId": "g"}));
         let handle_of = |server: &mut Server, queue: &str| {
             let messages = server.receive(queue, &json!({"VisibilityTimeout": 5}));
-            messages[0]["ReceiptHandle"]
-                .as_str()
-                .expect("a handle")
-                .to_owned()
+            messages[0]["ReceiptHandle"].as_str().expect("a handle").to_owned()
         };
         let of_standard = handle_of(server, &standard);
         let of_fifo = handle_of(server, &fifo);
         server.after_seconds(6);
-        server.ok(
-            "DeleteMessage",
-            &json!({"QueueUrl": standard, "ReceiptHandle": of_standard}),
-        );
+        server.ok("DeleteMessage", &json!({"QueueUrl": standard, "ReceiptHandle": of_standard}));
         let text = format!(
             "Value {of_fifo} for parameter ReceiptHandle is invalid. Reason: The receipt handle \
              has expired."
         );
-        server.refuses_value(
-            "DeleteMessage",
-            &json!({"QueueUrl": fifo, "ReceiptHandle": of_fifo}),
-            &text,
-        );
+        server.refuses_value("DeleteMessage", &json!({"QueueUrl": fifo, "ReceiptHandle": of_fifo}), &text);
         assert_eq!(server.bodies(&standard), [""; 0]);
         assert_eq!(server.bodies(&fifo), ["m"]);
     });
@@ -45,17 +35,12 @@ fn an_expired_handle_deletes_in_a_standard_queue_and_not_in_a_fifo_queue() {
 fn unknown_receipt_handles_are_rejected() {
     over_both(|server| {
         let queue = server.queue("q", &json!({}));
-        let garbage =
-            json!({"QueueUrl": queue, "ReceiptHandle": "garbage", "VisibilityTimeout": 1});
+        let garbage = json!({"QueueUrl": queue, "ReceiptHandle": "garbage", "VisibilityTimeout": 1});
         for operation in ["DeleteMessage", "ChangeMessageVisibility"] {
             server.refuses(
                 operation,
                 &garbage,
-                (
-                    404,
-                    "ReceiptHandleIsInvalid",
-                    "The input receipt handle \"garbage\" is not a valid receipt handle.",
-                ),
+                (404, "ReceiptHandleIsInvalid", "The input receipt handle \"garbage\" is not a valid receipt handle."),
             );
             let mut empty = garbage.clone();
             empty["ReceiptHandle"] = json!("");
@@ -66,15 +51,10 @@ fn unknown_receipt_handles_are_rejected() {
         let handle = server.receive(&queue, &json!({}))[0]["ReceiptHandle"].clone();
         let delivery = json!({"QueueUrl": queue, "ReceiptHandle": handle, "VisibilityTimeout": 1});
         // A well-formed handle that the queue never returned.
-        let unknown = Ok(Outcome::Each(vec![Err(
-            CommandError::ReceiptHandleIsInvalid,
-        )]));
+        let unknown = Ok(Outcome::Each(vec![Err(CommandError::ReceiptHandleIsInvalid)]));
         let refused = server.respond_with("DeleteMessage", &delivery, unknown);
         let refused = refused.expect_err("refused");
-        assert_eq!(
-            (refused.status, &*refused.code),
-            (404, "ReceiptHandleIsInvalid")
-        );
+        assert_eq!((refused.status, &*refused.code), (404, "ReceiptHandleIsInvalid"));
         server.ok("DeleteMessage", &delivery);
         // Deleting is idempotent.
         server.ok("DeleteMessage", &delivery);
@@ -110,10 +90,7 @@ fn single_and_cumulative_visibility_timeouts_are_limited() {
         server.after_seconds(10);
         let beyond = server.refused("ChangeMessageVisibility", &change(43_195));
         assert_eq!((beyond.status, beyond.code.as_str()), (400, INVALID));
-        assert!(
-            beyond.message.contains("beyond the limit [43200 seconds]"),
-            "{beyond:?}"
-        );
+        assert!(beyond.message.contains("beyond the limit [43200 seconds]"), "{beyond:?}");
         server.ok("ChangeMessageVisibility", &change(43_190));
     });
 }
@@ -123,8 +100,7 @@ fn changing_an_expired_visibility_timeout_succeeds() {
     over_both(|server| {
         let queue = server.queue("q", &json!({}));
         server.send_with(&queue, &json!({}));
-        let handle =
-            server.receive(&queue, &json!({"VisibilityTimeout": 1}))[0]["ReceiptHandle"].clone();
+        let handle = server.receive(&queue, &json!({"VisibilityTimeout": 1}))[0]["ReceiptHandle"].clone();
         server.after_seconds(2);
         let input = json!({"QueueUrl": queue, "ReceiptHandle": handle, "VisibilityTimeout": 9});
         server.ok("ChangeMessageVisibility", &input);
@@ -163,15 +139,9 @@ fn batch_entries_have_short_errors_for_invalid_handles() {
                 "ChangeMessageVisibilityBatch",
                 &queue,
                 &deleted,
-                "Message does not exist or is not available for visibility timeout change"
-                    .to_owned(),
+                "Message does not exist or is not available for visibility timeout change".to_owned(),
             ),
-            (
-                "DeleteMessageBatch",
-                &fifo,
-                &late,
-                "The receipt handle has expired".to_owned(),
-            ),
+            ("DeleteMessageBatch", &fifo, &late, "The receipt handle has expired".to_owned()),
         ] {
             let mut entry = json!({"Id": "a", "ReceiptHandle": handle});
             if operation == "ChangeMessageVisibilityBatch" {

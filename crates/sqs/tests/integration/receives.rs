@@ -12,10 +12,7 @@ fn md5_sums_are_omitted_without_attributes() {
     over_both(|server| {
         let queue = server.queue("q", &json!({}));
         let plain = server.send_with(&queue, &json!({}));
-        assert_eq!(
-            plain["MD5OfMessageBody"],
-            "6f8f57715090da2632453988d9a1501b"
-        );
+        assert_eq!(plain["MD5OfMessageBody"], "6f8f57715090da2632453988d9a1501b");
         assert_eq!(plain.get("MD5OfMessageAttributes"), None);
         assert_eq!(plain.get("SequenceNumber"), None);
         let received = server.receive(&queue, &json!({}));
@@ -38,27 +35,15 @@ fn requested_attributes_are_returned_with_their_md5_sum() {
             },
         });
         let sent = server.send_with(&queue, &json!({"MessageAttributes": attributes}));
-        assert_eq!(
-            sent["MD5OfMessageAttributes"],
-            "c932db14a896c663f83c260297d594ff"
-        );
+        assert_eq!(sent["MD5OfMessageAttributes"], "c932db14a896c663f83c260297d594ff");
         let all = server.receive(&queue, &json!({}));
         assert_eq!(all[0]["MessageAttributes"], attributes);
-        assert_eq!(
-            all[0]["MD5OfMessageAttributes"],
-            sent["MD5OfMessageAttributes"]
-        );
+        assert_eq!(all[0]["MD5OfMessageAttributes"], sent["MD5OfMessageAttributes"]);
         let some = server.receive(&queue, &json!({"MessageAttributeNames": ["attrib.*"]}));
         let kept = json!({"attribName1": attributes["attribName1"]});
         assert_eq!(some[0]["MessageAttributes"], kept);
-        assert_eq!(
-            some[0]["MD5OfMessageAttributes"],
-            "19e27d4e946b072f3f58da80d94fd778"
-        );
-        let none = server.receive(
-            &queue,
-            &json!({"MessageAttributeNames": [], "AttributeNames": []}),
-        );
+        assert_eq!(some[0]["MD5OfMessageAttributes"], "19e27d4e946b072f3f58da80d94fd778");
+        let none = server.receive(&queue, &json!({"MessageAttributeNames": [], "AttributeNames": []}));
         assert_eq!(none[0].get("MessageAttributes"), None);
         assert_eq!(none[0].get("Attributes"), None);
     });
@@ -69,10 +54,7 @@ fn system_attributes_are_selected_by_name() {
     over_both(|server| {
         let queue = server.queue("q", &json!({}));
         let trace = json!({"AWSTraceHeader": {"DataType": "String", "StringValue": "Root=1"}});
-        let sent = server.send_with(
-            &queue,
-            &json!({"MessageSystemAttributes": trace, "MessageGroupId": "tenant"}),
-        );
+        let sent = server.send_with(&queue, &json!({"MessageSystemAttributes": trace, "MessageGroupId": "tenant"}));
         assert!(sent["MD5OfMessageSystemAttributes"].is_string());
         let received = server.receive(&queue, &json!({}));
         assert_eq!(
@@ -124,10 +106,7 @@ fn messages_are_deleted_after_the_retention_period() {
         server.send_with(&queue, &json!({}));
         server.after_seconds(61);
         assert_eq!(server.bodies(&queue), [""; 0]);
-        assert_eq!(
-            server.attributes(&queue)["ApproximateNumberOfMessages"],
-            "0"
-        );
+        assert_eq!(server.attributes(&queue)["ApproximateNumberOfMessages"], "0");
     });
 }
 
@@ -199,34 +178,15 @@ fn numeric_parameters_of_receive_message_are_validated() {
     over_both(|server| {
         let queue = server.queue("q", &json!({}));
         for (parameter, least, most, reason) in [
-            (
-                "MaxNumberOfMessages",
-                1,
-                10,
-                "Must be between 1 and 10, if provided.",
-            ),
-            (
-                "WaitTimeSeconds",
-                0,
-                20,
-                "Must be >= 0 and <= 20, if provided.",
-            ),
-            (
-                "VisibilityTimeout",
-                0,
-                43_200,
-                "Must be between 0 and 43200, if provided.",
-            ),
+            ("MaxNumberOfMessages", 1, 10, "Must be between 1 and 10, if provided."),
+            ("WaitTimeSeconds", 0, 20, "Must be >= 0 and <= 20, if provided."),
+            ("VisibilityTimeout", 0, 43_200, "Must be between 0 and 43200, if provided."),
         ] {
             for value in [least, most] {
-                server.ok(
-                    "ReceiveMessage",
-                    &json!({"QueueUrl": queue, parameter: value}),
-                );
+                server.ok("ReceiveMessage", &json!({"QueueUrl": queue, parameter: value}));
             }
             for value in [least - 1, most + 1] {
-                let text =
-                    format!("Value {value} for parameter {parameter} is invalid. Reason: {reason}");
+                let text = format!("Value {value} for parameter {parameter} is invalid. Reason: {reason}");
                 let input = json!({"QueueUrl": queue, parameter: value});
                 server.refuses_value("ReceiveMessage", &input, &text);
             }
@@ -280,30 +240,16 @@ fn message_attributes_are_selected_by_name_or_prefix_and_the_md5_covers_the_sele
         for (names, selected, sum) in [
             (json!(["All"]), 3, json!("4c360f3fdafd970e05fae2f149d997f5")),
             (json!([".*"]), 3, json!("4c360f3fdafd970e05fae2f149d997f5")),
-            (
-                json!(["General", "Hello"]),
-                2,
-                json!("fca026605781cb4126a1e9044df24232"),
-            ),
-            (
-                json!(["Hello", "Foo"]),
-                1,
-                json!("a311262e065454b75da111d535b8dacd"),
-            ),
-            (
-                json!(["Hel.*"]),
-                2,
-                json!("83fee93c1bcd8b9a5a923ffacdc636c7"),
-            ),
+            (json!(["General", "Hello"]), 2, json!("fca026605781cb4126a1e9044df24232")),
+            (json!(["Hello", "Foo"]), 1, json!("a311262e065454b75da111d535b8dacd")),
+            (json!(["Hel.*"]), 2, json!("83fee93c1bcd8b9a5a923ffacdc636c7")),
             (json!(["Foo"]), 0, Value::Null),
             (json!(["AWS."]), 0, Value::Null),
             (json!(["..foo"]), 0, Value::Null),
         ] {
             let received = server.receive(&queue, &json!({"MessageAttributeNames": names}));
             let returned = received[0].get("MessageAttributes");
-            let count = returned
-                .and_then(Value::as_object)
-                .map_or(0, serde_json::Map::len);
+            let count = returned.and_then(Value::as_object).map_or(0, serde_json::Map::len);
             assert_eq!(count, selected, "{names}");
             assert_eq!(received[0]["MD5OfMessageAttributes"], sum, "{names}");
         }
@@ -312,11 +258,9 @@ fn message_attributes_are_selected_by_name_or_prefix_and_the_md5_covers_the_sele
 
 #[test]
 fn size_of_a_response_that_escaping_more_than_doubles_is_known_before_it_is_encoded() {
-    for (protocol, character, grows) in [
-        (Protocol::Query, "\"", true),
-        (Protocol::Query, "x", false),
-        (Protocol::Json, "\"", false),
-    ] {
+    for (protocol, character, grows) in
+        [(Protocol::Query, "\"", true), (Protocol::Query, "x", false), (Protocol::Json, "\"", false)]
+    {
         let mut server = Server::new(protocol);
         let queue = server.queue("q", &json!({}));
         server.send_body(&queue, &character.repeat(100_000));

@@ -8,10 +8,7 @@ use crate::server::{Server, arn, over_both, url};
 fn pair(server: &mut Server, max_receives: u32) -> (String, String) {
     let dead = server.queue("dead", &json!({}));
     let policy = json!({"deadLetterTargetArn": arn("dead"), "maxReceiveCount": max_receives});
-    let live = server.queue(
-        "live",
-        &json!({"RedrivePolicy": policy.to_string(), "VisibilityTimeout": "0"}),
-    );
+    let live = server.queue("live", &json!({"RedrivePolicy": policy.to_string(), "VisibilityTimeout": "0"}));
     (dead, live)
 }
 
@@ -53,8 +50,7 @@ fn messages_become_dead_letters_when_they_exceed_max_receive_count() {
 fn sources_of_a_dead_letter_queue_are_paginated() {
     over_both(|server| {
         let (dead, _) = pair(server, 1);
-        let policy =
-            json!({"deadLetterTargetArn": arn("dead"), "maxReceiveCount": "5"}).to_string();
+        let policy = json!({"deadLetterTargetArn": arn("dead"), "maxReceiveCount": "5"}).to_string();
         server.queue("also", &json!({"RedrivePolicy": policy}));
         let all = server.ok("ListDeadLetterSourceQueues", &json!({"QueueUrl": dead}));
         assert_eq!(all, json!({"queueUrls": [url("also"), url("live")]}));
@@ -169,17 +165,11 @@ fn redrive_allow_policies_restrict_source_queues() {
         allow(server, json!({"redrivePermission": "denyAll"}));
         let refused = server.refused("SetQueueAttributes", &redrive);
         assert_eq!(refused.code, "InvalidParameterValue");
-        allow(
-            server,
-            json!({"redrivePermission": "byQueue", "sourceQueueArns": [arn("live")]}),
-        );
+        allow(server, json!({"redrivePermission": "byQueue", "sourceQueueArns": [arn("live")]}));
         server.ok("SetQueueAttributes", &redrive);
         assert_eq!(
             server.attributes(&dead)["RedriveAllowPolicy"],
-            format!(
-                "{{\"redrivePermission\":\"byQueue\",\"sourceQueueArns\":[\"{}\"]}}",
-                arn("live")
-            )
+            format!("{{\"redrivePermission\":\"byQueue\",\"sourceQueueArns\":[\"{}\"]}}", arn("live"))
         );
         server.set_attributes(&dead, &json!({"RedriveAllowPolicy": ""}));
         assert_eq!(server.attributes(&dead).get("RedriveAllowPolicy"), None);

@@ -25,11 +25,8 @@ fn the_maximum_message_size_includes_attributes() {
         };
         server.ok("SendMessage", &with_body("x".repeat(1016)));
         server.ok("SendMessage", &with_body("\u{e9}".repeat(508)));
-        let too_long = (
-            400,
-            INVALID,
-            "One or more parameters are invalid. Reason: Message must be shorter than 1024 bytes.",
-        );
+        let too_long =
+            (400, INVALID, "One or more parameters are invalid. Reason: Message must be shorter than 1024 bytes.");
         server.refuses("SendMessage", &with_body("x".repeat(1017)), too_long);
         server.refuses("SendMessage", &with_body("\u{e9}".repeat(509)), too_long);
     });
@@ -41,11 +38,7 @@ fn bodies_must_consist_of_xml_characters() {
         let queue = server.queue("q", &json!({}));
         let with_body = |body: &str| send(&queue, &json!({"MessageBody": body}));
         let missing = "The request must contain the parameter MessageBody.";
-        server.refuses(
-            "SendMessage",
-            &with_body(""),
-            (400, "MissingParameter", missing),
-        );
+        server.refuses("SendMessage", &with_body(""), (400, "MissingParameter", missing));
         for body in ["a\u{0}", "\u{1}", "\u{b}", "\u{1f}", "\u{e9}\u{FFFF}"] {
             server.refuses(
                 "SendMessage",

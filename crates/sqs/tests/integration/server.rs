@@ -75,10 +75,7 @@ impl Server {
     }
 
     fn defaults(&self) -> Defaults {
-        Defaults {
-            cooldown: self.cooldown,
-            ..Defaults::default()
-        }
+        Defaults { cooldown: self.cooldown, ..Defaults::default() }
     }
 
     /// The response to a call if the state returns this reply.
@@ -86,31 +83,21 @@ impl Server {
         let request = request(self.protocol, operation, input);
         let call = decode(&request, &self.defaults(), &Identity::Unverified)
             .unwrap_or_else(|failure| panic!("{operation} {input}: {failure}"));
-        read(
-            self.protocol,
-            operation,
-            &call.answer(Some(reply), "request-1"),
-        )
+        read(self.protocol, operation, &call.answer(Some(reply), "request-1"))
     }
 
     fn carry_out(&mut self, command: Command) -> Reply {
         self.sequence += 1;
-        let batch = Batch {
-            nonce: u128::from(self.sequence) << 64,
-            ..testing::batch(self.now, self.sequence, command)
-        };
+        let batch =
+            Batch { nonce: u128::from(self.sequence) << 64, ..testing::batch(self.now, self.sequence, command) };
         let (mut replies, _) = self.logged.apply(&batch);
         replies.remove(0)
     }
 
     /// Advances all move tasks, as the leader does periodically.
     pub(crate) fn pump(&mut self) {
-        let running: Vec<_> = self
-            .logged
-            .state
-            .running_move_tasks()
-            .map(|(source, task)| (source.clone(), task))
-            .collect();
+        let running: Vec<_> =
+            self.logged.state.running_move_tasks().map(|(source, task)| (source.clone(), task)).collect();
         for (source, task) in running {
             let moved = self.carry_out(Command::MoveMessages { source, task });
             moved.expect("the task is running");
@@ -132,23 +119,9 @@ impl Server {
     }
 
     /// Checks that a call fails with this error.
-    pub(crate) fn refuses(
-        &mut self,
-        operation: &str,
-        input: &Value,
-        (status, code, message): (u16, &str, &str),
-    ) {
-        let expected = Refused {
-            status,
-            code: code.to_owned(),
-            message: message.to_owned(),
-        };
-        assert_eq!(
-            self.refused(operation, input),
-            expected,
-            "{:?} {operation} {input}",
-            self.protocol
-        );
+    pub(crate) fn refuses(&mut self, operation: &str, input: &Value, (status, code, message): (u16, &str, &str)) {
+        let expected = Refused { status, code: code.to_owned(), message: message.to_owned() };
+        assert_eq!(self.refused(operation, input), expected, "{:?} {operation} {input}", self.protocol);
     }
 
     /// Checks that a call fails with `InvalidParameterValue` and this message.
@@ -180,10 +153,7 @@ impl Server {
     }
 
     pub(crate) fn send_to_group(&mut self, queue: &str, group: &str, body: &str) -> Value {
-        self.send_with(
-            queue,
-            &json!({"MessageBody": body, "MessageGroupId": group}),
-        )
+        self.send_with(queue, &json!({"MessageBody": body, "MessageGroupId": group}))
     }
 
     /// Deletes a received message.

@@ -42,11 +42,7 @@ pub(crate) fn request(protocol: Protocol, operation: &str, input: &Value) -> Req
             for (name, value) in members {
                 write_member(&mut form, operation, "", name, value);
             }
-            post.header(
-                "content-type",
-                "application/x-www-form-urlencoded; charset=utf-8",
-            )
-            .body(Bytes::from(form))
+            post.header("content-type", "application/x-www-form-urlencoded; charset=utf-8").body(Bytes::from(form))
         }
     };
     request.expect("a request")
@@ -54,9 +50,7 @@ pub(crate) fn request(protocol: Protocol, operation: &str, input: &Value) -> Req
 
 /// Sets a header of a request, or replaces it.
 pub(crate) fn set_header(request: &mut Request<Bytes>, name: &'static str, value: &str) {
-    request
-        .headers_mut()
-        .insert(name, value.parse().expect("a header"));
+    request.headers_mut().insert(name, value.parse().expect("a header"));
 }
 
 /// The parameter name of a flattened list or map.
@@ -159,16 +153,11 @@ pub(crate) fn read(protocol: Protocol, operation: &str, response: &Response<Byte
         Protocol::Query => {
             let document = roxmltree::Document::parse(text).expect("XML");
             let root = document.root_element();
-            assert_eq!(
-                root.tag_name().namespace(),
-                Some("http://queue.amazonaws.com/doc/2012-11-05/")
-            );
+            assert_eq!(root.tag_name().namespace(), Some("http://queue.amazonaws.com/doc/2012-11-05/"));
             if status == 200 {
                 assert_eq!(root.tag_name().name(), format!("{operation}Response"));
                 let result = child(root, &format!("{operation}Result"));
-                return Ok(result.map_or(json!({}), |result| {
-                    read_structure(operation, result, Shape::Result)
-                }));
+                return Ok(result.map_or(json!({}), |result| read_structure(operation, result, Shape::Result)));
             }
             let error = child(root, "Error").expect("an error");
             let text = |name| child(error, name).and_then(|node| node.text());
@@ -183,8 +172,7 @@ pub(crate) fn read(protocol: Protocol, operation: &str, response: &Response<Byte
 }
 
 fn child<'a, 'i>(node: Node<'a, 'i>, name: &str) -> Option<Node<'a, 'i>> {
-    node.children()
-        .find(|child| child.tag_name().name() == name)
+    node.children().find(|child| child.tag_name().name() == name)
 }
 
 /// The kind of an XML element.
@@ -210,9 +198,7 @@ fn member(operation: &str, shape: Shape, element: &str) -> Member {
         (_, "Message") if operation == "ReceiveMessage" => Member::ListOf("Messages"),
         (_, "BatchResultErrorEntry") => Member::ListOf("Failed"),
         (_, "ListMessageMoveTasksResultEntry") => Member::ListOf("Results"),
-        (_, entry) if entry.ends_with("BatchResultEntry") && shape == Shape::Result => {
-            Member::ListOf("Successful")
-        }
+        (_, entry) if entry.ends_with("BatchResultEntry") && shape == Shape::Result => Member::ListOf("Successful"),
         (_, "Attribute") => Member::Map("Attributes", "Name"),
         (_, "MessageAttribute") => Member::Map("MessageAttributes", "Name"),
         (_, "Tag") => Member::Map("Tags", "Key"),
@@ -234,18 +220,11 @@ fn read_structure(operation: &str, node: Node<'_, '_>, shape: Shape) -> Value {
         let name = element.tag_name().name();
         let text = element.text().unwrap_or_default();
         let add = |read: &mut Map<String, Value>, name: &str, value: Value| {
-            assert!(
-                read.insert(name.to_owned(), value).is_none(),
-                "{name} twice"
-            );
+            assert!(read.insert(name.to_owned(), value).is_none(), "{name} twice");
         };
         match member(operation, shape, name) {
             Member::Plain => add(&mut read, name, Value::from(text)),
-            Member::Number => add(
-                &mut read,
-                name,
-                json!(text.parse::<u64>().expect("a number")),
-            ),
+            Member::Number => add(&mut read, name, json!(text.parse::<u64>().expect("a number"))),
             Member::Truth => add(&mut read, name, json!(text == "true")),
             Member::ListOf(list) => {
                 let element = if element.children().any(|child| child.is_element()) {
@@ -257,9 +236,7 @@ fn read_structure(operation: &str, node: Node<'_, '_>, shape: Shape) -> Value {
                 list.as_array_mut().expect("a list").push(element);
             }
             Member::Map(map, key) => {
-                let key = child(element, key)
-                    .and_then(|node| node.text())
-                    .expect("a key");
+                let key = child(element, key).and_then(|node| node.text()).expect("a key");
                 let value = child(element, "Value").expect("a value");
                 let value = if value.children().any(|child| child.is_element()) {
                     read_structure(operation, value, Shape::Inner)

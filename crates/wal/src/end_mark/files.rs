@@ -23,10 +23,7 @@ const RESERVED_BYTES: u64 = 16 << 10;
 const MAX_BYTES: usize = 16 << 20;
 
 /// Reads the latest valid mark, and its sequence number.
-pub(crate) async fn load(
-    disk: &impl Disk,
-    directory: &Path,
-) -> Result<Option<(u64, EndMark)>, DiskError> {
+pub(crate) async fn load(disk: &impl Disk, directory: &Path) -> Result<Option<(u64, EndMark)>, DiskError> {
     let (mut marks, mut failure) = (Vec::new(), None);
     for path in END_MARK_FILES.map(|name| directory.join(name)) {
         let read = async {
@@ -61,12 +58,7 @@ pub(crate) struct MarkFiles<D: Disk> {
 impl<D: Disk> MarkFiles<D> {
     /// Continues after the mark with this sequence number.
     pub(crate) fn new(disk: &D, directory: &Path, sequence: u64) -> Self {
-        MarkFiles {
-            disk: disk.clone(),
-            directory: directory.to_owned(),
-            sequence,
-            open: None,
-        }
+        MarkFiles { disk: disk.clone(), directory: directory.to_owned(), sequence, open: None }
     }
 
     /// Replaces the older mark, durably. After an error, the next call writes all of the same file again.
@@ -102,9 +94,7 @@ impl<D: Disk> MarkFiles<D> {
     async fn open_one(&self, name: &str, is_new: &mut bool) -> io::Result<D::File> {
         let path = self.directory.join(name);
         let file = match self.disk.open(&path, OpenMode::ReadWrite).await {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => {
-                self.disk.open(&path, OpenMode::CreateNew).await?
-            }
+            Err(error) if error.kind() == io::ErrorKind::NotFound => self.disk.open(&path, OpenMode::CreateNew).await?,
             opened => opened?,
         };
         let length = file.len().await?;

@@ -36,25 +36,14 @@ pub(crate) struct Marker {
 
 impl Marker {
     /// Starts the thread. `sequence` is the number of the latest mark on the disk.
-    pub(crate) fn start(
-        disk: &impl Disk,
-        directory: &Path,
-        sequence: u64,
-        mark: EndMark,
-    ) -> Result<Marker, DiskError> {
+    pub(crate) fn start(disk: &impl Disk, directory: &Path, sequence: u64, mark: EndMark) -> Result<Marker, DiskError> {
         let (mark, marks) = watch::channel(mark);
         let (requests, waiting) = mpsc::channel(1);
         let (fail, failure) = watch::channel(None);
         let files = MarkFiles::new(disk, directory, sequence);
         let work = async move { drop(fail.send_replace(run(files, marks, waiting).await)) };
-        disk.spawn("log-end-mark", Urgency::Foreground, work)
-            .map_err(|source| DiskError::new(directory, source))?;
-        Ok(Marker {
-            directory: directory.to_owned(),
-            mark,
-            requests,
-            failure,
-        })
+        disk.spawn("log-end-mark", Urgency::Foreground, work).map_err(|source| DiskError::new(directory, source))?;
+        Ok(Marker { directory: directory.to_owned(), mark, requests, failure })
     }
 
     pub(crate) fn read<T>(&self, read: impl FnOnce(&EndMark) -> T) -> T {

@@ -66,10 +66,7 @@ impl Run {
             slots.reserve_exact(slots.len() / 8 + 1);
         }
         let at = slots.partition_point(|it| it.position < slot.position);
-        debug_assert!(
-            slots.get(at).is_none_or(|it| it.position > slot.position),
-            "an entry has one slot"
-        );
+        debug_assert!(slots.get(at).is_none_or(|it| it.position > slot.position), "an entry has one slot");
         slots.insert(at, slot);
     }
 
@@ -116,20 +113,16 @@ impl RetainedIndex {
     }
 
     fn remove_all(&mut self, indexes: &RangeInclusive<u64>) {
-        let emptied = self
-            .runs
-            .extract_if(keys_of(indexes.clone()), |(block, _), run| {
-                run.remove(*block, indexes);
-                run.0.is_empty()
-            });
+        let emptied = self.runs.extract_if(keys_of(indexes.clone()), |(block, _), run| {
+            run.remove(*block, indexes);
+            run.0.is_empty()
+        });
         emptied.for_each(drop);
     }
 
     pub(super) fn remove_segment(&mut self, id: SegmentId) {
         if let Some(span) = self.spans.remove(&id) {
-            self.runs
-                .extract_if(keys_of(span), |(_, segment), _| *segment == id)
-                .for_each(drop);
+            self.runs.extract_if(keys_of(span), |(_, segment), _| *segment == id).for_each(drop);
         }
     }
 
@@ -144,8 +137,7 @@ impl RetainedIndex {
 
     fn in_span(&self, id: SegmentId) -> impl Iterator<Item = (&RunKey, &Run)> {
         let span = self.spans.get(&id).cloned();
-        span.into_iter()
-            .flat_map(|span| self.runs.range(keys_of(span)))
+        span.into_iter().flat_map(|span| self.runs.range(keys_of(span)))
     }
 }
 
@@ -156,18 +148,14 @@ mod tests {
     use super::*;
 
     fn location(segment: u64, offset: u64) -> RecordLocation {
-        RecordLocation {
-            segment: SegmentId(segment),
-            offset: u32::try_from(offset).unwrap(),
-        }
+        RecordLocation { segment: SegmentId(segment), offset: u32::try_from(offset).unwrap() }
     }
 
     /// Counts the nodes of the map as half full.
     fn bytes(retained: &RetainedIndex) -> usize {
         let slots = |run: &Run| run.0.capacity() * size_of::<Slot>();
         let runs = retained.runs.values();
-        runs.map(|run| slots(run) + 2 * size_of::<(RunKey, Run)>())
-            .sum()
+        runs.map(|run| slots(run) + 2 * size_of::<(RunKey, Run)>()).sum()
     }
 
     #[test]

@@ -26,10 +26,7 @@ pub(super) struct Removals {
 
 impl Removals {
     pub(super) fn new() -> Removals {
-        Removals {
-            segments: VecDeque::new(),
-            last: Instant::now(),
-        }
+        Removals { segments: VecDeque::new(), last: Instant::now() }
     }
 
     pub(super) fn add(&mut self, id: SegmentId) {

@@ -46,10 +46,7 @@ impl<W: World> Worker<W> {
                     if lacks_space && preparation.on_full_disk == OnFullDisk::Wait {
                         if has_changed {
                             let segment = preparation.id.0;
-                            tracing::warn!(
-                                segment,
-                                "the disk is full: waiting for space for a segment"
-                            );
+                            tracing::warn!(segment, "the disk is full: waiting for space for a segment");
                         }
                         waiting.push_back(Job::Prepare(preparation));
                     } else {
@@ -134,22 +131,14 @@ impl<W: World> Worker<W> {
         file.write_at(0, summary).await
     }
 
-    async fn prepare(
-        &self,
-        path: &Path,
-        preparation: &Preparation<File<W>>,
-    ) -> io::Result<Prepared<File<W>>> {
+    async fn prepare(&self, path: &Path, preparation: &Preparation<File<W>>) -> io::Result<Prepared<File<W>>> {
         let disk = self.world.disk();
         let (header, contents) = match &preparation.contents {
             Contents::Header => {
                 let header = SegmentHeader::new(preparation.id, self.world.random());
                 (header, header.encode())
             }
-            Contents::Copy {
-                header,
-                segment,
-                end,
-            } => {
+            Contents::Copy { header, segment, end } => {
                 let bytes = usize::try_from(*end).unwrap_or(usize::MAX);
                 (*header, segment.file.read_at(0, bytes).await?)
             }
@@ -178,12 +167,7 @@ impl<W: World> Worker<W> {
             let _ = disk.remove(path).await;
             return Err(error);
         }
-        Ok(Prepared {
-            header,
-            file,
-            length,
-            end: RECORDS_START.max(contents.len() as u64),
-        })
+        Ok(Prepared { header, file, length, end: RECORDS_START.max(contents.len() as u64) })
     }
 }
 

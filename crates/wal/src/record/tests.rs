@@ -7,54 +7,21 @@ const SEED: Seed = Seed(0xdead_beef);
 fn all_kinds() -> Vec<Stored> {
     let group = GroupId(7);
     let parts = vec![
-        Part {
-            offset: 3,
-            bytes: Bytes::from_static(b"one"),
-        },
-        Part {
-            offset: 90,
-            bytes: Bytes::from_static(b"other"),
-        },
+        Part { offset: 3, bytes: Bytes::from_static(b"one") },
+        Part { offset: 90, bytes: Bytes::from_static(b"other") },
     ];
     let records = [
-        Record::Entry {
-            group,
-            term: 2,
-            index: 3,
-            payload: Bytes::from_static(b"entry"),
-        },
-        Record::Vote {
-            group,
-            payload: Bytes::from_static(b"vote"),
-        },
-        Record::TruncateAfter {
-            group,
-            index: Some(9),
-        },
+        Record::Entry { group, term: 2, index: 3, payload: Bytes::from_static(b"entry") },
+        Record::Vote { group, payload: Bytes::from_static(b"vote") },
+        Record::TruncateAfter { group, index: Some(9) },
         Record::TruncateAfter { group, index: None },
-        Record::PurgeThrough {
-            group,
-            index: 5,
-            payload: Bytes::from_static(b"purged!!"),
-        },
-        Record::Note {
-            group,
-            payload: Bytes::from_static(b"note"),
-        },
-        Record::Retained {
-            group,
-            index: 4,
-            parts,
-        },
+        Record::PurgeThrough { group, index: 5, payload: Bytes::from_static(b"purged!!") },
+        Record::Note { group, payload: Bytes::from_static(b"note") },
+        Record::Retained { group, index: 4, parts },
     ];
     let segments = vec![SegmentId(2), SegmentId(5)];
-    let mut all = vec![
-        Stored::Opening {
-            previous_end: 4096,
-            segments: segments.clone(),
-        },
-        Stored::Retired { segments },
-    ];
+    let mut all =
+        vec![Stored::Opening { previous_end: 4096, segments: segments.clone() }, Stored::Retired { segments }];
     all.extend(records.map(Stored::Record));
     all
 }
@@ -90,9 +57,7 @@ fn record_encoding_is_stable() {
     ];
     assert_eq!(encoded(&all_kinds()[2]), golden.concat());
     let payloads = all_kinds();
-    let payloads = payloads
-        .iter()
-        .map(|stored| encoded(stored).slice(HEADER_BYTES..));
+    let payloads = payloads.iter().map(|stored| encoded(stored).slice(HEADER_BYTES..));
     let golden: [&[u8]; 9] = [
         b"\0\x10\0\0\0\0\0\0\x02\0\0\0\0\0\0\0\x05\0\0\0\0\0\0\0",
         b"\x02\0\0\0\0\0\0\0\x05\0\0\0\0\0\0\0",

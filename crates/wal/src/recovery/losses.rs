@@ -67,10 +67,7 @@ impl Losses {
 
     /// The offset up to which the end mark says that this segment is durable. `None` if the mark is in another segment.
     pub(super) fn marked_end(&self, header: SegmentHeader) -> Option<usize> {
-        let mark = self
-            .mark
-            .as_ref()
-            .filter(|it| it.segment.header == header)?;
+        let mark = self.mark.as_ref().filter(|it| it.segment.header == header)?;
         usize::try_from(mark.end).ok()
     }
 
@@ -84,12 +81,7 @@ impl Losses {
 
     /// Adds a damaged place.
     pub(super) fn report(&mut self, segment: SegmentId, offset: u64, kind: DamageKind) {
-        let mut damage = DamagedWrite {
-            segment,
-            offset,
-            kind,
-            is_known: false,
-        };
+        let mut damage = DamagedWrite { segment, offset, kind, is_known: false };
         damage.is_known = self.known_damage.contains(&location_of(&damage));
         self.damage.push(damage);
     }
@@ -169,15 +161,9 @@ impl Losses {
 
     /// Up to [`MAX_KNOWN_DAMAGE`] damaged places in segments that still exist, for the next mark.
     pub(super) fn known_damage(&self, exists: impl Fn(SegmentId) -> bool) -> Vec<(SegmentId, u64)> {
-        let new = self
-            .damage
-            .iter()
-            .filter(|it| !it.is_known)
-            .map(location_of);
+        let new = self.damage.iter().filter(|it| !it.is_known).map(location_of);
         let all = self.known_damage.iter().copied().chain(new);
-        all.filter(|(id, _)| exists(*id))
-            .take(MAX_KNOWN_DAMAGE)
-            .collect()
+        all.filter(|(id, _)| exists(*id)).take(MAX_KNOWN_DAMAGE).collect()
     }
 }
 
@@ -198,9 +184,7 @@ impl SinceLoss {
     fn begin(recovered: &Recovered) -> SinceLoss {
         let groups = recovered.groups.iter();
         SinceLoss {
-            unchanged: groups
-                .filter_map(|(id, log)| Some((*id, log.last_index()?)))
-                .collect(),
+            unchanged: groups.filter_map(|(id, log)| Some((*id, log.last_index()?))).collect(),
             has_vote: false,
         }
     }
@@ -216,8 +200,7 @@ impl SinceLoss {
                 _ => {}
             }
         }
-        self.unchanged
-            .retain(|id, last| recovered.groups[id].last_index() <= Some(*last));
+        self.unchanged.retain(|id, last| recovered.groups[id].last_index() <= Some(*last));
         self.has_vote && self.unchanged.is_empty()
     }
 }

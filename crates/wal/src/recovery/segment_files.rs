@@ -75,10 +75,7 @@ impl<D: Disk> SegmentFiles<'_, D> {
             self.disk.create_dir_all(self.directory).await?;
         }
         let names = self.disk.list(self.directory).await?;
-        let mut ids: Vec<SegmentId> = names
-            .iter()
-            .filter_map(|name| SegmentId::of_file_name(name))
-            .collect();
+        let mut ids: Vec<SegmentId> = names.iter().filter_map(|name| SegmentId::of_file_name(name)).collect();
         ids.sort_unstable();
         let is_useless = |name: &&String| {
             let summarized = SegmentId::of_summary_name(name);
@@ -114,8 +111,7 @@ impl<D: Disk> SegmentFiles<'_, D> {
         let load = async {
             let file = self.open(id).await?;
             let length = file.len().await?;
-            let begin =
-                usize::try_from(length).map_or(OPENING_BYTES, |length| length.min(OPENING_BYTES));
+            let begin = usize::try_from(length).map_or(OPENING_BYTES, |length| length.min(OPENING_BYTES));
             let begin = file.read_at(0, begin).await?;
             Ok((file, length, Bytes::from(begin)))
         };
@@ -127,9 +123,7 @@ impl<D: Disk> SegmentFiles<'_, D> {
             }
             (Ok(decoded), _) => decoded,
             (Err(HeaderError::NotASegment), Some(marked)) => (marked, false),
-            (Err(HeaderError::NotASegment), None) if may_lack_header => {
-                (SegmentHeader::placeholder(id), false)
-            }
+            (Err(HeaderError::NotASegment), None) if may_lack_header => (SegmentHeader::placeholder(id), false),
             (Err(HeaderError::NotASegment), None) => return Err(OpenError::NotASegment { path }),
             (Err(HeaderError::Version(version)), _) => {
                 return Err(OpenError::Version { path, version });
@@ -142,25 +136,13 @@ impl<D: Disk> SegmentFiles<'_, D> {
         }
         // Records cannot be verified without the salt in the lost header. They stay in the file, which counts as
         // truncated before them.
-        let length = if header.is_placeholder() {
-            segment::RECORDS_START
-        } else {
-            length
-        };
-        Ok(SegmentStart {
-            header,
-            length: Some(length),
-            header_is_intact,
-            opening: opening_of(&header, &begin),
-        })
+        let length = if header.is_placeholder() { segment::RECORDS_START } else { length };
+        Ok(SegmentStart { header, length: Some(length), header_is_intact, opening: opening_of(&header, &begin) })
     }
 
     /// Creates an empty segment in place of a missing one, so that its id stays a part of the log, and an operator can
     /// still put the file back. With read-only access, no file is created.
-    pub(super) async fn replace_missing(
-        &self,
-        header: SegmentHeader,
-    ) -> Result<SegmentStart, DiskError> {
+    pub(super) async fn replace_missing(&self, header: SegmentHeader) -> Result<SegmentStart, DiskError> {
         if self.access == Access::ReadWrite {
             let unfinished = self.directory.join(header.id.unfinished_name());
             let create = async {
@@ -170,12 +152,7 @@ impl<D: Disk> SegmentFiles<'_, D> {
             };
             create.await.map_err(self.error(header.id))?;
         }
-        Ok(SegmentStart {
-            header,
-            length: None,
-            header_is_intact: true,
-            opening: None,
-        })
+        Ok(SegmentStart { header, length: None, header_is_intact: true, opening: None })
     }
 
     /// Reads a whole segment.
@@ -219,14 +196,7 @@ fn opening_of(header: &SegmentHeader, begin: &Bytes) -> Option<Opening> {
     });
     let purged: BTreeMap<GroupId, u64> = purged.collect();
     records.into_iter().find_map(|(_, stored)| match stored {
-        Stored::Opening {
-            previous_end,
-            segments,
-        } => Some(Opening {
-            previous_end,
-            segments,
-            purged: purged.clone(),
-        }),
+        Stored::Opening { previous_end, segments } => Some(Opening { previous_end, segments, purged: purged.clone() }),
         Stored::Retired { .. } | Stored::Record(_) => None,
     })
 }

@@ -31,14 +31,7 @@ struct FlipEffect {
     parts_refused: usize,
 }
 
-async fn flip(
-    world: &FakeWorld,
-    path: &Path,
-    at: usize,
-    mask: u8,
-    expected: &Groups,
-    seen: &mut FlipEffect,
-) {
+async fn flip(world: &FakeWorld, path: &Path, at: usize, mask: u8, expected: &Groups, seen: &mut FlipEffect) {
     let disk = world.fake_disk().copy();
     disk.edit(path, |bytes| bytes[at] ^= mask);
     let world = world.with_disk(disk);
@@ -52,21 +45,12 @@ async fn flip(
     for (group, log) in expected {
         let found = &held[group];
         let reported = recovered.groups[group].lost;
-        let is_prefix = found
-            .entries
-            .iter()
-            .eq(log.entries.iter().take(found.entries.len()));
+        let is_prefix = found.entries.iter().eq(log.entries.iter().take(found.entries.len()));
         assert!(is_prefix, "{what}: entries differ");
-        let without_entries = |log: &Model| Model {
-            entries: BTreeMap::default(),
-            ..log.clone()
-        };
+        let without_entries = |log: &Model| Model { entries: BTreeMap::default(), ..log.clone() };
         assert_eq!(without_entries(found), without_entries(log), "{what}");
         let last = log.entries.last_key_value();
-        let last = last.map(|(index, (term, _))| EntryId {
-            term: *term,
-            index: *index,
-        });
+        let last = last.map(|(index, (term, _))| EntryId { term: *term, index: *index });
         if found.entries.len() == log.entries.len() {
             assert_eq!(reported, None, "{what}");
         } else {
@@ -76,11 +60,7 @@ async fn flip(
         }
     }
     let parts = kept_parts();
-    for (read, part) in model::kept(&wal, GROUP, 2, &parts)
-        .await
-        .into_iter()
-        .zip(parts)
-    {
+    for (read, part) in model::kept(&wal, GROUP, 2, &parts).await.into_iter().zip(parts) {
         match read {
             Ok(bytes) if bytes == part.bytes => {}
             Ok(bytes) => panic!("{what}: a part reads as {bytes:?}"),
@@ -108,11 +88,7 @@ fn every_flipped_bit_is_detected_or_harmless() {
         for path in &segments {
             for at in 0..world.fake_disk().durable_len(path) {
                 // All bits in an optimized build, a part of them otherwise.
-                let bits = if cfg!(debug_assertions) {
-                    at % 8..at % 8 + 1
-                } else {
-                    0..8
-                };
+                let bits = if cfg!(debug_assertions) { at % 8..at % 8 + 1 } else { 0..8 };
                 for bit in bits {
                     flip(&world, path, at, 1 << bit, &expected, &mut seen).await;
                 }

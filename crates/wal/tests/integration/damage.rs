@@ -23,16 +23,8 @@ fn options() -> Options {
 async fn append(wal: &Wal, index: u64) -> Result<(), WalFailed> {
     let (sender, receiver) = tokio::sync::oneshot::channel();
     let records = vec![
-        Record::Vote {
-            group: GroupId(0),
-            payload: Bytes::from(index.to_string()),
-        },
-        Record::Entry {
-            group: GroupId(0),
-            term: 1,
-            index,
-            payload: Bytes::from(vec![1; 300]),
-        },
+        Record::Vote { group: GroupId(0), payload: Bytes::from(index.to_string()) },
+        Record::Entry { group: GroupId(0), term: 1, index, payload: Bytes::from(vec![1; 300]) },
     ];
     wal.append(records, Box::new(|result| drop(sender.send(result))));
     receiver.await.expect("every append is answered")
@@ -57,11 +49,7 @@ async fn last_index(world: &FakeWorld) -> Result<u64, OpenError> {
     wal.close().await;
     let log = &recovered.groups[&GroupId(0)];
     let last = log.entries.back().expect("entries");
-    assert_eq!(
-        log.entries.len() as u64,
-        last.index + 1,
-        "no entry is missing"
-    );
+    assert_eq!(log.entries.len() as u64, last.index + 1, "no entry is missing");
     Ok(last.index)
 }
 

@@ -40,9 +40,7 @@ fn any_disk_error_stops_the_log_without_losing_acknowledged_writes() {
         let mut stopped = 0;
         for operation in 0..all {
             let world = FakeWorld::new(9);
-            world
-                .fake_disk()
-                .fail_operation_after(operation, ErrorKind::Other);
+            world.fake_disk().fail_operation_after(operation, ErrorKind::Other);
             let acknowledged = match Wal::open(&world, options()).await {
                 Ok((wal, _)) => {
                     let acknowledged = play(&wal, &steps).await;
@@ -62,10 +60,7 @@ fn any_disk_error_stops_the_log_without_losing_acknowledged_writes() {
             let disk = world.fake_disk().copy();
             disk.lose_power(|| false);
             let after_power_loss = found(&world, disk).await;
-            assert!(
-                possible.contains(&after_power_loss),
-                "operation {operation}"
-            );
+            assert!(possible.contains(&after_power_loss), "operation {operation}");
         }
         println!("{all} operations; {stopped} of them stopped the log");
         assert!(stopped > 60, "{stopped}");
@@ -101,16 +96,12 @@ fn writes_wait_for_disk_space_and_survive_power_loss() {
                     }
                     Err(_) => 0,
                 };
-                let possible: Vec<Groups> =
-                    states[acknowledged..].iter().map(without_empty).collect();
+                let possible: Vec<Groups> = states[acknowledged..].iter().map(without_empty).collect();
                 for keeps_unsynced in [true, false] {
                     let disk = disk.copy();
                     disk.lose_power(|| keeps_unsynced);
                     let found = found(&world, disk).await;
-                    assert!(
-                        possible.contains(&found),
-                        "operation {operation}, {power:?}"
-                    );
+                    assert!(possible.contains(&found), "operation {operation}, {power:?}");
                 }
             }
         }
@@ -130,12 +121,7 @@ fn free_space_check_keeps_the_last_segment_in_reserve() {
         let mut index = 0;
         while wal.has_room().await {
             index += 1;
-            let entry = Record::Entry {
-                group: GROUP,
-                term: 1,
-                index,
-                payload: vec![1; 1024].into(),
-            };
+            let entry = Record::Entry { group: GROUP, term: 1, index, payload: vec![1; 1024].into() };
             let written = timeout(Duration::from_hours(1), wal.append_durably(vec![entry])).await;
             written.expect("the last segment is not full").unwrap();
         }

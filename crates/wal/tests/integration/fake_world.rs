@@ -24,11 +24,7 @@ pub(crate) struct FakeWorld {
 
 impl FakeWorld {
     pub(crate) fn new(seed: u64) -> Self {
-        FakeWorld {
-            real: RealWorld::new(),
-            disk: FakeDisk::default(),
-            random: RandomSource::new(seed),
-        }
+        FakeWorld { real: RealWorld::new(), disk: FakeDisk::default(), random: RandomSource::new(seed) }
     }
 
     /// Returns the same machine after the power is back. Tasks of the earlier process cannot reach its disk.
@@ -247,12 +243,8 @@ impl FakeDisk {
     pub(crate) fn pending(&self) -> Vec<std::ops::Range<usize>> {
         let platter = self.platter();
         let segments = platter.segments();
-        let pending = segments
-            .iter()
-            .flat_map(|number| &platter.files[*number].pending);
-        pending
-            .map(|(offset, written)| *offset..offset + written.len())
-            .collect()
+        let pending = segments.iter().flat_map(|number| &platter.files[*number].pending);
+        pending.map(|(offset, written)| *offset..offset + written.len()).collect()
     }
 
     pub(crate) fn pending_bytes(&self) -> usize {
@@ -274,10 +266,7 @@ impl FakeDisk {
             operations: 0,
             refuses_new_files_after: None,
         };
-        FakeDisk {
-            platter: Arc::new(Mutex::new(copy)),
-            life: self.life,
-        }
+        FakeDisk { platter: Arc::new(Mutex::new(copy)), life: self.life }
     }
 
     /// Changes the content of a file, durably.
@@ -321,10 +310,7 @@ impl FakeDisk {
 impl FakeWorld {
     /// The same machine with another disk.
     pub(crate) fn with_disk(&self, disk: FakeDisk) -> Self {
-        FakeWorld {
-            disk,
-            ..self.clone()
-        }
+        FakeWorld { disk, ..self.clone() }
     }
 }
 
@@ -337,10 +323,7 @@ impl Disk for FakeDisk {
 
     async fn list(&self, path: &Path) -> io::Result<Vec<String>> {
         let platter = self.operate()?;
-        let inside = platter
-            .names
-            .keys()
-            .filter_map(|name| name.strip_prefix(path).ok());
+        let inside = platter.names.keys().filter_map(|name| name.strip_prefix(path).ok());
         Ok(inside.map(|name| name.display().to_string()).collect())
     }
 
@@ -365,10 +348,7 @@ impl Disk for FakeDisk {
             (_, None) => return Err(io::ErrorKind::NotFound.into()),
         };
         drop(platter);
-        Ok(FakeFile {
-            disk: self.clone(),
-            number,
-        })
+        Ok(FakeFile { disk: self.clone(), number })
     }
 
     async fn is_at(&self, path: &Path, file: &FakeFile) -> io::Result<bool> {
@@ -402,12 +382,7 @@ impl Disk for FakeDisk {
         Ok(())
     }
 
-    fn spawn(
-        &self,
-        _name: &str,
-        _urgency: Urgency,
-        task: impl Future<Output = ()> + Send + 'static,
-    ) -> io::Result<()> {
+    fn spawn(&self, _name: &str, _urgency: Urgency, task: impl Future<Output = ()> + Send + 'static) -> io::Result<()> {
         tokio::spawn(task);
         Ok(())
     }
@@ -430,8 +405,7 @@ impl DiskFile for FakeFile {
         let offset = usize::try_from(offset).unwrap();
         let bytes = &platter.files[self.number].current;
         let read = bytes.get(offset..offset + length);
-        read.map(<[u8]>::to_vec)
-            .ok_or(io::ErrorKind::UnexpectedEof.into())
+        read.map(<[u8]>::to_vec).ok_or(io::ErrorKind::UnexpectedEof.into())
     }
 
     fn read_cached(&self, offset: u64, length: usize) -> Option<Vec<u8>> {

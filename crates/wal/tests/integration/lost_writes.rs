@@ -8,9 +8,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use tokio::time::sleep;
-use zonemq_wal::{
-    DamageKind, END_MARK_FILES, EntryId, Marking, OfflineLog, OpenError, Record, Recovered, Wal,
-};
+use zonemq_wal::{DamageKind, END_MARK_FILES, EntryId, Marking, OfflineLog, OpenError, Record, Recovered, Wal};
 use zonemq_world::Random;
 
 use crate::fake_world::FakeWorld;
@@ -23,12 +21,7 @@ use crate::sample_log::{GROUP, OTHER, Step, entry, options, play, states, steps,
 const WINDOW: Duration = Duration::from_millis(100);
 
 /// Writes a log, and cuts the power after this time.
-async fn crashed(
-    world: &FakeWorld,
-    steps: &[Step],
-    marking: Marking,
-    after: Duration,
-) -> FakeWorld {
+async fn crashed(world: &FakeWorld, steps: &[Step], marking: Marking, after: Duration) -> FakeWorld {
     let (wal, _) = Wal::open_with(world, options(), marking).await.unwrap();
     play(&wal, steps).await;
     if !after.is_zero() {
@@ -55,9 +48,7 @@ async fn opened(world: &FakeWorld) -> Result<(Recovered, Groups), OpenError> {
 
 /// One write for each entry.
 fn entries(term: u64, indexes: std::ops::Range<u64>) -> Vec<Step> {
-    indexes
-        .map(|index| Step::Append(vec![entry(GROUP, term, index, &[7; 100])]))
-        .collect()
+    indexes.map(|index| Step::Append(vec![entry(GROUP, term, index, &[7; 100])])).collect()
 }
 
 fn newest(world: &FakeWorld) -> PathBuf {
@@ -65,9 +56,7 @@ fn newest(world: &FakeWorld) -> PathBuf {
 }
 
 fn end_of_data(world: &FakeWorld, path: &Path) -> usize {
-    let last = world
-        .fake_disk()
-        .edit(path, |bytes| bytes.iter().rposition(|it| *it != 0));
+    let last = world.fake_disk().edit(path, |bytes| bytes.iter().rposition(|it| *it != 0));
     last.map_or(0, |last| last + 1)
 }
 
@@ -81,11 +70,7 @@ fn damage(world: &FakeWorld, random: &RandomSource) -> (PathBuf, String) {
     let (disk, mut paths) = (world.fake_disk(), world.fake_disk().paths());
     paths.extend(vec![newest(world); 4]);
     let path = paths.swap_remove(below(paths.len()));
-    let (at, size, kind) = (
-        below(end_of_data(world, &path)),
-        [512, 4096][below(2)],
-        below(7),
-    );
+    let (at, size, kind) = (below(end_of_data(world, &path)), [512, 4096][below(2)], below(7));
     disk.edit(&path, |bytes| {
         let block = at / size * size..bytes.len().min((at / size + 1) * size);
         match kind {
@@ -93,11 +78,7 @@ fn damage(world: &FakeWorld, random: &RandomSource) -> (PathBuf, String) {
             1 => bytes[at..].fill(0),
             2 => bytes[block].fill(0),
             3 => bytes[block].fill_with(|| random.next_u64().to_le_bytes()[0]),
-            4 => bytes
-                .iter_mut()
-                .skip(at)
-                .take(1)
-                .for_each(|byte| *byte ^= 1 << below(8)),
+            4 => bytes.iter_mut().skip(at).take(1).for_each(|byte| *byte ^= 1 << below(8)),
             5 => {
                 let to = below(bytes.len() - block.len()) / size * size;
                 bytes.copy_within(block, to);
@@ -116,16 +97,9 @@ fn assert_accounted_for((recovered, held): &(Recovered, Groups), expected: &Grou
     for (group, expected) in expected {
         let found = held.get(group).cloned().unwrap_or_default();
         let mut readable = expected.clone();
-        readable.entries = readable
-            .entries
-            .into_iter()
-            .take(found.entries.len())
-            .collect();
+        readable.entries = readable.entries.into_iter().take(found.entries.len()).collect();
         assert_eq!(found, readable, "{what}");
-        let last = expected
-            .entries
-            .last_key_value()
-            .filter(|_| found != *expected);
+        let last = expected.entries.last_key_value().filter(|_| found != *expected);
         let last = last.map(|(&index, &(term, _))| EntryId { term, index });
         assert_eq!(recovered.groups[group].lost, last, "{what}");
     }
@@ -136,11 +110,7 @@ fn any_damage_to_one_file_keeps_the_votes_and_reports_the_lost_entries() {
     run(async {
         let (all, mut losses) = (steps(), 0);
         for (count, (marking, after)) in (1..=all.len()).flat_map(|count| {
-            [
-                (Marking::Background, WINDOW),
-                (Marking::EachWrite, Duration::ZERO),
-            ]
-            .map(|it| (count, it))
+            [(Marking::Background, WINDOW), (Marking::EachWrite, Duration::ZERO)].map(|it| (count, it))
         }) {
             let intact = crashed(&FakeWorld::new(1), &all[..count], marking, after).await;
             let expected = without_empty(&states(&all[..count]).pop().unwrap());
@@ -152,20 +122,15 @@ fn any_damage_to_one_file_keeps_the_votes_and_reports_the_lost_entries() {
                 let offline = OfflineLog::read_with(&world, options()).await;
                 let first = match opened(&world).await {
                     Ok(first) => first,
-                    Err(
-                        OpenError::NotASegment { path: named }
-                        | OpenError::SegmentMissing { path: named },
-                    ) => {
-                        assert!(
-                            named == path && path != newest(&intact) && offline.is_err(),
-                            "{what}"
-                        );
+                    Err(OpenError::NotASegment { path: named } | OpenError::SegmentMissing { path: named }) => {
+                        assert!(named == path && path != newest(&intact) && offline.is_err(), "{what}");
                         continue;
                     }
                     Err(error) => panic!("{what}: {error}"),
                 };
                 // A log that is longer than its mark says does not trust the mark.
-                let ends_with_truncation = matches!(&all[count - 1], Step::Append(it) if matches!(it[..], [Record::TruncateAfter { .. }]));
+                let ends_with_truncation =
+                    matches!(&all[count - 1], Step::Append(it) if matches!(it[..], [Record::TruncateAfter { .. }]));
                 if ends_with_truncation && first.0.has_unknown_loss {
                     continue;
                 }
@@ -175,19 +140,10 @@ fn any_damage_to_one_file_keeps_the_votes_and_reports_the_lost_entries() {
                     assert!(!first.0.damage.is_empty(), "{what}");
                     losses += 1;
                 }
-                let second = opened(&world)
-                    .await
-                    .unwrap_or_else(|error| panic!("{what}: {error}"));
+                let second = opened(&world).await.unwrap_or_else(|error| panic!("{what}: {error}"));
                 assert_accounted_for(&second, &expected, &what);
-                assert_eq!(
-                    first.0.has_unknown_loss, second.0.has_unknown_loss,
-                    "{what}"
-                );
-                assert!(
-                    second.0.damage.iter().all(|it| it.is_known),
-                    "{what}: {:?}",
-                    second.0.damage
-                );
+                assert_eq!(first.0.has_unknown_loss, second.0.has_unknown_loss, "{what}");
+                assert!(second.0.damage.iter().all(|it| it.is_known), "{what}: {:?}", second.0.damage);
             }
         }
         assert!(losses > 1_000, "{losses}");
@@ -200,10 +156,7 @@ fn a_log_with_several_damaged_places_is_refused_or_can_be_continued() {
         let intact = FakeWorld::new(1);
         written(&intact, &steps()).await;
         for seed in 0..1_000 {
-            let (world, random) = (
-                intact.with_disk(intact.fake_disk().copy()),
-                RandomSource::new(seed),
-            );
+            let (world, random) = (intact.with_disk(intact.fake_disk().copy()), RandomSource::new(seed));
             if seed % 2 == 0 {
                 for path in marks() {
                     world.fake_disk().forget(&path);
@@ -214,9 +167,7 @@ fn a_log_with_several_damaged_places_is_refused_or_can_be_continued() {
             }
             if opened(&world).await.is_ok() {
                 written(&world, &[Step::Append(vec![vote(GROUP, "later")])]).await;
-                let (_, held) = opened(&world)
-                    .await
-                    .unwrap_or_else(|error| panic!("{seed}: {error}"));
+                let (_, held) = opened(&world).await.unwrap_or_else(|error| panic!("{seed}: {error}"));
                 assert_eq!(held[&GROUP].vote, Some("later".into()), "{seed}");
             }
         }
@@ -226,20 +177,13 @@ fn a_log_with_several_damaged_places_is_refused_or_can_be_continued() {
 #[test]
 fn a_short_or_missing_segment_is_noticed_even_if_no_mark_covers_its_writes() {
     run(async {
-        for (has_mark, kind) in [true, false]
-            .into_iter()
-            .flat_map(|it| [(it, DamageKind::Truncated), (it, DamageKind::Missing)])
+        for (has_mark, kind) in
+            [true, false].into_iter().flat_map(|it| [(it, DamageKind::Truncated), (it, DamageKind::Missing)])
         {
             let world = FakeWorld::new(1);
             written(&world, &entries(1, 0..25)).await;
             let (path, end) = (newest(&world), end_of_data(&world, &newest(&world)));
-            let world = crashed(
-                &world,
-                &entries(1, 25..26),
-                Marking::Background,
-                Duration::ZERO,
-            )
-            .await;
+            let world = crashed(&world, &entries(1, 25..26), Marking::Background, Duration::ZERO).await;
             let disk = world.fake_disk();
             for path in marks().iter().filter(|_| !has_mark) {
                 disk.forget(path);
@@ -261,13 +205,7 @@ fn a_short_or_missing_segment_is_noticed_even_if_no_mark_covers_its_writes() {
 #[test]
 fn a_new_segment_is_marked_before_its_first_write_is_acknowledged() {
     run(async {
-        let world = crashed(
-            &FakeWorld::new(1),
-            &entries(1, 0..25),
-            Marking::Background,
-            Duration::ZERO,
-        )
-        .await;
+        let world = crashed(&FakeWorld::new(1), &entries(1, 0..25), Marking::Background, Duration::ZERO).await;
         world.fake_disk().forget(&newest(&world));
         assert!(opened(&world).await.unwrap().0.has_unknown_loss);
     });
@@ -276,13 +214,7 @@ fn a_new_segment_is_marked_before_its_first_write_is_acknowledged() {
 #[test]
 fn a_segment_that_is_put_back_makes_the_log_whole() {
     run(async {
-        let world = crashed(
-            &FakeWorld::new(1),
-            &entries(1, 0..9),
-            Marking::Background,
-            Duration::ZERO,
-        )
-        .await;
+        let world = crashed(&FakeWorld::new(1), &entries(1, 0..9), Marking::Background, Duration::ZERO).await;
         let (disk, path) = (world.fake_disk(), newest(&world));
         let original = disk.edit(&path, std::mem::take);
         disk.forget(&path);
@@ -312,8 +244,7 @@ fn a_power_cut_while_a_damaged_log_is_opened_does_not_hide_the_loss() {
     run(async {
         let intact = FakeWorld::new(1);
         written(&intact, &entries(1, 0..9)).await;
-        for (operations, variant) in (0..80).flat_map(|it| (0..4).map(move |variant| (it, variant)))
-        {
+        for (operations, variant) in (0..80).flat_map(|it| (0..4).map(move |variant| (it, variant))) {
             let (is_cut, keeps_unsynced) = (variant < 2, variant % 2 == 0);
             let world = intact.with_disk(intact.fake_disk().copy());
             let disk = world.fake_disk();
@@ -329,11 +260,7 @@ fn a_power_cut_while_a_damaged_log_is_opened_does_not_hide_the_loss() {
             disk.lose_power(|| keeps_unsynced);
             let (recovered, _) = opened(&world.restarted()).await.unwrap();
             let found = (recovered.groups[&GROUP].lost, recovered.has_unknown_loss);
-            assert_eq!(
-                found,
-                (Some(EntryId { term: 1, index: 8 }), is_cut),
-                "{operations}, {variant}"
-            );
+            assert_eq!(found, (Some(EntryId { term: 1, index: 8 }), is_cut), "{operations}, {variant}");
         }
     });
 }
@@ -345,8 +272,7 @@ fn a_segment_of_another_log_is_refused() {
         written(&own, &entries(1, 0..3)).await;
         written(&other, &entries(1, 0..3)).await;
         let foreign = other.fake_disk().edit(&newest(&other), std::mem::take);
-        own.fake_disk()
-            .edit(&newest(&own), |bytes| *bytes = foreign);
+        own.fake_disk().edit(&newest(&own), |bytes| *bytes = foreign);
         assert_matches!(opened(&own).await, Err(OpenError::ForeignSegment { .. }));
     });
 }
@@ -360,10 +286,7 @@ fn entries_whose_truncation_is_lost_do_not_return() {
             let (disk, path) = (world.fake_disk(), newest(&world));
             let from = end_of_data(&world, &path);
             let (group, index) = (GROUP, Some(1));
-            let replaced = vec![
-                Record::TruncateAfter { group, index },
-                entry(GROUP, 2, 2, b"new"),
-            ];
+            let replaced = vec![Record::TruncateAfter { group, index }, entry(GROUP, 2, 2, b"new")];
             written(&world, &[Step::Append(replaced)]).await;
             let until = end_of_data(&world, &path);
             written(&world, &entries(2, 3..5)).await;
@@ -384,25 +307,12 @@ fn entries_whose_truncation_is_lost_do_not_return() {
 /// A log of two segments in which the last entry of a quiet group is zeroed. Returns the damaged segment.
 async fn with_a_quiet_group_damaged(world: &FakeWorld) -> PathBuf {
     let (group, index, payload) = (OTHER, 4, "purged".into());
-    written(
-        world,
-        &[Step::Append(vec![
-            vote(GROUP, "n1"),
-            Record::PurgeThrough {
-                group,
-                index,
-                payload,
-            },
-        ])],
-    )
-    .await;
+    written(world, &[Step::Append(vec![vote(GROUP, "n1"), Record::PurgeThrough { group, index, payload }])]).await;
     let (path, from) = (newest(world), end_of_data(world, &newest(world)));
     written(world, &[Step::Append(vec![entry(OTHER, 1, 5, b"quiet")])]).await;
     let until = end_of_data(world, &path);
     written(world, &entries(1, 0..30)).await;
-    world
-        .fake_disk()
-        .edit(&path, |bytes| bytes[from..until].fill(0));
+    world.fake_disk().edit(&path, |bytes| bytes[from..until].fill(0));
     path
 }
 
@@ -413,27 +323,12 @@ fn a_damaged_segment_is_not_removed_before_its_group_is_repaired() {
         let path = with_a_quiet_group_damaged(&world).await;
         let (group, index, payload) = (GROUP, 29, "purged".into());
         // Otherwise, retiring would keep the segment of entry 2.
-        let moved = Record::Retained {
-            group,
-            index: 2,
-            parts: Vec::new(),
-        };
-        let purge = Step::Append(vec![
-            moved,
-            Record::PurgeThrough {
-                group,
-                index,
-                payload,
-            },
-        ]);
+        let moved = Record::Retained { group, index: 2, parts: Vec::new() };
+        let purge = Step::Append(vec![moved, Record::PurgeThrough { group, index, payload }]);
         let retire = Step::Retire { through: 29 };
         written(&world, &[purge, retire.clone()]).await;
         assert!(world.fake_disk().segments().contains(&path));
-        written(
-            &world,
-            &[Step::Append(vec![entry(OTHER, 1, 5, b"quiet")]), retire],
-        )
-        .await;
+        written(&world, &[Step::Append(vec![entry(OTHER, 1, 5, b"quiet")]), retire]).await;
         assert!(!world.fake_disk().segments().contains(&path));
     });
 }

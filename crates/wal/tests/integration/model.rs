@@ -18,12 +18,7 @@ pub(crate) type Groups = BTreeMap<GroupId, Model>;
 
 pub(crate) fn apply(groups: &mut Groups, record: &Record) {
     match record.clone() {
-        Record::Entry {
-            group,
-            term,
-            index,
-            payload,
-        } => {
+        Record::Entry { group, term, index, payload } => {
             let log = groups.entry(group).or_default();
             log.entries.insert(index, (term, payload));
         }
@@ -33,11 +28,7 @@ pub(crate) fn apply(groups: &mut Groups, record: &Record) {
             let log = groups.entry(group).or_default();
             log.entries.retain(|at, _| Some(*at) <= index);
         }
-        Record::PurgeThrough {
-            group,
-            index,
-            payload,
-        } => {
+        Record::PurgeThrough { group, index, payload } => {
             let log = groups.entry(group).or_default();
             log.entries.retain(|at, _| *at > index);
             log.purged = Some((index, payload));
@@ -74,11 +65,7 @@ pub(crate) async fn held(wal: &Wal, recovered: &Recovered) -> Result<Groups, Rea
             }
         }
         let ids: Vec<_> = log.entries.iter().map(|id| (id.index, id.term)).collect();
-        let read: Vec<_> = model
-            .entries
-            .iter()
-            .map(|(at, (term, _))| (*at, *term))
-            .collect();
+        let read: Vec<_> = model.entries.iter().map(|(at, (term, _))| (*at, *term)).collect();
         assert_eq!(read, ids, "the terms are those that were recovered");
         groups.insert(*group, model);
     }
@@ -86,19 +73,12 @@ pub(crate) async fn held(wal: &Wal, recovered: &Recovered) -> Result<Groups, Rea
 }
 
 /// The retained parts of an entry, as they are read.
-pub(crate) async fn kept(
-    wal: &Wal,
-    group: GroupId,
-    index: u64,
-    parts: &[Part],
-) -> Vec<Result<Bytes, ReadError>> {
+pub(crate) async fn kept(wal: &Wal, group: GroupId, index: u64, parts: &[Part]) -> Vec<Result<Bytes, ReadError>> {
     let location = |part: &Part| PartLocation {
         index,
         offset: part.offset,
         length: u32::try_from(part.bytes.len()).expect("a short part"),
     };
     let locations = parts.iter().map(location).collect();
-    wal.read_parts(group, locations)
-        .await
-        .expect("the log is open")
+    wal.read_parts(group, locations).await.expect("the log is open")
 }

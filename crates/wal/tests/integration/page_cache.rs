@@ -20,12 +20,8 @@ fn old_segments_are_dropped_from_the_page_cache() {
         // Each fills a segment of its own.
         for index in 0..40 {
             let (sender, durable) = tokio::sync::oneshot::channel();
-            let entry = Record::Entry {
-                group: GroupId(0),
-                term: 1,
-                index,
-                payload: Bytes::from(vec![1; 4 * 1024 - 512]),
-            };
+            let entry =
+                Record::Entry { group: GroupId(0), term: 1, index, payload: Bytes::from(vec![1; 4 * 1024 - 512]) };
             wal.append(vec![entry], Box::new(|result| drop(sender.send(result))));
             let durable = durable.await.expect("every append is answered");
             durable.expect("the disk works");

@@ -94,43 +94,26 @@ fn records(step: &Step, groups: &Groups, random: &impl Random) -> Vec<Record> {
             });
             entries.collect()
         }
-        Step::Vote { group } => vec![Record::Vote {
-            group: GroupId(*group),
-            payload: text(),
-        }],
-        Step::Note { group } => vec![Record::Note {
-            group: GroupId(*group),
-            payload: text(),
-        }],
+        Step::Vote { group } => vec![Record::Vote { group: GroupId(*group), payload: text() }],
+        Step::Note { group } => vec![Record::Note { group: GroupId(*group), payload: text() }],
         Step::Truncate { group, back } => {
             let group = GroupId(*group);
             let (purged, next) = bounds(&group);
             let index = next.checked_sub(back + 1).max(purged);
             vec![Record::TruncateAfter { group, index }]
         }
-        Step::TruncateAll { group } => vec![Record::TruncateAfter {
-            group: GroupId(*group),
-            index: None,
-        }],
+        Step::TruncateAll { group } => vec![Record::TruncateAfter { group: GroupId(*group), index: None }],
         Step::Purge { group, back } => {
             let group = GroupId(*group);
             let (purged, next) = bounds(&group);
             let index = next.checked_sub(back + 1).max(purged);
-            let purge = index.map(|index| Record::PurgeThrough {
-                group,
-                index,
-                payload: text(),
-            });
+            let purge = index.map(|index| Record::PurgeThrough { group, index, payload: text() });
             purge.into_iter().collect()
         }
         Step::PurgeBeyond { group } => {
             let group = GroupId(*group);
             let (_, next) = bounds(&group);
-            vec![Record::PurgeThrough {
-                group,
-                index: next + 4,
-                payload: text(),
-            }]
+            vec![Record::PurgeThrough { group, index: next + 4, payload: text() }]
         }
         Step::Wait => Vec::new(),
     }
@@ -168,10 +151,7 @@ async fn live(wal: &Wal, start: Groups, steps: &[Step], random: &impl Random) ->
     }
     // The last result comes after all others, even if it is that the power is off.
     let (sender, receiver) = tokio::sync::oneshot::channel();
-    wal.append(
-        Vec::new(),
-        Box::new(|_| sender.send(()).expect("somebody waits")),
-    );
+    wal.append(Vec::new(), Box::new(|_| sender.send(()).expect("somebody waits")));
     receiver.await.expect("every append is answered");
     states.split_off(acknowledged.load(Ordering::SeqCst))
 }
@@ -193,9 +173,7 @@ async fn survive(seed: u64, lives: Vec<(u64, Vec<Step>)>) {
         );
         world.fake_disk().power_off_after(power_off_after);
         possible = live(&wal, held, &steps, &random).await;
-        world
-            .fake_disk()
-            .lose_power(|| random.next_u64().is_multiple_of(2));
+        world.fake_disk().lose_power(|| random.next_u64().is_multiple_of(2));
         world = world.restarted();
     }
 }
@@ -216,12 +194,7 @@ proptest! {
 }
 
 fn entry(index: u64, payload: &[u8]) -> Record {
-    Record::Entry {
-        group: GroupId(0),
-        term: 1,
-        index,
-        payload: Bytes::copy_from_slice(payload),
-    }
+    Record::Entry { group: GroupId(0), term: 1, index, payload: Bytes::copy_from_slice(payload) }
 }
 
 async fn append(wal: &Wal, records: Vec<Record>) -> Result<(), WalFailed> {
@@ -259,9 +232,7 @@ fn records_discarded_by_recovery_never_reappear_after_new_writes() {
         // Fill the gap, until the old records would follow without one.
         for index in 2..40 {
             let (wal, _) = Wal::open(&world, options()).await.expect("it opens");
-            append(&wal, vec![entry(index, b"")])
-                .await
-                .expect("durable");
+            append(&wal, vec![entry(index, b"")]).await.expect("durable");
             wal.close().await;
             world = world.restarted();
             let expected: Vec<u64> = (0..=index).collect();

@@ -4,9 +4,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use bytes::Bytes;
-use zonemq_wal::{
-    GroupId, LiveData, Options, Part, PartLocation, Record, Recovered, SegmentId, Wal,
-};
+use zonemq_wal::{GroupId, LiveData, Options, Part, PartLocation, Record, Recovered, SegmentId, Wal};
 use zonemq_world::real::RealWorld;
 
 const GROUP: GroupId = GroupId(4);
@@ -18,9 +16,7 @@ async fn open(folder: &Path) -> (Wal, Recovered) {
         progress: zonemq_wal::Progress::default(),
         directory: folder.join("log"),
     };
-    Wal::open(&RealWorld::new(), options)
-        .await
-        .expect("it opens")
+    Wal::open(&RealWorld::new(), options).await.expect("it opens")
 }
 
 async fn append(wal: &Wal, records: Vec<Record>) {
@@ -30,20 +26,11 @@ async fn append(wal: &Wal, records: Vec<Record>) {
 }
 
 fn entry(index: u64, bytes: usize) -> Record {
-    Record::Entry {
-        group: GROUP,
-        term: 1,
-        index,
-        payload: Bytes::from(vec![b'x'; bytes]),
-    }
+    Record::Entry { group: GROUP, term: 1, index, payload: Bytes::from(vec![b'x'; bytes]) }
 }
 
 fn purge(index: u64) -> Record {
-    Record::PurgeThrough {
-        group: GROUP,
-        index,
-        payload: Bytes::from_static(b"in the snapshot"),
-    }
+    Record::PurgeThrough { group: GROUP, index, payload: Bytes::from_static(b"in the snapshot") }
 }
 
 #[tokio::test]
@@ -52,18 +39,7 @@ async fn a_reopened_log_has_all_records() {
     let (wal, recovered) = open(folder.path()).await;
     assert!(recovered.groups.is_empty());
     let vote = Bytes::from_static(b"vote");
-    append(
-        &wal,
-        vec![
-            Record::Vote {
-                group: GROUP,
-                payload: vote.clone(),
-            },
-            entry(0, 10),
-            entry(1, 20),
-        ],
-    )
-    .await;
+    append(&wal, vec![Record::Vote { group: GROUP, payload: vote.clone() }, entry(0, 10), entry(1, 20)]).await;
     wal.close().await;
     for _ in 0..2 {
         let (wal, recovered) = open(folder.path()).await;
@@ -87,30 +63,16 @@ async fn entry_stays_readable_if_compaction_copied_part_of_it_before_its_purge()
     let folder = tempfile::tempdir().expect("a folder");
     let (wal, _) = open(folder.path()).await;
     append(&wal, vec![entry(0, 10), entry(1, 20)]).await;
-    let part = |offset, bytes: &'static [u8]| Part {
-        offset,
-        bytes: Bytes::from_static(bytes),
-    };
-    let kept = Record::Retained {
-        group: GROUP,
-        index: 1,
-        parts: vec![part(4, b"kept")],
-    };
+    let part = |offset, bytes: &'static [u8]| Part { offset, bytes: Bytes::from_static(bytes) };
+    let kept = Record::Retained { group: GROUP, index: 1, parts: vec![part(4, b"kept")] };
     append(&wal, vec![kept]).await;
     wal.close().await;
     let (wal, _) = open(folder.path()).await;
     assert_eq!(lengths(&wal, 2).await, [10, 20]);
-    let location = |offset, length| PartLocation {
-        index: 1,
-        offset,
-        length,
-    };
+    let location = |offset, length| PartLocation { index: 1, offset, length };
     let wanted = vec![location(0, 4), location(4, 4), location(8, 12)];
     let read = wal.read_parts(GROUP, wanted).await.expect("it is open");
-    let read: Vec<Bytes> = read
-        .into_iter()
-        .map(|part| part.expect("is there"))
-        .collect();
+    let read: Vec<Bytes> = read.into_iter().map(|part| part.expect("is there")).collect();
     assert_eq!(read, [&b"xxxx"[..], b"kept", b"xxxxxxxxxxxx"]);
     wal.close().await;
 }
@@ -120,18 +82,9 @@ async fn read_cached_reads_only_from_the_page_cache() {
     let folder = tempfile::tempdir().expect("a folder");
     let (wal, _) = open(folder.path()).await;
     let whole = Bytes::from_static(b"0123456789");
-    let written = Record::Entry {
-        group: GROUP,
-        term: 1,
-        index: 0,
-        payload: whole.clone(),
-    };
+    let written = Record::Entry { group: GROUP, term: 1, index: 0, payload: whole.clone() };
     append(&wal, vec![written]).await;
-    let location = |index, offset, length| PartLocation {
-        index,
-        offset,
-        length,
-    };
+    let location = |index, offset, length| PartLocation { index, offset, length };
     // Some file systems do not support such reads.
     let read = wal.read_cached(GROUP, location(0, 2, 5));
     assert!(read.is_none_or(|read| read == whole[2..7]));
@@ -164,10 +117,7 @@ async fn segments_without_live_data_are_removed() {
     // The first segment, and those with the remaining live data.
     assert!((2..=4).contains(&count), "{count} segments are left");
     let summaries = names(folder.path(), "summary").len();
-    assert!(
-        summaries < count,
-        "{summaries} summaries of {count} segments"
-    );
+    assert!(summaries < count, "{summaries} summaries of {count} segments");
 
     let (wal, recovered) = open(folder.path()).await;
     let log = &recovered.groups[&GROUP];
@@ -182,9 +132,7 @@ async fn segments_without_live_data_are_removed() {
 fn names(folder: &Path, extension: &str) -> Vec<std::path::PathBuf> {
     let files = std::fs::read_dir(folder.join("log")).expect("listed");
     let paths = files.map(|file| file.expect("listed").path());
-    let mut names: Vec<_> = paths
-        .filter(|path| path.extension().is_some_and(|end| end == extension))
-        .collect();
+    let mut names: Vec<_> = paths.filter(|path| path.extension().is_some_and(|end| end == extension)).collect();
     names.sort();
     names
 }
@@ -214,9 +162,7 @@ async fn recovery_skips_the_records_of_a_purged_segment() {
     assert_eq!(wal.sealed_segments(GROUP), sealed);
     assert_eq!(recovered.groups[&GROUP].entries.len(), 59);
     assert_eq!(lengths(&wal, 3).await, [4_000; 3]);
-    wal.read_entries(GROUP, 0, 10, usize::MAX)
-        .await
-        .expect_err("one of them is damaged");
+    wal.read_entries(GROUP, 0, 10, usize::MAX).await.expect_err("one of them is damaged");
     wal.close().await;
 
     // Without its summary, the segment is read.
@@ -228,11 +174,7 @@ async fn recovery_skips_the_records_of_a_purged_segment() {
     assert_eq!(wal.sealed_segments(GROUP).len(), sealed.len());
     wal.close().await;
     let summaries = names(folder.path(), "summary").len();
-    assert_eq!(
-        summaries,
-        segments.len() - 2,
-        "but for the damaged and the current one"
-    );
+    assert_eq!(summaries, segments.len() - 2, "but for the damaged and the current one");
 }
 
 /// The number of open files of this process in a directory.
@@ -300,13 +242,7 @@ async fn concurrent_appends_share_a_write_and_complete_in_order() {
     for index in 0..1_000 {
         assert_eq!(receiver.recv().await, Some(index));
     }
-    let syncs: u64 = wal
-        .stats()
-        .sync_times()
-        .buckets
-        .iter()
-        .map(|bucket| bucket.1)
-        .sum();
+    let syncs: u64 = wal.stats().sync_times().buckets.iter().map(|bucket| bucket.1).sum();
     assert!(syncs < 500, "{syncs} writes for 1000 appends");
     wal.close().await;
 }

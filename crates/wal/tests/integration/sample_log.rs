@@ -29,42 +29,24 @@ pub(crate) enum Step {
 }
 
 pub(crate) fn entry(group: GroupId, term: u64, index: u64, payload: &[u8]) -> Record {
-    Record::Entry {
-        group,
-        term,
-        index,
-        payload: Bytes::copy_from_slice(payload),
-    }
+    Record::Entry { group, term, index, payload: Bytes::copy_from_slice(payload) }
 }
 
 pub(crate) fn vote(group: GroupId, text: &'static str) -> Record {
-    Record::Vote {
-        group,
-        payload: text.into(),
-    }
+    Record::Vote { group, payload: text.into() }
 }
 
 fn note(text: &'static str) -> Record {
-    Record::Note {
-        group: GROUP,
-        payload: text.into(),
-    }
+    Record::Note { group: GROUP, payload: text.into() }
 }
 
 fn purge(group: GroupId, index: u64) -> Record {
-    Record::PurgeThrough {
-        group,
-        index,
-        payload: format!("purged {index}").into(),
-    }
+    Record::PurgeThrough { group, index, payload: format!("purged {index}").into() }
 }
 
 /// The retained parts of entry 2, which can be read as long as the log exists.
 pub(crate) fn kept_parts() -> Vec<Part> {
-    let part = |offset, bytes: &'static [u8]| Part {
-        offset,
-        bytes: Bytes::from_static(bytes),
-    };
+    let part = |offset, bytes: &'static [u8]| Part { offset, bytes: Bytes::from_static(bytes) };
     vec![part(4, b"the first part"), part(700, b"another one")]
 }
 
@@ -82,46 +64,21 @@ pub(crate) fn steps() -> Vec<Step> {
     let [zeros, ends, nearly_zeros] = hard_payloads();
     let mut steps = vec![
         Step::Append(vec![vote(GROUP, "n1 in 1"), entry(GROUP, 1, 0, b"")]),
-        Step::Append(vec![
-            entry(GROUP, 1, 1, &zeros),
-            entry(OTHER, 1, 0, b"other"),
-        ]),
+        Step::Append(vec![entry(GROUP, 1, 1, &zeros), entry(OTHER, 1, 0, b"other")]),
         Step::Append(vec![entry(GROUP, 1, 2, &[b'x'; 900])]),
         Step::Append(vec![note("remember this")]),
-        Step::Append(
-            (3..9)
-                .map(|index| entry(GROUP, 1, index, b"small"))
-                .collect(),
-        ),
+        Step::Append((3..9).map(|index| entry(GROUP, 1, index, b"small")).collect()),
         Step::Append(vec![vote(GROUP, "n2 in 2"), vote(OTHER, "n3 in 2")]),
-        Step::Append(vec![Record::TruncateAfter {
-            group: GROUP,
-            index: Some(6),
-        }]),
-        Step::Append(vec![
-            entry(GROUP, 2, 7, &ends),
-            entry(GROUP, 2, 8, &nearly_zeros),
-        ]),
+        Step::Append(vec![Record::TruncateAfter { group: GROUP, index: Some(6) }]),
+        Step::Append(vec![entry(GROUP, 2, 7, &ends), entry(GROUP, 2, 8, &nearly_zeros)]),
         Step::Append(vec![purge(GROUP, 3)]),
-        Step::Append(vec![Record::TruncateAfter {
-            group: OTHER,
-            index: None,
-        }]),
+        Step::Append(vec![Record::TruncateAfter { group: OTHER, index: None }]),
     ];
     for index in 9..16_u64 {
-        steps.push(Step::Append(vec![entry(
-            GROUP,
-            2,
-            index,
-            &[index.to_le_bytes()[0]; 500],
-        )]));
+        steps.push(Step::Append(vec![entry(GROUP, 2, index, &[index.to_le_bytes()[0]; 500])]));
     }
     steps.extend([
-        Step::Append(vec![Record::Retained {
-            group: GROUP,
-            index: 2,
-            parts: kept_parts(),
-        }]),
+        Step::Append(vec![Record::Retained { group: GROUP, index: 2, parts: kept_parts() }]),
         Step::Append(vec![entry(OTHER, 2, 0, b"begun anew"), purge(OTHER, 0)]),
         Step::Append(vec![purge(GROUP, 10)]),
         Step::Retire { through: 10 },
@@ -131,10 +88,7 @@ pub(crate) fn steps() -> Vec<Step> {
         let records = vec![entry(GROUP, 3, index, &[b'y'; 350]), vote(OTHER, "n1 in 5")];
         steps.push(Step::Append(records));
     }
-    steps.push(Step::Append(vec![
-        entry(GROUP, 3, 24, b"the last"),
-        vote(GROUP, "n3 in 9"),
-    ]));
+    steps.push(Step::Append(vec![entry(GROUP, 3, 24, b"the last"), vote(GROUP, "n3 in 9")]));
     steps
 }
 
@@ -164,10 +118,7 @@ pub(crate) async fn play(wal: &Wal, steps: &[Step]) -> usize {
                 let done = Box::new(|result| drop(sender.send(result)));
                 wal.append(records.clone(), done);
                 let result = receiver.await.expect("every append is answered");
-                assert!(
-                    !(refused && result.is_ok()),
-                    "nothing is acknowledged after a failure"
-                );
+                assert!(!(refused && result.is_ok()), "nothing is acknowledged after a failure");
                 refused |= result.is_err();
                 acknowledged += usize::from(!refused);
             }
@@ -184,10 +135,7 @@ fn retire(wal: &Wal, through: u64) {
         let live = LiveData {
             through,
             before: wal.current_segment(),
-            bytes: kept
-                .map(|segment| (segment, 1))
-                .into_iter()
-                .collect::<BTreeMap<_, _>>(),
+            bytes: kept.map(|segment| (segment, 1)).into_iter().collect::<BTreeMap<_, _>>(),
         };
         wal.retire(group, live);
     }

@@ -45,10 +45,7 @@ impl Expected<'_> {
         wal.close().await;
         let synced = without_empty(&self.states[self.acknowledged]);
         let with_the_next = self.states.get(self.acknowledged + 1).map(without_empty);
-        assert!(
-            held == synced || Some(&held) == with_the_next.as_ref(),
-            "{what}: it holds {held:#?}"
-        );
+        assert!(held == synced || Some(&held) == with_the_next.as_ref(), "{what}: it holds {held:#?}");
         held != synced
     }
 }
@@ -64,10 +61,7 @@ fn torn_writes_are_removed_and_nothing_else_is_lost() {
         let (mut cuts, mut subsets, mut whole) = (0, 0, 0);
         for operations in 0..all {
             let (world, acknowledged) = interrupted(&steps, operations).await;
-            let expected = Expected {
-                states: &states,
-                acknowledged,
-            };
+            let expected = Expected { states: &states, acknowledged };
             let disk = world.fake_disk();
             for bytes in 0..=disk.pending_bytes() {
                 let copy = disk.copy();
@@ -76,25 +70,16 @@ fn torn_writes_are_removed_and_nothing_else_is_lost() {
                 cuts += 1;
                 whole += usize::from(expected.check(&world, copy, &what).await);
             }
-            let touched =
-                |range: std::ops::Range<usize>| range.end.div_ceil(SECTOR) - range.start / SECTOR;
+            let touched = |range: std::ops::Range<usize>| range.end.div_ceil(SECTOR) - range.start / SECTOR;
             let sectors: usize = disk.pending().into_iter().map(touched).sum();
             let all_subsets = sectors < ALL_SUBSETS;
-            let count = if all_subsets {
-                1 << (sectors + 1)
-            } else {
-                RANDOM_SUBSETS
-            };
+            let count = if all_subsets { 1 << (sectors + 1) } else { RANDOM_SUBSETS };
             for subset in 0..count {
                 let copy = disk.copy();
                 let mut bit = 0;
                 copy.lose_power(|| {
                     bit += 1;
-                    if all_subsets {
-                        subset >> (bit - 1) & 1 == 1
-                    } else {
-                        random.next_u64().is_multiple_of(2)
-                    }
+                    if all_subsets { subset >> (bit - 1) & 1 == 1 } else { random.next_u64().is_multiple_of(2) }
                 });
                 let what = format!("after {operations} operations and subset {subset}");
                 subsets += 1;
@@ -102,9 +87,6 @@ fn torn_writes_are_removed_and_nothing_else_is_lost() {
             }
         }
         println!("{cuts} cuts and {subsets} subsets of sectors; {whole} times a write was whole");
-        assert!(
-            cuts > 10_000 && subsets > 400 && whole > 500,
-            "{cuts} {subsets} {whole}"
-        );
+        assert!(cuts > 10_000 && subsets > 400 && whole > 500, "{cuts} {subsets} {whole}");
     });
 }

@@ -13,12 +13,8 @@ use crate::client::CallError;
 use crate::recorded_client::{CALL_TIMEOUT, CallResult, Poll};
 
 /// The features that have a client of their own.
-pub(super) const ADMINISTRATED: [Feature; 4] = [
-    Feature::Purges,
-    Feature::MovesOut,
-    Feature::Settings,
-    Feature::Policies,
-];
+pub(super) const ADMINISTRATED: [Feature; 4] =
+    [Feature::Purges, Feature::MovesOut, Feature::Settings, Feature::Policies];
 
 /// The name of a setting in the history.
 pub const SIZE_LIMIT: &str = "the small size limit";
@@ -71,10 +67,7 @@ impl<N: Network> ApplicationClient<N> {
         for _ in 0..ATTEMPTS {
             let attempt = format!("{} attempt", client.name);
             let attempt = recorder.invoke(&attempt, change.operation.clone());
-            let result = (client
-                .client
-                .call(change.action, &change.input, CALL_TIMEOUT))
-            .await;
+            let result = (client.client.call(change.action, &change.input, CALL_TIMEOUT)).await;
             match &result {
                 // This attempt may take effect even after a later one.
                 Err(CallError::Unknown(why)) => recorder.unknown(attempt, why.clone()),
@@ -82,9 +75,7 @@ impl<N: Network> ApplicationClient<N> {
             }
             match result {
                 Ok(_) => return recorder.ok(call, Outcome::Done),
-                Err(CallError::Failed(why))
-                    if change.already_done.is_some_and(|it| why.contains(it)) =>
-                {
+                Err(CallError::Failed(why)) if change.already_done.is_some_and(|it| why.contains(it)) => {
                     return recorder.ok(call, Outcome::Done);
                 }
                 Err(CallError::Failed(why)) if !is_unknown => return recorder.failed(call, why),
@@ -126,11 +117,7 @@ impl<N: Network> ApplicationClient<N> {
 
     /// The guest may not delete, so its messages return to the other receivers.
     pub(super) async fn receive_as_guest(&mut self, queue: &DrawnQueue) {
-        let poll = Poll {
-            most: 1,
-            wait_seconds: 0,
-            attempt: None,
-        };
+        let poll = Poll { most: 1, wait_seconds: 0, attempt: None };
         while self.pause(Duration::from_millis(800)).await {
             let probe = self.begin_probe(queue, PERMISSION);
             let (result, _) = self.poll(queue, &poll).await;
@@ -141,11 +128,7 @@ impl<N: Network> ApplicationClient<N> {
 
 fn change_of(queue: &DrawnQueue, feature: Feature, on: bool) -> Change {
     let queue = queue.name.clone();
-    let of_setting = |setting: &str| Operation::Change {
-        queue: queue.clone(),
-        setting: setting.to_owned(),
-        on,
-    };
+    let of_setting = |setting: &str| Operation::Change { queue: queue.clone(), setting: setting.to_owned(), on };
     let (operation, action, input, already_done) = match feature {
         Feature::Settings => {
             let limit = if on { SMALL_BYTES } else { 1 << 20 };
@@ -154,33 +137,13 @@ fn change_of(queue: &DrawnQueue, feature: Feature, on: bool) -> Change {
         }
         Feature::Policies if on => {
             let input = json!({"Label": "guest", "AWSAccountIds": [GUEST_ACCOUNT], "Actions": ["ReceiveMessage"]});
-            (
-                of_setting(PERMISSION),
-                "AddPermission",
-                input,
-                Some("Already exists"),
-            )
+            (of_setting(PERMISSION), "AddPermission", input, Some("Already exists"))
         }
         Feature::Policies => {
             let input = json!({"Label": "guest"});
-            (
-                of_setting(PERMISSION),
-                "RemovePermission",
-                input,
-                Some("find label"),
-            )
+            (of_setting(PERMISSION), "RemovePermission", input, Some("find label"))
         }
-        _ => (
-            Operation::Purge { queue },
-            "PurgeQueue",
-            json!({}),
-            Some("PurgeQueueInProgress"),
-        ),
+        _ => (Operation::Purge { queue }, "PurgeQueue", json!({}), Some("PurgeQueueInProgress")),
     };
-    Change {
-        operation,
-        action,
-        input,
-        already_done,
-    }
+    Change { operation, action, input, already_done }
 }

@@ -20,12 +20,7 @@ impl JobBoard {
     pub(crate) fn due_sends(&self, until: Duration) -> Vec<(String, DueSends)> {
         let state = self.state();
         let of_sender = |(position, name): (usize, &String)| {
-            let own = self
-                .plan
-                .iter()
-                .zip(&state.fates)
-                .skip(position)
-                .step_by(self.senders);
+            let own = self.plan.iter().zip(&state.fates).skip(position).step_by(self.senders);
             let mut due = DueSends::default();
             for (job, fate) in own.take_while(|(job, _)| job.due < until) {
                 match fate.acknowledged {
@@ -63,8 +58,7 @@ impl JobBoard {
                 && effort.deliveries > 0
                 && utilisation > MIN_UTILISATION
                 && effort.requests > busy.mul_f64(MAX_SHARE_OF_REQUESTS);
-            let capacity =
-                |time: Duration| workers * f64::from(effort.deliveries) / time.as_secs_f64();
+            let capacity = |time: Duration| workers * f64::from(effort.deliveries) / time.as_secs_f64();
             is_cut.then(|| {
                 format!(
                     "the workers of the queue {} were busy for {:.0}% of the run, and can do only {:.0} jobs a second instead \
@@ -76,12 +70,7 @@ impl JobBoard {
                 )
             })
         };
-        self.settings
-            .queues
-            .iter()
-            .zip(&self.state().efforts)
-            .filter_map(warning)
-            .collect()
+        self.settings.queues.iter().zip(&self.state().efforts).filter_map(warning).collect()
     }
 
     /// A sentence for each way in which the senders have not offered what the scenario says.
@@ -106,19 +95,12 @@ impl JobBoard {
     /// The log of each queue with workers, by its name.
     fn message_logs(&self, events: &[Event]) -> BTreeMap<String, MessageLog> {
         let queues = self.settings.queues.iter();
-        let mut logs: BTreeMap<_, _> = queues
-            .clone()
-            .map(|it| (it.name.clone(), MessageLog::default()))
-            .collect();
-        let sources: BTreeMap<_, _> = queues
-            .filter_map(|it| Some((it.dead_letter_queue()?, &it.name)))
-            .collect();
+        let mut logs: BTreeMap<_, _> = queues.clone().map(|it| (it.name.clone(), MessageLog::default())).collect();
+        let sources: BTreeMap<_, _> = queues.filter_map(|it| Some((it.dead_letter_queue()?, &it.name))).collect();
         let mut open = BTreeMap::new();
         for Event { at, kind } in events {
             let (call, outcome) = match kind {
-                EventKind::Invoke {
-                    call, operation, ..
-                } => {
+                EventKind::Invoke { call, operation, .. } => {
                     if let Operation::Send { queue, messages } = operation
                         && let Some(log) = logs.get_mut(queue)
                     {
@@ -178,10 +160,9 @@ impl JobBoard {
 /// The result for the handle at this position of a delete that has ended so.
 fn deletion(end: &EventKind, position: usize) -> Deletion {
     match end {
-        EventKind::Ok {
-            outcome: Outcome::Deleted { refusals },
-            ..
-        } if refusals.get(position) == Some(&None) => Deletion::Accepted,
+        EventKind::Ok { outcome: Outcome::Deleted { refusals }, .. } if refusals.get(position) == Some(&None) => {
+            Deletion::Accepted
+        }
         EventKind::Unknown { .. } => Deletion::Unknown,
         _ => Deletion::Refused,
     }

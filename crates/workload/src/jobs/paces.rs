@@ -91,8 +91,7 @@ mod tests {
 
     #[test]
     fn work_is_stretched_while_its_zone_is_slow_and_lost_when_it_stops() {
-        let text =
-            "fault = [{ kind = 'slow-workers', target = 'all', at = 10, lasts = 10, amount = 5 },
+        let text = "fault = [{ kind = 'slow-workers', target = 'all', at = 10, lasts = 10, amount = 5 },
                              { kind = 'stop-workers', target = 'zone:a', at = 30, lasts = 10 }]";
         let faults = plan(&parse("", text).unwrap(), &mut Seeded::for_plan(1));
         let (a, b) = (Paces::of(&faults, "a"), Paces::of(&faults, "b"));
@@ -114,9 +113,7 @@ mod tests {
         let at = Duration::from_secs;
         let shares = |zone| {
             let paces = Paces::of(&faults, zone);
-            [9, 10, 15, 20, 29, 30]
-                .map(|it| paces.failure_share(at(it)))
-                .to_vec()
+            [9, 10, 15, 20, 29, 30].map(|it| paces.failure_share(at(it))).to_vec()
         };
         assert_eq!(shares("a"), [0.0, 0.25, 1.0, 0.25, 0.25, 0.0]);
         assert_eq!(shares("b"), [0.0, 0.25, 0.25, 0.25, 0.25, 0.0]);

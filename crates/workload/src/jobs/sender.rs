@@ -55,8 +55,7 @@ impl<N: Network, C: Random> Sender<N, C> {
         let (board, arrivals) = (&self.board, &self.board.settings.arrivals);
         let mut backoff = Duration::from_millis(arrivals.backoff_millis);
         for attempt in 1..=arrivals.attempts {
-            let deadline =
-                board.recorder.elapsed() + Duration::from_millis(arrivals.timeout_millis);
+            let deadline = board.recorder.elapsed() + Duration::from_millis(arrivals.timeout_millis);
             if self.send(number, attempt).await {
                 let now = board.recorder.elapsed();
                 board.state().fates[number].acknowledged.get_or_insert(now);
@@ -69,9 +68,7 @@ impl<N: Network, C: Random> Sender<N, C> {
             }
             let share = (self.pattern.lock().random.next_u64() % 1_000) as u32;
             let pause = backoff.min(MAX_BACKOFF) * share / 1_000;
-            if attempt == arrivals.attempts
-                || !board.works_until(board.recorder.elapsed() + pause).await
-            {
+            if attempt == arrivals.attempts || !board.works_until(board.recorder.elapsed() + pause).await {
                 return;
             }
             backoff *= 2;
@@ -90,12 +87,7 @@ impl<N: Network, C: Random> Sender<N, C> {
         let mut client = idle.unwrap_or_else(|| self.pattern.lock().sibling());
         let message = board.message(number, attempt);
         let result = if board.settings.has_topic {
-            let queues: Vec<&str> = board
-                .settings
-                .queues
-                .iter()
-                .map(|it| it.name.as_str())
-                .collect();
+            let queues: Vec<&str> = board.settings.queues.iter().map(|it| it.name.as_str()).collect();
             client.publish(board.target(), &queues, &message).await
         } else {
             client.send(board.target(), vec![message]).await

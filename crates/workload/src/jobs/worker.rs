@@ -21,17 +21,11 @@ pub(crate) async fn work<N: Network, C: Random>(
     position: usize,
     zone: &str,
 ) {
-    let (paces, queue) = (
-        Paces::of(&board.faults, zone),
-        &board.settings.queues[position],
-    );
+    let (paces, queue) = (Paces::of(&board.faults, zone), &board.settings.queues[position]);
     let workers = &queue.workers;
     // Only the time of the run counts, and not that in which its faults are undone.
     let now = || board.recorder.elapsed().min(board.length);
-    while board
-        .works_until(paces.next_start(board.recorder.elapsed()))
-        .await
-    {
+    while board.works_until(paces.next_start(board.recorder.elapsed())).await {
         let asked = now();
         for message in receive(client, &queue.name, 1).await {
             let (number, received) = (board.number_of(&message.body), now());
@@ -42,9 +36,8 @@ pub(crate) async fn work<N: Network, C: Random>(
             let worked = now();
             let of_faults = end.map_or(0.0, |end| paces.failure_share(end));
             // A share of zero draws no random number, which would change the rest of the seed's run.
-            let is_unlucky = [workers.fail_percent / 100.0, of_faults]
-                .into_iter()
-                .any(|share| share > 0.0 && client.happens(share));
+            let is_unlucky =
+                [workers.fail_percent / 100.0, of_faults].into_iter().any(|share| share > 0.0 && client.happens(share));
             if !is_working || !(end.is_err() || is_unlucky || job.is_some_and(|it| it.is_poison)) {
                 if let Some(number) = number {
                     board.state().fates[number].done_in |= 1 << position;
@@ -85,11 +78,7 @@ pub(crate) async fn collect_dead_letters<N: Network, C>(
     }
 }
 
-async fn receive<N: Network, C>(
-    client: &mut RecordedClient<N, C>,
-    queue: &str,
-    most: usize,
-) -> Vec<Delivery> {
+async fn receive<N: Network, C>(client: &mut RecordedClient<N, C>, queue: &str, most: usize) -> Vec<Delivery> {
     let (result, messages) = client.receive(queue, most).await;
     if result != CallResult::Done {
         sleep(RETRY_PAUSE).await;

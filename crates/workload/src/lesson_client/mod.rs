@@ -9,8 +9,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use zonemq_history::event::{EventKind, NewMessage, Operation, Outcome, Settings};
 use zonemq_lessons::{
-    Action, Answer, ClientNotes, EntryNode, MESSAGE_GROUP, Message, NodeView, Queue,
-    SENDER_WAITS_SECONDS, Sent,
+    Action, Answer, ClientNotes, EntryNode, MESSAGE_GROUP, Message, NodeView, Queue, SENDER_WAITS_SECONDS, Sent,
 };
 use zonemq_world::Network;
 
@@ -40,11 +39,7 @@ pub struct Contacts {
 impl Contacts {
     /// The former leader, and the first other one of these nodes that responds. If only one of the two has an
     /// address, it stands for both.
-    pub fn choose(
-        former: u64,
-        nodes: &[NodeView],
-        address: impl Fn(u64) -> Option<SocketAddr>,
-    ) -> Option<Contacts> {
+    pub fn choose(former: u64, nodes: &[NodeView], address: impl Fn(u64) -> Option<SocketAddr>) -> Option<Contacts> {
         let at = |id| Some((id, address(id)?));
         let is_other = |node: &&NodeView| !node.role.is_empty() && node.id != former;
         let other = nodes.iter().find(is_other).and_then(|node| at(node.id));
@@ -90,12 +85,7 @@ pub fn deduplication_id(body: &str) -> String {
 
 impl<N: Network> LessonClient<N> {
     /// Creates a client without queues.
-    pub fn new(
-        network: N,
-        credentials: Option<Credentials>,
-        names: Names,
-        stopwatch: Stopwatch,
-    ) -> LessonClient<N> {
+    pub fn new(network: N, credentials: Option<Credentials>, names: Names, stopwatch: Stopwatch) -> LessonClient<N> {
         LessonClient {
             network,
             credentials,
@@ -112,17 +102,13 @@ impl<N: Network> LessonClient<N> {
 
     /// Connects to a node, if there is no connection yet.
     pub async fn connect(&mut self, at: SocketAddr) -> Result<(), CallError> {
-        self.client(at)
-            .call("ListQueues", &json!({}), TIMEOUT)
-            .await?;
+        self.client(at).call("ListQueues", &json!({}), TIMEOUT).await?;
         Ok(())
     }
 
     fn client(&mut self, at: SocketAddr) -> &mut Client<N> {
         let (network, credentials) = (&self.network, &self.credentials);
-        self.clients
-            .entry(at)
-            .or_insert_with(|| Client::new(network.clone(), vec![at], 0, credentials.clone()))
+        self.clients.entry(at).or_insert_with(|| Client::new(network.clone(), vec![at], 0, credentials.clone()))
     }
 
     /// Makes a call at a node, and adds it to the history. `read` extracts the outcome from the response.
@@ -140,14 +126,9 @@ impl<N: Network> LessonClient<N> {
     }
 
     /// Creates the queues of a lesson.
-    pub async fn create_queues(
-        &mut self,
-        queues: &[Queue],
-        at: SocketAddr,
-    ) -> Result<(), CallError> {
+    pub async fn create_queues(&mut self, queues: &[Queue], at: SocketAddr) -> Result<(), CallError> {
         for queue in queues {
-            let mut attributes =
-                json!({ "VisibilityTimeout": queue.visibility_seconds().to_string() });
+            let mut attributes = json!({ "VisibilityTimeout": queue.visibility_seconds().to_string() });
             if *queue == Queue::Fifo {
                 attributes["FifoQueue"] = json!("true");
             }
@@ -158,14 +139,8 @@ impl<N: Network> LessonClient<N> {
                 visibility_millis: queue.visibility_seconds() * 1000,
                 ..Settings::default()
             };
-            let operation = Operation::CreateQueue {
-                queue: queue.name().to_owned(),
-                settings,
-            };
-            self.call(at, ("CreateQueue", &input, TIMEOUT), operation, |_| {
-                Outcome::Done
-            })
-            .await?;
+            let operation = Operation::CreateQueue { queue: queue.name().to_owned(), settings };
+            self.call(at, ("CreateQueue", &input, TIMEOUT), operation, |_| Outcome::Done).await?;
             self.queues.push(*queue);
         }
         Ok(())
@@ -188,13 +163,8 @@ impl<N: Network> LessonClient<N> {
         // A receive that a cut link has held back can hide a message during the first round.
         for _ in 0..2 {
             let millis = (Queue::Fifo.visibility_seconds() + 1) * 1000;
-            let number = self
-                .history
-                .invoke(CLIENT, Operation::AdvanceClock { millis });
-            let result = self
-                .client(contacts.other.1)
-                .advance_clock(millis, TIMEOUT)
-                .await;
+            let number = self.history.invoke(CLIENT, Operation::AdvanceClock { millis });
+            let result = self.client(contacts.other.1).advance_clock(millis, TIMEOUT).await;
             self.history.end(number, &result, |_| Outcome::Done);
             result?;
             for queue in self.queues.clone() {
@@ -202,9 +172,7 @@ impl<N: Network> LessonClient<N> {
             }
         }
         for queue in &self.queues {
-            self.history.note(EventKind::Drained {
-                queue: queue.name().to_owned(),
-            });
+            self.history.note(EventKind::Drained { queue: queue.name().to_owned() });
         }
         Ok(())
     }
@@ -226,10 +194,7 @@ impl<N: Network> LessonClient<N> {
 
     /// The label of a new message. In a FIFO queue, the same body is the same message.
     fn label(&mut self, queue: Queue, body: &str) -> String {
-        let same = self
-            .labels
-            .iter()
-            .find(|(known, sent, _)| (*known, sent.as_str()) == (Queue::Fifo, body));
+        let same = self.labels.iter().find(|(known, sent, _)| (*known, sent.as_str()) == (Queue::Fifo, body));
         if let Some((.., label)) = same.filter(|_| queue == Queue::Fifo) {
             return label.clone();
         }
@@ -242,40 +207,22 @@ impl<N: Network> LessonClient<N> {
     }
 
     async fn send(&mut self, message: Message, contacts: Contacts) {
-        let Message {
-            queue,
-            body,
-            through,
-        } = message;
-        let mut new = NewMessage {
-            body: self.label(queue, &body),
-            ..NewMessage::default()
-        };
+        let Message { queue, body, through } = message;
+        let mut new = NewMessage { body: self.label(queue, &body), ..NewMessage::default() };
         let mut input = json!({ "QueueUrl": self.names.url(queue.name()), "MessageBody": body });
         if new.body != body {
-            input["MessageAttributes"] =
-                json!({ LABEL: { "DataType": "String", "StringValue": new.body } });
+            input["MessageAttributes"] = json!({ LABEL: { "DataType": "String", "StringValue": new.body } });
         }
         if queue == Queue::Fifo {
-            (new.group, new.deduplication_id) = (
-                Some(MESSAGE_GROUP.to_owned()),
-                Some(deduplication_id(&body)),
-            );
+            (new.group, new.deduplication_id) = (Some(MESSAGE_GROUP.to_owned()), Some(deduplication_id(&body)));
             input["MessageGroupId"] = json!(new.group);
             input["MessageDeduplicationId"] = json!(new.deduplication_id);
         }
         let (through, at) = contacts.of(through);
         let began = self.stopwatch.elapsed();
-        let operation = Operation::Send {
-            queue: queue.name().to_owned(),
-            messages: vec![new],
-        };
-        let read = |answer: &Value| Outcome::Sent {
-            messages: vec![Ok(accepted(answer))],
-        };
-        let answer = self
-            .call(at, ("SendMessage", &input, SEND_TIMEOUT), operation, read)
-            .await;
+        let operation = Operation::Send { queue: queue.name().to_owned(), messages: vec![new] };
+        let read = |answer: &Value| Outcome::Sent { messages: vec![Ok(accepted(answer))] };
+        let answer = self.call(at, ("SendMessage", &input, SEND_TIMEOUT), operation, read).await;
         self.notes.sent.push(Sent {
             queue: self.names.name(queue.name()),
             body,

@@ -18,22 +18,14 @@ const EXTENSION_PAUSE: Duration = Duration::from_secs(1);
 
 impl<N: Network> LessonClient<N> {
     /// Receives messages. Returns when the part began whose time matters, if it is not all of it.
-    pub(super) async fn receive(
-        &mut self,
-        how: &Receive,
-        contacts: Contacts,
-    ) -> Result<Option<Duration>, CallError> {
+    pub(super) async fn receive(&mut self, how: &Receive, contacts: Contacts) -> Result<Option<Duration>, CallError> {
         self.notes.received.clear();
         self.notes.received_by_second.clear();
         match *how {
-            Receive::One {
-                queue,
-                wait_seconds,
-            } => self.notes.received = self.ask(queue, 1, wait_seconds, contacts).await?,
-            Receive::AfterTimeout {
-                queue,
-                wait_seconds,
-            } => {
+            Receive::One { queue, wait_seconds } => {
+                self.notes.received = self.ask(queue, 1, wait_seconds, contacts).await?
+            }
+            Receive::AfterTimeout { queue, wait_seconds } => {
                 self.ask(queue, 1, wait_seconds, contacts).await?;
                 let began = self.stopwatch.elapsed();
                 self.notes.received = self.take(queue, 1, wait_seconds, contacts).await?;
@@ -69,9 +61,7 @@ impl<N: Network> LessonClient<N> {
                 queue: first.queue.clone(),
                 failed: false,
                 through: first.through,
-                bodies: with_messages
-                    .flat_map(|asked| asked.bodies.clone())
-                    .collect(),
+                bodies: with_messages.flat_map(|asked| asked.bodies.clone()).collect(),
                 began: first.began,
                 ended: last.ended,
             });
@@ -81,12 +71,7 @@ impl<N: Network> LessonClient<N> {
     /// Receives a message, extends its visibility timeout again and again, and deletes it.
     async fn receive_slowly(&mut self, queue: Queue, contacts: Contacts) -> Result<(), CallError> {
         self.notes.received = self.ask(queue, 1, 1, contacts).await?;
-        let bodies: Vec<String> = self
-            .notes
-            .received
-            .iter()
-            .map(|it| it.body.clone())
-            .collect();
+        let bodies: Vec<String> = self.notes.received.iter().map(|it| it.body.clone()).collect();
         for _ in 0..EXTENSIONS {
             sleep(EXTENSION_PAUSE).await;
             for body in &bodies {
@@ -125,12 +110,8 @@ impl<N: Network> LessonClient<N> {
             attempt: None,
             wait_millis: None,
         };
-        let read = |answer: &Value| Outcome::Received {
-            messages: messages(answer).map(labelled).collect(),
-        };
-        let answer = self
-            .call(at, ("ReceiveMessage", &input, within), operation, read)
-            .await;
+        let read = |answer: &Value| Outcome::Received { messages: messages(answer).map(labelled).collect() };
+        let answer = self.call(at, ("ReceiveMessage", &input, within), operation, read).await;
         let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
         let mut all = Vec::new();
         for message in answer.iter().flat_map(messages) {
@@ -138,10 +119,7 @@ impl<N: Network> LessonClient<N> {
             let times = text(&message["Attributes"]["ApproximateReceiveCount"]);
             let handle = text(&message["ReceiptHandle"]);
             self.handles.entry(body.clone()).or_default().push(handle);
-            all.push(Received {
-                body,
-                times: times.parse().unwrap_or(0),
-            });
+            all.push(Received { body, times: times.parse().unwrap_or(0) });
         }
         self.notes.asked.push(Asked {
             queue: self.names.name(queue.name()),
@@ -169,57 +147,27 @@ impl<N: Network> LessonClient<N> {
         Ok(received)
     }
 
-    pub(super) async fn delete(
-        &mut self,
-        queue: Queue,
-        body: &str,
-        contacts: Contacts,
-    ) -> Result<(), CallError> {
+    pub(super) async fn delete(&mut self, queue: Queue, body: &str, contacts: Contacts) -> Result<(), CallError> {
         let handle = self.handles.get_mut(body).and_then(Vec::pop);
-        let handle =
-            handle.ok_or_else(|| CallError::Failed(format!("{body:?} was not received")))?;
+        let handle = handle.ok_or_else(|| CallError::Failed(format!("{body:?} was not received")))?;
         let url = self.names.url(queue.name());
         let input = json!({ "QueueUrl": url, "ReceiptHandle": handle });
-        let operation = Operation::Delete {
-            queue: queue.name().to_owned(),
-            handles: vec![handle],
-        };
-        let read = |_: &Value| Outcome::Deleted {
-            refusals: vec![None],
-        };
-        self.call(
-            contacts.other.1,
-            ("DeleteMessage", &input, TIMEOUT),
-            operation,
-            read,
-        )
-        .await?;
+        let operation = Operation::Delete { queue: queue.name().to_owned(), handles: vec![handle] };
+        let read = |_: &Value| Outcome::Deleted { refusals: vec![None] };
+        self.call(contacts.other.1, ("DeleteMessage", &input, TIMEOUT), operation, read).await?;
         self.note_change(ChangeKind::Delete, queue, body);
         Ok(())
     }
 
-    async fn extend(
-        &mut self,
-        queue: Queue,
-        body: &str,
-        contacts: Contacts,
-    ) -> Result<(), CallError> {
-        let handle = self
-            .handles
-            .get(body)
-            .and_then(|all| all.last())
-            .cloned()
-            .unwrap_or_default();
+    async fn extend(&mut self, queue: Queue, body: &str, contacts: Contacts) -> Result<(), CallError> {
+        let handle = self.handles.get(body).and_then(|all| all.last()).cloned().unwrap_or_default();
         let seconds = queue.visibility_seconds();
-        let input = json!({ "QueueUrl": self.names.url(queue.name()), "ReceiptHandle": handle, "VisibilityTimeout": seconds });
-        let operation = Operation::ChangeVisibility {
-            queue: queue.name().to_owned(),
-            handle,
-            visibility_millis: seconds * 1000,
-        };
+        let input =
+            json!({ "QueueUrl": self.names.url(queue.name()), "ReceiptHandle": handle, "VisibilityTimeout": seconds });
+        let operation =
+            Operation::ChangeVisibility { queue: queue.name().to_owned(), handle, visibility_millis: seconds * 1000 };
         let request = ("ChangeMessageVisibility", &input, TIMEOUT);
-        self.call(contacts.other.1, request, operation, |_| Outcome::Done)
-            .await?;
+        self.call(contacts.other.1, request, operation, |_| Outcome::Done).await?;
         self.note_change(ChangeKind::Extend, queue, body);
         Ok(())
     }
@@ -242,10 +190,7 @@ fn messages(answer: &Value) -> impl Iterator<Item = &Value> {
 fn labelled(message: &Value) -> Delivery {
     let label = message["MessageAttributes"][LABEL]["StringValue"].as_str();
     Delivery {
-        body: label
-            .or(message["Body"].as_str())
-            .unwrap_or_default()
-            .to_owned(),
+        body: label.or(message["Body"].as_str()).unwrap_or_default().to_owned(),
         ..delivery(message, &Names::default())
     }
 }

@@ -23,11 +23,7 @@ pub struct FaultyDisk<D> {
 
 impl<D> FaultyDisk<D> {
     pub(super) fn new(inner: D, faults: Option<SharedFaultRules>) -> Self {
-        FaultyDisk {
-            inner,
-            faults,
-            backlog: Arc::default(),
-        }
+        FaultyDisk { inner, faults, backlog: Arc::default() }
     }
 }
 
@@ -42,21 +38,16 @@ pub(super) struct Backlog {
 impl Backlog {
     pub(super) fn add(&self, write: &[u8], faults: &SharedFaultRules) {
         if faults.read(|rules| rules.disk.bytes_per_second.is_some()) {
-            self.bytes
-                .fetch_add(DiskRule::throttled_bytes(write), Ordering::Relaxed);
+            self.bytes.fetch_add(DiskRule::throttled_bytes(write), Ordering::Relaxed);
         }
     }
 
     /// Takes as long as the disk needs for the backlog, or until the fault ends.
     pub(super) async fn write_out(&self, faults: &SharedFaultRules) {
         let _turn = self.turn.lock().await;
-        let micros = self
-            .bytes
-            .swap(0, Ordering::Relaxed)
-            .saturating_mul(1_000_000);
-        let time = |rules: &FaultRules| {
-            Duration::from_micros(rules.disk.bytes_per_second.map_or(0, |rate| micros / rate))
-        };
+        let micros = self.bytes.swap(0, Ordering::Relaxed).saturating_mul(1_000_000);
+        let time =
+            |rules: &FaultRules| Duration::from_micros(rules.disk.bytes_per_second.map_or(0, |rate| micros / rate));
         faults.pause(time).await;
     }
 }
@@ -134,12 +125,7 @@ impl<D: Disk> Disk for FaultyDisk<D> {
         self.inner.sync_dir(path).await
     }
 
-    fn spawn(
-        &self,
-        name: &str,
-        urgency: Urgency,
-        task: impl Future<Output = ()> + Send + 'static,
-    ) -> io::Result<()> {
+    fn spawn(&self, name: &str, urgency: Urgency, task: impl Future<Output = ()> + Send + 'static) -> io::Result<()> {
         self.inner.spawn(name, urgency, task)
     }
 }

@@ -36,16 +36,10 @@ impl<W: World> FaultyWorld<W> {
     /// Wraps `inner`. With `None` no fault can ever be injected.
     pub fn new(inner: W, fault_hooks: Option<FaultHooks>) -> Self {
         let fault_hooks = fault_hooks.map(Arc::new);
-        let faults = fault_hooks
-            .as_ref()
-            .map(|fault_hooks| fault_hooks.faults.clone());
+        let faults = fault_hooks.as_ref().map(|fault_hooks| fault_hooks.faults.clone());
         FaultyWorld {
             disk: FaultyDisk::new(inner.disk().clone(), faults),
-            network: FaultyNetwork::new(
-                inner.network().clone(),
-                inner.random().clone(),
-                fault_hooks,
-            ),
+            network: FaultyNetwork::new(inner.network().clone(), inner.random().clone(), fault_hooks),
             inner,
         }
     }

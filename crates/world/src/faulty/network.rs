@@ -21,11 +21,7 @@ pub struct FaultyNetwork<N, C> {
 
 impl<N, C> FaultyNetwork<N, C> {
     pub(super) fn new(inner: N, random: C, fault_hooks: Option<Arc<FaultHooks>>) -> Self {
-        FaultyNetwork {
-            inner,
-            random,
-            fault_hooks,
-        }
+        FaultyNetwork { inner, random, fault_hooks }
     }
 }
 
@@ -35,17 +31,11 @@ impl<N: Network, C: Random> Network for FaultyNetwork<N, C> {
 
     async fn bind(&self, address: SocketAddr) -> io::Result<Self::Listener> {
         let inner = self.inner.bind(address).await?;
-        Ok(FaultyListener {
-            inner,
-            _random: std::marker::PhantomData,
-        })
+        Ok(FaultyListener { inner, _random: std::marker::PhantomData })
     }
 
     fn bind_ipv6_only(&self, port: u16) -> io::Result<Self::Listener> {
-        Ok(FaultyListener {
-            inner: self.inner.bind_ipv6_only(port)?,
-            _random: std::marker::PhantomData,
-        })
+        Ok(FaultyListener { inner: self.inner.bind_ipv6_only(port)?, _random: std::marker::PhantomData })
     }
 
     async fn look_up(&self, address: &Address) -> io::Result<Vec<SocketAddr>> {
@@ -57,13 +47,11 @@ impl<N: Network, C: Random> Network for FaultyNetwork<N, C> {
     }
 
     async fn connect(&self, address: &Address) -> io::Result<Self::Stream> {
-        self.through_link(address, self.inner.connect(address))
-            .await
+        self.through_link(address, self.inner.connect(address)).await
     }
 
     async fn connect_abortive(&self, address: &Address) -> io::Result<Self::Stream> {
-        self.through_link(address, self.inner.connect_abortive(address))
-            .await
+        self.through_link(address, self.inner.connect_abortive(address)).await
     }
 }
 
@@ -86,9 +74,7 @@ impl<N: Network, C: Random> FaultyNetwork<N, C> {
                 passages.contains(&Passage::Refused)
             };
             // The caller's deadline ends a wait that is too long.
-            faults
-                .wait_until(|rules| rules.can_connect(me, peer) || refuses(rules))
-                .await;
+            faults.wait_until(|rules| rules.can_connect(me, peer) || refuses(rules)).await;
             if faults.read(refuses) {
                 return Err(io::ErrorKind::ConnectionRefused.into());
             }
@@ -99,12 +85,7 @@ impl<N: Network, C: Random> FaultyNetwork<N, C> {
             }
         }
         let inner = connect.await?;
-        let ends = Ends {
-            faults,
-            me,
-            peer,
-            random: self.random.clone(),
-        };
+        let ends = Ends { faults, me, peer, random: self.random.clone() };
         Ok(FaultyStream::between(inner, ends))
     }
 }

@@ -54,10 +54,7 @@ struct Link<C> {
 impl<S: Send + 'static, C> FaultyStream<S, C> {
     /// A connection without rules.
     pub(super) fn plain(wire: S) -> Self {
-        FaultyStream {
-            wire: Some(wire),
-            link: None,
-        }
+        FaultyStream { wire: Some(wire), link: None }
     }
 
     /// A connection that this node has opened.
@@ -80,19 +77,13 @@ impl<S: Send + 'static, C> FaultyStream<S, C> {
 impl<C: Random> Link<C> {
     /// Whether reads and writes can bypass the queues.
     fn is_calm(&self) -> bool {
-        self.ends.faults.is_calm()
-            && self.leaving.is_untouched()
-            && self.arriving.is_untouched()
-            && self.end.is_none()
+        self.ends.faults.is_calm() && self.leaving.is_untouched() && self.arriving.is_untouched() && self.end.is_none()
     }
 
     /// The rules for both directions, or an error if one of them resets the connection.
     fn rules(&self) -> io::Result<(LinkRule, LinkRule)> {
         let Ends { me, peer, .. } = self.ends;
-        let (there, back) = self
-            .ends
-            .faults
-            .read(|rules| (rules.link(me, peer), rules.link(peer, me)));
+        let (there, back) = self.ends.faults.read(|rules| (rules.link(me, peer), rules.link(peer, me)));
         if [there.passage, back.passage].contains(&Passage::Refused) {
             return Err(io::ErrorKind::ConnectionReset.into());
         }
@@ -131,17 +122,9 @@ impl<C: Random> Link<C> {
     }
 
     /// Reads the data that has reached this node, and queues it until it has passed the link.
-    fn take_arrivals<S: AsyncRead + Unpin>(
-        &mut self,
-        wire: &mut S,
-        back: LinkRule,
-        context: &mut Context<'_>,
-    ) {
+    fn take_arrivals<S: AsyncRead + Unpin>(&mut self, wire: &mut S, back: LinkRule, context: &mut Context<'_>) {
         // Held data stays in the socket buffers, which blocks the sender in the end.
-        while back.passage != Passage::Held
-            && self.end.is_none()
-            && self.arriving.bytes() < TRANSIT_BYTES
-        {
+        while back.passage != Passage::Held && self.end.is_none() && self.arriving.bytes() < TRANSIT_BYTES {
             let mut space = vec![0; READ_BYTES];
             let mut buffer = ReadBuf::new(&mut space);
             match Pin::new(&mut *wire).poll_read(context, &mut buffer) {
@@ -210,8 +193,7 @@ impl<C: Random> Link<C> {
             return Poll::Pending;
         }
         let count = bytes.len().min(WRITE_BYTES);
-        self.leaving
-            .add(bytes[..count].to_vec(), &there, &self.ends.random);
+        self.leaving.add(bytes[..count].to_vec(), &there, &self.ends.random);
         if there.passage == Passage::Swallowed {
             self.leaving.swallow();
         }
@@ -245,11 +227,7 @@ where
     S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
     C: Random,
 {
-    fn poll_read(
-        self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-        buffer: &mut ReadBuf<'_>,
-    ) -> Poll<io::Result<()>> {
+    fn poll_read(self: Pin<&mut Self>, context: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
         let this = self.get_mut();
         let wire = this.wire.as_mut().ok_or_else(gone)?;
         match &mut this.link {
@@ -264,11 +242,7 @@ where
     S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
     C: Random,
 {
-    fn poll_write(
-        self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-        bytes: &[u8],
-    ) -> Poll<io::Result<usize>> {
+    fn poll_write(self: Pin<&mut Self>, context: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
         let this = self.get_mut();
         let wire = this.wire.as_mut().ok_or_else(gone)?;
         match &mut this.link {
@@ -309,9 +283,7 @@ where
     }
 
     fn is_write_vectored(&self) -> bool {
-        self.wire
-            .as_ref()
-            .is_some_and(AsyncWrite::is_write_vectored)
+        self.wire.as_ref().is_some_and(AsyncWrite::is_write_vectored)
     }
 }
 
@@ -321,18 +293,14 @@ impl<S: Send + 'static, C> Drop for FaultyStream<S, C> {
         let (Some(wire), Some(link)) = (self.wire.take(), self.link.take()) else {
             return;
         };
-        let Ends {
-            faults, me, peer, ..
-        } = link.ends;
+        let Ends { faults, me, peer, .. } = link.ends;
         let blocks = move |passage| matches!(passage, Passage::Held | Passage::Swallowed);
         if !faults.read(|rules| blocks(rules.link(me, peer).passage)) {
             return;
         }
         if let Ok(runtime) = tokio::runtime::Handle::try_current() {
             runtime.spawn(async move {
-                faults
-                    .wait_until(|rules| !blocks(rules.link(me, peer).passage))
-                    .await;
+                faults.wait_until(|rules| !blocks(rules.link(me, peer).passage)).await;
                 drop(wire);
             });
         }

@@ -46,9 +46,7 @@ impl Network for ToTest {
     }
     async fn connect(&self, _address: &Address) -> io::Result<DuplexStream> {
         let (ours, theirs) = tokio::io::duplex(1 << 20);
-        self.0
-            .send(theirs)
-            .map_err(|_| io::ErrorKind::ConnectionRefused)?;
+        self.0.send(theirs).map_err(|_| io::ErrorKind::ConnectionRefused)?;
         Ok(ours)
     }
 }
@@ -69,17 +67,10 @@ fn address() -> Address {
 fn dialer() -> Dialer {
     let (accepted, connections) = mpsc::unbounded_channel();
     let faults = SharedFaultRules::new();
-    let fault_hooks = FaultHooks {
-        faults: faults.clone(),
-        me: 1,
-    };
+    let fault_hooks = FaultHooks { faults: faults.clone(), me: 1 };
     faults.locate(2, address());
     Dialer {
-        network: FaultyNetwork::new(
-            ToTest(accepted),
-            ConstantRandom(0),
-            Some(Arc::new(fault_hooks)),
-        ),
+        network: FaultyNetwork::new(ToTest(accepted), ConstantRandom(0), Some(Arc::new(fault_hooks))),
         faults,
         connections,
     }
@@ -114,10 +105,7 @@ async fn read(stream: &mut (impl tokio::io::AsyncRead + Unpin)) -> Option<Vec<u8
 }
 
 /// Reads at the far end while the near end is read as well, as by its owner.
-async fn read_far(
-    near: &mut FaultyStream<DuplexStream, ConstantRandom>,
-    far: &mut DuplexStream,
-) -> Option<Vec<u8>> {
+async fn read_far(near: &mut FaultyStream<DuplexStream, ConstantRandom>, far: &mut DuplexStream) -> Option<Vec<u8>> {
     tokio::select! {
         bytes = read(far) => bytes,
         _ = async { loop { near.read_u8().await.unwrap(); } } => None,
@@ -186,10 +174,7 @@ async fn connection_that_dropped_data_stays_dead_after_the_link_heals() {
 async fn latency_applies_to_each_direction_until_the_link_is_restored() {
     let mut dialer = dialer();
     let (mut near, mut far) = dialer.connected().await;
-    let slow = LinkRule {
-        latency_millis: 200,
-        ..LinkRule::default()
-    };
+    let slow = LinkRule { latency_millis: 200, ..LinkRule::default() };
     dialer.rule(1, 2, slow);
     let began = Instant::now();
     near.write_all(b"there").await.unwrap();
@@ -209,32 +194,15 @@ async fn packet_loss_and_bandwidth_limits_cause_delays() {
     let mut dialer = dialer();
     let (mut near, mut far) = dialer.connected().await;
     // Every packet is lost six times: 200 ms, and twice as long each time.
-    dialer.rule(
-        2,
-        1,
-        LinkRule {
-            loss: 0.01,
-            ..LinkRule::default()
-        },
-    );
+    dialer.rule(2, 1, LinkRule { loss: 0.01, ..LinkRule::default() });
     let began = Instant::now();
     far.write_all(b"lost six times").await.unwrap();
     assert_eq!(read(&mut near).await.unwrap(), b"lost six times");
     assert_eq!(began.elapsed().as_millis(), 200 * 63);
-    dialer.rule(
-        1,
-        2,
-        LinkRule {
-            bytes_per_second: Some(10),
-            ..LinkRule::default()
-        },
-    );
+    dialer.rule(1, 2, LinkRule { bytes_per_second: Some(10), ..LinkRule::default() });
     let began = Instant::now();
     near.write_all(b"20 bytes, 2 seconds.").await.unwrap();
-    assert_eq!(
-        read_far(&mut near, &mut far).await.unwrap(),
-        b"20 bytes, 2 seconds."
-    );
+    assert_eq!(read_far(&mut near, &mut far).await.unwrap(), b"20 bytes, 2 seconds.");
     assert_eq!(began.elapsed().as_secs(), 2);
 }
 
@@ -247,17 +215,11 @@ async fn connecting_fails_if_either_direction_of_the_link_is_cut() {
     assert!(timeout(LONG, connect).await.is_err());
     dialer.pass(2, 1, Passage::Refused);
     let refused = dialer.network.connect(&address()).await;
-    assert_eq!(
-        refused.unwrap_err().kind(),
-        io::ErrorKind::ConnectionRefused
-    );
+    assert_eq!(refused.unwrap_err().kind(), io::ErrorKind::ConnectionRefused);
     dialer.heal();
     let (mut near, _far) = dialer.connected().await;
     dialer.pass(1, 2, Passage::Refused);
-    assert_eq!(
-        near.read_u8().await.unwrap_err().kind(),
-        io::ErrorKind::ConnectionReset
-    );
+    assert_eq!(near.read_u8().await.unwrap_err().kind(), io::ErrorKind::ConnectionReset);
 }
 
 #[tokio::test(start_paused = true)]
@@ -298,11 +260,7 @@ async fn syncs_of_a_throttled_disk_share_its_bandwidth_and_zeros_are_free() {
         backlog.write_out(&faults).await;
     };
     let began = Instant::now();
-    tokio::join!(
-        write_and_sync(&[1; 2_000]),
-        write_and_sync(&[1; 3_000]),
-        write_and_sync(&[0; 9_000])
-    );
+    tokio::join!(write_and_sync(&[1; 2_000]), write_and_sync(&[1; 3_000]), write_and_sync(&[0; 9_000]));
     assert_eq!(began.elapsed().as_secs(), 5);
 }
 
@@ -310,14 +268,7 @@ async fn syncs_of_a_throttled_disk_share_its_bandwidth_and_zeros_are_free() {
 fn overlapping_fault_rules_combine_to_the_strictest() {
     let mut rules = FaultRules::default();
     rules.add_link(1, 2, LinkRule::passing(Passage::Held));
-    rules.add_link(
-        1,
-        2,
-        LinkRule {
-            latency_millis: 5,
-            ..LinkRule::default()
-        },
-    );
+    rules.add_link(1, 2, LinkRule { latency_millis: 5, ..LinkRule::default() });
     let rule = rules.link(1, 2);
     assert_eq!((rule.passage, rule.latency_millis), (Passage::Held, 5));
     assert_eq!(rules.link(2, 1), LinkRule::default());

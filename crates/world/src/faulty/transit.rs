@@ -61,11 +61,7 @@ impl Transit {
         due += rule.transmission(bytes.len());
         self.last_due = Some(due);
         self.bytes += bytes.len();
-        self.packets.push_back(Packet {
-            due,
-            bytes,
-            taken: 0,
-        });
+        self.packets.push_back(Packet { due, bytes, taken: 0 });
     }
 
     /// Loses all data in transit, and everything after it.
@@ -120,14 +116,8 @@ impl Wait {
     /// Wakes the task at `due`, if there is such a time, and at the next change.
     pub(super) fn register(&mut self, due: Option<Instant>, context: &mut Context<'_>) {
         self.timer = due.map(|due| Box::pin(sleep_until(due)));
-        let timer_is_over = self
-            .timer
-            .as_mut()
-            .is_some_and(|timer| timer.as_mut().poll(context).is_ready());
-        let has_changed = self
-            .change
-            .as_mut()
-            .is_some_and(|change| change.as_mut().poll(context).is_ready());
+        let timer_is_over = self.timer.as_mut().is_some_and(|timer| timer.as_mut().poll(context).is_ready());
+        let has_changed = self.change.as_mut().is_some_and(|change| change.as_mut().poll(context).is_ready());
         if has_changed {
             self.change = None;
         }

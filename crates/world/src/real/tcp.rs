@@ -39,11 +39,7 @@ impl Network for Tcp {
     }
 
     fn source_address(&self, to: SocketAddr) -> Option<IpAddr> {
-        let any: IpAddr = if to.is_ipv4() {
-            [0_u8; 4].into()
-        } else {
-            [0_u8; 16].into()
-        };
+        let any: IpAddr = if to.is_ipv4() { [0_u8; 4].into() } else { [0_u8; 16].into() };
         // Connecting a UDP socket only chooses the route.
         let socket = UdpSocket::bind((any, 0)).ok()?;
         socket.connect(to).ok()?;

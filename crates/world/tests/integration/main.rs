@@ -14,10 +14,7 @@ async fn opening_a_file_waits_for_a_free_descriptor() {
     let folder = tempfile::tempdir().expect("a folder");
     let path = folder.path().join("a file");
     std::fs::write(&path, "").expect("written");
-    let limit = Rlimit {
-        current: Some(64),
-        ..getrlimit(Resource::Nofile)
-    };
+    let limit = Rlimit { current: Some(64), ..getrlimit(Resource::Nofile) };
     setrlimit(Resource::Nofile, limit).expect("it can be lowered");
     let mut open = Vec::new();
     while let Ok(file) = File::open(&path) {

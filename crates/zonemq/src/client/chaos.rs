@@ -15,52 +15,25 @@ use crate::local::cluster::{Cluster, DataFolder};
 /// Parses the name of a behaviour. The help lists all of them.
 pub(crate) fn behaviours() -> impl TypedValueParser<Value = Behaviour> {
     let values = Behaviour::ALL.map(|it| PossibleValue::new(it.name()).help(it.description()));
-    let named = |name: String| {
-        Behaviour::ALL
-            .into_iter()
-            .find(|it| it.name() == name)
-            .ok_or("there is no such behaviour")
-    };
+    let named =
+        |name: String| Behaviour::ALL.into_iter().find(|it| it.name() == name).ok_or("there is no such behaviour");
     PossibleValuesParser::new(values).try_map(named)
 }
 
 /// The description and the effect of the fault, for one queue or topic or for all.
 pub(crate) fn fault(behaviour: Behaviour, queue: Option<&str>) -> (String, Vec<Effect>) {
     let words = format!("chaos {behaviour} {}", queue.unwrap_or_default());
-    (
-        words.trim_end().to_owned(),
-        vec![Effect::Chaos {
-            behaviour,
-            queue: queue.map(str::to_owned),
-        }],
-    )
+    (words.trim_end().to_owned(), vec![Effect::Chaos { behaviour, queue: queue.map(str::to_owned) }])
 }
 
 /// Switches a behaviour on for all queues and topics of a new cluster.
-pub(crate) async fn switch_on(
-    folder: &DataFolder,
-    cluster: &Cluster,
-    behaviour: Behaviour,
-) -> Result<(), Failure> {
+pub(crate) async fn switch_on(folder: &DataFolder, cluster: &Cluster, behaviour: Behaviour) -> Result<(), Failure> {
     let (words, effects) = fault(behaviour, None);
-    let fault = Fault {
-        number: 0,
-        words,
-        effects,
-        left_millis: None,
-        keeps_leaders: false,
-        forbids_detours: false,
-    };
+    let fault = Fault { number: 0, words, effects, left_millis: None, keeps_leaders: false, forbids_detours: false };
     let json = serde_json::to_string(&fault).context("the fault cannot be written")?;
     let client = local_client(folder);
     for node in &cluster.nodes {
-        let response = client
-            .send(
-                Method::POST,
-                &http::url(node.api, "/admin/faults"),
-                json.clone(),
-            )
-            .await?;
+        let response = client.send(Method::POST, &http::url(node.api, "/admin/faults"), json.clone()).await?;
         if !response.status.is_success() {
             return Err(Failure::Usage(response.message()));
         }
@@ -92,10 +65,8 @@ pub(crate) async fn report(folder: &DataFolder, cluster: &Cluster) -> (Report, b
 pub(crate) async fn is_off(folder: &DataFolder, cluster: &Cluster) -> bool {
     let url = http::url(cluster.first_address(), "/admin/faults");
     let response = local_client(folder).get(&url).await;
-    response
-        .and_then(|it| it.json::<FaultList>())
-        .is_ok_and(|list| {
-            let mut effects = list.faults.iter().flat_map(|fault| &fault.effects);
-            !effects.any(|effect| matches!(effect, Effect::Chaos { .. }))
-        })
+    response.and_then(|it| it.json::<FaultList>()).is_ok_and(|list| {
+        let mut effects = list.faults.iter().flat_map(|fault| &fault.effects);
+        !effects.any(|effect| matches!(effect, Effect::Chaos { .. }))
+    })
 }

@@ -37,10 +37,7 @@ impl ClusterArgs {
     pub(crate) async fn announce(&self) -> Result<(), Failure> {
         let Some(endpoint) = &self.at.endpoint else {
             let (folder, cluster) = DataFolder::existing(&self.at.data.data)?;
-            name_cluster(
-                &cluster.name,
-                format_args!("in {}", folder.path().display()),
-            );
+            name_cluster(&cluster.name, format_args!("in {}", folder.path().display()));
             return Ok(());
         };
         let endpoint = endpoint.trim_end_matches('/');
@@ -83,11 +80,7 @@ impl ClusterArgs {
     }
 
     pub(crate) fn transport(&self) -> Result<SignedHttp, Failure> {
-        Ok(SignedHttp {
-            root: self.key()?.root_key(),
-            nodes: self.nodes()?,
-            ca: self.at.tls.ca.clone(),
-        })
+        Ok(SignedHttp { root: self.key()?.root_key(), nodes: self.nodes()?, ca: self.at.tls.ca.clone() })
     }
 
     pub(crate) fn nodes(&self) -> Result<Vec<Endpoint>, Failure> {
@@ -121,21 +114,14 @@ impl Transport for SignedHttp {
     type Error = Failure;
 
     async fn send(&mut self, request: &AdminRequest) -> Result<Answer, Failure> {
-        let timeout = if request.method == Method::GET && self.nodes.len() > 1 {
-            READ_TIMEOUT
-        } else {
-            TIMEOUT
-        };
+        let timeout = if request.method == Method::GET && self.nodes.len() > 1 { READ_TIMEOUT } else { TIMEOUT };
         let mut silent = String::new();
         for node in &self.nodes {
             let client = Client::trusting(&node.to_string(), self.ca.as_deref())?
                 .signing(Some(self.root.clone()))
                 .with_timeout(timeout);
             let url = format!("{node}{}", request.path);
-            match client
-                .send(request.method.clone(), &url, request.body())
-                .await
-            {
+            match client.send(request.method.clone(), &url, request.body()).await {
                 Ok(response) => {
                     return Ok(answer(response.status, &response.headers, response.text));
                 }
@@ -153,10 +139,9 @@ impl From<CallError<Failure>> for Failure {
         match error {
             CallError::Unanswered(failure) => failure,
             CallError::Refused(refused) => match refused.status {
-                StatusCode::FORBIDDEN
-                | StatusCode::CONFLICT
-                | StatusCode::BAD_REQUEST
-                | StatusCode::NOT_FOUND => Failure::Usage(refused.sentence),
+                StatusCode::FORBIDDEN | StatusCode::CONFLICT | StatusCode::BAD_REQUEST | StatusCode::NOT_FOUND => {
+                    Failure::Usage(refused.sentence)
+                }
                 _ => anyhow!(refused).into(),
             },
             CallError::Unreadable(_) => anyhow!("{error}").into(),

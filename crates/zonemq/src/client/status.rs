@@ -17,8 +17,7 @@ use tokio::task::JoinSet;
 use zonemq_admin::diagnosis::{Diagnosis, GroupState, diagnose};
 use zonemq_admin::memory::MemoryUse;
 use zonemq_admin::responses::{
-    DiskSpace, HandOver, MemberStanding, QueueGroup, ReplicaCopy, Role, SpreadQueues, Status,
-    StatusMember,
+    DiskSpace, HandOver, MemberStanding, QueueGroup, ReplicaCopy, Role, SpreadQueues, Status, StatusMember,
 };
 
 use crate::client::view::{Process, View, ViewedNode};
@@ -94,10 +93,7 @@ pub(crate) struct NodeStatus {
 }
 
 /// Asks all nodes of a local cluster.
-pub(crate) async fn collect(
-    folder: &DataFolder,
-    cluster: &Cluster,
-) -> anyhow::Result<ClusterStatus> {
+pub(crate) async fn collect(folder: &DataFolder, cluster: &Cluster) -> anyhow::Result<ClusterStatus> {
     ask_all(&View::local(folder, cluster)?).await
 }
 
@@ -107,17 +103,12 @@ pub(crate) async fn ask_all(view: &View) -> anyhow::Result<ClusterStatus> {
     let mut statuses = ask_directly(view).await?;
     let is_missing = |id| statuses.iter().all(|status| status.id != id);
     let mut relayed = Vec::new();
-    if let Some(named) = view
-        .named()
-        .filter(|_| view.nodes.iter().any(|node| is_missing(node.id)))
-    {
+    if let Some(named) = view.named().filter(|_| view.nodes.iter().any(|node| is_missing(node.id))) {
         relayed = ask_through(view, named).await;
         relayed.retain(|status| is_missing(status.id));
     }
     let unreachable = relayed.iter().map(|status| status.id);
-    let unreachable = unreachable
-        .filter(|id| view.named().is_some_and(|it| it.id != *id))
-        .collect();
+    let unreachable = unreachable.filter(|id| view.named().is_some_and(|it| it.id != *id)).collect();
     statuses.extend(relayed);
     // The diagnosis would take the data of such a node for lost, and advise a recovery.
     if let Some(old) = statuses.iter().find(|it| it.replicas.is_none()) {
@@ -127,10 +118,7 @@ pub(crate) async fn ask_all(view: &View) -> anyhow::Result<ClusterStatus> {
             old.id
         );
     }
-    Ok(ClusterStatus {
-        unreachable,
-        ..summarize(view, statuses)
-    })
+    Ok(ClusterStatus { unreachable, ..summarize(view, statuses) })
 }
 
 /// Asks all nodes at their own addresses only, which never waits for the node at `--endpoint`.
@@ -153,11 +141,7 @@ pub(crate) async fn ask_directly(view: &View) -> anyhow::Result<Vec<Status>> {
     let mut statuses = Vec::new();
     for (node, request) in view.nodes.iter().zip(requests) {
         // Another node may use its address now.
-        statuses.extend(
-            request
-                .await?
-                .filter(|it| it.id == node.id && it.cluster == view.cluster),
-        );
+        statuses.extend(request.await?.filter(|it| it.id == node.id && it.cluster == view.cluster));
     }
     statuses.extend(ask_others(view, &statuses).await);
     Ok(statuses)
@@ -172,16 +156,9 @@ async fn ask_through(view: &View, node: &ViewedNode) -> Vec<Status> {
 
 fn summarize(view: &View, statuses: Vec<Status>) -> ClusterStatus {
     let status_of = |node: &ViewedNode| statuses.iter().find(|it| it.id == node.id).cloned();
-    let mut nodes: Vec<NodeStatus> = view
-        .nodes
-        .iter()
-        .map(|node| NodeStatus::new(node, status_of(node)))
-        .collect();
+    let mut nodes: Vec<NodeStatus> = view.nodes.iter().map(|node| NodeStatus::new(node, status_of(node))).collect();
     let diagnosis = diagnose(&statuses);
-    let groups = statuses
-        .iter()
-        .flat_map(|it| &it.queue_groups)
-        .map(|it| it.report.clone());
+    let groups = statuses.iter().flat_map(|it| &it.queue_groups).map(|it| it.report.clone());
     let mut queue_groups = queue_groups::merged(groups.collect());
     for (group, found) in queue_groups.iter_mut().zip(diagnosis.groups.iter().skip(1)) {
         // Nodes remember a leader for a few seconds.
@@ -197,10 +174,7 @@ fn summarize(view: &View, statuses: Vec<Status>) -> ClusterStatus {
     let hand_overs = current_hand_overs(&statuses);
     // The node in the latest term has the latest member list.
     let latest = statuses.into_iter().max_by_key(|status| status.term);
-    set_standings(
-        &mut nodes,
-        latest.map_or_else(Vec::new, |status| status.members),
-    );
+    set_standings(&mut nodes, latest.map_or_else(Vec::new, |status| status.members));
     ClusterStatus {
         cluster: view.cluster.clone(),
         nodes,
@@ -234,23 +208,13 @@ fn current_hand_overs(statuses: &[Status]) -> Vec<HandOver> {
 
 /// Asks the nodes that are missing in the view: those that are being removed, and those that its source has not heard of.
 async fn ask_others(view: &View, statuses: &[Status]) -> Vec<Status> {
-    let named = statuses
-        .iter()
-        .flat_map(|it| it.members.iter().chain(&it.leaving));
+    let named = statuses.iter().flat_map(|it| it.members.iter().chain(&it.leaving));
     let others = named.filter(|member| view.nodes.iter().all(|node| node.id != member.id));
-    let others: BTreeMap<u64, &str> = others
-        .map(|member| (member.id, member.api.as_str()))
-        .collect();
+    let others: BTreeMap<u64, &str> = others.map(|member| (member.id, member.api.as_str())).collect();
     let mut asked = JoinSet::new();
     for (id, api) in others {
         let (client, api) = (view.client.clone(), api.to_owned());
-        asked.spawn(async move {
-            client
-                .status(api)
-                .await
-                .ok()
-                .filter(|status| status.id == id)
-        });
+        asked.spawn(async move { client.status(api).await.ok().filter(|status| status.id == id) });
     }
     asked.join_all().await.into_iter().flatten().collect()
 }
@@ -276,9 +240,7 @@ fn set_standings(nodes: &mut [NodeStatus], members: Vec<StatusMember>) {
     let are_known = members.iter().any(|member| member.standing.is_some());
     for member in members {
         if let Some(node) = nodes.iter_mut().find(|node| node.id == member.id) {
-            node.standing = member
-                .standing
-                .or(are_known.then_some(MemberStanding::Learner));
+            node.standing = member.standing.or(are_known.then_some(MemberStanding::Learner));
         }
     }
 }
@@ -288,8 +250,7 @@ impl ClusterStatus {
     pub(crate) fn temporary_problems(&self) -> Vec<String> {
         let is_empty = |node: &NodeStatus| node.copy == Some(ReplicaCopy::Empty);
         if self.nodes.len() > 1 && self.nodes.iter().all(is_empty) {
-            let says =
-                "No node has data yet. To create the cluster, start one node with --bootstrap.";
+            let says = "No node has data yet. To create the cluster, start one node with --bootstrap.";
             return vec![says.to_owned()];
         }
         let committed = self.nodes.iter().filter_map(|node| node.committed_index);
@@ -297,14 +258,8 @@ impl ClusterStatus {
         let unfinished = self.nodes.iter().filter_map(|node| {
             let applied = node.applied_index?;
             let is_behind = applied < committed;
-            node.missing_data().or_else(|| {
-                is_behind.then(|| {
-                    format!(
-                        "n{} is catching up: entry {applied} of {committed}.",
-                        node.id
-                    )
-                })
-            })
+            node.missing_data()
+                .or_else(|| is_behind.then(|| format!("n{} is catching up: entry {applied} of {committed}.", node.id)))
         });
         unfinished.collect()
     }
@@ -315,10 +270,7 @@ impl ClusterStatus {
     }
 
     pub(crate) fn leading(&self) -> Option<&NodeStatus> {
-        let leaders = self
-            .nodes
-            .iter()
-            .filter(|node| node.role == Some(Role::Leader));
+        let leaders = self.nodes.iter().filter(|node| node.role == Some(Role::Leader));
         leaders.max_by_key(|node| node.term)
     }
 }

@@ -66,11 +66,7 @@ impl View {
         // On its own machine, a node may give 127.0.0.1 access that it denies to its other address.
         let (scheme, _) = endpoint.split_once("://").unwrap_or_default();
         let nodes = status.members.into_iter().map(|member| ViewedNode {
-            base_url: if member.id == status.id {
-                endpoint.to_owned()
-            } else {
-                format!("{scheme}://{}", member.api)
-            },
+            base_url: if member.id == status.id { endpoint.to_owned() } else { format!("{scheme}://{}", member.api) },
             id: member.id,
             zone: member.zone,
             api: member.api,
@@ -129,11 +125,7 @@ impl View {
     }
 
     /// The same for any node. One that is paused or down fails soon.
-    pub(crate) async fn get_text_if_alive(
-        &self,
-        node: &ViewedNode,
-        path: &str,
-    ) -> Result<String, Failure> {
+    pub(crate) async fn get_text_if_alive(&self, node: &ViewedNode, path: &str) -> Result<String, Failure> {
         node.check_alive(&self.client).await?;
         self.get_text(node, path).await
     }
@@ -143,9 +135,7 @@ impl ViewedNode {
     /// Fails unless the node responds at once.
     pub(crate) async fn check_alive(&self, client: &Client) -> anyhow::Result<()> {
         let response = client.get(&self.url("/health/live")).await;
-        response
-            .map(drop)
-            .map_err(|error| no_response(&self.base_url, error))
+        response.map(drop).map_err(|error| no_response(&self.base_url, error))
     }
 
     /// The URL of one of the node's own paths.

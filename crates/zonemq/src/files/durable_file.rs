@@ -33,10 +33,7 @@ pub(crate) fn write(disk: &FileSystem, file: &Path, text: &str) -> anyhow::Resul
 }
 
 /// The JSON in a file; `None` if there is no such file. `invalid` follows its name if it has other contents.
-pub(crate) fn read_json<T: DeserializeOwned>(
-    file: &Path,
-    invalid: &str,
-) -> Result<Option<T>, Failure> {
+pub(crate) fn read_json<T: DeserializeOwned>(file: &Path, invalid: &str) -> Result<Option<T>, Failure> {
     let shown = file.display();
     let text = match fs::read(file) {
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),

@@ -19,11 +19,7 @@ pub(crate) struct Identity {
 impl Identity {
     /// A restored folder, which gets the name of its cluster and its zone at its first start.
     pub(crate) fn unclaimed(id: u64) -> Identity {
-        Identity {
-            cluster: String::new(),
-            id,
-            zone: String::new(),
-        }
+        Identity { cluster: String::new(), id, zone: String::new() }
     }
 
     pub(crate) fn is_unclaimed(&self) -> bool {

@@ -51,10 +51,7 @@ pub(crate) fn read_first(named: &Path) -> Result<Option<ClusterKey>, Failure> {
 /// Reads the keys in a list of files. Only the first is required: the others may have been deleted after a rotation.
 pub(crate) fn read_available(named: &Path) -> Result<Vec<ClusterKey>, Failure> {
     let mut keys = Vec::new();
-    for file in files_in(named)
-        .iter()
-        .filter(|file| *file != Path::new(NONE))
-    {
+    for file in files_in(named).iter().filter(|file| *file != Path::new(NONE)) {
         match read_file(file) {
             Ok(key) => keys.push(key),
             Err(error) if keys.is_empty() => return Err(error),
@@ -75,8 +72,7 @@ pub(crate) fn read_secret<T, E: Display>(
     parse: fn(&str) -> Result<T, E>,
 ) -> Result<T, Failure> {
     let shown = path.display();
-    let refused =
-        |why: &dyn Display| Failure::Usage(format!("{shown} cannot be used {purpose}: {why}"));
+    let refused = |why: &dyn Display| Failure::Usage(format!("{shown} cannot be used {purpose}: {why}"));
     let text = text_file::read(path).map_err(|error| refused(&error))?;
     let secret = parse(&text).map_err(|error| refused(&error))?;
     warn_if_open(path);
@@ -90,10 +86,7 @@ fn warn_if_open(path: &Path) {
     let is_read_only = statvfs(path).is_ok_and(|it| it.f_flag.contains(StatVfsMountFlags::RDONLY));
     let can_change = !is_read_only && (user.is_root() || user.as_raw() == file.uid());
     if let Some(remedy) = remedy(path, file.mode(), can_change) {
-        warn!(
-            "other users of this machine can read {}: {remedy}",
-            path.display()
-        );
+        warn!("other users of this machine can read {}: {remedy}", path.display());
     }
 }
 
@@ -103,8 +96,7 @@ fn remedy(path: &Path, mode: u32, can_change: bool) -> Option<String> {
     if can_change {
         (mode & (GROUP | EVERYONE) != 0).then(|| format!("run `chmod 600 {}`", path.display()))
     } else {
-        (mode & EVERYONE != 0)
-            .then(|| "provide the file with mode 0440, and with the group of this node".to_owned())
+        (mode & EVERYONE != 0).then(|| "provide the file with mode 0440, and with the group of this node".to_owned())
     }
 }
 

@@ -99,13 +99,7 @@ fn short(constant: impl TryInto<libc::c_short>) -> libc::c_short {
 }
 
 fn byte(which: libc::off_t, kind: impl TryInto<libc::c_short>) -> libc::flock {
-    libc::flock {
-        l_type: short(kind),
-        l_whence: short(libc::SEEK_SET),
-        l_start: which,
-        l_len: 1,
-        l_pid: 0,
-    }
+    libc::flock { l_type: short(kind), l_whence: short(libc::SEEK_SET), l_start: which, l_len: 1, l_pid: 0 }
 }
 
 #[cfg(test)]
@@ -120,11 +114,7 @@ mod tests {
         let path = folder.path().join("node.pid");
         assert_eq!(holder(&path).expect("readable"), None);
         std::fs::write(&path, "1\n").expect("writable");
-        assert_eq!(
-            holder(&path).expect("readable"),
-            None,
-            "a stale pid is not believed"
-        );
+        assert_eq!(holder(&path).expect("readable"), None, "a stale pid is not believed");
     }
 
     /// Another process that has this lock. It runs the calling `test` too, and stays in this function.
@@ -159,10 +149,7 @@ mod tests {
         let folder = tempfile::tempdir().expect("a folder");
         let path = folder.path().join("node.pid");
         std::fs::write(&path, "").expect("writable");
-        let both = libc::flock {
-            l_len: 2,
-            ..byte(HOLDER, libc::F_WRLCK)
-        };
+        let both = libc::flock { l_len: 2, ..byte(HOLDER, libc::F_WRLCK) };
         let mut child = process_with_lock("lock_is_released_when_its_process_dies", &path, &both);
 
         let pid = Pid::from_raw(i32::try_from(child.id()).expect("a pid"));

@@ -75,9 +75,7 @@ pub(crate) fn lock_folder(folder: &Path, disk: &FileSystem) -> Result<Held, Fail
     // Not a usage error, so that a service manager restarts this node: the other process may be about to end.
     try_lock_folder(folder, disk)?.ok_or_else(|| {
         let shown = folder.display();
-        Failure::Runtime(anyhow!(
-            "another process uses {shown}: a node, or a command such as `zonemq backup`"
-        ))
+        Failure::Runtime(anyhow!("another process uses {shown}: a node, or a command such as `zonemq backup`"))
     })
 }
 
@@ -93,8 +91,6 @@ pub(crate) fn still_runs(folder: &Path) -> Failure {
 
 fn try_lock_folder(folder: &Path, disk: &FileSystem) -> anyhow::Result<Option<Held>> {
     let shown = folder.display();
-    disk.create_folder(folder)
-        .with_context(|| format!("{shown} cannot be created"))?;
-    lock::take_when_released(&node_lock(folder))
-        .with_context(|| format!("{shown} cannot be locked"))
+    disk.create_folder(folder).with_context(|| format!("{shown} cannot be created"))?;
+    lock::take_when_released(&node_lock(folder)).with_context(|| format!("{shown} cannot be locked"))
 }

@@ -19,25 +19,18 @@ pub(crate) fn read(path: &Path) -> Result<Timeline, Failure> {
     let page = text_file::read_lossy(path, MAX_BYTES)
         .map_err(|error| Failure::Usage(format!("{name} cannot be read: {error}")))?;
     zonemq_report::read(&page).ok_or_else(|| {
-        Failure::Usage(format!(
-            "{name} is not the report of a run: `zonemq run SCENARIO --report FILE` writes one"
-        ))
+        Failure::Usage(format!("{name} is not the report of a run: `zonemq run SCENARIO --report FILE` writes one"))
     })
 }
 
 /// Refuses an output that would replace a file which a person has written: one of the command's `inputs`, or any
 /// scenario, lesson or queue file.
-pub(crate) fn check_output(
-    output: &Path,
-    inputs: impl IntoIterator<Item = impl AsRef<Path>>,
-) -> Result<(), Failure> {
+pub(crate) fn check_output(output: &Path, inputs: impl IntoIterator<Item = impl AsRef<Path>>) -> Result<(), Failure> {
     let is_source = |end: &str| {
         let ending = output.extension();
         ending.is_some_and(|it| it.eq_ignore_ascii_case(end)) && output.is_file()
     };
-    if ["toml", "conf"].into_iter().any(is_source)
-        || inputs.into_iter().any(|it| is_same(it.as_ref(), output))
-    {
+    if ["toml", "conf"].into_iter().any(is_source) || inputs.into_iter().any(|it| is_same(it.as_ref(), output)) {
         return Err(Failure::Usage(format!(
             "the output would replace {}: choose another file for it",
             output.display()
@@ -57,16 +50,8 @@ pub(crate) fn is_same(one: &Path, other: &Path) -> bool {
 
 /// The same for files that may not exist yet.
 pub(crate) fn will_be_same(one: &Path, other: &Path) -> bool {
-    let place = |path: &Path| {
-        Some(
-            std::path::absolute(path)
-                .ok()?
-                .parent()?
-                .canonicalize()
-                .ok()?
-                .join(path.file_name()?),
-        )
-    };
+    let place =
+        |path: &Path| Some(std::path::absolute(path).ok()?.parent()?.canonicalize().ok()?.join(path.file_name()?));
     is_same(one, other) || (!one.exists() && place(one).is_some_and(|it| Some(it) == place(other)))
 }
 

@@ -46,11 +46,7 @@ pub(crate) fn decode_lossy(bytes: &[u8]) -> String {
 
 /// If lines end with CR alone, a parser takes the whole file for the comment in its first line.
 fn with_line_feeds(text: String) -> String {
-    if text.trim_end().contains('\n') {
-        text
-    } else {
-        text.replace("\r\n", "\n").replace('\r', "\n")
-    }
+    if text.trim_end().contains('\n') { text } else { text.replace("\r\n", "\n").replace('\r', "\n") }
 }
 
 /// Passes the lines of a long file to `consume`, without holding all of them.
@@ -97,9 +93,7 @@ fn next_line(text: &mut dyn BufRead, number: usize) -> io::Result<Option<String>
     let line = line.strip_prefix(UTF_8_MARK).unwrap_or(&line);
     match std::str::from_utf8(line.trim_ascii_end()) {
         Ok(line) => Ok(Some(line.to_owned())),
-        Err(_) => Err(invalid(format!(
-            "line {number} is not UTF-8: save it as UTF-8"
-        ))),
+        Err(_) => Err(invalid(format!("line {number} is not UTF-8: save it as UTF-8"))),
     }
 }
 
@@ -116,11 +110,7 @@ struct Limited {
 
 impl Limited {
     fn open(path: &Path, most_bytes: u64) -> io::Result<Limited> {
-        let limited = Limited {
-            file: File::open(path)?,
-            read_bytes: 0,
-            most_bytes,
-        };
+        let limited = Limited { file: File::open(path)?, read_bytes: 0, most_bytes };
         limited.check(limited.file.metadata()?.len())?;
         Ok(limited)
     }

@@ -71,9 +71,8 @@ fn as_json(verdict: &Verdict) -> Value {
         Verdict::Violated(summary, broken) => ("violation", Some(summary), &broken[..], None),
         Verdict::Unknown(why) => ("unknown", None, &[][..], Some(why)),
     };
-    let violations = violations
-        .iter()
-        .map(|it| json!({"promise": it.invariant.as_str(), "story": it.story, "at": it.at}));
+    let violations =
+        violations.iter().map(|it| json!({"promise": it.invariant.as_str(), "story": it.story, "at": it.at}));
     json!({
         "verdict": name,
         "reason": reason,
@@ -93,9 +92,7 @@ fn judged(path: &Path) -> anyhow::Result<Verdict> {
                     Some(meant) => format!("did you mean \"{meant}\"?"),
                     None => format!("the known ones are {}", known.join(", ")),
                 };
-                print_error!(
-                    "warning: {shown}, line {number}: the unknown field \"{name:.80}\" is ignored: {hint}"
-                );
+                print_error!("warning: {shown}, line {number}: the unknown field \"{name:.80}\" is ignored: {hint}");
             }
         }
         line

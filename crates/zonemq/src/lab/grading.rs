@@ -34,21 +34,15 @@ pub(super) async fn run(
     links: Option<&Path>,
     exercise: &ExerciseOption,
 ) -> Result<ExitCode, Failure> {
-    let named = scripts.iter().map(|it| Answer {
-        name: it.clone(),
-        scripts: vec![it.clone()],
-    });
+    let named = scripts.iter().map(|it| Answer { name: it.clone(), scripts: vec![it.clone()] });
     let mut answers: Vec<Answer> = named.collect();
     if let Some(path) = links {
-        let text = export::read(path).map_err(|error| {
-            Failure::Usage(format!("{} cannot be read: {error}", path.display()))
-        })?;
+        let text = export::read(path)
+            .map_err(|error| Failure::Usage(format!("{} cannot be read: {error}", path.display())))?;
         let (headings, listed) = export::answers(&text);
         for (line, text) in headings {
             let text = text.escape_debug();
-            print_error!(
-                "note: line {line} has no link, and counts as a title or the header: {text}"
-            );
+            print_error!("note: line {line} has no link, and counts as a title or the header: {text}");
         }
         answers.extend(listed);
     }
@@ -67,12 +61,7 @@ pub(super) async fn run(
         let scripts = to_grade(&scripts, exercise.in_links.as_ref());
         rows.push(match best_grade(scripts, exercise).await {
             Ok((Grade { is_right, reason }, steps)) => {
-                vec![
-                    name,
-                    if is_right { "right" } else { "wrong" }.to_owned(),
-                    steps.to_string(),
-                    reason,
-                ]
+                vec![name, if is_right { "right" } else { "wrong" }.to_owned(), steps.to_string(), reason]
             }
             Err(why) => vec![name, "invalid".to_owned(), String::new(), why.to_string()],
         });
@@ -80,14 +69,8 @@ pub(super) async fn run(
     }
     progress.finish_and_clear();
     let are_all_right = rows.iter().all(|row| row[1] == "right");
-    let header = ["answer", "grade", "steps", "reason"]
-        .map(str::to_owned)
-        .into();
-    let mark = if io::stdout().is_terminal() {
-        ""
-    } else {
-        BYTE_ORDER_MARK
-    };
+    let header = ["answer", "grade", "steps", "reason"].map(str::to_owned).into();
+    let mark = if io::stdout().is_terminal() { "" } else { BYTE_ORDER_MARK };
     output::text(&format!("{mark}{}", Table { header, rows }.csv()));
     Ok(u8::from(!are_all_right).into())
 }
@@ -107,10 +90,7 @@ fn to_grade<'s>(scripts: &'s [String], exercise: Option<&LinkedExercise>) -> &'s
 }
 
 /// The grade and the number of steps of a right script, or else of the last one.
-async fn best_grade(
-    scripts: &[String],
-    exercise: &ExerciseOption,
-) -> Result<(Grade, usize), Failure> {
+async fn best_grade(scripts: &[String], exercise: &ExerciseOption) -> Result<(Grade, usize), Failure> {
     let mut last = None;
     for script in scripts.iter().rev() {
         let graded = async {
@@ -130,8 +110,6 @@ async fn grade(script: &Script, exercise: &ExerciseOption) -> Result<Grade, Fail
     struct Played {
         grade: Grade,
     }
-    let printed = script
-        .capture("--for-page", Some(exercise.option.clone()))
-        .await?;
+    let printed = script.capture("--for-page", Some(exercise.option.clone())).await?;
     Ok(serde_json::from_str::<Played>(&printed)?.grade)
 }

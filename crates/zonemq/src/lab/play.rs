@@ -10,9 +10,7 @@ use anyhow::{Context, anyhow};
 use clap::Args;
 use clap::builder::{PossibleValue, PossibleValuesParser};
 use tempfile::NamedTempFile;
-use zonemq_lessons::{
-    BUNDLED, Exercise, Lesson, LinkedExercise, Rule, exercise_in_link, script_in_link,
-};
+use zonemq_lessons::{BUNDLED, Exercise, Lesson, LinkedExercise, Rule, exercise_in_link, script_in_link};
 
 use super::{grading, simulator};
 use crate::failure::Failure;
@@ -47,29 +45,19 @@ pub(crate) struct PlayArgs {
 
 fn rules() -> PossibleValuesParser {
     let rules = Rule::ALL.map(|rule| PossibleValue::new(rule.name()).help(rule.title()));
-    PossibleValuesParser::new(
-        rules
-            .into_iter()
-            .chain([PossibleValue::new("nothing").help("Keep all rules")]),
-    )
+    PossibleValuesParser::new(rules.into_iter().chain([PossibleValue::new("nothing").help("Keep all rules")]))
 }
 
 /// Runs the script, and prints its steps and the verdict.
 pub(crate) async fn run(args: &PlayArgs) -> Result<ExitCode, Failure> {
-    let exercise = args
-        .exercise
-        .as_deref()
-        .map(ExerciseOption::of_argument)
-        .transpose()?;
+    let exercise = args.exercise.as_deref().map(ExerciseOption::of_argument).transpose()?;
     let name = match (&args.script[..], &exercise) {
         ([name], _) if args.links.is_none() && !args.table => name,
         (answers, Some(exercise)) => {
             return grading::run(answers, args.links.as_deref(), exercise).await;
         }
         (_, None) => {
-            return Err(Failure::usage(
-                "several scripts can only be graded: add --exercise, or play one at a time",
-            ));
+            return Err(Failure::usage("several scripts can only be graded: add --exercise, or play one at a time"));
         }
     };
     let file = saved(&Script::read(name)?.text)?;
@@ -88,12 +76,14 @@ pub(crate) async fn run(args: &PlayArgs) -> Result<ExitCode, Failure> {
 /// The exercise in an answer is not used for that, because the student can change it.
 fn how_to_grade(linked: &LinkedExercise) -> String {
     match linked {
-        LinkedExercise::Named(name) if Exercise::named(name).is_some() => format!(
-            "this link answers the exercise {name}, and was not graded. To grade it, add --exercise {name}"
-        ),
-        _ => "this link answers an exercise, and was not graded. To grade it, add --exercise with your own file or link \
+        LinkedExercise::Named(name) if Exercise::named(name).is_some() => {
+            format!("this link answers the exercise {name}, and was not graded. To grade it, add --exercise {name}")
+        }
+        _ => {
+            "this link answers an exercise, and was not graded. To grade it, add --exercise with your own file or link \
               of that exercise"
-            .to_owned(),
+                .to_owned()
+        }
     }
 }
 
@@ -123,9 +113,8 @@ impl ExerciseOption {
                 None => Err(Failure::Usage("there is no such exercise".to_owned())),
             },
             LinkedExercise::Own(text) => {
-                Exercise::parse("", text).map_err(|error| {
-                    Failure::Usage(format!("the exercise in the link: {error}"))
-                })?;
+                Exercise::parse("", text)
+                    .map_err(|error| Failure::Usage(format!("the exercise in the link: {error}")))?;
                 let file = saved(text)?;
                 Ok(Self::naming(&file.path().display().to_string(), Some(file)))
             }
@@ -141,19 +130,14 @@ impl ExerciseOption {
                 .and_then(|path| text_file::read(path).ok())
                 .map(LinkedExercise::Own),
         };
-        ExerciseOption {
-            in_links,
-            option: format!("--exercise={name}"),
-            _file: file,
-        }
+        ExerciseOption { in_links, option: format!("--exercise={name}"), _file: file }
     }
 }
 
 /// The simulator gets a copy of each file, because the original may be a pipe or a link.
 fn saved(text: &str) -> anyhow::Result<NamedTempFile> {
     let mut file = NamedTempFile::new().context("cannot create a temporary file")?;
-    file.write_all(text.as_bytes())
-        .context("cannot write a temporary file")?;
+    file.write_all(text.as_bytes()).context("cannot write a temporary file")?;
     Ok(file)
 }
 
@@ -177,12 +161,8 @@ impl Script {
             None => text_file::read(Path::new(name))
                 .map_err(|error| Failure::Usage(format!("{name} cannot be read: {error}")))?,
         };
-        let stem = Path::new(name)
-            .file_stem()
-            .unwrap_or_default()
-            .to_string_lossy();
-        let lesson = zonemq_lessons::parse(&stem, &text)
-            .map_err(|error| Failure::Usage(format!("{name}: {error}")))?;
+        let stem = Path::new(name).file_stem().unwrap_or_default().to_string_lossy();
+        let lesson = zonemq_lessons::parse(&stem, &text).map_err(|error| Failure::Usage(format!("{name}: {error}")))?;
         let script = Script { text, lesson };
         if script.is_blank() {
             print_error!("warning: {name} is empty: it has no steps, so nothing is tested");
@@ -198,10 +178,7 @@ impl Script {
     /// A script without steps.
     pub(super) fn empty() -> Result<Script, Failure> {
         let lesson = zonemq_lessons::parse("", "").map_err(Failure::usage)?;
-        Ok(Script {
-            text: String::new(),
-            lesson,
-        })
+        Ok(Script { text: String::new(), lesson })
     }
 
     /// Runs the script, and returns its [`Story`](zonemq_lessons::Story) as JSON. `without` replaces its rule.
@@ -209,8 +186,7 @@ impl Script {
         let without = without.map(|rule| format!("--without={}", rule.name()));
         // A written rule is tried only in these steps.
         let trial = (self.lesson.written_rule.as_ref()).map(|_| "--trial=0".to_owned());
-        self.capture("--json", without.into_iter().chain(trial))
-            .await
+        self.capture("--json", without.into_iter().chain(trial)).await
     }
 
     /// Runs the script with options of the simulator, and returns what that prints in this format.
@@ -224,10 +200,7 @@ impl Script {
         command.arg(file.path()).arg(format).args(options);
         let recorded = tokio::time::timeout(TIMEOUT, simulator::capture(command)).await;
         recorded.map_err(|_| {
-            anyhow!(
-                "the simulation took more than {} minutes: remove some steps",
-                TIMEOUT.as_secs() / 60
-            )
+            anyhow!("the simulation took more than {} minutes: remove some steps", TIMEOUT.as_secs() / 60)
         })?
     }
 }

@@ -54,8 +54,7 @@ pub(crate) async fn run(args: SandboxArgs) -> Result<(), Failure> {
     let mut stop = StopSignal::catch().context("cannot handle signals")?;
     let wanted = SocketAddr::from((Ipv4Addr::LOCALHOST, args.port.unwrap_or(0)));
     let listener = TcpListener::bind(wanted).await;
-    let listener =
-        listener.with_context(|| format!("cannot listen on {wanted}: choose another --port"))?;
+    let listener = listener.with_context(|| format!("cannot listen on {wanted}: choose another --port"))?;
     let routes = Router::new()
         .route("/", get(([(header::X_FRAME_OPTIONS, "DENY")], Html(page))))
         .route("/play", post(play))
@@ -79,16 +78,11 @@ async fn only_own_page(request: Request, next: Next) -> Response {
 }
 
 fn is_from_own_page(headers: &HeaderMap) -> bool {
-    let host = headers
-        .get(header::HOST)
-        .and_then(|host| host.to_str().ok())
-        .unwrap_or_default();
+    let host = headers.get(header::HOST).and_then(|host| host.to_str().ok()).unwrap_or_default();
     // The port differs behind a tunnel.
     let name = host.rsplit_once(':').map_or(host, |(name, _)| name);
     ["127.0.0.1", "localhost"].contains(&name)
-        && headers
-            .get(header::ORIGIN)
-            .is_none_or(|origin| *origin == format!("http://{host}"))
+        && headers.get(header::ORIGIN).is_none_or(|origin| *origin == format!("http://{host}"))
 }
 
 /// `POST /play`: runs the script in the body. Returns the keys of the file, the lesson, its recording, and its grade if
@@ -98,15 +92,9 @@ async fn play(
     RawQuery(query): RawQuery,
     body: Body,
 ) -> Result<Response, (StatusCode, String)> {
-    let bad = |problem: &dyn std::fmt::Display| {
-        (
-            StatusCode::BAD_REQUEST,
-            format!("The script cannot be run: {problem}"),
-        )
-    };
-    let bytes = to_bytes(body, MAX_FILE_BYTES)
-        .await
-        .map_err(|_| bad(&FileError::TooLarge))?;
+    let bad =
+        |problem: &dyn std::fmt::Display| (StatusCode::BAD_REQUEST, format!("The script cannot be run: {problem}"));
+    let bytes = to_bytes(body, MAX_FILE_BYTES).await.map_err(|_| bad(&FileError::TooLarge))?;
     let text = text_file::decode(&bytes).map_err(|error| bad(&error))?;
     let lesson = zonemq_lessons::parse("script", &text).map_err(|error| bad(&error))?;
     let query = query.unwrap_or_default();
@@ -118,14 +106,9 @@ async fn play(
     let exercise = linked.as_ref().map(ExerciseOption::of_link).transpose();
     let exercise = exercise.map_err(|failure| bad(&failure))?;
     let graded = exercise.as_ref().map(|it| it.option.clone());
-    let options = graded
-        .into_iter()
-        .chain(trial.map(|it| format!("--trial={it}")));
+    let options = graded.into_iter().chain(trial.map(|it| format!("--trial={it}")));
     let script = Script { text, lesson };
     let _turn = runs.acquire().await;
-    let answer = script
-        .capture("--for-page", options)
-        .await
-        .map_err(|failure| bad(&failure))?;
+    let answer = script.capture("--for-page", options).await.map_err(|failure| bad(&failure))?;
     Ok(([(header::CONTENT_TYPE, "application/json")], answer).into_response())
 }

@@ -31,10 +31,7 @@ pub(super) fn command(subcommand: &str) -> Result<Command, Failure> {
         ))
     })?;
     let mut command = Command::new(program);
-    command
-        .arg(subcommand)
-        .stdin(Stdio::null())
-        .kill_on_drop(true);
+    command.arg(subcommand).stdin(Stdio::null()).kill_on_drop(true);
     Ok(command)
 }
 
@@ -46,10 +43,7 @@ pub(super) async fn forward(mut command: Command) -> Result<ExitCode, Failure> {
     {
         print_error!("{cause}");
     }
-    Ok(code
-        .and_then(|code| u8::try_from(code).ok())
-        .unwrap_or(NO_VERDICT)
-        .into())
+    Ok(code.and_then(|code| u8::try_from(code).ok()).unwrap_or(NO_VERDICT).into())
 }
 
 /// Runs the simulator, and returns what it printed. Fails if it has no verdict.
@@ -59,21 +53,13 @@ pub(super) async fn capture(command: Command) -> Result<String, Failure> {
 
 /// The same, but a terminal shows the progress of the simulator, and its errors.
 pub(super) async fn capture_with_progress(command: Command) -> Result<String, Failure> {
-    if io::stderr().is_terminal() {
-        capture_with(command, Stdio::inherit()).await
-    } else {
-        capture(command).await
-    }
+    if io::stderr().is_terminal() { capture_with(command, Stdio::inherit()).await } else { capture(command).await }
 }
 
 async fn capture_with(mut command: Command, errors: Stdio) -> Result<String, Failure> {
     let child = command.stdout(Stdio::piped()).stderr(errors).spawn();
     let child = child.context(CANNOT_RUN)?;
-    let Output {
-        status,
-        stdout,
-        stderr,
-    } = child.wait_with_output().await.context(CANNOT_RUN)?;
+    let Output { status, stdout, stderr } = child.wait_with_output().await.context(CANNOT_RUN)?;
     let has_verdict = match status.code() {
         Some(USAGE) => !stdout.is_empty(),
         code => code.is_some_and(|it| it < USAGE || it == i32::from(EXPECTATION_MISSED)),
@@ -114,14 +100,8 @@ fn find() -> Option<PathBuf> {
     let me = env::current_exe().unwrap_or_default();
     let mut built_into = me.ancestors().skip(1);
     let beside = built_into.next().map(|folder| folder.join(PROGRAM));
-    let in_its_profile = built_into
-        .next()
-        .map(|target| target.join(PROFILE).join(PROGRAM));
+    let in_its_profile = built_into.next().map(|target| target.join(PROFILE).join(PROGRAM));
     let path = env::var_os("PATH").unwrap_or_default();
     let in_path = env::split_paths(&path).map(|folder| folder.join(PROGRAM));
-    beside
-        .into_iter()
-        .chain(in_its_profile)
-        .chain(in_path)
-        .find(|file| file.is_file())
+    beside.into_iter().chain(in_its_profile).chain(in_path).find(|file| file.is_file())
 }

@@ -8,9 +8,7 @@ use std::process::ExitCode;
 use anyhow::Context;
 use clap::builder::PossibleValuesParser;
 use clap::{Args, ValueEnum};
-use zonemq_report::{
-    EXPECTATION_MISSED, Plot, Sweep, SweepRun, Timeline, Verdict, figure_keys, series_keys,
-};
+use zonemq_report::{EXPECTATION_MISSED, Plot, Sweep, SweepRun, Timeline, Verdict, figure_keys, series_keys};
 use zonemq_scenario::{NO_DURATION, Scenario, Variant, Variation};
 
 use super::run::{self, Engine, PlantArgs, RunArgs};
@@ -81,8 +79,7 @@ pub(crate) async fn run(args: &SweepArgs) -> Result<ExitCode, Failure> {
     args.bug.check(args.engine)?;
     check_plot(args)?;
     let variants = variants(args)?;
-    let [page, csv, svg, folder] =
-        ["html", "csv", "svg", "runs"].map(|end| args.report.with_extension(end));
+    let [page, csv, svg, folder] = ["html", "csv", "svg", "runs"].map(|end| args.report.with_extension(end));
     if page != args.report {
         return Err(Failure::usage("the file of --report must end in .html"));
     }
@@ -92,26 +89,17 @@ pub(crate) async fn run(args: &SweepArgs) -> Result<ExitCode, Failure> {
     let variant_file = |number: usize| folder.join(format!("variant-{number}.toml"));
     let is_source = |file: PathBuf| report_file::is_same(&file, Path::new(&args.scenario));
     if (1..=variants.len()).map(variant_file).any(is_source) {
-        return Err(Failure::Usage(format!(
-            "the sweep would replace {}: choose another --report",
-            args.scenario
-        )));
+        return Err(Failure::Usage(format!("the sweep would replace {}: choose another --report", args.scenario)));
     }
-    fs::create_dir_all(&folder)
-        .with_context(|| format!("{} cannot be created", folder.display()))?;
+    fs::create_dir_all(&folder).with_context(|| format!("{} cannot be created", folder.display()))?;
     let location = match args.engine {
         Engine::Real => "on real processes",
         Engine::Sim => "in the simulator",
     };
     let mut sweep = Sweep {
-        title: args
-            .title
-            .clone()
-            .unwrap_or_else(|| format!("{} {location}", args.scenario)),
+        title: args.title.clone().unwrap_or_else(|| format!("{} {location}", args.scenario)),
         x_title: args.x_title.clone(),
-        teaches: variants
-            .first()
-            .map_or_default(|it| format!("{} {}", it.scenario.question, it.scenario.teaches)),
+        teaches: variants.first().map_or_default(|it| format!("{} {}", it.scenario.question, it.scenario.teaches)),
         keys: args.set.iter().map(|it| it.key().to_owned()).collect(),
         figures: args.figures.clone(),
         plot: match args.plot {
@@ -144,11 +132,7 @@ pub(crate) async fn run(args: &SweepArgs) -> Result<ExitCode, Failure> {
                 warnings: [run::warnings(&variant.scenario), timeline.warnings].concat(),
                 report: report.display().to_string(),
             };
-            print_line!(
-                "{}/{count}  {}",
-                sweep.runs.len() + 1,
-                sweep.describe(&finished)
-            );
+            print_line!("{}/{count}  {}", sweep.runs.len() + 1, sweep.describe(&finished));
             for missed in finished.expectations.iter().filter(|it| !it.met) {
                 print_line!("  {}", missed.line());
             }
@@ -165,12 +149,7 @@ pub(crate) async fn run(args: &SweepArgs) -> Result<ExitCode, Failure> {
         }
     }
     print_results(&sweep);
-    print_line!(
-        "The results are in {}, {} and {}.",
-        page.display(),
-        csv.display(),
-        svg.display()
-    );
+    print_line!("The results are in {}, {} and {}.", page.display(), csv.display(), svg.display());
     Ok(exit_code(&sweep).into())
 }
 
@@ -184,10 +163,7 @@ fn retitle(report: &Path, scenario: &str, settings: &str) -> anyhow::Result<()> 
 }
 
 fn print_results(sweep: &Sweep) {
-    for medians in [sweep.table()]
-        .into_iter()
-        .chain(sweep.tables_of_parts().into_iter().map(|(_, it)| it))
-    {
+    for medians in [sweep.table()].into_iter().chain(sweep.tables_of_parts().into_iter().map(|(_, it)| it)) {
         // One word in each line keeps the table narrow.
         let mut table = table::with_header(medians.header.iter().map(|it| it.replace(' ', "\n")));
         print_line!("{}\n", table.add_rows(medians.rows));
@@ -200,28 +176,19 @@ fn print_results(sweep: &Sweep) {
 
 fn check_plot(args: &SweepArgs) -> Result<(), Failure> {
     let has_course = |key: &String| series_keys().any(|it| it == key);
-    if matches!(args.plot, PlotArg::Time)
-        && !args.figures.is_empty()
-        && !args.figures.iter().any(has_course)
-    {
+    if matches!(args.plot, PlotArg::Time) && !args.figures.is_empty() && !args.figures.iter().any(has_course) {
         let keys = series_keys().collect::<Vec<_>>().join(", ");
-        return Err(Failure::Usage(format!(
-            "--plot time needs one of the figures {keys}"
-        )));
+        return Err(Failure::Usage(format!("--plot time needs one of the figures {keys}")));
     }
     Ok(())
 }
 
 fn exit_code(sweep: &Sweep) -> u8 {
-    let worst = sweep
-        .runs
-        .iter()
-        .map(|run| &run.verdict)
-        .max_by_key(|verdict| match verdict {
-            Verdict::Pass | Verdict::NotJudged => 0,
-            Verdict::Unknown { .. } => 1,
-            Verdict::Violation { .. } => 2,
-        });
+    let worst = sweep.runs.iter().map(|run| &run.verdict).max_by_key(|verdict| match verdict {
+        Verdict::Pass | Verdict::NotJudged => 0,
+        Verdict::Unknown { .. } => 1,
+        Verdict::Violation { .. } => 2,
+    });
     let has_missed = sweep.runs.iter().any(|run| !run.missed().is_empty());
     match worst.map_or(0, Verdict::exit_code) {
         0 if has_missed => EXPECTATION_MISSED,
@@ -232,14 +199,9 @@ fn exit_code(sweep: &Sweep) -> u8 {
 /// A fault to which the sweep gives no duration is the baseline of the experiment, and has not missed.
 fn accept_baseline(run: &mut Timeline, set: &[Variation], variant: &Variant) {
     let is_zero = |value: &str| !value.contains(|it| matches!(it, '1'..='9'));
-    if set
-        .iter()
-        .zip(&variant.values)
-        .any(|(it, value)| it.key().contains("lasts") && is_zero(value))
-    {
+    if set.iter().zip(&variant.values).any(|(it, value)| it.key().contains("lasts") && is_zero(value)) {
         run.warnings.retain(|it| !it.ends_with(NO_DURATION));
-        if matches!(&run.verdict, Verdict::Unknown { reason, .. } if reason.ends_with(NO_DURATION))
-        {
+        if matches!(&run.verdict, Verdict::Unknown { reason, .. } if reason.ends_with(NO_DURATION)) {
             run.verdict = Verdict::Pass;
         }
     }
@@ -273,14 +235,8 @@ fn variants(args: &SweepArgs) -> Result<Vec<Variant>, Failure> {
     }
     let added = variants.iter().flat_map(|it| names(&it.scenario));
     let known: BTreeSet<String> = names(&original).collect();
-    for name in added
-        .filter(|it| !known.contains(it))
-        .collect::<BTreeSet<_>>()
-    {
-        print_error!(
-            "warning: --set adds the {name}, which {} does not have: check its spelling",
-            args.scenario
-        );
+    for name in added.filter(|it| !known.contains(it)).collect::<BTreeSet<_>>() {
+        print_error!("warning: --set adds the {name}, which {} does not have: check its spelling", args.scenario);
     }
     Ok(variants)
 }
@@ -288,13 +244,8 @@ fn variants(args: &SweepArgs) -> Result<Vec<Variant>, Failure> {
 /// The subscribers and tenants of a scenario, in words.
 fn names(scenario: &Scenario) -> impl Iterator<Item = String> {
     let jobs = scenario.workload.jobs.iter();
-    let queues = jobs
-        .clone()
-        .filter(|it| it.has_topic)
-        .flat_map(|it| &it.queues);
-    let tenants = jobs
-        .flat_map(|it| &it.sources)
-        .filter_map(|it| it.tenant.as_ref());
+    let queues = jobs.clone().filter(|it| it.has_topic).flat_map(|it| &it.queues);
+    let tenants = jobs.flat_map(|it| &it.sources).filter_map(|it| it.tenant.as_ref());
     let subscribers = queues.map(|it| format!("subscriber {}", it.name.trim_end_matches(".fifo")));
     subscribers.chain(tenants.map(|it| format!("tenant {it}")))
 }

@@ -27,24 +27,16 @@ impl Bridge {
     /// `None` for a cluster without `MiniStack`.
     pub(crate) fn of(folder: &DataFolder, cluster: &Cluster) -> Result<Option<Bridge>, Failure> {
         let others = &cluster.other_services;
-        let Some(address) = others
-            .other_services
-            .clone()
-            .filter(|_| others.other_services_bridged)
-        else {
+        let Some(address) = others.other_services.clone().filter(|_| others.other_services_bridged) else {
             return Ok(None);
         };
         let secret = key_file::read_file(&folder.key_file())?.bridge_secret();
-        let mut secret =
-            HeaderValue::from_str(secret.expose()).context("the secret is not valid")?;
+        let mut secret = HeaderValue::from_str(secret.expose()).context("the secret is not valid")?;
         secret.set_sensitive(true);
         let mut headers = HeaderMap::new();
         headers.insert(HEADER_OF_OWN_PATHS, secret);
         // Without idle connections, the end of the process shows as a refused connection.
-        let http = Client::default()
-            .builder()?
-            .default_headers(headers)
-            .pool_max_idle_per_host(0);
+        let http = Client::default().builder()?.default_headers(headers).pool_max_idle_per_host(0);
         let http = http.build().context("there is no client for MiniStack")?;
         Ok(Some(Bridge { address, http }))
     }
@@ -54,16 +46,10 @@ impl Bridge {
     }
 
     /// Posts JSON, and reads the JSON of the response.
-    pub(crate) async fn call<T: DeserializeOwned>(
-        &self,
-        path: &str,
-        input: &impl Serialize,
-    ) -> anyhow::Result<T> {
+    pub(crate) async fn call<T: DeserializeOwned>(&self, path: &str, input: &impl Serialize) -> anyhow::Result<T> {
         let request = self.http.post(self.url(path)).timeout(TIMEOUT);
         let response = request.body(serde_json::to_vec(input)?).send().await?;
-        Ok(serde_json::from_slice(
-            &response.error_for_status()?.bytes().await?,
-        )?)
+        Ok(serde_json::from_slice(&response.error_for_status()?.bytes().await?)?)
     }
 }
 

@@ -19,11 +19,7 @@ pub(crate) struct Children {
 
 impl Children {
     /// Starts all nodes of a cluster.
-    pub(crate) fn start(
-        folder: &DataFolder,
-        cluster: &Cluster,
-        lifetime: Lifetime,
-    ) -> anyhow::Result<Children> {
+    pub(crate) fn start(folder: &DataFolder, cluster: &Cluster, lifetime: Lifetime) -> anyhow::Result<Children> {
         let (let_live, _) = watch::channel(());
         let mut processes = JoinSet::new();
         for node in &cluster.nodes {
@@ -40,10 +36,7 @@ impl Children {
                 (node, ended)
             });
         }
-        Ok(Children {
-            processes,
-            let_live,
-        })
+        Ok(Children { processes, let_live })
     }
 
     /// Waits until another process ends; `None` if all have ended.
@@ -57,11 +50,7 @@ impl Children {
 
     /// Stops all nodes, and kills those that are too early in their start to handle a signal. Afterwards none of them
     /// writes anything.
-    pub(crate) async fn give_up(
-        self,
-        folder: &DataFolder,
-        cluster: &Cluster,
-    ) -> anyhow::Result<()> {
+    pub(crate) async fn give_up(self, folder: &DataFolder, cluster: &Cluster) -> anyhow::Result<()> {
         launch::stop(folder, &cluster.nodes).await?;
         router::stop(folder).await?;
         drop(self.let_live);

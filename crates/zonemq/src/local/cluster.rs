@@ -132,12 +132,7 @@ impl LocalNode {
 
     /// The value of `zonemq node --member`.
     pub(crate) fn member(&self) -> Member {
-        Member {
-            id: self.id,
-            zone: self.zone.clone(),
-            api: self.api.into(),
-            peer: self.peer.into(),
-        }
+        Member { id: self.id, zone: self.zone.clone(), api: self.api.into(), peer: self.peer.into() }
     }
 }
 
@@ -147,20 +142,14 @@ impl Cluster {
             Some(zones) => zones.clone(),
             None => DEFAULT_ZONES.map(str::to_owned).to_vec(),
         };
-        if let Some(twice) = zones
-            .iter()
-            .enumerate()
-            .find_map(|(index, zone)| zones[..index].contains(zone).then_some(zone))
+        if let Some(twice) =
+            zones.iter().enumerate().find_map(|(index, zone)| zones[..index].contains(zone).then_some(zone))
         {
-            return Err(Failure::Usage(format!(
-                "zone {twice} is named twice in --zones"
-            )));
+            return Err(Failure::Usage(format!("zone {twice} is named twice in --zones")));
         }
         let count = zones.len() * shape.nodes_per_zone.unwrap_or(1);
         if count == 0 || count > MAX_NODES {
-            return Err(Failure::Usage(format!(
-                "a cluster has 1 to {MAX_NODES} nodes, not {count}"
-            )));
+            return Err(Failure::Usage(format!("a cluster has 1 to {MAX_NODES} nodes, not {count}")));
         }
         let ports = match shape.port.unwrap_or(DEFAULT_PORT) {
             0 => free_ports(count)?,
@@ -198,10 +187,7 @@ impl Cluster {
     pub(crate) fn memory_options(&self) -> [String; 2] {
         match self.service.memory_budget {
             Some(bytes) => ["--memory-budget".to_owned(), bytes.to_string()],
-            None => [
-                "--nodes-on-machine".to_owned(),
-                self.nodes.len().to_string(),
-            ],
+            None => ["--nodes-on-machine".to_owned(), self.nodes.len().to_string()],
         }
     }
 
@@ -213,11 +199,7 @@ impl Cluster {
     }
 
     /// Checks that the options of `up` match the existing cluster.
-    pub(crate) fn agrees_with(
-        &self,
-        shape: &ShapeArgs,
-        folder: &DataFolder,
-    ) -> Result<(), Failure> {
+    pub(crate) fn agrees_with(&self, shape: &ShapeArgs, folder: &DataFolder) -> Result<(), Failure> {
         let differs = |what: &str, has: String| {
             Err(Failure::Usage(format!(
                 "the cluster in {} has {what} {has}, which cannot be changed: omit the option to use it, or \
@@ -230,10 +212,7 @@ impl Cluster {
             return differs("zones", zones.join(","));
         }
         let per_zone = self.nodes.len() / zones.len().max(1);
-        if shape
-            .nodes_per_zone
-            .is_some_and(|wanted| wanted != per_zone)
-        {
+        if shape.nodes_per_zone.is_some_and(|wanted| wanted != per_zone) {
             return differs("nodes per zone:", per_zone.to_string());
         }
         Ok(())
@@ -350,16 +329,11 @@ pub(super) fn free_ports(count: usize) -> Result<Vec<u16>, Failure> {
         let first = PICKED_PORTS.start + u16::try_from(offset).unwrap_or_default();
         let ports = ports_from(first, count)?;
         let free = |port: u16| check_free(SocketAddr::new(HOST, port)).is_ok();
-        if ports
-            .iter()
-            .all(|port| free(*port) && free(*port + PEER_PORT_OFFSET))
-        {
+        if ports.iter().all(|port| free(*port) && free(*port + PEER_PORT_OFFSET)) {
             return Ok(ports);
         }
     }
-    Err(Failure::Runtime(anyhow::anyhow!(
-        "no free ports were found in {TRIES} tries"
-    )))
+    Err(Failure::Runtime(anyhow::anyhow!("no free ports were found in {TRIES} tries")))
 }
 
 /// Free ports for another node, next to the others if possible.

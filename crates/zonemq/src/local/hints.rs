@@ -25,9 +25,7 @@ pub(crate) struct HintPrinter(Option<(mpsc::Sender<()>, JoinHandle<()>)>);
 impl HintPrinter {
     /// Leaves out what the logs have already.
     pub(crate) fn start(folder: DataFolder) -> HintPrinter {
-        let ends = logs(&folder)
-            .into_iter()
-            .filter_map(|log| Some((log.clone(), log.metadata().ok()?.len())));
+        let ends = logs(&folder).into_iter().filter_map(|log| Some((log.clone(), log.metadata().ok()?.len())));
         let (mut positions, mut printed): (BTreeMap<_, _>, _) = (ends.collect(), BTreeSet::new());
         let (stop, stopped) = mpsc::channel();
         let thread = thread::spawn(move || {
@@ -35,11 +33,7 @@ impl HintPrinter {
                 let is_last = stopped.recv_timeout(POLL_INTERVAL) != Err(RecvTimeoutError::Timeout);
                 for log in logs(&folder) {
                     // The node may not have started yet.
-                    let _ = print_new(
-                        &log,
-                        positions.entry(log.clone()).or_default(),
-                        &mut printed,
-                    );
+                    let _ = print_new(&log, positions.entry(log.clone()).or_default(), &mut printed);
                 }
                 if is_last {
                     return;
@@ -78,9 +72,7 @@ fn print_new(log: &Path, position: &mut u64, printed: &mut BTreeSet<String>) -> 
         if printed.len() == MAX_REMEMBERED {
             printed.clear();
         }
-        if let Some((_, hint)) = String::from_utf8_lossy(&line)
-            .trim_end()
-            .split_once(&marker)
+        if let Some((_, hint)) = String::from_utf8_lossy(&line).trim_end().split_once(&marker)
             && printed.insert(hint.to_owned())
         {
             print_error!("{hint}");

@@ -79,10 +79,7 @@ pub(crate) fn start(
         .args(["--aws-cooldowns", &word(&cooldowns)])
         // All nodes run the same release.
         .args(["--raise-rules", "now"])
-        .args([
-            "--request-timeout",
-            &cluster.service.request_timeout.to_string(),
-        ])
+        .args(["--request-timeout", &cluster.service.request_timeout.to_string()])
         .args(["--scrub-pause", &cluster.service.scrub_pause.to_string()]);
     if let Some(groups) = cluster.service.queue_groups {
         command.args(["--queue-groups", &groups.to_string()]);
@@ -153,9 +150,7 @@ pub(crate) fn start(
         let faults = serde_json::to_string(faults).context("faults cannot be written")?;
         command.args(["--active-faults", &faults]);
     }
-    command
-        .spawn()
-        .with_context(|| format!("{} cannot be started", node.name()))
+    command.spawn().with_context(|| format!("{} cannot be started", node.name()))
 }
 
 /// The subcommand of this program that runs a node or a router, with the options that both have.
@@ -211,10 +206,7 @@ pub(crate) fn log_file(folder: &DataFolder, node: &LocalNode) -> PathBuf {
 pub(crate) fn signal(pid: Pid, signal: Signal) -> anyhow::Result<()> {
     // Processes of other containers have no pid here, and the kernel interprets 0 and negative numbers as groups of
     // processes, including this one.
-    anyhow::ensure!(
-        pid.as_raw() > 0,
-        "this cluster runs in another container: run this command there"
-    );
+    anyhow::ensure!(pid.as_raw() > 0, "this cluster runs in another container: run this command there");
     match kill(pid, signal) {
         Ok(()) | Err(Errno::ESRCH) => Ok(()),
         Err(error) => Err(error).with_context(|| format!("{signal} cannot be sent to {pid}")),
@@ -261,10 +253,7 @@ pub(crate) async fn wait_until_gone(
 }
 
 /// Waits until the condition holds. Returns `false` after the timeout.
-pub(crate) async fn wait_until(
-    within: Duration,
-    is_so: impl Fn() -> anyhow::Result<bool>,
-) -> anyhow::Result<bool> {
+pub(crate) async fn wait_until(within: Duration, is_so: impl Fn() -> anyhow::Result<bool>) -> anyhow::Result<bool> {
     let deadline = Instant::now() + within;
     while !is_so()? {
         if Instant::now() > deadline {

@@ -35,24 +35,13 @@ pub(crate) fn budget(given: Option<u64>, nodes: NonZero<u64>) -> Result<MemoryBu
 /// The budget of one of this many nodes on this machine. Limits of the process are not shared.
 pub(crate) fn default_budget(nodes: NonZero<u64>) -> MemoryBudget {
     let read = |path: &Path| std::fs::read_to_string(path).ok();
-    let shared = [of_cgroups(read), of_machine(read)]
-        .into_iter()
-        .flatten()
-        .map(|it| it / nodes);
+    let shared = [of_cgroups(read), of_machine(read)].into_iter().flatten().map(|it| it / nodes);
     // These also count what is mapped or reserved, and never used.
     let own = [
-        getrlimit(Resource::Data)
-            .current
-            .map(|it| (it / 10 * 9).min(it.saturating_sub(UNUSED_DATA_BYTES))),
+        getrlimit(Resource::Data).current.map(|it| (it / 10 * 9).min(it.saturating_sub(UNUSED_DATA_BYTES))),
         getrlimit(Resource::As).current.map(|it| it / 2),
     ];
-    MemoryBudget(
-        own.into_iter()
-            .flatten()
-            .chain(shared)
-            .min()
-            .unwrap_or(UNKNOWN_BYTES),
-    )
+    MemoryBudget(own.into_iter().flatten().chain(shared).min().unwrap_or(UNKNOWN_BYTES))
 }
 
 /// The number of cores, but no more than `ulimit -d` has room for.
@@ -71,16 +60,13 @@ fn of_cgroups(read: impl Fn(&Path) -> Option<String>) -> Option<u64> {
         let (controllers, group) = line.split_once(':')?.1.split_once(':')?;
         let (root, files) = match controllers {
             "" => ("/sys/fs/cgroup", &["memory.max", "memory.high"][..]),
-            _ if controllers.split(',').any(|it| it == "memory") => (
-                "/sys/fs/cgroup/memory",
-                &["memory.limit_in_bytes", "memory.stat"][..],
-            ),
+            _ if controllers.split(',').any(|it| it == "memory") => {
+                ("/sys/fs/cgroup/memory", &["memory.limit_in_bytes", "memory.stat"][..])
+            }
             _ => continue,
         };
         for group in Path::new(group.trim_start_matches('/')).ancestors() {
-            let texts = files
-                .iter()
-                .filter_map(|file| read(&Path::new(root).join(group).join(file)));
+            let texts = files.iter().filter_map(|file| read(&Path::new(root).join(group).join(file)));
             limits.extend(texts.filter_map(|it| limit_in(&it)));
         }
     }
@@ -90,29 +76,16 @@ fn of_cgroups(read: impl Fn(&Path) -> Option<String>) -> Option<u64> {
 /// A file has a single number, or `max`. Only `memory.stat` has the limit of parents that a container cannot see.
 fn limit_in(file: &str) -> Option<u64> {
     let mut lines = file.lines();
-    lines.find_map(|it| {
-        it.trim_start_matches("hierarchical_memory_limit")
-            .trim()
-            .parse()
-            .ok()
-    })
+    lines.find_map(|it| it.trim_start_matches("hierarchical_memory_limit").trim().parse().ok())
 }
 
 fn of_machine(read: impl Fn(&Path) -> Option<String>) -> Option<u64> {
     if cfg!(target_os = "macos") {
-        let answer = std::process::Command::new("/usr/sbin/sysctl")
-            .args(["-n", "hw.memsize"])
-            .output();
-        return String::from_utf8(answer.ok()?.stdout)
-            .ok()?
-            .trim()
-            .parse()
-            .ok();
+        let answer = std::process::Command::new("/usr/sbin/sysctl").args(["-n", "hw.memsize"]).output();
+        return String::from_utf8(answer.ok()?.stdout).ok()?.trim().parse().ok();
     }
     let text = read(Path::new("/proc/meminfo"))?;
-    let total = text
-        .lines()
-        .find_map(|line| line.strip_prefix("MemTotal:"))?;
+    let total = text.lines().find_map(|line| line.strip_prefix("MemTotal:"))?;
     Some(total.split_whitespace().next()?.parse::<u64>().ok()? << 10)
 }
 
@@ -122,39 +95,21 @@ mod tests {
 
     fn limit(groups: &str, files: &[(&str, &str)]) -> Option<u64> {
         of_cgroups(|path| match path.strip_prefix("/sys/fs/cgroup") {
-            Ok(path) => files
-                .iter()
-                .find(|(name, _)| Path::new(name) == path)
-                .map(|(_, it)| format!("{it}\n")),
+            Ok(path) => files.iter().find(|(name, _)| Path::new(name) == path).map(|(_, it)| format!("{it}\n")),
             Err(_) => Some(groups.to_owned()),
         })
     }
 
     #[test]
     fn lowest_limit_of_a_control_group_and_its_parents_counts() {
-        let pod = [
-            ("pod/memory.max", "500"),
-            ("pod/main/memory.max", "max"),
-            ("other/memory.max", "1"),
-        ];
+        let pod = [("pod/memory.max", "500"), ("pod/main/memory.max", "max"), ("other/memory.max", "1")];
         assert_eq!(limit("0::/pod/main\n", &pod), Some(500));
-        assert_eq!(
-            limit("0::/\n", &[("memory.max", "300"), ("memory.high", "200")]),
-            Some(200)
-        );
+        assert_eq!(limit("0::/\n", &[("memory.max", "300"), ("memory.high", "200")]), Some(200));
         assert_eq!(limit("0::/\n", &[("memory.max", "max")]), None);
-        let task = [
-            ("memory/memory.limit_in_bytes", "900"),
-            (
-                "memory/memory.stat",
-                "cache 1\nhierarchical_memory_limit 600",
-            ),
-        ];
+        let task =
+            [("memory/memory.limit_in_bytes", "900"), ("memory/memory.stat", "cache 1\nhierarchical_memory_limit 600")];
         assert_eq!(limit("4:memory:/ecs/task/1f\n", &task), Some(600));
         let first_version = [("memory/memory.limit_in_bytes", "700")];
-        assert_eq!(
-            limit("5:cpu:/x\n4:memory:/docker/1f\n0::/\n", &first_version),
-            Some(700)
-        );
+        assert_eq!(limit("5:cpu:/x\n4:memory:/docker/1f\n0::/\n", &first_version), Some(700));
     }
 }

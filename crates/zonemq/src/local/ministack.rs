@@ -33,16 +33,8 @@ use crate::terminal::output::print_error;
 /// The only version with which the bridge works. `packaging/localstack/ministack.txt` pins it too.
 const VERSION: &str = "1.6.4";
 /// The variables that Python and the runtimes of functions need. `MiniStack` reads many others as its settings.
-const KEPT_VARIABLES: [&str; 8] = [
-    "HOME",
-    "LANG",
-    "LC_ALL",
-    "LD_LIBRARY_PATH",
-    "PATH",
-    "PYENV_VERSION",
-    "PYTHONPATH",
-    "PYTHONUSERBASE",
-];
+const KEPT_VARIABLES: [&str; 8] =
+    ["HOME", "LANG", "LC_ALL", "LD_LIBRARY_PATH", "PATH", "PYENV_VERSION", "PYTHONPATH", "PYTHONUSERBASE"];
 /// A process that takes longer to stop is killed.
 const STOP_TIMEOUT: Duration = Duration::from_mins(15);
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
@@ -133,9 +125,7 @@ impl Launch {
         let runs_code = !others.other_services_on_demand;
         // Saved schedules and pipes must go on without a call.
         others.other_services_on_demand &= !has_state(folder);
-        let kept = KEPT_VARIABLES
-            .into_iter()
-            .filter_map(|name| Some((name, std::env::var_os(name)?)));
+        let kept = KEPT_VARIABLES.into_iter().filter_map(|name| Some((name, std::env::var_os(name)?)));
         command
             .arg(home.join(BRIDGE).join("main.py"))
             .env_clear()
@@ -147,10 +137,7 @@ impl Launch {
             let file = folder.ministack_log();
             // It may have the cause of a crash. An error means that there is none yet.
             let _ = fs::rename(&file, file.with_extension("log.old"));
-            let log = durable_file::open_or_create(
-                fs::OpenOptions::new().write(true).truncate(true),
-                &file,
-            );
+            let log = durable_file::open_or_create(fs::OpenOptions::new().write(true).truncate(true), &file);
             command.stderr(log.with_context(|| format!("{} cannot be written", file.display()))?);
         }
         Ok(Some(Launch {
@@ -180,9 +167,7 @@ impl Launch {
         drop(self.command);
         let mut process = process.context("its Python cannot be started")?;
         let group = process.id().and_then(|id| i32::try_from(id).ok());
-        let _group = group
-            .filter(|_| self.lifetime == Lifetime::FollowsUp)
-            .map(|it| ProcessGroup(Pid::from_raw(it)));
+        let _group = group.filter(|_| self.lifetime == Lifetime::FollowsUp).map(|it| ProcessGroup(Pid::from_raw(it)));
         let mut input = process.stdin.take().context("it has no input")?;
         // If the process has ended already, its status says so.
         let _ = input.write_all(self.settings.as_bytes()).await;
@@ -207,13 +192,9 @@ pub(crate) async fn stop(folder: &DataFolder) -> anyhow::Result<()> {
 /// Waits while the process saves its state, which takes longer the more data it has. Returns after [`STOP_TIMEOUT`] in any case.
 pub(crate) async fn until_ended(folder: &DataFolder) -> anyhow::Result<()> {
     let began = Instant::now();
-    while !launch::wait_until(PROGRESS_INTERVAL, || Ok(!is_running(folder)?)).await?
-        && began.elapsed() < STOP_TIMEOUT
-    {
+    while !launch::wait_until(PROGRESS_INTERVAL, || Ok(!is_running(folder)?)).await? && began.elapsed() < STOP_TIMEOUT {
         let seconds = began.elapsed().as_secs();
-        print_error!(
-            "waiting for MiniStack to save its state and deliver its events ({seconds} s)"
-        );
+        print_error!("waiting for MiniStack to save its state and deliver its events ({seconds} s)");
     }
     Ok(())
 }
@@ -255,10 +236,7 @@ pub(crate) fn how_to_install() -> String {
 pub(crate) fn python() -> Result<PathBuf, Failure> {
     let program = in_path("ministack").and_then(|it| it.canonicalize().ok());
     program.and_then(|it| interpreter_of(&it)).ok_or_else(|| {
-        Failure::Usage(format!(
-            "--other-services ministack needs the program ministack in PATH. {}",
-            how_to_install()
-        ))
+        Failure::Usage(format!("--other-services ministack needs the program ministack in PATH. {}", how_to_install()))
     })
 }
 
@@ -267,11 +245,7 @@ fn interpreter_of(program: &Path) -> Option<PathBuf> {
     let script = fs::read_to_string(program).unwrap_or_default();
     let line = script.lines().next().and_then(|it| it.strip_prefix("#!"));
     let mut words = line.unwrap_or_default().split_whitespace();
-    let is_python = |word: &&str| {
-        word.rsplit('/')
-            .next()
-            .is_some_and(|it| it.starts_with("python"))
-    };
+    let is_python = |word: &&str| word.rsplit('/').next().is_some_and(|it| it.starts_with("python"));
     // `in_path` leaves an absolute path as it is.
     let named = words.find(is_python).and_then(in_path);
     named.or_else(|| Some(program.with_file_name("python3")).filter(|it| it.exists()))
@@ -283,9 +257,7 @@ fn write_sources(home: &Path) -> std::io::Result<()> {
         durable_file::ignore_missing(fs::remove_dir_all(&folder))?;
         RealWorld::new().disk().create_folder(&folder)?;
     }
-    SOURCES
-        .iter()
-        .try_for_each(|(name, text)| fs::write(home.join(BRIDGE).join(name), text))
+    SOURCES.iter().try_for_each(|(name, text)| fs::write(home.join(BRIDGE).join(name), text))
 }
 
 /// The environment of `MiniStack`. `bridge/runtimes.py` names the variables that its functions inherit.
@@ -294,10 +266,7 @@ fn variables(cluster: &Cluster, home: &Path) -> Vec<(&'static str, OsString)> {
     let address = cluster.regional.unwrap_or(cluster.first_address());
     let nowhere = home.join("none").display().to_string();
     let texts = [
-        (
-            "SERVICES",
-            cluster.other_services.other_service_names.join(","),
-        ),
+        ("SERVICES", cluster.other_services.other_service_names.join(",")),
         ("MINISTACK_ACCOUNT_ID", service.account.clone()),
         ("MINISTACK_REGION", service.region.clone()),
         // It writes this port into URLs, and does not listen on it.
@@ -322,18 +291,11 @@ fn variables(cluster: &Cluster, home: &Path) -> Vec<(&'static str, OsString)> {
         ("STATE_DIR", home.join(STATE)),
     ];
     let texts = texts.into_iter().map(|(name, it)| (name, it.into()));
-    texts
-        .chain(folders.map(|(name, it)| (name, it.into())))
-        .collect()
+    texts.chain(folders.map(|(name, it)| (name, it.into()))).collect()
 }
 
 /// The line that the bridge reads first. A command line would show its secret to other users, and variables to functions.
-fn settings(
-    folder: &DataFolder,
-    cluster: &Cluster,
-    lifetime: Lifetime,
-    runs_code: bool,
-) -> Result<String, Failure> {
+fn settings(folder: &DataFolder, cluster: &Cluster, lifetime: Lifetime, runs_code: bool) -> Result<String, Failure> {
     let nodes = cluster.nodes.iter().map(|it| http::url(it.api, ""));
     let settings = json!({
         "version": VERSION,
@@ -356,10 +318,7 @@ mod tests {
 
     #[test]
     fn image_and_manual_name_the_tested_version() {
-        let (pin, full) = (
-            format!("ministack=={VERSION}"),
-            format!("ministack[full]=={VERSION}"),
-        );
+        let (pin, full) = (format!("ministack=={VERSION}"), format!("ministack[full]=={VERSION}"));
         assert!(include_str!("../../../../packaging/localstack/ministack.txt").contains(&pin));
         assert!(include_str!("../../../../docs/emulators.md").contains(&full));
     }
@@ -367,8 +326,7 @@ mod tests {
     #[test]
     fn interpreter_is_named_in_the_first_line_of_the_program_or_stands_beside_it() {
         let folder = tempfile::tempdir().unwrap();
-        let [program, beside, named] =
-            ["ministack", "python3", "python3.13"].map(|it| folder.path().join(it));
+        let [program, beside, named] = ["ministack", "python3", "python3.13"].map(|it| folder.path().join(it));
         let interpreter = |script: String| {
             fs::write(&program, script).unwrap();
             interpreter_of(&program)
@@ -378,9 +336,6 @@ mod tests {
             std::os::unix::fs::symlink("/bin/sh", python).unwrap();
         }
         assert_eq!(interpreter("#!/bin/sh\n".to_owned()), Some(beside));
-        assert_eq!(
-            interpreter(format!("#!{} -E\n", named.display())),
-            Some(named)
-        );
+        assert_eq!(interpreter(format!("#!{} -E\n", named.display())), Some(named));
     }
 }

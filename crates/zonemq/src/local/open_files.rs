@@ -11,11 +11,8 @@ const MACOS_OPEN_MAX: rlim_t = 10_240;
 /// Raises the limit as far as allowed, and returns it. Shells and service managers set 1,024 for the sake of old
 /// programs, but allow far more.
 pub(crate) fn raise_limit() -> Result<usize, Failure> {
-    let limit = getrlimit(Resource::RLIMIT_NOFILE).map(|(soft, hard)| {
-        raised(soft, hard, |limit| {
-            setrlimit(Resource::RLIMIT_NOFILE, limit, hard).is_ok()
-        })
-    });
+    let limit = getrlimit(Resource::RLIMIT_NOFILE)
+        .map(|(soft, hard)| raised(soft, hard, |limit| setrlimit(Resource::RLIMIT_NOFILE, limit, hard).is_ok()));
     // If the limit is unknown, assume the usual one.
     let limit = limit.map_or(1024, |limit| usize::try_from(limit).unwrap_or(usize::MAX));
     if limit < NodeConfig::MIN_OPEN_FILES {

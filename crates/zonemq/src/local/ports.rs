@@ -38,9 +38,7 @@ fn accepts_connections(mut address: SocketAddr) -> bool {
 /// Waits for a short time while an address is in use, in case its server has just been killed.
 pub(super) async fn wait_for_release(address: SocketAddr) {
     let deadline = Instant::now() + RELEASE_TIMEOUT;
-    while check_free(address).is_err_and(|it| it.kind() == io::ErrorKind::AddrInUse)
-        && Instant::now() < deadline
-    {
+    while check_free(address).is_err_and(|it| it.kind() == io::ErrorKind::AddrInUse) && Instant::now() < deadline {
         sleep(POLL_INTERVAL).await;
     }
 }
@@ -54,11 +52,8 @@ pub(crate) async fn are_free(cluster: &Cluster) -> Result<(), Failure> {
     let mut foreign_node = None;
     while let Some((address, purpose, error)) = taken(cluster) {
         let answered = client.status(address).await.ok();
-        let is_behind_router = |it: &&Status| {
-            it.api
-                .parse::<SocketAddr>()
-                .is_ok_and(|api| api.port() != address.port())
-        };
+        let is_behind_router =
+            |it: &&Status| it.api.parse::<SocketAddr>().is_ok_and(|api| api.port() != address.port());
         // A router also stops when the folder of its cluster was removed.
         if let Some(Status { api, .. }) = answered.as_ref().filter(is_behind_router)
             && Instant::now() > deadline
@@ -83,13 +78,7 @@ pub(crate) async fn are_free(cluster: &Cluster) -> Result<(), Failure> {
 fn taken(cluster: &Cluster) -> Option<(SocketAddr, &'static str, io::Error)> {
     let nodes = cluster.nodes.iter();
     let mut addresses = nodes.flat_map(|node| {
-        [
-            (node.api, "for clients"),
-            (
-                node.peer,
-                "for the other nodes, a hundred above the one for clients",
-            ),
-        ]
+        [(node.api, "for clients"), (node.peer, "for the other nodes, a hundred above the one for clients")]
     });
     addresses.find_map(|(address, purpose)| {
         let error = check_free(address).err()?;
@@ -97,12 +86,7 @@ fn taken(cluster: &Cluster) -> Option<(SocketAddr, &'static str, io::Error)> {
     })
 }
 
-fn refusal(
-    address: SocketAddr,
-    purpose: &str,
-    error: &io::Error,
-    foreign_node: Option<&Status>,
-) -> Failure {
+fn refusal(address: SocketAddr, purpose: &str, error: &io::Error, foreign_node: Option<&Status>) -> Failure {
     let who = foreign_node.map_or_else(
         || error.to_string(),
         |Status { id, pid, .. }| {
@@ -130,14 +114,10 @@ mod tests {
         let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
         let address = listener.local_addr().expect("an address");
         assert!(accepts_connections(address));
-        assert!(accepts_connections(
-            (Ipv4Addr::UNSPECIFIED, address.port()).into()
-        ));
+        assert!(accepts_connections((Ipv4Addr::UNSPECIFIED, address.port()).into()));
         // This port is in use, but nothing listens on it.
         let client = TcpStream::connect(address).expect("a connection");
-        assert!(!accepts_connections(
-            client.local_addr().expect("an address")
-        ));
+        assert!(!accepts_connections(client.local_addr().expect("an address")));
     }
 
     #[tokio::test]

@@ -33,10 +33,7 @@ pub(crate) struct Processes {
 impl Processes {
     pub(crate) fn nodes(&self, ids: &[u64]) -> Vec<LocalNode> {
         let nodes = self.cluster.nodes.iter();
-        nodes
-            .filter(|node| ids.contains(&node.id))
-            .cloned()
-            .collect()
+        nodes.filter(|node| ids.contains(&node.id)).cloned().collect()
     }
 
     /// Kills processes, and waits until they have ended.
@@ -54,11 +51,7 @@ impl Processes {
         let nodes = self.nodes(ids);
         let living = self.folder.living(&nodes)?;
         if living.is_empty() {
-            return Err(anyhow!(
-                "{} is not running: start it with `zonemq fault restart`",
-                names(ids)
-            )
-            .into());
+            return Err(anyhow!("{} is not running: start it with `zonemq fault restart`", names(ids)).into());
         }
         for (_, pid) in living {
             launch::signal(pid, signal)?;
@@ -74,11 +67,7 @@ impl Processes {
     }
 
     /// Starts those of these nodes that are not running, with these faults. Returns their number.
-    pub(crate) async fn start_dead(
-        &self,
-        nodes: &[LocalNode],
-        faults: &[Fault],
-    ) -> Result<usize, Failure> {
+    pub(crate) async fn start_dead(&self, nodes: &[LocalNode], faults: &[Fault]) -> Result<usize, Failure> {
         let mut dead = Vec::new();
         for node in nodes {
             if self.folder.node_pid(node)?.is_none() {
@@ -142,13 +131,7 @@ impl Processes {
     pub(crate) fn undo_when_expired(&self, number: u64) -> anyhow::Result<()> {
         let program = std::env::current_exe().context("cannot find the zonemq program")?;
         Command::new(program)
-            .args([
-                "fault",
-                "undo",
-                &number.to_string(),
-                "--when-due",
-                "--no-watch",
-            ])
+            .args(["fault", "undo", &number.to_string(), "--when-due", "--no-watch"])
             .arg("--data")
             .arg(self.folder.path())
             .env_remove("ZONEMQ_ENDPOINT")

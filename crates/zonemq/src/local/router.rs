@@ -57,16 +57,12 @@ pub(crate) async fn choose_address(
     given: Option<u16>,
 ) -> Result<(SocketAddr, Option<String>), Failure> {
     let usual = || cluster.nodes.first()?.api.port().checked_add(PORT_OFFSET);
-    let wanted = given
-        .or(cluster.regional.map(|it| it.port()))
-        .or_else(usual);
+    let wanted = given.or(cluster.regional.map(|it| it.port())).or_else(usual);
     let wanted = wanted.filter(|port| *port != 0);
     if let Some(port) = wanted {
         ports::wait_for_release(listened(cluster, port)).await;
     }
-    let is_free = |port: &u16| {
-        !is_of_nodes(cluster, *port) && ports::check_free(listened(cluster, *port)).is_ok()
-    };
+    let is_free = |port: &u16| !is_of_nodes(cluster, *port) && ports::check_free(listened(cluster, *port)).is_ok();
     let others = (0..TRIES).map_while(|_| free_ports(1).ok()?.first().copied());
     let port = wanted.into_iter().chain(others).find(is_free);
     let port = port.context("no free port was found for the regional address")?;
@@ -78,11 +74,7 @@ pub(crate) async fn choose_address(
 
 /// The router listens where the nodes do.
 fn listened(cluster: &Cluster, port: u16) -> SocketAddr {
-    let ip = if cluster.audience.is_remote() {
-        Ipv4Addr::UNSPECIFIED
-    } else {
-        Ipv4Addr::LOCALHOST
-    };
+    let ip = if cluster.audience.is_remote() { Ipv4Addr::UNSPECIFIED } else { Ipv4Addr::LOCALHOST };
     SocketAddr::new(IpAddr::V4(ip), port)
 }
 
@@ -107,13 +99,7 @@ pub(crate) async fn start(
         .args(cluster.other_services.words());
     if cluster.other_services.other_services.is_some() {
         // For the origin check of the calls that it passes on itself.
-        command.args(
-            cluster
-                .service
-                .host_names
-                .iter()
-                .map(|it| format!("--host-name={it}")),
-        );
+        command.args(cluster.service.host_names.iter().map(|it| format!("--host-name={it}")));
     }
     let mut child = command.spawn().context("the router cannot be started")?;
     let started = tokio::select! {
@@ -153,9 +139,7 @@ pub(crate) async fn start_here(
     traffic: Option<mpsc::Sender<Traffic>>,
 ) -> Result<RegionalRouter, Failure> {
     let key = key_file::read_file(&folder.key_file())?;
-    let other_services = cluster
-        .other_services
-        .for_server(Some(&key), output::error_text);
+    let other_services = cluster.other_services.for_server(Some(&key), output::error_text);
     let config = RouterConfig {
         address: listened(cluster, port),
         nodes: cluster.nodes.iter().map(|node| node.api.into()).collect(),
@@ -177,11 +161,7 @@ pub(crate) async fn start_here(
 async fn until_it_serves(address: SocketAddr) -> anyhow::Result<()> {
     let (client, url) = (Client::default(), http::url(address, "/health/live"));
     let asking = async {
-        while !client
-            .get(&url)
-            .await
-            .is_ok_and(|it| it.status.is_success())
-        {
+        while !client.get(&url).await.is_ok_and(|it| it.status.is_success()) {
             tokio::time::sleep(POLL_INTERVAL).await;
         }
     };

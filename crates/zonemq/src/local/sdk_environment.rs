@@ -35,15 +35,10 @@ const KINESIS: &str = "AWS_ENDPOINT_URL_KINESIS";
 pub(crate) struct SdkEnvironment(BTreeMap<&'static str, OsString>);
 
 impl SdkEnvironment {
-    pub(crate) fn of(
-        folder: &DataFolder,
-        cluster: &Cluster,
-        address: SocketAddr,
-    ) -> Result<SdkEnvironment, Failure> {
+    pub(crate) fn of(folder: &DataFolder, cluster: &Cluster, address: SocketAddr) -> Result<SdkEnvironment, Failure> {
         let variables = cluster.sdk_variables(folder, address)?.into_iter();
         let variables = variables.chain(without_proxy(|name| std::env::var(name).ok()));
-        let mut environment =
-            SdkEnvironment(variables.map(|(name, it)| (name, it.into())).collect());
+        let mut environment = SdkEnvironment(variables.map(|(name, it)| (name, it.into())).collect());
         environment.set("ZONEMQ_DATA", folder.path());
         if has_other_sts(|name| std::env::var(name).ok()) {
             environment.leave(STS);
@@ -137,10 +132,7 @@ pub(crate) fn command_for(program: &Path) -> Command {
 
 /// Whether a URL names the server at this host and port.
 pub(crate) fn is_url_of(server: &str, url: &str) -> bool {
-    let plain = |url: &str| {
-        url.trim_end_matches('/')
-            .replace("//localhost:", "//127.0.0.1:")
-    };
+    let plain = |url: &str| url.trim_end_matches('/').replace("//localhost:", "//127.0.0.1:");
     plain(url) == plain(&format!("http://{server}"))
 }
 
@@ -154,10 +146,8 @@ pub(crate) fn write_wrapper(file: &Path, script: &str) -> std::io::Result<()> {
 pub(crate) fn in_path(program: &str) -> Option<PathBuf> {
     let folders = std::env::var_os("PATH")?;
     let mut paths = std::env::split_paths(&folders).map(|folder| folder.join(program));
-    let is_program = |path: &PathBuf| {
-        path.metadata()
-            .is_ok_and(|it| it.is_file() && it.permissions().mode() & 0o111 != 0)
-    };
+    let is_program =
+        |path: &PathBuf| path.metadata().is_ok_and(|it| it.is_file() && it.permissions().mode() & 0o111 != 0);
     std::path::absolute(paths.find(is_program)?).ok()
 }
 
@@ -165,8 +155,7 @@ pub(crate) fn in_path(program: &str) -> Option<PathBuf> {
 /// LocalStack serves SQS and STS at one address as well, so the access key decides.
 fn has_other_sts(variable: impl Fn(&str) -> Option<String>) -> bool {
     let is_of_up = variable(STS) == variable("AWS_ENDPOINT_URL_SQS")
-        && variable("AWS_ACCESS_KEY_ID")
-            .is_some_and(|id| id == ANY_KEY || id.starts_with(ROOT_KEY_PREFIX));
+        && variable("AWS_ACCESS_KEY_ID").is_some_and(|id| id == ANY_KEY || id.starts_with(ROOT_KEY_PREFIX));
     variable(STS).is_some_and(|it| !it.is_empty()) && !is_of_up
 }
 
@@ -191,10 +180,7 @@ mod tests {
     #[test]
     fn child_command_bypasses_http_proxies_for_the_local_cluster() {
         let variables = without_proxy(|name| (name == "NO_PROXY").then(|| ".corp".to_owned()));
-        assert_eq!(
-            variables[0],
-            ("NO_PROXY", ".corp,127.0.0.1,localhost".to_owned())
-        );
+        assert_eq!(variables[0], ("NO_PROXY", ".corp,127.0.0.1,localhost".to_owned()));
         assert_eq!(variables[1], ("no_proxy", variables[0].1.clone()));
     }
 }

@@ -46,16 +46,12 @@ pub(crate) struct FaultsFile(pub(crate) Option<PathBuf>);
 impl StoppedNodes for FaultsFile {
     fn read(&self) -> Record {
         let text = self.0.as_ref().and_then(|path| fs::read(path).ok());
-        text.and_then(|text| serde_json::from_slice(&text).ok())
-            .unwrap_or_default()
+        text.and_then(|text| serde_json::from_slice(&text).ok()).unwrap_or_default()
     }
 }
 
 /// Changes the file under its lock.
-pub(crate) async fn change<T>(
-    folder: &DataFolder,
-    change: impl FnOnce(&mut Record) -> T,
-) -> anyhow::Result<T> {
+pub(crate) async fn change<T>(folder: &DataFolder, change: impl FnOnce(&mut Record) -> T) -> anyhow::Result<T> {
     let _held = take(&folder.faults_lock(), LOCK_TIMEOUT).await?;
     let mut record = read(folder);
     let done = change(&mut record);
@@ -112,6 +108,5 @@ pub(crate) fn stopped_nodes(folder: &DataFolder) -> Vec<u64> {
 
 /// Removes the file, because the whole cluster starts or stops.
 pub(crate) fn forget(folder: &DataFolder) -> anyhow::Result<()> {
-    ignore_missing(fs::remove_file(folder.faults_file()))
-        .context("the list of faults cannot be removed")
+    ignore_missing(fs::remove_file(folder.faults_file())).context("the list of faults cannot be removed")
 }

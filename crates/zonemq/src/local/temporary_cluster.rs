@@ -44,10 +44,7 @@ impl TemporaryCluster {
         stop: &mut StopSignal,
     ) -> Result<(TemporaryCluster, Cluster), Failure> {
         let mut up = up(arguments)?;
-        let reader = up
-            .stdout
-            .take()
-            .context("cannot read the output of `zonemq up`")?;
+        let reader = up.stdout.take().context("cannot read the output of `zonemq up`")?;
         let mut reader = BufReader::new(reader);
         let mut line = String::new();
         let heard = tokio::select! {
@@ -62,14 +59,9 @@ impl TemporaryCluster {
             let how = up.wait().await.context("cannot wait for `zonemq up`")?;
             return Err(anyhow!("the cluster did not start ({how})").into());
         }
-        let output: UpOutput =
-            serde_json::from_str(&line).context("the output of `zonemq up` is not valid")?;
+        let output: UpOutput = serde_json::from_str(&line).context("the output of `zonemq up` is not valid")?;
         let (_, cluster) = DataFolder::existing(&output.data)?;
-        let own = TemporaryCluster {
-            up,
-            _reader: reader,
-            data: output.data,
-        };
+        let own = TemporaryCluster { up, _reader: reader, data: output.data };
         Ok((own, cluster))
     }
 
@@ -81,16 +73,14 @@ impl TemporaryCluster {
     pub(crate) async fn end(self) -> anyhow::Result<()> {
         end(self.up).await?;
         // `up` removes it, unless it was killed.
-        ignore_missing(fs::remove_dir_all(&self.data))
-            .context("the temporary folder was not removed")
+        ignore_missing(fs::remove_dir_all(&self.data)).context("the temporary folder was not removed")
     }
 }
 
 async fn end(mut up: Child) -> anyhow::Result<()> {
     drop(up.stdin.take());
     let gone = tokio::time::timeout(STOP_TIMEOUT, up.wait()).await;
-    gone.context("the cluster did not stop")?
-        .context("cannot wait for the cluster")?;
+    gone.context("the cluster did not stop")?.context("cannot wait for the cluster")?;
     Ok(())
 }
 

@@ -23,14 +23,9 @@ pub(crate) async fn run(args: EndpointArgs) -> Result<(), Failure> {
         Some(endpoint) => vec![format!("{}{PATH}", endpoint.trim_end_matches('/'))],
         None => pages(&DataFolder::existing(&args.data.data)?.1),
     };
-    let client = Client::trusting(
-        nodes.first().map_or("", String::as_str),
-        args.tls.ca.as_deref(),
-    )?;
+    let client = Client::trusting(nodes.first().map_or("", String::as_str), args.tls.ca.as_deref())?;
     text(&ask(&client, &nodes).await?);
-    print_error!(
-        "save this certificate with `zonemq ca > ca.pem`, and set these variables for clients:"
-    );
+    print_error!("save this certificate with `zonemq ca > ca.pem`, and set these variables for clients:");
     for variable in CA_VARIABLES {
         print_error!("export {variable}=$PWD/ca.pem");
     }

@@ -47,22 +47,14 @@ pub(crate) async fn run(args: CheckStoreArgs) -> Result<ExitCode, Failure> {
 }
 
 pub(crate) fn exit_code(is_intact: bool) -> ExitCode {
-    if is_intact {
-        ExitCode::SUCCESS
-    } else {
-        ExitCode::FAILURE
-    }
+    if is_intact { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
 /// The folders of all nodes in a local cluster, or the folder of a single node.
 fn node_folders(folder: &Path) -> Result<Vec<PathBuf>, Failure> {
     let data = DataFolder::at(folder)?;
     match data.load()? {
-        Some(cluster) => Ok(cluster
-            .nodes
-            .iter()
-            .map(|node| data.node_folder(node))
-            .collect()),
+        Some(cluster) => Ok(cluster.nodes.iter().map(|node| data.node_folder(node)).collect()),
         None => Ok(vec![data.path().to_owned()]),
     }
 }
@@ -73,9 +65,7 @@ async fn check_backup(file: &Path) -> Result<bool, Failure> {
     let contents = match read_contents(file).await? {
         Ok(contents) => contents,
         Err(RestoreError::Backup(BackupError::NotABackup)) => {
-            return Err(Failure::Usage(format!(
-                "{shown} is neither a data folder nor a backup file"
-            )));
+            return Err(Failure::Usage(format!("{shown} is neither a data folder nor a backup file")));
         }
         Err(error) => {
             print_line!("{shown}\n  DAMAGED: {error}\n");
@@ -84,16 +74,9 @@ async fn check_backup(file: &Path) -> Result<bool, Failure> {
     };
     let header = &contents.summary().header;
     print_line!("{shown}: backup of cluster {}", header.cluster);
-    let made =
-        OffsetDateTime::from_unix_timestamp((header.created_at_millis / 1_000).cast_signed());
-    let made = made
-        .ok()
-        .map(|it| format!("{} {:02}:{:02} UTC", it.date(), it.hour(), it.minute()));
-    print_line!(
-        "  made      {}, by release {}",
-        or_none(made),
-        header.release
-    );
+    let made = OffsetDateTime::from_unix_timestamp((header.created_at_millis / 1_000).cast_signed());
+    let made = made.ok().map(|it| format!("{} {:02}:{:02} UTC", it.date(), it.hour(), it.minute()));
+    print_line!("  made      {}, by release {}", or_none(made), header.release);
     let keys = Some(header.key_fingerprints.join(" or ")).filter(|it| !it.is_empty());
     print_line!("  key       {}", or_none(keys));
     print_messages(&contents.queues(), header.content_bytes);
@@ -122,17 +105,9 @@ async fn check(folder: &Path) -> Result<bool, Failure> {
 pub(crate) async fn check_node(folder: &Path, owner: &Identity) -> Result<bool, Failure> {
     let shown = folder.display();
     if owner.is_unclaimed() {
-        print_line!(
-            "{shown}: node n{} of a restored cluster that has not run yet",
-            owner.id
-        );
+        print_line!("{shown}: node n{} of a restored cluster that has not run yet", owner.id);
     } else {
-        print_line!(
-            "{shown}: node n{} of zone {} in cluster {}",
-            owner.id,
-            owner.zone,
-            owner.cluster
-        );
+        print_line!("{shown}: node n{} of zone {} in cluster {}", owner.id, owner.zone, owner.cluster);
     }
     if marks(folder).contains(&FolderMark::Removed) {
         print_line!("  removed   from its cluster: it does not start with this data");
@@ -157,9 +132,7 @@ pub(crate) async fn read(store: PathBuf) -> anyhow::Result<Result<Stored, OpenEr
         let (world, progress) = (world.clone(), progress.clone());
         async move { drop(done.send(Stored::read(&world, &store, &progress).await)) }
     };
-    let spawned = world
-        .disk()
-        .spawn("check-store", Urgency::Foreground, reading);
+    let spawned = world.disk().spawn("check-store", Urgency::Foreground, reading);
     spawned.context("cannot start a thread")?;
     let read = read_progress::shown(&progress, result).await;
     read.context("the data could not be read completely")
@@ -167,15 +140,9 @@ pub(crate) async fn read(store: PathBuf) -> anyhow::Result<Result<Stored, OpenEr
 
 fn print_contents(stored: &Stored) {
     let group = &stored.group;
-    print_line!(
-        "  log       {} segments, {}",
-        stored.segments,
-        HumanBytes(stored.log_bytes)
-    );
+    print_line!("  log       {} segments, {}", stored.segments, HumanBytes(stored.log_bytes));
     if !stored.has_end_mark {
-        print_line!(
-            "  end mark  none is readable, so lost writes at the end of the log may go unnoticed"
-        );
+        print_line!("  end mark  none is readable, so lost writes at the end of the log may go unnoticed");
     }
     let vote = group.vote;
     let vote = vote.map(|(term, node)| format!("in term {term}, for n{node}"));
@@ -184,8 +151,7 @@ fn print_contents(stored: &Stored) {
     let snapshot = snapshot.map(|index| format!("up to entry {}", HumanCount(index)));
     print_line!("  snapshot  {}", or_none(snapshot));
     let entries = group.entries;
-    let entries =
-        entries.map(|(first, last)| format!("{} to {}", HumanCount(first), HumanCount(last)));
+    let entries = entries.map(|(first, last)| format!("{} to {}", HumanCount(first), HumanCount(last)));
     print_line!("  entries   {}", or_none(entries));
     for (index, (id, addresses)) in group.members.iter().enumerate() {
         print_line!(
@@ -215,11 +181,7 @@ fn print_messages(partitions: &[(QueueKey, u64)], bytes: u64) {
         *queues.entry(queue).or_insert(0) += messages;
     }
     let messages = queues.values().sum();
-    print_line!(
-        "  messages  {}, {}",
-        HumanCount(messages),
-        HumanBytes(bytes)
-    );
+    print_line!("  messages  {}, {}", HumanCount(messages), HumanBytes(bytes));
     if queues.is_empty() {
         return;
     }
@@ -247,16 +209,12 @@ fn print_verdict(stored: &Stored) -> bool {
         print_line!("  intact: the log and the snapshots are as they were written\n");
         return true;
     }
-    let unknown =
-        "the end of the log is unknown: any group may have lost further entries, or its vote";
+    let unknown = "the end of the log is unknown: any group may have lost further entries, or its vote";
     let damaged = stored.damage.iter().map(|damage| format!("log/{damage}"));
     let damaged = damaged.chain(stored.has_unknown_loss.then(|| unknown.to_owned()));
     let problems = stored.group.problems.iter().map(ToString::to_string);
     let of_queue_groups = stored.queue_groups.iter().flat_map(|(number, group)| {
-        group
-            .problems
-            .iter()
-            .map(move |problem| format!("queue group {number}: {problem}"))
+        group.problems.iter().map(move |problem| format!("queue group {number}: {problem}"))
     });
     let problems: Vec<String> = damaged.chain(problems).chain(of_queue_groups).collect();
     print_line!("  DAMAGED: {} places", HumanCount(problems.len() as u64));

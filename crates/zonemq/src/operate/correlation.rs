@@ -38,15 +38,7 @@ fn render(trace: &CorrelationTrace, id: &str) -> String {
     let Some(first) = trace.events.first() else {
         return format!("The log contains no event with the correlation id {id}.\n");
     };
-    let mut table = table::with_header([
-        "after",
-        "sent to",
-        "type",
-        "source",
-        "id",
-        "caused by",
-        "held by",
-    ]);
+    let mut table = table::with_header(["after", "sent to", "type", "source", "id", "caused by", "held by"]);
     for event in &trace.events {
         let text = |text: &Option<String>| one_line(text.as_deref().unwrap_or("-"), TEXT_CHARS);
         let held_by = event.held_by.join(", ");
@@ -57,11 +49,7 @@ fn render(trace: &CorrelationTrace, id: &str) -> String {
             text(&event.says.source),
             text(&event.says.id),
             text(&event.says.causationid),
-            if held_by.is_empty() {
-                "no queue".to_owned()
-            } else {
-                held_by
-            },
+            if held_by.is_empty() { "no queue".to_owned() } else { held_by },
         ]);
     }
     format!("{table}\n")
@@ -87,21 +75,9 @@ mod tests {
             },
             held_by: held_by.iter().map(|queue| (*queue).to_owned()).collect(),
         };
-        let events = vec![
-            event(1_000, "e1", None, &[]),
-            event(1_250, "e2", Some("e1"), &["billing", "audit"]),
-        ];
-        let text = render(
-            &CorrelationTrace {
-                events,
-                ..CorrelationTrace::default()
-            },
-            "c",
-        );
+        let events = vec![event(1_000, "e1", None, &[]), event(1_250, "e2", Some("e1"), &["billing", "audit"])];
+        let text = render(&CorrelationTrace { events, ..CorrelationTrace::default() }, "c");
         let indexes = ["no queue", "250 ms", "billing, audit"].map(|it| text.find(it));
-        assert!(
-            indexes.iter().all(Option::is_some) && indexes.is_sorted(),
-            "{text}"
-        );
+        assert!(indexes.iter().all(Option::is_some) && indexes.is_sorted(), "{text}");
     }
 }

@@ -38,10 +38,7 @@ pub(crate) async fn run(args: HealthArgs) -> Result<(), Failure> {
     let endpoint = endpoint.as_deref().unwrap_or(DEFAULT_ENDPOINT);
     let url = format!("{}/health", endpoint.trim_end_matches('/'));
     let client = Client::of_endpoint(endpoint, args.tls.ca.as_deref())?;
-    let response = client
-        .get(&url)
-        .await
-        .map_err(|error| no_response(&url, error))?;
+    let response = client.get(&url).await.map_err(|error| no_response(&url, error))?;
     let body = response.message();
     if response.status.is_success() {
         print_line!("{body}");

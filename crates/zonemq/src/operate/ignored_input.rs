@@ -55,21 +55,14 @@ fn value_of(name: &str) -> Option<String> {
 /// Names the variables that `zonemq node` reads, but a local cluster does not.
 pub(crate) fn of_local_cluster() {
     for name in ONLY_OF_NODES.iter().filter(|it| value_of(it).is_some()) {
-        let hint = if *name == "ZONEMQ_KMS_KEYS" {
-            ": use --kms-keys"
-        } else {
-            ""
-        };
+        let hint = if *name == "ZONEMQ_KMS_KEYS" { ": use --kms-keys" } else { "" };
         print_error!("{name} is ignored, because it is not for local clusters{hint}");
     }
 }
 
 /// Warns about the command that was parsed. `all` has every command with all its variables.
 pub(crate) fn of_command(all: &Command, matches: &ArgMatches) {
-    let mut parsed = Parsed {
-        command: all,
-        matches,
-    };
+    let mut parsed = Parsed { command: all, matches };
     while let Some((name, matches)) = parsed.matches.subcommand()
         && let Some(command) = parsed.command.find_subcommand(name)
     {
@@ -81,21 +74,11 @@ pub(crate) fn of_command(all: &Command, matches: &ArgMatches) {
     }
     let mut known = BTreeSet::from(WITHOUT_OPTION);
     add_variables(all, &mut known);
-    let names: BTreeSet<String> = std::env::vars_os()
-        .filter_map(|(name, _)| name.into_string().ok())
-        .collect();
-    let of_variables = names
-        .iter()
-        .filter_map(|name| parsed.of_variable(name, &known));
-    for warning in of_variables
-        .chain(parsed.of_options())
-        .chain(parsed.of_rust_log())
-    {
+    let names: BTreeSet<String> = std::env::vars_os().filter_map(|(name, _)| name.into_string().ok()).collect();
+    let of_variables = names.iter().filter_map(|name| parsed.of_variable(name, &known));
+    for warning in of_variables.chain(parsed.of_options()).chain(parsed.of_rust_log()) {
         if parsed.text("log_format") == "json" {
-            print_error!(
-                "{}",
-                serde_json::json!({ "level": "WARN", "fields": { "message": warning } })
-            );
+            print_error!("{}", serde_json::json!({ "level": "WARN", "fields": { "message": warning } }));
         } else {
             print_error!("warning: {warning}");
         }
@@ -104,11 +87,7 @@ pub(crate) fn of_command(all: &Command, matches: &ArgMatches) {
 
 /// Their names without the prefix.
 fn add_variables<'c>(command: &'c Command, known: &mut BTreeSet<&'c str>) {
-    known.extend(
-        command
-            .get_arguments()
-            .filter_map(|it| it.get_env()?.to_str()?.strip_prefix(PREFIX)),
-    );
+    known.extend(command.get_arguments().filter_map(|it| it.get_env()?.to_str()?.strip_prefix(PREFIX)));
     for command in command.get_subcommands() {
         add_variables(command, known);
     }
@@ -122,10 +101,7 @@ struct Parsed<'c> {
 
 impl Parsed<'_> {
     fn source(&self, id: &str) -> Option<ValueSource> {
-        self.matches
-            .ids()
-            .find(|it| *it == id)
-            .and_then(|_| self.matches.value_source(id))
+        self.matches.ids().find(|it| *it == id).and_then(|_| self.matches.value_source(id))
     }
 
     fn is_typed(&self, id: &str) -> bool {
@@ -133,49 +109,30 @@ impl Parsed<'_> {
     }
 
     fn text(&self, id: &str) -> &str {
-        let first = self
-            .matches
-            .try_get_raw(id)
-            .ok()
-            .flatten()
-            .and_then(|mut all| all.next()?.to_str());
+        let first = self.matches.try_get_raw(id).ok().flatten().and_then(|mut all| all.next()?.to_str());
         first.unwrap_or_default()
     }
 
     fn of_variable(&self, name: &str, known: &BTreeSet<&str>) -> Option<String> {
         let upper = name.to_ascii_uppercase();
         let (short, value) = (upper.strip_prefix(PREFIX)?, value_of(name)?);
-        let (command, long) = (
-            self.command.get_name(),
-            short.to_ascii_lowercase().replace('_', "-"),
-        );
+        let (command, long) = (self.command.get_name(), short.to_ascii_lowercase().replace('_', "-"));
         let mut options = self.command.get_arguments();
         if let Some(option) = options.find(|it| it.get_env().is_some_and(|it| it == name)) {
-            let is_overruled =
-                self.source(option.get_id().as_str()) < Some(ValueSource::EnvVariable);
-            return is_overruled
-                .then(|| format!("{name} is ignored, because a typed option excludes it"));
+            let is_overruled = self.source(option.get_id().as_str()) < Some(ValueSource::EnvVariable);
+            return is_overruled.then(|| format!("{name} is ignored, because a typed option excludes it"));
         }
-        let namesake = self
-            .command
-            .get_arguments()
-            .find(|it| it.get_long() == Some(&long) && !it.is_hide_set());
+        let namesake = self.command.get_arguments().find(|it| it.get_long() == Some(&long) && !it.is_hide_set());
         // Kubernetes sets these for each service whose name begins with zonemq.
-        let is_of_service =
-            value.starts_with("tcp://") || short.contains("SERVICE_") || short.contains("PORT_");
+        let is_of_service = value.starts_with("tcp://") || short.contains("SERVICE_") || short.contains("PORT_");
         // The servers that `with` starts inherit its variables. Those of `run` do not.
-        let has_other_default = |it: &Arg| {
-            it.get_default_values()
-                .first()
-                .map_or(command == "run" && short != "DATA", |it| *it != *value)
-        };
+        let has_other_default =
+            |it: &Arg| it.get_default_values().first().map_or(command == "run" && short != "DATA", |it| *it != *value);
         let is_known = name == upper && known.contains(short);
         let advice = match namesake {
             _ if is_of_service || OF_SCRIPTS.contains(&short) => return None,
             _ if name == "ZONEMQ_LOG" => return of_log_levels(name, &value),
-            _ if command == "router" && NOT_OF_ROUTERS.contains(&name) => {
-                "only nodes read it".to_owned()
-            }
+            _ if command == "router" && NOT_OF_ROUTERS.contains(&name) => "only nodes read it".to_owned(),
             Some(option) if self.is_typed(option.get_id().as_str()) => return None,
             Some(_) if short == "ENDPOINT" && !self.is_typed("data") => format!("use --{long}"),
             Some(option) if is_known && has_other_default(option) => format!("use --{long}"),
@@ -192,65 +149,25 @@ impl Parsed<'_> {
     }
 
     fn of_rust_log(&self) -> Option<String> {
-        let is_read = ["node", "router", "up"].contains(&self.command.get_name())
-            && value_of("ZONEMQ_LOG").is_none();
+        let is_read = ["node", "router", "up"].contains(&self.command.get_name()) && value_of("ZONEMQ_LOG").is_none();
         of_log_levels("RUST_LOG", &value_of("RUST_LOG").filter(|_| is_read)?)
     }
 
     fn of_options(&self) -> Vec<String> {
         let (command, workload) = (self.command.get_name(), self.text("workload"));
-        let is_plain =
-            !self.text("endpoint").is_empty() && !self.text("endpoint").starts_with("https://");
-        let runs_nothing =
-            command == "run" && (self.is_typed("print") || !self.is_typed("scenario"));
+        let is_plain = !self.text("endpoint").is_empty() && !self.text("endpoint").starts_with("https://");
+        let runs_nothing = command == "run" && (self.is_typed("print") || !self.is_typed("scenario"));
         let unused: [(bool, &[&str], &str); _] = [
-            (
-                self.is_typed("endpoint") && command != "bench",
-                &["data"],
-                "--endpoint names the cluster",
-            ),
-            (
-                !self.text("join").is_empty(),
-                &["bootstrap"],
-                "--join or ZONEMQ_JOIN names a running cluster",
-            ),
-            (
-                command == "peek" && !self.is_typed("queue"),
-                &["region", "account", "limit"],
-                "no queue is named",
-            ),
-            (
-                command == "bench" && ["send", "publish"].contains(&workload),
-                &["receive_up_to"],
-                "nothing is received",
-            ),
-            (
-                is_plain,
-                &["ca"],
-                "the endpoint does not begin with https://",
-            ),
-            (
-                command == "bench" && workload != "receive",
-                &["fill"],
-                "it is for the workload `receive`",
-            ),
-            (
-                command == "bench" && workload != "mixed",
-                &["standing"],
-                "it is for the workload `mixed`",
-            ),
+            (self.is_typed("endpoint") && command != "bench", &["data"], "--endpoint names the cluster"),
+            (!self.text("join").is_empty(), &["bootstrap"], "--join or ZONEMQ_JOIN names a running cluster"),
+            (command == "peek" && !self.is_typed("queue"), &["region", "account", "limit"], "no queue is named"),
+            (command == "bench" && ["send", "publish"].contains(&workload), &["receive_up_to"], "nothing is received"),
+            (is_plain, &["ca"], "the endpoint does not begin with https://"),
+            (command == "bench" && workload != "receive", &["fill"], "it is for the workload `receive`"),
+            (command == "bench" && workload != "mixed", &["standing"], "it is for the workload `mixed`"),
             (
                 runs_nothing,
-                &[
-                    "report",
-                    "history",
-                    "seed",
-                    "duration",
-                    "seconds",
-                    "plant",
-                    "json",
-                    "queue_groups",
-                ],
+                &["report", "history", "seed", "duration", "seconds", "plant", "json", "queue_groups"],
                 "no scenario is run",
             ),
         ];
@@ -268,10 +185,7 @@ impl Parsed<'_> {
             && self.source("auth") == Some(ValueSource::EnvVariable)
             && self.matches.get_one("auth") != Some(&Auth::On)
         {
-            warnings.push(
-                "ZONEMQ_AUTH beats --listen, so other machines need no signature: add --auth on"
-                    .to_owned(),
-            );
+            warnings.push("ZONEMQ_AUTH beats --listen, so other machines need no signature: add --auth on".to_owned());
         }
         warnings
     }
@@ -291,8 +205,7 @@ fn likely_variable<'k>(name: &str, known: &BTreeSet<&'k str>) -> Option<&'k str>
 /// A misspelt level is valid as the name of a module, and silences all others.
 fn of_log_levels(name: &str, value: &str) -> Option<String> {
     let is_ours = |(module, level): (&str, LevelFilter)| {
-        level != LevelFilter::OFF
-            && (module.starts_with("zonemq") || module.starts_with("openraft"))
+        level != LevelFilter::OFF && (module.starts_with("zonemq") || module.starts_with("openraft"))
     };
     let effect = match value.parse::<Targets>() {
         Ok(levels) if levels.default_level().is_some() || levels.iter().any(is_ours) => {
@@ -301,7 +214,5 @@ fn of_log_levels(name: &str, value: &str) -> Option<String> {
         Ok(_) => "switches the log off",
         Err(_) => "is ignored",
     };
-    Some(format!(
-        "{name}={value} {effect}: the levels are error, warn, info, debug and trace"
-    ))
+    Some(format!("{name}={value} {effect}: the levels are error, warn, info, debug and trace"))
 }

@@ -123,9 +123,7 @@ async fn carry_out(change: Change, NamedArgs { node, operator }: NamedArgs) -> R
     match watch(&operator, change, node).await {
         Watched::Over => {}
         Watched::Silence => {
-            print_line!(
-                "The change continues by itself: `zonemq member status` shows its progress."
-            );
+            print_line!("The change continues by itself: `zonemq member status` shows its progress.");
             return Ok(());
         }
         Watched::Late => {
@@ -141,11 +139,7 @@ async fn carry_out(change: Change, NamedArgs { node, operator }: NamedArgs) -> R
     Ok(())
 }
 
-async fn request_change(
-    change: Change,
-    node: u64,
-    operator: &ClusterArgs,
-) -> Result<AcceptedChange, Failure> {
+async fn request_change(change: Change, node: u64, operator: &ClusterArgs) -> Result<AcceptedChange, Failure> {
     let change = match change {
         Change::Replace => MemberChange::Replace { node },
         Change::Remove => MemberChange::Remove { node },
@@ -160,10 +154,7 @@ pub(crate) async fn replace_here(node: u64, data: &DataArgs) -> Result<(), Failu
     let operator = ClusterArgs::local(data);
     request_change(Change::Replace, node, &operator).await?;
     if watch(&operator, Change::Replace, node).await != Watched::Over {
-        let late = anyhow!(
-            "n{node} was not replaced within {} s",
-            WATCH_TIMEOUT.as_secs()
-        );
+        let late = anyhow!("n{node} was not replaced within {} s", WATCH_TIMEOUT.as_secs());
         return Err(late.into());
     }
     let (folder, _) = DataFolder::existing(&data.data)?;
@@ -173,10 +164,7 @@ pub(crate) async fn replace_here(node: u64, data: &DataArgs) -> Result<(), Failu
 fn prediction(change: Change, node: u64, accepted: &AcceptedChange) -> String {
     let copies = match &accepted.new_voters[..] {
         [] => String::new(),
-        new => format!(
-            "{} will vote once it has kept up for five seconds. ",
-            names(new)
-        ),
+        new => format!("{} will vote once it has kept up for five seconds. ", names(new)),
     };
     let after = match change {
         Change::Drain if accepted.moves_queue_groups => {
@@ -191,10 +179,7 @@ fn prediction(change: Change, node: u64, accepted: &AcceptedChange) -> String {
             )
         }
     };
-    format!(
-        "{copies}Voters will be {}. {after}",
-        names(&accepted.voters)
-    )
+    format!("{copies}Voters will be {}. {after}", names(&accepted.voters))
 }
 
 /// The state of a change.
@@ -239,8 +224,7 @@ pub(super) async fn delete_node(folder: &DataFolder, node: u64) -> Result<(), Fa
     let Some(mut cluster) = folder.load()? else {
         return Ok(());
     };
-    let (gone, stay): (Vec<LocalNode>, Vec<LocalNode>) =
-        cluster.nodes.into_iter().partition(|it| it.id == node);
+    let (gone, stay): (Vec<LocalNode>, Vec<LocalNode>) = cluster.nodes.into_iter().partition(|it| it.id == node);
     // It stops by itself, unless it is paused.
     launch::stop(folder, &gone).await?;
     cluster.nodes = stay;
@@ -254,8 +238,7 @@ pub(super) async fn delete_node(folder: &DataFolder, node: u64) -> Result<(), Fa
 
 async fn add(zone: String, data: DataArgs) -> Result<(), Failure> {
     let node = start_another(zone, &data).await?;
-    let listed: Vec<MemberInfo> =
-        parsed(&ask(&ClusterArgs::local(&data), &AdminRequest::members()).await?)?;
+    let listed: Vec<MemberInfo> = parsed(&ask(&ClusterArgs::local(&data), &AdminRequest::members()).await?)?;
     let has_groups = listed.iter().any(|it| it.is_needed_by_queue_groups);
     print_line!(
         "{} is running in zone {} at http://{}, and is receiving a copy of {}. `zonemq member status{}` \
@@ -263,11 +246,7 @@ async fn add(zone: String, data: DataArgs) -> Result<(), Failure> {
         node.name(),
         node.zone,
         node.api,
-        if has_groups {
-            "its share of the data"
-        } else {
-            "all data"
-        },
+        if has_groups { "its share of the data" } else { "all data" },
         data.as_option()
     );
     if let Some(advice) = unused_nodes(listed.len()).filter(|_| !has_groups) {
@@ -294,12 +273,7 @@ pub(crate) async fn start_another(zone: String, data: &DataArgs) -> Result<Local
         id: None,
     };
     let joined = join(&mut ClusterArgs::local(data).transport()?, new_node, None).await?;
-    let node = LocalNode {
-        id: joined.id,
-        zone,
-        api,
-        peer,
-    };
+    let node = LocalNode { id: joined.id, zone, api, peer };
     cluster.nodes.push(node.clone());
     folder.save(&cluster)?;
     let processes = Processes { folder, cluster };
@@ -327,16 +301,10 @@ fn is_empty(member: &MemberInfo) -> bool {
 /// The current state of the member.
 fn state(member: &MemberInfo) -> String {
     match (member.now, member.wanted) {
-        (Some(MemberStanding::Voter), Voter) if is_empty(member) => {
-            "will vote once it has data".to_owned()
-        }
+        (Some(MemberStanding::Voter), Voter) if is_empty(member) => "will vote once it has data".to_owned(),
         (Some(MemberStanding::Voter), Voter) => "votes".to_owned(),
-        (Some(MemberStanding::Learner), Drained) if is_draining(member) => {
-            "gives up its queue groups".to_owned()
-        }
-        (Some(MemberStanding::Learner), Learner) if member.is_needed_by_queue_groups => {
-            "holds queue groups".to_owned()
-        }
+        (Some(MemberStanding::Learner), Drained) if is_draining(member) => "gives up its queue groups".to_owned(),
+        (Some(MemberStanding::Learner), Learner) if member.is_needed_by_queue_groups => "holds queue groups".to_owned(),
         (Some(MemberStanding::Learner), Learner) => "has all data, and can vote".to_owned(),
         (Some(MemberStanding::Learner), Drained) => "drained: can be stopped".to_owned(),
         (Some(MemberStanding::Learner), Voter) => "will vote once it keeps up".to_owned(),
@@ -357,12 +325,7 @@ fn share(member: &MemberInfo) -> String {
     if applied + ENTRIES_IN_FLIGHT > member.last_log_index {
         // The numbers are those of the cluster's own group.
         let lacks_queue_groups = member.copy == Some(ReplicaCopy::Filling);
-        return if lacks_queue_groups {
-            "incomplete"
-        } else {
-            "100 %"
-        }
-        .to_owned();
+        return if lacks_queue_groups { "incomplete" } else { "100 %" }.to_owned();
     }
     let percent = applied * 100 / member.last_log_index;
     format!("{percent} %")
@@ -375,19 +338,8 @@ fn render_table(listed: &[MemberInfo]) -> String {
     let mut table = table::with_header(header);
     for member in listed {
         let groups: Vec<String> = member.queue_groups.iter().map(u32::to_string).collect();
-        let cells = [
-            format!("n{}", member.id),
-            member.zone.clone(),
-            member.api.clone(),
-            state(member),
-            share(member),
-        ];
-        table.add_row(
-            cells
-                .into_iter()
-                .chain(has_groups.then(|| groups.join(", ")))
-                .collect::<Vec<_>>(),
-        );
+        let cells = [format!("n{}", member.id), member.zone.clone(), member.api.clone(), state(member), share(member)];
+        table.add_row(cells.into_iter().chain(has_groups.then(|| groups.join(", "))).collect::<Vec<_>>());
     }
     table.to_string()
 }
@@ -398,11 +350,7 @@ mod tests {
 
     use super::*;
 
-    fn member(
-        now: Option<MemberStanding>,
-        wanted: WantedRole,
-        applied_index: Option<u64>,
-    ) -> MemberInfo {
+    fn member(now: Option<MemberStanding>, wanted: WantedRole, applied_index: Option<u64>) -> MemberInfo {
         MemberInfo {
             id: 2,
             zone: "b".to_owned(),
@@ -441,21 +389,14 @@ mod tests {
             (None, Learner, false),
             (Some(MemberStanding::Learner), Removed, false),
         ] {
-            assert_eq!(
-                is_settled(&member(now, wanted, None)),
-                settled,
-                "{now:?} {wanted:?}"
-            );
+            assert_eq!(is_settled(&member(now, wanted, None)), settled, "{now:?} {wanted:?}");
         }
     }
 
     #[test]
     fn stale_member_list_does_not_count_as_a_completed_change() {
         let stays = member(Some(MemberStanding::Voter), Voter, None);
-        let other = MemberInfo {
-            id: 1,
-            ..member(Some(MemberStanding::Voter), Voter, None)
-        };
+        let other = MemberInfo { id: 1, ..member(Some(MemberStanding::Voter), Voter, None) };
         for change in [Change::Replace, Change::Remove, Change::Drain] {
             assert!(!is_over(&[stays.clone(), other.clone()], change, 2));
         }
@@ -470,10 +411,8 @@ mod tests {
     fn member_table_shows_how_complete_each_copy_is() {
         let half = render_table(&[member(Some(MemberStanding::Voter), Voter, Some(100))]);
         assert!(half.contains("50 %"), "{half}");
-        let without_queue_groups = MemberInfo {
-            copy: Some(ReplicaCopy::Filling),
-            ..member(Some(MemberStanding::Voter), Voter, Some(200))
-        };
+        let without_queue_groups =
+            MemberInfo { copy: Some(ReplicaCopy::Filling), ..member(Some(MemberStanding::Voter), Voter, Some(200)) };
         assert_eq!(share(&without_queue_groups), "incomplete");
     }
 }

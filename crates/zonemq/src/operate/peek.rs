@@ -67,11 +67,7 @@ pub(crate) async fn run(args: PeekArgs) -> Result<(), Failure> {
         None => {
             let answer = view.get_text(node, "/admin/overview").await?;
             let overview: Overview = serde_json::from_str(&answer)?;
-            if args.json {
-                serde_json::to_string(&overview)? + "\n"
-            } else {
-                listed(&overview, node.id)
-            }
+            if args.json { serde_json::to_string(&overview)? + "\n" } else { listed(&overview, node.id) }
         }
         Some(queue) => {
             let filters = [("region", &args.region), ("account", &args.account)];
@@ -89,17 +85,14 @@ pub(crate) async fn run(args: PeekArgs) -> Result<(), Failure> {
             } else {
                 let peeked: Peeked = serde_json::from_str(&answer)?;
                 let mut messages = peeked.messages.iter();
-                hides_envelopes =
-                    !args.envelope && messages.any(|it| it.message.topic_arn.is_some());
+                hides_envelopes = !args.envelope && messages.any(|it| it.message.topic_arn.is_some());
                 render(queue, &peeked) + &envelopes(&peeked)
             }
         }
     };
     output::text(&text);
     if hides_envelopes {
-        output::error_text(
-            "Consumers receive the messages of a topic in an envelope, which --envelope shows.\n",
-        );
+        output::error_text("Consumers receive the messages of a topic in an envelope, which --envelope shows.\n");
     }
     if !args.json {
         // A replica without a majority shows its messages as any other.
@@ -129,18 +122,12 @@ fn listed(overview: &Overview, node: u64) -> String {
         ]);
     }
     table::align_numbers(&mut table, 1);
-    let more = if overview.more_queues {
-        "There are more queues. "
-    } else {
-        ""
-    };
+    let more = if overview.more_queues { "There are more queues. " } else { "" };
     format!("{table}\n{more}State on n{node}. `zonemq peek QUEUE` shows the messages of a queue.\n")
 }
 
 fn attributes(attributes: &BTreeMap<String, ShownAttribute>) -> String {
-    let text = attributes
-        .iter()
-        .map(|(name, it)| format!("{name}={}", it.value));
+    let text = attributes.iter().map(|(name, it)| format!("{name}={}", it.value));
     match text.collect::<Vec<_>>().join(", ") {
         none if none.is_empty() => "-".to_owned(),
         text => text,
@@ -148,30 +135,14 @@ fn attributes(attributes: &BTreeMap<String, ShownAttribute>) -> String {
 }
 
 fn render(queue: &str, peeked: &Peeked) -> String {
-    let mut table = table::with_header([
-        "message",
-        "state",
-        "received",
-        "age",
-        "group",
-        "attributes",
-        "bytes",
-        "body",
-    ]);
-    for PeekedMessage {
-        message,
-        body,
-        message_attributes,
-        ..
-    } in &peeked.messages
-    {
+    let mut table = table::with_header(["message", "state", "received", "age", "group", "attributes", "bytes", "body"]);
+    for PeekedMessage { message, body, message_attributes, .. } in &peeked.messages {
         let left = |until: u64| format!("{} s", until.saturating_sub(peeked.now_millis) / 1000);
         let state = match message.until_millis {
             Some(until) => format!("{} for {}", message.state.replace('_', " "), left(until)),
-            None => message.group_locked_until_millis.map_or_else(
-                || "available".to_owned(),
-                |until| format!("group locked for {}", left(until)),
-            ),
+            None => message
+                .group_locked_until_millis
+                .map_or_else(|| "available".to_owned(), |until| format!("group locked for {}", left(until))),
         };
         let age = peeked.now_millis.saturating_sub(message.sent_at_millis) / 1000;
         let text = body.body.as_ref().or(body.body_problem.as_ref());
@@ -182,22 +153,15 @@ fn render(queue: &str, peeked: &Peeked) -> String {
             format!("{age} s"),
             one_line(message.message_group.as_deref().unwrap_or("-"), 30),
             one_line(&attributes(message_attributes), ATTRIBUTES_CHARS),
-            body.body_bytes
-                .map_or_else(|| "-".to_owned(), |bytes| bytes.to_string()),
+            body.body_bytes.map_or_else(|| "-".to_owned(), |bytes| bytes.to_string()),
             one_line(text.map_or("", String::as_str), BODY_CHARS),
         ]);
     }
     let (count, node) = (peeked.messages.len(), peeked.node);
-    let more = if peeked.more {
-        "; --limit shows more"
-    } else {
-        ""
-    };
+    let more = if peeked.more { "; --limit shows more" } else { "" };
     let plural = if count == 1 { "" } else { "s" };
     let incomplete = peeked.incomplete.as_ref();
-    let incomplete = incomplete.map_or_else(String::new, |why| {
-        format!("This list is incomplete: {why}.\n")
-    });
+    let incomplete = incomplete.map_or_else(String::new, |why| format!("This list is incomplete: {why}.\n"));
     format!(
         "{table}\n{count} message{plural} of {queue} on n{node}{more}. They were not received, and stay \
          available to consumers.\n{incomplete}{}",
@@ -207,10 +171,8 @@ fn render(queue: &str, peeked: &Peeked) -> String {
 
 /// The envelopes that were asked for, each below the id of its message.
 fn envelopes(peeked: &Peeked) -> String {
-    let each = peeked
-        .messages
-        .iter()
-        .filter_map(|it| Some(format!("\n{}\n{}\n", it.message.id, it.envelope.as_ref()?)));
+    let each =
+        peeked.messages.iter().filter_map(|it| Some(format!("\n{}\n{}\n", it.message.id, it.envelope.as_ref()?)));
     each.collect()
 }
 
@@ -243,7 +205,8 @@ mod tests {
                   "body":"\u001b[31mred\nand more","body_bytes":17,
                   "message_attributes":{"colour":{"data_type":"String","value":"blue\n"}}}],
                 "in_channels":[{"id":"j","from":"work","to":"failed","waited_millis":42000,"body":"\u001blate"}]}"#,
-        ).unwrap();
+        )
+        .unwrap();
         let text = render("work", &peeked);
         for part in [
             "in flight for 3 s",

@@ -60,12 +60,7 @@ pub(crate) struct SpreadArgs {
 
 pub(crate) async fn scale(args: ScaleArgs) -> Result<(), Failure> {
     args.cluster.announce().await?;
-    if !args.yes
-        && ask_all(&View::of(&args.cluster).await?)
-            .await?
-            .queue_groups
-            .is_empty()
-    {
+    if !args.yes && ask_all(&View::of(&args.cluster).await?).await?.queue_groups.is_empty() {
         let count = args.queue_groups.unwrap_or(DEFAULT_QUEUE_GROUPS);
         print_line!(
             "{}",
@@ -78,33 +73,21 @@ pub(crate) async fn scale(args: ScaleArgs) -> Result<(), Failure> {
             return Err(anyhow!("nothing was changed").into());
         }
     }
-    let request = AdminRequest::scale(ScaleRequest {
-        queue_groups: args.queue_groups,
-        spread_queues: Some(args.spread_queues),
-    });
+    let request =
+        AdminRequest::scale(ScaleRequest { queue_groups: args.queue_groups, spread_queues: Some(args.spread_queues) });
     let answer = until_done(&args.cluster, &request).await?;
     let scale: Scale = parsed(&answer)?;
     let rule = spreading_rule(scale.spread_queues, scale.is_large);
-    print_line!(
-        "{}",
-        for_terminal(&format!(
-            "The cluster has {} queue groups. {rule}",
-            scale.queue_groups
-        ))
-    );
+    print_line!("{}", for_terminal(&format!("The cluster has {} queue groups. {rule}", scale.queue_groups)));
     Ok(())
 }
 
 pub(crate) async fn spread(args: SpreadArgs) -> Result<(), Failure> {
     args.cluster.announce().await?;
-    let request =
-        AdminRequest::spread(&args.queue, args.region.as_deref(), args.account.as_deref());
+    let request = AdminRequest::spread(&args.queue, args.region.as_deref(), args.account.as_deref());
     let answer = until_done(&args.cluster, &request).await?;
     let SpreadQueue { queue, groups } = parsed(&answer)?;
-    print_line!(
-        "{queue} has a partition in each of {} groups. `zonemq status` shows their nodes.",
-        groups.len()
-    );
+    print_line!("{queue} has a partition in each of {} groups. `zonemq status` shows their nodes.", groups.len());
     Ok(())
 }
 

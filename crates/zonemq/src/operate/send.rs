@@ -72,15 +72,9 @@ struct Attribute {
 }
 
 fn attribute(text: &str) -> Result<Attribute, String> {
-    let (name, value) = text
-        .split_once('=')
-        .ok_or("expected NAME=VALUE, as in colour=red")?;
+    let (name, value) = text.split_once('=').ok_or("expected NAME=VALUE, as in colour=red")?;
     let (name, data_type) = name.split_once(':').unwrap_or((name, "String"));
-    Ok(Attribute {
-        name: name.to_owned(),
-        data_type: data_type.to_owned(),
-        value: value.to_owned(),
-    })
+    Ok(Attribute { name: name.to_owned(), data_type: data_type.to_owned(), value: value.to_owned() })
 }
 
 /// The parameters of a request in the Query protocol.
@@ -92,19 +86,14 @@ fn parameter(name: &str, value: &(impl ToString + ?Sized)) -> (String, String) {
 
 pub(crate) async fn send(args: SendArgs) -> Result<(), Failure> {
     let name = &args.queue;
-    let mut message = args
-        .message
-        .parameters(name, "MessageBody", "MessageAttribute")?;
+    let mut message = args.message.parameters(name, "MessageBody", "MessageAttribute")?;
     let sqs = Service::of(&args.message.cluster, "sqs").await?;
     let mut queue = vec![parameter("QueueName", name)];
     let url = match sqs.call("GetQueueUrl", &queue, "QueueUrl").await? {
         Some(url) => Some(url),
         None if args.message.create => {
             if is_fifo(name) {
-                queue.extend([
-                    parameter("Attribute.1.Name", "FifoQueue"),
-                    parameter("Attribute.1.Value", "true"),
-                ]);
+                queue.extend([parameter("Attribute.1.Name", "FifoQueue"), parameter("Attribute.1.Value", "true")]);
             }
             sqs.call("CreateQueue", &queue, "QueueUrl").await?
         }
@@ -112,10 +101,7 @@ pub(crate) async fn send(args: SendArgs) -> Result<(), Failure> {
     };
     let url = sqs.required(url, "queue", name).await?;
     message.push(parameter("QueueUrl", &url));
-    message.extend(
-        args.delay
-            .map(|seconds| parameter("DelaySeconds", &seconds)),
-    );
+    message.extend(args.delay.map(|seconds| parameter("DelaySeconds", &seconds)));
     let id = sqs.call("SendMessage", &message, "MessageId").await?;
     print_line!("{}", sqs.required(id, "queue", name).await?);
     Ok(())
@@ -123,9 +109,7 @@ pub(crate) async fn send(args: SendArgs) -> Result<(), Failure> {
 
 pub(crate) async fn publish(args: PublishArgs) -> Result<(), Failure> {
     let name = &args.topic;
-    let mut message = args
-        .message
-        .parameters(name, "Message", "MessageAttributes.entry")?;
+    let mut message = args.message.parameters(name, "Message", "MessageAttributes.entry")?;
     let sns = Service::of(&args.message.cluster, "sns").await?;
     let mut arn = sns.find_topic(name).await?;
     if arn.is_none() && args.message.create {
@@ -153,36 +137,15 @@ fn is_fifo(name: &str) -> bool {
 impl MessageArgs {
     /// The message for this queue or topic. SQS and SNS have different names for its `body` and its `attributes`.
     fn parameters(&self, to: &str, body: &str, attributes: &str) -> Result<Parameters, Failure> {
-        let mut all = vec![parameter(
-            body,
-            &self.body.clone().map_or_else(read_input, Ok)?,
-        )];
+        let mut all = vec![parameter(body, &self.body.clone().map_or_else(read_input, Ok)?)];
         for (number, it) in (1..).zip(&self.attribute) {
-            let kind = if it.data_type.starts_with("Binary") {
-                "Value.BinaryValue"
-            } else {
-                "Value.StringValue"
-            };
-            let parts = [
-                ("Name", &it.name),
-                ("Value.DataType", &it.data_type),
-                (kind, &it.value),
-            ];
-            all.extend(
-                parts.map(|(part, value)| {
-                    parameter(&format!("{attributes}.{number}.{part}"), value)
-                }),
-            );
+            let kind = if it.data_type.starts_with("Binary") { "Value.BinaryValue" } else { "Value.StringValue" };
+            let parts = [("Name", &it.name), ("Value.DataType", &it.data_type), (kind, &it.value)];
+            all.extend(parts.map(|(part, value)| parameter(&format!("{attributes}.{number}.{part}"), value)));
         }
         let random = || format!("{:016x}", RealWorld::new().random().next_u64());
-        let group = self
-            .group
-            .clone()
-            .or_else(|| is_fifo(to).then(|| "default".to_owned()));
-        let deduplication_id = self
-            .deduplication_id
-            .clone()
-            .or_else(|| is_fifo(to).then(random));
+        let group = self.group.clone().or_else(|| is_fifo(to).then(|| "default".to_owned()));
+        let deduplication_id = self.deduplication_id.clone().or_else(|| is_fifo(to).then(random));
         all.extend(group.map(|id| parameter("MessageGroupId", &id)));
         all.extend(deduplication_id.map(|id| parameter("MessageDeduplicationId", &id)));
         Ok(all)
@@ -191,9 +154,7 @@ impl MessageArgs {
 
 fn read_input() -> Result<String, Failure> {
     if io::stdin().is_terminal() {
-        return Err(Failure::usage(
-            "the body is missing: give it as an argument, or through a pipe",
-        ));
+        return Err(Failure::usage("the body is missing: give it as an argument, or through a pipe"));
     }
     let mut body = Vec::new();
     io::stdin()
@@ -203,9 +164,8 @@ fn read_input() -> Result<String, Failure> {
     if body.len() as u64 > MAX_BODY_BYTES {
         return Err(Failure::usage("the body is longer than 1 MiB"));
     }
-    String::from_utf8(body).map_err(|_| {
-        Failure::usage("the body is not UTF-8 text: convert it, or encode it with base64")
-    })
+    String::from_utf8(body)
+        .map_err(|_| Failure::usage("the body is not UTF-8 text: convert it, or encode it with base64"))
 }
 
 /// A server error is tried again, as SDKs do, unless the node itself has already tried for a while.
@@ -226,51 +186,27 @@ impl Service {
         let node = best_node(&view).await?;
         let status: Value = serde_json::from_str(&view.get_text(node, "/admin/status").await?)?;
         let region = status["region"].as_str().unwrap_or("us-east-1").to_owned();
-        Ok(Service {
-            name,
-            region,
-            url: node.url("/"),
-            client: view.client.with_timeout(TIMEOUT),
-        })
+        Ok(Service { name, region, url: node.url("/"), client: view.client.with_timeout(TIMEOUT) })
     }
 
     /// One element of the response; `None` if the queue or topic does not exist.
-    async fn call(
-        &self,
-        action: &str,
-        parameters: &Parameters,
-        wanted: &str,
-    ) -> Result<Option<String>, Failure> {
+    async fn call(&self, action: &str, parameters: &Parameters, wanted: &str) -> Result<Option<String>, Failure> {
         let response = self.respond(action, parameters).await?;
         Ok(response.and_then(|xml| elements(&xml, wanted).next()))
     }
 
-    async fn respond(
-        &self,
-        action: &str,
-        parameters: &Parameters,
-    ) -> Result<Option<String>, Failure> {
-        let version = if self.name == "sqs" {
-            "2012-11-05"
-        } else {
-            "2010-03-31"
-        };
+    async fn respond(&self, action: &str, parameters: &Parameters) -> Result<Option<String>, Failure> {
+        let version = if self.name == "sqs" { "2012-11-05" } else { "2010-03-31" };
         let mut form = vec![format!("Action={action}&Version={version}")];
-        form.extend(parameters.iter().map(|(name, value)| {
-            format!("{name}={}", utf8_percent_encode(value, NON_ALPHANUMERIC))
-        }));
+        form.extend(
+            parameters.iter().map(|(name, value)| format!("{name}={}", utf8_percent_encode(value, NON_ALPHANUMERIC))),
+        );
         let (form, began, mut attempts) = (form.join("&"), std::time::Instant::now(), 0);
         let response = loop {
-            let response = self
-                .client
-                .call(&self.url, (self.name, &self.region), form.clone())
-                .await;
+            let response = self.client.call(&self.url, (self.name, &self.region), form.clone()).await;
             let response = response.map_err(|error| no_response(&self.url, error))?;
             attempts += 1;
-            if !response.status.is_server_error()
-                || attempts == ATTEMPTS
-                || began.elapsed() > RETRY_WITHIN
-            {
+            if !response.status.is_server_error() || attempts == ATTEMPTS || began.elapsed() > RETRY_WITHIN {
                 break response;
             }
         };
@@ -284,46 +220,25 @@ impl Service {
         let why = elements(&response.text, "Message")
             .next()
             .map_or_else(|| response.message(), |why| format!("{code}: {why}"));
-        Err(if response.status.is_client_error() {
-            Failure::Usage(why)
-        } else {
-            anyhow!(why).into()
-        })
+        Err(if response.status.is_client_error() { Failure::Usage(why) } else { anyhow!(why).into() })
     }
 
     /// What a call has `found`, or the error for a missing queue or topic.
-    async fn required(
-        &self,
-        found: Option<String>,
-        kind: &str,
-        name: &str,
-    ) -> Result<String, Failure> {
+    async fn required(&self, found: Option<String>, kind: &str, name: &str) -> Result<String, Failure> {
         if let Some(found) = found {
             return Ok(found);
         }
-        let url = format!(
-            "{}admin/near-match?{kind}={}",
-            self.url,
-            utf8_percent_encode(name, NON_ALPHANUMERIC)
-        );
-        let advice = self
-            .client
-            .get(&url)
-            .await
-            .ok()
-            .filter(|it| it.status.is_success() && !it.text.is_empty());
+        let url = format!("{}admin/near-match?{kind}={}", self.url, utf8_percent_encode(name, NON_ALPHANUMERIC));
+        let advice = self.client.get(&url).await.ok().filter(|it| it.status.is_success() && !it.text.is_empty());
         let advice = advice.map_or_default(|it| format!(". {}", it.text));
-        Err(Failure::Usage(format!(
-            "there is no {kind} {name}: add --create to create it{advice}"
-        )))
+        Err(Failure::Usage(format!("there is no {kind} {name}: add --create to create it{advice}")))
     }
 
     async fn find_topic(&self, name: &str) -> Result<Option<String>, Failure> {
         let mut next = Vec::new();
         loop {
             let page = self.respond("ListTopics", &next).await?.unwrap_or_default();
-            let found =
-                elements(&page, "TopicArn").find(|arn| arn.rsplit(':').next() == Some(name));
+            let found = elements(&page, "TopicArn").find(|arn| arn.rsplit(':').next() == Some(name));
             match (found, elements(&page, "NextToken").next()) {
                 (None, Some(token)) => next = vec![parameter("NextToken", &token)],
                 (found, _) => return Ok(found),
@@ -335,12 +250,6 @@ impl Service {
 /// The texts of all elements with this name, in a response of our own server.
 fn elements(xml: &str, name: &str) -> impl Iterator<Item = String> + use<> {
     let parsed = roxmltree::Document::parse(xml).ok();
-    let found = parsed
-        .iter()
-        .flat_map(roxmltree::Document::descendants)
-        .filter(|it| it.has_tag_name(name));
-    found
-        .filter_map(|it| Some(it.text()?.to_owned()))
-        .collect::<Vec<_>>()
-        .into_iter()
+    let found = parsed.iter().flat_map(roxmltree::Document::descendants).filter(|it| it.has_tag_name(name));
+    found.filter_map(|it| Some(it.text()?.to_owned())).collect::<Vec<_>>().into_iter()
 }

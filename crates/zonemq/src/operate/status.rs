@@ -43,12 +43,8 @@ struct StatusOutput<'s> {
 }
 
 pub(crate) async fn run(args: StatusArgs) -> Result<(), Failure> {
-    let (local, data_option) = (
-        DataFolder::named_by(&args.cluster),
-        args.cluster.data.as_option(),
-    );
-    let same_cluster =
-        (args.cluster.endpoint.as_ref()).map_or(data_option, |it| format!(" --endpoint {it}"));
+    let (local, data_option) = (DataFolder::named_by(&args.cluster), args.cluster.data.as_option());
+    let same_cluster = (args.cluster.endpoint.as_ref()).map_or(data_option, |it| format!(" --endpoint {it}"));
     let view = View::of(&args.cluster.into()).await?;
     let beside = async {
         let folder = local.as_ref().map(|(folder, _)| folder);
@@ -74,14 +70,8 @@ pub(crate) async fn run(args: StatusArgs) -> Result<(), Failure> {
         }
         print_line!("{}.", status.diagnosis.describe().summary);
         if !faults.is_empty() {
-            let (faults, heal) = (
-                faults.join("; "),
-                format!("zonemq fault heal{same_cluster}"),
-            );
-            print_line!(
-                "{}",
-                for_terminal(&format!("Injected faults: {faults}. `{heal}` undoes them."))
-            );
+            let (faults, heal) = (faults.join("; "), format!("zonemq fault heal{same_cluster}"));
+            print_line!("{}", for_terminal(&format!("Injected faults: {faults}. `{heal}` undoes them.")));
         }
         // A node that a fault has stopped needs no replacement, as long as it has its data.
         let stopped = local.as_ref().map_or_else(Vec::new, stopped_with_data);
@@ -89,31 +79,17 @@ pub(crate) async fn run(args: StatusArgs) -> Result<(), Failure> {
             .diagnosis
             .next_steps
             .retain(|it| !matches!(it, NextStep::Replace { node, .. } if stopped.contains(node)));
-        let is_stopped = |(folder, cluster): &(DataFolder, Cluster)| {
-            folder.living(&cluster.nodes).is_ok_and(|it| it.is_empty())
-        };
+        let is_stopped =
+            |(folder, cluster): &(DataFolder, Cluster)| folder.living(&cluster.nodes).is_ok_and(|it| it.is_empty());
         if stopped.is_empty() && local.as_ref().is_some_and(is_stopped) {
             print_line!("No node runs: `zonemq up{same_cluster}` starts the cluster.");
         } else {
             diagnosis::print(&status.diagnosis, view.endpoint());
         }
-        let webhooks = status
-            .paused_webhooks
-            .map(|count| paused_webhooks(count, &same_cluster));
-        let ministack = ministack.map(|is_running| {
-            if is_running {
-                MINISTACK_RUNS
-            } else {
-                MINISTACK_HAS_ENDED
-            }
-            .to_owned()
-        });
-        for sentence in webhooks
-            .into_iter()
-            .chain(regional)
-            .chain(ministack)
-            .chain(remarks(&status))
-        {
+        let webhooks = status.paused_webhooks.map(|count| paused_webhooks(count, &same_cluster));
+        let ministack =
+            ministack.map(|is_running| if is_running { MINISTACK_RUNS } else { MINISTACK_HAS_ENDED }.to_owned());
+        for sentence in webhooks.into_iter().chain(regional).chain(ministack).chain(remarks(&status)) {
             print_line!("{}", for_terminal(&sentence));
         }
     }
@@ -132,9 +108,10 @@ fn is_ministack_running((folder, cluster): &(DataFolder, Cluster)) -> Option<boo
 /// The nodes of a local cluster that a fault has stopped, and whose folders still exist.
 fn stopped_with_data((folder, cluster): &(DataFolder, Cluster)) -> Vec<u64> {
     let faults = stopped_nodes::read(folder).stopped;
-    let nodes = cluster.nodes.iter().filter(|node| {
-        faults.iter().any(|it| it.nodes.contains(&node.id)) && folder.node_folder(node).exists()
-    });
+    let nodes = cluster
+        .nodes
+        .iter()
+        .filter(|node| faults.iter().any(|it| it.nodes.contains(&node.id)) && folder.node_folder(node).exists());
     nodes.map(|node| node.id).collect()
 }
 
@@ -152,10 +129,7 @@ async fn regional(local: Option<&(DataFolder, Cluster)>) -> Option<String> {
     } else {
         "has no router: `zonemq fault heal` starts it again".to_owned()
     };
-    Some(format!(
-        "The regional address {} {state}.",
-        cluster.endpoint(address)
-    ))
+    Some(format!("The regional address {} {state}.", cluster.endpoint(address)))
 }
 
 /// What is to be said besides the diagnosis.
@@ -163,11 +137,16 @@ fn remarks(status: &ClusterStatus) -> Vec<String> {
     let mut remarks = Vec::new();
     if !status.unreachable.is_empty() {
         let nodes = names(&status.unreachable);
-        remarks.push(format!("Asked through the node at --endpoint, because their API addresses do not respond from here: {nodes}."));
+        remarks.push(format!(
+            "Asked through the node at --endpoint, because their API addresses do not respond from here: {nodes}."
+        ));
     }
     for node in &status.nodes {
         if let (Some(false), Some(term)) = (node.hears_majority, node.term) {
-            remarks.push(format!("n{} leads in term {term}, but has no connection to a majority: it cannot accept requests.", node.id));
+            remarks.push(format!(
+                "n{} leads in term {term}, but has no connection to a majority: it cannot accept requests.",
+                node.id
+            ));
         }
         remarks.extend(node.missing_data());
     }
@@ -189,17 +168,8 @@ fn remarks(status: &ClusterStatus) -> Vec<String> {
     remarks.extend(status.clock_advice());
     remarks.extend(status.scale_advice());
     if !status.queue_groups.is_empty() && status.diagnosis.outages().next().is_none() {
-        let none = || {
-            "A backup of folders would now stop a group: no node with its data can be spared."
-                .to_owned()
-        };
-        remarks.push(
-            status
-                .diagnosis
-                .backup
-                .as_ref()
-                .map_or_else(none, ToString::to_string),
-        );
+        let none = || "A backup of folders would now stop a group: no node with its data can be spared.".to_owned();
+        remarks.push(status.diagnosis.backup.as_ref().map_or_else(none, ToString::to_string));
     }
     let mut releases: BTreeMap<&str, Vec<u64>> = BTreeMap::new();
     for node in &status.nodes {
@@ -207,28 +177,14 @@ fn remarks(status: &ClusterStatus) -> Vec<String> {
             releases.entry(release).or_default().push(node.id);
         }
     }
-    remarks.extend(
-        releases
-            .iter()
-            .map(|(release, nodes)| format!("Release {release} runs on {}.", names(nodes))),
-    );
+    remarks.extend(releases.iter().map(|(release, nodes)| format!("Release {release} runs on {}.", names(nodes))));
     remarks.extend(status.rules_advice());
     remarks
 }
 
 fn table(status: &ClusterStatus) -> String {
     let number = |value: Option<u64>| value.map_or_else(|| "-".to_owned(), |it| it.to_string());
-    let header = &[
-        "node",
-        "zone",
-        "API address",
-        "role",
-        "term",
-        "last log",
-        "committed",
-        "applied",
-        "pid",
-    ];
+    let header = &["node", "zone", "API address", "role", "term", "last log", "committed", "applied", "pid"];
     let rows = status.nodes.iter().map(|node| {
         vec![
             format!("n{}", node.id),
@@ -239,35 +195,16 @@ fn table(status: &ClusterStatus) -> String {
             number(node.last_log_index),
             number(node.committed_index),
             number(node.applied_index),
-            node.pid
-                .map_or_else(|| "-".to_owned(), |pid| pid.to_string()),
+            node.pid.map_or_else(|| "-".to_owned(), |pid| pid.to_string()),
         ]
     });
-    Fitted {
-        header,
-        rows: rows.collect(),
-        optional: &["last log", "applied", "pid"],
-        wrapped: None,
-    }
-    .render(width())
+    Fitted { header, rows: rows.collect(), optional: &["last log", "applied", "pid"], wrapped: None }.render(width())
 }
 
 fn table_of_groups(status: &ClusterStatus) -> String {
     let mut rows = Vec::new();
-    let header = &[
-        "group",
-        "leader",
-        "voters",
-        "term",
-        "committed",
-        "messages",
-        "state",
-    ];
-    for (group, found) in status
-        .queue_groups
-        .iter()
-        .zip(status.diagnosis.groups.iter().skip(1))
-    {
+    let header = &["group", "leader", "voters", "term", "committed", "messages", "state"];
+    for (group, found) in status.queue_groups.iter().zip(status.diagnosis.groups.iter().skip(1)) {
         let state = match (found.state, &found.reason) {
             (GroupState::Degraded, Some(reason)) => format!("degraded: {reason}"),
             (GroupState::Available, _) => format!("available: {}", state(group)),
@@ -282,18 +219,12 @@ fn table_of_groups(status: &ClusterStatus) -> String {
         }
         let voters: Vec<String> = voters.iter().map(|id| format!("n{id}")).collect();
         let reported = |number: u64| {
-            if is_reported {
-                number.to_string()
-            } else {
-                "-".to_owned()
-            }
+            if is_reported { number.to_string() } else { "-".to_owned() }
         };
         let affected = found.affected.as_ref().map(|it| it.messages.to_string());
         rows.push(vec![
             group.group.to_string(),
-            group
-                .leader
-                .map_or_else(|| "-".to_owned(), |id| format!("n{id}")),
+            group.leader.map_or_else(|| "-".to_owned(), |id| format!("n{id}")),
             voters.join(" "),
             reported(group.term),
             reported(group.committed_index),
@@ -301,11 +232,5 @@ fn table_of_groups(status: &ClusterStatus) -> String {
             state,
         ]);
     }
-    Fitted {
-        header,
-        rows,
-        optional: &["committed", "term"],
-        wrapped: Some("state"),
-    }
-    .render(width())
+    Fitted { header, rows, optional: &["committed", "term"], wrapped: Some("state") }.render(width())
 }

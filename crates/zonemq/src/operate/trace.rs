@@ -98,10 +98,7 @@ pub(crate) async fn run(args: TraceArgs) -> Result<(), Failure> {
     if args.json {
         print_line!("{}", serde_json::to_string_pretty(&nodes)?);
     } else {
-        let events = story(&nodes)
-            .life
-            .into_iter()
-            .filter(|it| it.event == "copied");
+        let events = story(&nodes).life.into_iter().filter(|it| it.event == "copied");
         // At once, since each waits for a node that hangs.
         let asking = events
             .take(MAX_FOLLOWED)
@@ -161,32 +158,18 @@ async fn ask(client: Client, url: String, node: ViewedNode) -> Result<NodeTrace,
     };
     let trace = match fetching.await {
         // An invalid id or a missing permission: all nodes would say the same.
-        Ok(response)
-            if [StatusCode::BAD_REQUEST, StatusCode::FORBIDDEN].contains(&response.status) =>
-        {
+        Ok(response) if [StatusCode::BAD_REQUEST, StatusCode::FORBIDDEN].contains(&response.status) => {
             return Err(Failure::Usage(response.message()));
         }
         Ok(response) => response.json().ok(),
         Err(_) => None,
     };
-    Ok(NodeTrace {
-        id: node.id,
-        zone: node.zone,
-        trace,
-    })
+    Ok(NodeTrace { id: node.id, zone: node.zone, trace })
 }
 
 /// The events of the message, those of its copies with the names of their queues, and its state on each node.
 fn render(nodes: &[NodeTrace], copies: &[(String, Vec<NodeTrace>)]) -> String {
-    let mut table = table::with_header([
-        "node",
-        "zone",
-        "entry",
-        "on disk",
-        "committed",
-        "applied",
-        "now",
-    ]);
+    let mut table = table::with_header(["node", "zone", "entry", "on disk", "committed", "applied", "now"]);
     for node in nodes {
         let mut row = vec![format!("n{}", node.id), node.zone.clone()];
         match &node.trace {
@@ -211,10 +194,7 @@ fn story(nodes: &[NodeTrace]) -> Story {
     let traces = || nodes.iter().filter_map(|node| node.trace.as_ref());
     let held = traces().find_map(|trace| {
         let message = trace.message.as_ref()?;
-        let queue = message
-            .dead_letter_source
-            .as_ref()
-            .or(trace.queue.as_ref())?;
+        let queue = message.dead_letter_source.as_ref().or(trace.queue.as_ref())?;
         Some((message.sent_at_millis, queue.as_str()))
     });
     let part = |node: &NodeTrace| (node.id, node.trace.as_ref().map(|it| it.events.clone()));
@@ -239,12 +219,7 @@ fn timeline(nodes: &[NodeTrace], title: &str) -> Option<String> {
 fn steps(entry: Option<&EntryPosition>) -> [String; 4] {
     let mark = |done: bool| if done { "✓" } else { "✗" }.to_owned();
     match entry {
-        Some(entry) => [
-            entry.index.to_string(),
-            mark(entry.durable),
-            mark(entry.committed),
-            mark(entry.applied),
-        ],
+        Some(entry) => [entry.index.to_string(), mark(entry.durable), mark(entry.committed), mark(entry.applied)],
         None => ["-", "-", "-", "-"].map(str::to_owned),
     }
 }
@@ -265,11 +240,7 @@ fn now(trace: &Trace) -> String {
         }
         (None, _) if !trace.on_its_way_to.is_empty() => {
             let copies = trace.copies.join(", ");
-            let copies = if copies.is_empty() {
-                copies
-            } else {
-                format!("; copies are now in {copies}")
-            };
+            let copies = if copies.is_empty() { copies } else { format!("; copies are now in {copies}") };
             format!("on its way to {}{copies}", trace.on_its_way_to.join(", "))
         }
         (None, _) if !trace.copies.is_empty() => {
@@ -300,21 +271,15 @@ fn summary(nodes: &[NodeTrace]) -> String {
             message.log_bytes,
             message.log_offset
         ),
-        None if is_on_its_way => {
-            "It waits for another queue group: see `zonemq status`.".to_owned()
+        None if is_on_its_way => "It waits for another queue group: see `zonemq status`.".to_owned(),
+        None if !subscribers.is_empty() => {
+            format!("Queues that got a copy: {}.", Vec::from_iter(subscribers).join(", "))
         }
-        None if !subscribers.is_empty() => format!(
-            "Queues that got a copy: {}.",
-            Vec::from_iter(subscribers).join(", ")
-        ),
         None if has_copies => "Each copy has its own id, which `zonemq peek` shows.".to_owned(),
         None if on_disk > 0 || has_events => "No queue contains it.".to_owned(),
         None => "No queue contains it, and neither do the last entries of the log.".to_owned(),
     };
-    let outcomes = [
-        (CopyOutcome::Waiting, "It waits for"),
-        (CopyOutcome::Unknown, "Its outcome is not known for"),
-    ];
+    let outcomes = [(CopyOutcome::Waiting, "It waits for"), (CopyOutcome::Unknown, "Its outcome is not known for")];
     let open = outcomes.into_iter().filter_map(|(outcome, words)| {
         let names = story.subscribers_with(outcome);
         (!names.is_empty()).then(|| format!("{words} {}.", names.join(", ")))
@@ -344,12 +309,7 @@ mod tests {
                 life_now_millis: None,
                 copies: Vec::new(),
                 on_its_way_to: Vec::new(),
-                entry: Some(EntryPosition {
-                    index: 7,
-                    durable,
-                    committed: true,
-                    applied: true,
-                }),
+                entry: Some(EntryPosition { index: 7, durable, committed: true, applied: true }),
             }),
         }
     }
@@ -366,11 +326,7 @@ mod tests {
             log_offset: 99,
             log_bytes: 12,
         };
-        let silent = NodeTrace {
-            id: 3,
-            zone: "c".to_owned(),
-            trace: None,
-        };
+        let silent = NodeTrace { id: 3, zone: "c".to_owned(), trace: None };
         let mut first = trace(true, Some(message));
         let event = |at_millis, says: &str| TimelineEvent {
             at_millis,

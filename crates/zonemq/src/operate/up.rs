@@ -107,28 +107,17 @@ impl UpArgs {
     }
 
     fn lifetime(&self) -> Lifetime {
-        if self.detach {
-            Lifetime::Detached
-        } else {
-            Lifetime::FollowsUp
-        }
+        if self.detach { Lifetime::Detached } else { Lifetime::FollowsUp }
     }
 
     fn audience(&self) -> Audience {
-        if self.listen {
-            Audience::Network
-        } else {
-            self.audience
-        }
+        if self.listen { Audience::Network } else { self.audience }
     }
 
     /// The options of all nodes.
     fn service(&self) -> ServiceArgs {
         let default = self.listen.then_some(Auth::On);
-        ServiceArgs {
-            auth: self.service.auth.or(default),
-            ..self.service.clone()
-        }
+        ServiceArgs { auth: self.service.auth.or(default), ..self.service.clone() }
     }
 }
 
@@ -182,9 +171,7 @@ pub(crate) async fn run(mut args: UpArgs) -> Result<(), Failure> {
     let path = temporary.as_ref().map_or(&*args.data.data, TempDir::path);
     let folder = DataFolder::at(path)?;
     folder.prepare()?;
-    let _held = folder
-        .lock_for_up()?
-        .ok_or_else(|| already_running(&folder))?;
+    let _held = folder.lock_for_up()?.ok_or_else(|| already_running(&folder))?;
     let undo = protections::Undo::before_start(&folder)?;
     let backup = restore::check(&mut args, &folder).await?;
     let mut cluster = prepare_cluster(&args, &plan, &folder).await?;
@@ -201,10 +188,7 @@ pub(crate) async fn run(mut args: UpArgs) -> Result<(), Failure> {
 
     let mut stop = StopSignal::catch().context("cannot handle signals")?;
     let mut orphaned = pin!(until_orphaned(&args));
-    let shows_hints = args
-        .service
-        .hints
-        .map_or(!args.is_internal(), |it| it == Switch::On);
+    let shows_hints = args.service.hints.map_or(!args.is_internal(), |it| it == Switch::On);
     if shows_hints && !args.is_internal() {
         plan.check_region(&cluster.service.region, args.given);
     }
@@ -304,16 +288,9 @@ async fn print_ready(
 }
 
 /// Applies the file and runs the scripts.
-async fn set_up(
-    folder: &DataFolder,
-    cluster: &Cluster,
-    plan: &SetupPlan,
-    setup: Setup,
-) -> Result<(), Failure> {
-    let nodes = WaitingNodes {
-        client: local_client(folder),
-        addresses: cluster.nodes.iter().map(|node| node.api).collect(),
-    };
+async fn set_up(folder: &DataFolder, cluster: &Cluster, plan: &SetupPlan, setup: Setup) -> Result<(), Failure> {
+    let nodes =
+        WaitingNodes { client: local_client(folder), addresses: cluster.nodes.iter().map(|node| node.api).collect() };
     plan.apply_file(&nodes).await?;
     if plan.has_scripts() {
         until_emulator_responds(cluster).await?;
@@ -332,18 +309,11 @@ fn temporary_folder() -> anyhow::Result<TempDir> {
 /// Deletes everything but the logs, to which the error message refers.
 fn keep_logs(folder: &DataFolder, cluster: &Cluster) -> std::io::Result<()> {
     let remove = |path: &Path| {
-        if path.is_dir() {
-            fs::remove_dir_all(path)
-        } else {
-            fs::remove_file(path)
-        }
+        if path.is_dir() { fs::remove_dir_all(path) } else { fs::remove_file(path) }
     };
     let homes = cluster.nodes.iter().map(|node| folder.node_folder(node));
     let homes: Vec<PathBuf> = homes.filter(|home| home.exists()).collect();
-    let logs = cluster
-        .nodes
-        .iter()
-        .map(|node| launch::log_file(folder, node));
+    let logs = cluster.nodes.iter().map(|node| launch::log_file(folder, node));
     let kept: Vec<PathBuf> = homes.iter().cloned().chain(logs).collect();
     for parent in std::iter::once(folder.path()).chain(homes.iter().map(PathBuf::as_path)) {
         for entry in fs::read_dir(parent)? {
@@ -357,19 +327,11 @@ fn keep_logs(folder: &DataFolder, cluster: &Cluster) -> std::io::Result<()> {
 }
 
 /// The existing cluster in the folder, or a new one, with free ports. No node is running yet.
-async fn prepare_cluster(
-    args: &UpArgs,
-    plan: &SetupPlan,
-    folder: &DataFolder,
-) -> Result<Cluster, Failure> {
+async fn prepare_cluster(args: &UpArgs, plan: &SetupPlan, folder: &DataFolder) -> Result<Cluster, Failure> {
     let existing = folder.load()?;
     if let Some(cluster) = &existing {
         // This process has the lock, so the nodes of an earlier `up` in the foreground are stopping.
-        let timeout = if cluster.follows_up {
-            launch::STOP_TIMEOUT
-        } else {
-            lock::RELEASE_TIMEOUT
-        };
+        let timeout = if cluster.follows_up { launch::STOP_TIMEOUT } else { lock::RELEASE_TIMEOUT };
         if !launch::wait_until_gone(folder, &cluster.nodes, timeout).await? {
             return Err(already_running(folder));
         }
@@ -382,10 +344,7 @@ async fn prepare_cluster(
     let stored = existing.as_ref().filter(|it| it.formed && !args.fresh);
     let mut kms_keys = args.kms_keys.clone();
     if let Some(last) = stored.filter(|_| !audience.is_of_tests()) {
-        let given = Protections {
-            service: &mut service,
-            kms_keys: &mut kms_keys,
-        };
+        let given = Protections { service: &mut service, kms_keys: &mut kms_keys };
         protections::announce(&given.complete_from(last), args.json);
     }
     service.memory_budget.take_if(|it| *it == memory_size::AUTO);
@@ -401,8 +360,7 @@ async fn prepare_cluster(
     };
     router::check_port(&cluster, args.regional_port)?;
     let last = existing.as_ref().filter(|_| !audience.is_of_tests());
-    let other_services =
-        (args.other_services.clone()).or_remembered(last.map(|it| &it.other_services));
+    let other_services = (args.other_services.clone()).or_remembered(last.map(|it| &it.other_services));
     other_services.check(Some(cluster.first_address().port()))?;
     if other_services.starts_ministack() {
         other_services::check(&service, args.temporary)?;

@@ -22,10 +22,7 @@ pub(super) fn print_welcome(
 ) -> Result<(), Failure> {
     let regional = router::running(folder, cluster);
     if let Some(address) = regional {
-        print_line!(
-            "Regional address: {}. It passes each request to a node that works.\n",
-            cluster.endpoint(address)
-        );
+        print_line!("Regional address: {}. It passes each request to a node that works.\n", cluster.endpoint(address));
     }
     let mut table = table::with_header(["node", "zone", "API address", "role", "data folder"]);
     for (node, state) in cluster.nodes.iter().zip(&status.nodes) {
@@ -48,10 +45,7 @@ pub(super) fn print_welcome(
         print_line!("export AWS_ENDPOINT_URL={}", cluster.endpoint(address));
     }
     let variables = cluster.sdk_variables(folder, address)?;
-    let variables: Vec<String> = variables
-        .iter()
-        .map(|(name, value)| format!("{name}={value}"))
-        .collect();
+    let variables: Vec<String> = variables.iter().map(|(name, value)| format!("{name}={value}")).collect();
     let (endpoints, others) = variables.split_at(3);
     for line in endpoints.chunks(1).chain(others.chunks(2)) {
         print_line!("export {}", line.join(" "));
@@ -61,12 +55,7 @@ pub(super) fn print_welcome(
 }
 
 /// Suggests the next commands.
-pub(super) fn print_next(
-    folder: &DataFolder,
-    cluster: &Cluster,
-    data_option: &str,
-    lifetime: Lifetime,
-) {
+pub(super) fn print_next(folder: &DataFolder, cluster: &Cluster, data_option: &str, lifetime: Lifetime) {
     match lifetime {
         Lifetime::Detached => print_line!("Stop it with `zonemq down{data_option}`."),
         Lifetime::FollowsUp => print_line!("Stop it with Ctrl-C."),

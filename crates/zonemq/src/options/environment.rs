@@ -37,8 +37,7 @@ fn without_overruled(command: Command, matches: &ArgMatches) -> Command {
     if let Some((name, matches)) = matches.subcommand() {
         return command.mut_subcommand(name, |it| without_overruled(it, matches));
     }
-    let is_typed =
-        |arg: &&Arg| matches.value_source(arg.get_id().as_str()) == Some(ValueSource::CommandLine);
+    let is_typed = |arg: &&Arg| matches.value_source(arg.get_id().as_str()) == Some(ValueSource::CommandLine);
     let typed: Vec<&Arg> = command.get_arguments().filter(is_typed).collect();
     let has = |id: &str| command.get_arguments().any(|arg| arg.get_id() == id);
     let was_typed = |id: &str| typed.iter().any(|arg| arg.get_id() == id);
@@ -47,19 +46,11 @@ fn without_overruled(command: Command, matches: &ArgMatches) -> Command {
     let excludes = |one: &Arg, other: &Arg| command.get_arg_conflicts_with(one).contains(&other);
     let is_overruled = |arg: &&Arg| {
         (means_folder && ["endpoint", "cluster_key"].contains(&arg.get_id().as_str()))
-            || typed
-                .iter()
-                .any(|it| excludes(it, arg) || excludes(arg, it))
+            || typed.iter().any(|it| excludes(it, arg) || excludes(arg, it))
     };
     let overruled = command.get_arguments().filter(is_overruled);
     let overruled: Vec<Id> = overruled.map(|arg| arg.get_id().clone()).collect();
-    command.mut_args(|arg| {
-        if overruled.contains(arg.get_id()) {
-            arg.env(None)
-        } else {
-            arg
-        }
-    })
+    command.mut_args(|arg| if overruled.contains(arg.get_id()) { arg.env(None) } else { arg })
 }
 
 /// If a comment in a variable has caused this error of clap, a sentence that says so.
@@ -103,9 +94,7 @@ pub(crate) fn check_comments(command: &Command, matches: &ArgMatches) -> Result<
 
 /// systemd drops the space between a value in quotes and its comment.
 fn has_comment(value: &str) -> bool {
-    [" #", "\t#", "# ", " ;", "\t;"]
-        .iter()
-        .any(|start| value.contains(start))
+    [" #", "\t#", "# ", " ;", "\t;"].iter().any(|start| value.contains(start))
 }
 
 fn sentence(name: &str, value: &str) -> String {

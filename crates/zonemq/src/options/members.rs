@@ -20,8 +20,7 @@ impl FromStr for Advertised {
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         let parts = text.split_once('/');
         let parsed = parts.and_then(|(api, peer)| Some((api.parse().ok()?, peer.parse().ok()?)));
-        let (api, peer) =
-            parsed.ok_or("expected two addresses such as 10.0.0.4:9324/10.0.0.4:9424")?;
+        let (api, peer) = parsed.ok_or("expected two addresses such as 10.0.0.4:9324/10.0.0.4:9424")?;
         Ok(Advertised { api, peer })
     }
 }
@@ -33,15 +32,9 @@ pub(crate) fn member(text: &str) -> Result<Member, String> {
         let (zone, addresses) = rest.split_once('@')?;
         Some((id.parse().ok()?, zone, addresses.parse().ok()?))
     };
-    let (id, name, Advertised { api, peer }) = parts().ok_or(
-            "expected a member such as 1=a@10.0.0.1:9324/10.0.0.1:9424, with IP addresses or host names",
-        )?;
-    Ok(Member {
-        id,
-        zone: zone(name)?,
-        api,
-        peer,
-    })
+    let (id, name, Advertised { api, peer }) =
+        parts().ok_or("expected a member such as 1=a@10.0.0.1:9324/10.0.0.1:9424, with IP addresses or host names")?;
+    Ok(Member { id, zone: zone(name)?, api, peer })
 }
 
 #[cfg(test)]
@@ -50,10 +43,7 @@ mod tests {
 
     #[test]
     fn member_option_survives_a_round_trip() {
-        for text in [
-            "1=a@127.0.0.1:9324/127.0.0.1:9424",
-            "2=b@zonemq-2:9324/zonemq-2:9424",
-        ] {
+        for text in ["1=a@127.0.0.1:9324/127.0.0.1:9424", "2=b@zonemq-2:9324/zonemq-2:9424"] {
             assert_eq!(member(text).expect("well formed").to_string(), text);
         }
         assert!(member("1=a@127.0.0.1:9324").is_err());

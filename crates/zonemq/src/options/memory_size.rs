@@ -14,15 +14,9 @@ pub(crate) fn memory_size(text: &str) -> Result<u64, String> {
     let number = text[..text.len() - unit.len()].parse::<u64>().ok();
     let unit = unit.trim().to_ascii_lowercase();
     let unit = unit.strip_suffix('b').unwrap_or(&unit);
-    let (prefix, base) = unit
-        .strip_suffix('i')
-        .map_or((unit, 1000_u64), |it| (it, 1024));
-    let power = (0..)
-        .zip(["", "k", "m", "g", "t"])
-        .find(|(_, it)| *it == prefix);
-    let bytes = number
-        .zip(power)
-        .and_then(|(number, (power, _))| number.checked_mul(base.pow(power)));
+    let (prefix, base) = unit.strip_suffix('i').map_or((unit, 1000_u64), |it| (it, 1024));
+    let power = (0..).zip(["", "k", "m", "g", "t"]).find(|(_, it)| *it == prefix);
+    let bytes = number.zip(power).and_then(|(number, (power, _))| number.checked_mul(base.pow(power)));
     bytes.filter(|it| *it >= MIN_BYTES).ok_or_else(|| {
         "expected `auto`, or a whole number with a unit, such as 512MiB or 4GiB, and at least 1MiB".to_owned()
     })
@@ -38,15 +32,7 @@ mod tests {
             assert_eq!(memory_size(text), Ok(2 << 30), "{text}");
         }
         assert_eq!(memory_size("500m"), Ok(500_000_000));
-        for text in [
-            "",
-            "512",
-            "1.5GiB",
-            "-1G",
-            "GiB",
-            "5 apples",
-            "99999999999TiB",
-        ] {
+        for text in ["", "512", "1.5GiB", "-1G", "GiB", "5 apples", "99999999999TiB"] {
             assert!(memory_size(text).is_err(), "{text}");
         }
     }

@@ -69,11 +69,7 @@ pub(crate) struct CaArgs {
 /// An address without a scheme is one for HTTP.
 #[expect(clippy::unnecessary_wraps, reason = "clap expects a result")]
 fn endpoint(text: &str) -> Result<String, String> {
-    Ok(if text.contains("://") {
-        text.to_owned()
-    } else {
-        format!("http://{text}")
-    })
+    Ok(if text.contains("://") { text.to_owned() } else { format!("http://{text}") })
 }
 
 /// The key that signs requests.
@@ -97,22 +93,14 @@ pub(crate) struct ClusterArgs {
 impl ClusterArgs {
     pub(crate) fn local(data: &DataArgs) -> ClusterArgs {
         let data = data.clone();
-        EndpointArgs {
-            data,
-            endpoint: None,
-            tls: CaArgs::default(),
-        }
-        .into()
+        EndpointArgs { data, endpoint: None, tls: CaArgs::default() }.into()
     }
 }
 
 impl From<EndpointArgs> for ClusterArgs {
     /// For requests that need no signature.
     fn from(at: EndpointArgs) -> ClusterArgs {
-        ClusterArgs {
-            at,
-            key: KeyArgs::default(),
-        }
+        ClusterArgs { at, key: KeyArgs::default() }
     }
 }
 
@@ -169,14 +157,9 @@ impl FromStr for DurationArg {
 
     fn from_str(text: &str) -> Result<Self, String> {
         let with_unit = |(unit, millis)| Some((text.strip_suffix(unit)?, millis));
-        let (number, milliseconds_each) = TIME_UNITS
-            .into_iter()
-            .find_map(with_unit)
-            .unwrap_or_default();
+        let (number, milliseconds_each) = TIME_UNITS.into_iter().find_map(with_unit).unwrap_or_default();
         match number.parse::<u32>() {
-            Ok(number) if number > 0 => Ok(DurationArg(Duration::from_millis(
-                u64::from(number) * milliseconds_each,
-            ))),
+            Ok(number) if number > 0 => Ok(DurationArg(Duration::from_millis(u64::from(number) * milliseconds_each))),
             _ => Err("expected a time such as 10s, 500ms or 12h".to_owned()),
         }
     }
@@ -231,20 +214,14 @@ pub(crate) fn queue_groups() -> RangedI64ValueParser<u32> {
 /// Parses the name of a node: `n1` or `1`.
 pub(crate) fn node_name(name: &str) -> Result<u64, String> {
     let number = name.strip_prefix('n').unwrap_or(name);
-    number
-        .parse()
-        .map_err(|_| "expected a node such as n1".to_owned())
+    number.parse().map_err(|_| "expected a node such as n1".to_owned())
 }
 
 pub(crate) fn zone(name: &str) -> Result<String, String> {
     const MAX_LENGTH: usize = 32;
-    let letters_only = name
-        .bytes()
-        .all(|byte| byte.is_ascii_alphanumeric() || byte == b'-' || byte == b'_');
+    let letters_only = name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-' || byte == b'_');
     if name.is_empty() || name.len() > MAX_LENGTH || !letters_only {
-        return Err(format!(
-            "a zone name has 1 to {MAX_LENGTH} letters, digits, hyphens or underscores"
-        ));
+        return Err(format!("a zone name has 1 to {MAX_LENGTH} letters, digits, hyphens or underscores"));
     }
     Ok(name.to_owned())
 }

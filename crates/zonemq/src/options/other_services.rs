@@ -20,22 +20,11 @@ pub(crate) const MINISTACK: &str = "ministack";
 /// The value with which there is no other emulator, whatever the cluster remembers or the image would start.
 const NONE: &str = "none";
 /// `MiniStack` runs code for the services whose names begin like this, as plain processes.
-pub(crate) const RUN_CODE: [&str; 6] = [
-    "appsync",
-    "cloudcontrol",
-    "cloudformation",
-    "cloudfront",
-    "glue",
-    "lambda",
-];
+pub(crate) const RUN_CODE: [&str; 6] = ["appsync", "cloudcontrol", "cloudformation", "cloudfront", "glue", "lambda"];
 
 /// The options of `up`, `with` and `test`.
 #[derive(Args, Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(
-    clippy::struct_field_names,
-    clippy::struct_excessive_bools,
-    reason = "they are the options"
-)]
+#[expect(clippy::struct_field_names, clippy::struct_excessive_bools, reason = "they are the options")]
 pub(crate) struct OtherServicesArgs {
     /// Pass requests for other AWS services, such as S3, to the emulator at this address: `http://127.0.0.1:5000`. With
     /// `ministack`, zonemq starts that emulator, and its stacks, events and functions use zonemq's queues and topics. `up`
@@ -78,13 +67,9 @@ fn emulator(text: &str) -> Result<String, String> {
 
 /// The host and port of a URL.
 fn address(url: &str) -> Result<String, String> {
-    let host = url
-        .strip_prefix("http://")
-        .map(|rest| rest.trim_end_matches('/'));
-    let host =
-        host.filter(|host| !host.contains(['/', '@', '?', '#']) && host.parse::<Address>().is_ok());
-    host.map(str::to_owned)
-        .ok_or_else(|| "expected http://HOST:PORT, without a path".to_owned())
+    let host = url.strip_prefix("http://").map(|rest| rest.trim_end_matches('/'));
+    let host = host.filter(|host| !host.contains(['/', '@', '?', '#']) && host.parse::<Address>().is_ok());
+    host.map(str::to_owned).ok_or_else(|| "expected http://HOST:PORT, without a path".to_owned())
 }
 
 impl OtherServicesArgs {
@@ -101,10 +86,7 @@ impl OtherServicesArgs {
             let bridged = it.other_services_bridged.then(|| MINISTACK.to_owned());
             bridged.or_else(|| it.other_services.clone())
         });
-        OtherServicesArgs {
-            other_services: self.other_services.or(remembered).filter(|it| it != NONE),
-            ..self
-        }
+        OtherServicesArgs { other_services: self.other_services.or(remembered).filter(|it| it != NONE), ..self }
     }
 
     /// The same options for a command that this one starts.
@@ -121,39 +103,20 @@ impl OtherServicesArgs {
         ];
         let switches = switches.into_iter().filter(|(is_on, _)| *is_on);
         let switches = switches.map(|(_, name)| format!("--other-services-{name}"));
-        let sts = self
-            .other_sts
-            .iter()
-            .map(|it| format!("--other-sts=http://{it}"));
-        address
-            .chain(switches)
-            .chain(sts)
-            .map(OsString::from)
-            .collect()
+        let sts = self.other_sts.iter().map(|it| format!("--other-sts=http://{it}"));
+        address.chain(switches).chain(sts).map(OsString::from).collect()
     }
 
     /// SDKs call STS at the cluster, which has the port `own`. Without it, they would call this URL.
     pub(crate) fn with_sts_at(&self, url: &str, own: Option<u16>) -> OtherServicesArgs {
         let is_other = |it: &String| it.parse::<Address>().is_ok_and(|it| Some(it.port) != own);
-        OtherServicesArgs {
-            other_sts: address(url).ok().filter(is_other),
-            ..self.clone()
-        }
+        OtherServicesArgs { other_sts: address(url).ok().filter(is_other), ..self.clone() }
     }
 
     /// The setting of a node or router with this cluster key. `print` gets each of its warnings once.
-    pub(crate) fn for_server(
-        &self,
-        key: Option<&ClusterKey>,
-        print: fn(&str),
-    ) -> Option<OtherServices> {
+    pub(crate) fn for_server(&self, key: Option<&ClusterKey>, print: fn(&str)) -> Option<OtherServices> {
         // It was parsed before.
-        let address = self
-            .other_services
-            .as_ref()
-            .or(self.other_sts.as_ref())?
-            .parse()
-            .ok()?;
+        let address = self.other_services.as_ref().or(self.other_sts.as_ref())?.parse().ok()?;
         let (warnings, mut waiting) = mpsc::channel::<String>(MAX_WARNINGS);
         tokio::spawn(async move {
             let mut printed = BTreeSet::new();
@@ -171,9 +134,7 @@ impl OtherServicesArgs {
                 .filter(|_| self.other_services_from_private)
                 .filter_map(|it| it.parse().ok())
                 .collect(),
-            bridge_secret: key
-                .filter(|_| self.other_services_bridged)
-                .map(ClusterKey::bridge_secret),
+            bridge_secret: key.filter(|_| self.other_services_bridged).map(ClusterKey::bridge_secret),
             awaits_first_call: Arc::new(self.other_services_on_demand.into()),
             is_only_for_sts: self.other_services.is_none(),
             warnings,
@@ -183,13 +144,11 @@ impl OtherServicesArgs {
     /// Rejects options without an effect, and the server's `own` port, at which a request would circle for ever.
     pub(crate) fn check(&self, own: Option<u16>) -> Result<(), Failure> {
         match self.other_services.as_deref().map(str::parse::<Address>) {
-            None if self.other_services_from_anywhere => Err(Failure::usage(
-                "--other-services-from-anywhere needs --other-services",
-            )),
+            None if self.other_services_from_anywhere => {
+                Err(Failure::usage("--other-services-from-anywhere needs --other-services"))
+            }
             Some(Ok(address)) if address.is_loopback() && Some(address.port) == own => {
-                Err(Failure::usage(
-                    "--other-services names this server itself: give the other emulator another port",
-                ))
+                Err(Failure::usage("--other-services names this server itself: give the other emulator another port"))
             }
             _ => Ok(()),
         }

@@ -23,12 +23,7 @@ pub(crate) struct ServiceArgs {
     #[arg(help_heading = SQS, long, default_value = "10s", env = "ZONEMQ_REQUEST_TIMEOUT")]
     pub(crate) request_timeout: DurationArg,
     /// Pause between two checks of all stored data, which also repair damage
-    #[arg(
-        long,
-        default_value = "12h",
-        value_name = "TIME",
-        env = "ZONEMQ_SCRUB_PAUSE"
-    )]
+    #[arg(long, default_value = "12h", value_name = "TIME", env = "ZONEMQ_SCRUB_PAUSE")]
     #[serde(default = "ServiceArgs::default_scrub_pause")]
     pub(crate) scrub_pause: DurationArg,
     /// Mark the end of the log before each write is acknowledged, so that a damaged disk cannot lose the writes of its
@@ -125,10 +120,7 @@ pub(crate) struct GivenNames {
 impl FromArgMatches for GivenNames {
     fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
         let is_given = |id| matches.value_source(id) != Some(ValueSource::DefaultValue);
-        Ok(GivenNames {
-            region: is_given("region"),
-            account: is_given("account"),
-        })
+        Ok(GivenNames { region: is_given("region"), account: is_given("account") })
     }
 
     fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {

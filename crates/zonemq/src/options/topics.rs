@@ -69,8 +69,7 @@ impl TopicArgs {
         let Some(file) = &self.webhooks_ca else {
             return Ok(Authorities::default());
         };
-        let wrong =
-            |why: String| Failure::Usage(format!("--webhooks-ca {}: {why}", file.display()));
+        let wrong = |why: String| Failure::Usage(format!("--webhooks-ca {}: {why}", file.display()));
         let pem = text_file::read_pem(file, text_file::MAX_BYTES);
         let pem = pem.map_err(|why| wrong(why.to_string()))?;
         Authorities::parse(&pem).map_err(|why| wrong(why.to_string()))
@@ -100,10 +99,7 @@ fn private_networks_without_metadata() -> Vec<String> {
         format!("{network}/{length}")
     });
     let of_version_4 = PRIVATE_NETWORKS.split(',').filter(|it| it.contains('.'));
-    of_version_4
-        .map(str::to_owned)
-        .chain(beside_metadata)
-        .collect()
+    of_version_4.map(str::to_owned).chain(beside_metadata).collect()
 }
 
 /// Checks a network, and returns the original text.
@@ -124,10 +120,8 @@ mod tests {
     use super::*;
 
     fn is_allowed(given: &[&str], address: &str) -> bool {
-        let mut topics = TopicArgs {
-            webhooks_to: given.iter().map(ToString::to_string).collect(),
-            ..TopicArgs::default()
-        };
+        let mut topics =
+            TopicArgs { webhooks_to: given.iter().map(ToString::to_string).collect(), ..TopicArgs::default() };
         topics.default_to_private_networks();
         let address = address.parse().unwrap();
         topics.webhooks_to().iter().any(|it| it.contains(address))
@@ -135,25 +129,10 @@ mod tests {
 
     #[test]
     fn private_networks_exclude_link_local_addresses_and_the_metadata_of_ec2() {
-        for address in [
-            "10.1.2.3",
-            "172.18.0.3",
-            "192.168.65.254",
-            "fc00::1",
-            "fd00:ec3::1",
-            "fd00::3",
-            "fdff::1",
-        ] {
+        for address in ["10.1.2.3", "172.18.0.3", "192.168.65.254", "fc00::1", "fd00:ec3::1", "fd00::3", "fdff::1"] {
             assert!(is_allowed(&[], address), "{address}");
         }
-        for address in [
-            "169.254.169.254",
-            "fe80::1",
-            "fd00:ec2::254",
-            "fd00:ec2:ffff::1",
-            "192.0.2.1",
-            "fe00::1",
-        ] {
+        for address in ["169.254.169.254", "fe80::1", "fd00:ec2::254", "fd00:ec2:ffff::1", "192.0.2.1", "fe00::1"] {
             assert!(!is_allowed(&[], address), "{address}");
         }
     }

@@ -27,10 +27,7 @@ Exit codes:
 
 #[derive(Args, Debug)]
 #[command(after_help = NODE_EXIT_CODES)]
-#[allow(
-    clippy::struct_excessive_bools,
-    reason = "each is a flag of the command"
-)]
+#[allow(clippy::struct_excessive_bools, reason = "each is a flag of the command")]
 #[command(mut_args(other_services::hidden))]
 pub(crate) struct NodeArgs {
     /// Name of the cluster. A data folder belongs to the same cluster permanently
@@ -243,12 +240,8 @@ impl FromStr for RaiseRules {
             "now" => Ok(RaiseRules(Some(Duration::ZERO))),
             "never" => Ok(RaiseRules(None)),
             _ => {
-                let after = text
-                    .strip_prefix("after:")
-                    .ok_or("expected now, never, or a time such as after:10m")?;
-                let after: DurationArg = after
-                    .parse()
-                    .map_err(|error| format!("after:TIME: {error}"))?;
+                let after = text.strip_prefix("after:").ok_or("expected now, never, or a time such as after:10m")?;
+                let after: DurationArg = after.parse().map_err(|error| format!("after:TIME: {error}"))?;
                 Ok(RaiseRules(Some(after.0)))
             }
         }
@@ -289,9 +282,7 @@ fn read_setup(file: &str) -> anyhow::Result<Setup> {
 }
 
 pub(super) fn threads(count: &str) -> Result<NonZero<usize>, String> {
-    count
-        .parse()
-        .map_err(|_| "expected a number of at least 1".to_owned())
+    count.parse().map_err(|_| "expected a number of at least 1".to_owned())
 }
 
 fn time_or_zero(text: &str) -> Result<Duration, String> {

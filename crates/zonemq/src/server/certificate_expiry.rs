@@ -69,10 +69,7 @@ mod tests {
     const HOUR: Duration = Duration::from_hours(1);
 
     fn valid_for(life: Duration) -> Validity {
-        Validity {
-            from: ISSUED,
-            until: ISSUED + life,
-        }
+        Validity { from: ISSUED, until: ISSUED + life }
     }
 
     #[test]

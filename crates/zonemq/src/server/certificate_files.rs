@@ -31,15 +31,12 @@ pub(crate) fn client_tls(args: &NodeArgs, keys: &[ClusterKey]) -> Result<ClientT
         )),
         (true, _) => Ok(ClientTls::Auto),
         (false, Some((certificate, key))) => {
-            let files = CertificateFiles {
-                certificate: certificate.to_owned(),
-                key: key.to_owned(),
-            };
+            let files = CertificateFiles { certificate: certificate.to_owned(), key: key.to_owned() };
             Ok(ClientTls::Given(files.show()?))
         }
-        (false, None) if args.require_tls => Err(Failure::usage(
-            "--require-tls needs a certificate: use --tls auto, or --tls-cert and --tls-key",
-        )),
+        (false, None) if args.require_tls => {
+            Err(Failure::usage("--require-tls needs a certificate: use --tls auto, or --tls-cert and --tls-key"))
+        }
         (false, None) => Ok(ClientTls::Off),
     }
 }
@@ -69,10 +66,7 @@ impl CertificateFiles {
         let certificate = parse(&texts).map_err(|why| Failure::Usage(self.refusal(&why)))?;
         let shown = ShownCertificate::default();
         shown.show(certificate);
-        let seen = Seen {
-            texts,
-            is_settled: true,
-        };
+        let seen = Seen { texts, is_settled: true };
         let looked_after = shown.clone();
         // In its own thread, so that a file system that hangs delays no request.
         thread::Builder::new()
@@ -94,10 +88,7 @@ impl CertificateFiles {
                     shown.show(certificate);
                     info!(file = ?self.certificate, "using the new certificate");
                 }
-                Some(Err(why)) => warn!(
-                    "still using the previous certificate: {}",
-                    self.refusal(&why)
-                ),
+                Some(Err(why)) => warn!("still using the previous certificate: {}", self.refusal(&why)),
             }
         }
     }
@@ -115,14 +106,10 @@ impl CertificateFiles {
         let day = date(validity.until);
         match expiry {
             Expiry::Near => {
-                warn!(
-                    "the certificate in {file} expires on {day}: renew it, or clients will reject it"
-                );
+                warn!("the certificate in {file} expires on {day}: renew it, or clients will reject it");
             }
             Expiry::Past => {
-                error!(
-                    "the certificate in {file} expired on {day}, and clients reject it: renew it"
-                );
+                error!("the certificate in {file} expired on {day}, and clients reject it: renew it");
             }
         }
     }

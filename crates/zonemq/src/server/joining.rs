@@ -101,17 +101,12 @@ fn warn_of_contradictions(joined: &Joined, args: &NodeArgs) {
 /// Updates the address of this node according to its options.
 fn update_addresses(own: &mut PeerInfo, args: &NodeArgs) -> Result<(), Failure> {
     let configured = args.members.iter().find(|member| member.id == own.id);
-    let given = configured
-        .map(|it| (&it.api, &it.peer))
-        .or(args.advertise.as_ref().map(|it| (&it.api, &it.peer)));
+    let given = configured.map(|it| (&it.api, &it.peer)).or(args.advertise.as_ref().map(|it| (&it.api, &it.peer)));
     if let Some((api, peer)) = given {
         (own.api, own.peer) = (api.to_string(), peer.to_string());
         return Ok(());
     }
-    for (address, listen) in [
-        (&mut own.api, args.listen),
-        (&mut own.peer, args.listen_peers),
-    ] {
+    for (address, listen) in [(&mut own.api, args.listen), (&mut own.peer, args.listen_peers)] {
         let Some(listen) = listen else { continue };
         *address = if listen.ip().is_unspecified() {
             let mut known = parsed(own.id, address)?;
@@ -131,43 +126,23 @@ fn new(args: &NodeArgs) -> Result<Joining, Failure> {
             args.data.display()
         )));
     }
-    Ok(Joining {
-        disk: NewNode::disk_name(RealWorld::new().random().next_u128()),
-        joined: None,
-    })
+    Ok(Joining { disk: NewNode::disk_name(RealWorld::new().random().next_u128()), joined: None })
 }
 
 async fn ask(args: &NodeArgs, join: &str, disk: &str) -> Result<Joined, Failure> {
     let zone = args.zone.as_deref();
-    let zone = zone.ok_or_else(|| {
-        Failure::usage("--join needs the availability zone of this node: add --zone")
-    })?;
+    let zone = zone.ok_or_else(|| Failure::usage("--join needs the availability zone of this node: add --zone"))?;
     let keys = peer_keys::read_all(args)?;
     let key = peer_keys::cluster_keys(&keys).next();
     let key = key.ok_or_else(|| {
         Failure::usage("--join needs the cluster key: copy the file from another node, and name it with --cluster-key")
     })?;
-    let url = if join.contains("://") {
-        join.to_owned()
-    } else {
-        format!("http://{join}")
-    };
-    let endpoint: Endpoint = url
-        .parse()
-        .map_err(|error| Failure::Usage(format!("--join: {error}")))?;
+    let url = if join.contains("://") { join.to_owned() } else { format!("http://{join}") };
+    let endpoint: Endpoint = url.parse().map_err(|error| Failure::Usage(format!("--join: {error}")))?;
     let [api, peer] = own_addresses(args, &url).await?;
-    let node = NewNode {
-        disk: disk.to_owned(),
-        zone: zone.to_owned(),
-        api,
-        peer,
-        id: Some(args.id).filter(|id| *id != 0),
-    };
-    let mut transport = SignedHttp {
-        root: key.root_key(),
-        nodes: vec![endpoint],
-        ca: args.ca.clone(),
-    };
+    let node =
+        NewNode { disk: disk.to_owned(), zone: zone.to_owned(), api, peer, id: Some(args.id).filter(|id| *id != 0) };
+    let mut transport = SignedHttp { root: key.root_key(), nodes: vec![endpoint], ca: args.ca.clone() };
     let cluster = Some(args.cluster.as_str()).filter(|name| !name.is_empty());
     let joined = zonemq_operator::join(&mut transport, node, cluster).await;
     joined.map_err(|error| match error {
@@ -185,11 +160,8 @@ async fn own_addresses(args: &NodeArgs, url: &str) -> Result<[String; 2], Failur
         return Ok([advertised.api.to_string(), advertised.peer.to_string()]);
     }
     let port = args.listen.map_or(DEFAULT_PORT, |listen| listen.port());
-    let peer_port = args
-        .listen_peers
-        .map_or(port + PEER_PORT_OFFSET, |listen| listen.port());
-    let given =
-        |listen: Option<SocketAddr>| listen.map(|it| it.ip()).filter(|ip| !ip.is_unspecified());
+    let peer_port = args.listen_peers.map_or(port + PEER_PORT_OFFSET, |listen| listen.port());
+    let given = |listen: Option<SocketAddr>| listen.map(|it| it.ip()).filter(|ip| !ip.is_unspecified());
     let ip = match given(args.listen).or(given(args.listen_peers)) {
         Some(ip) => ip,
         None => local_address(url).await?,
@@ -203,9 +175,7 @@ async fn local_address(url: &str) -> Result<IpAddr, Failure> {
     let authority = authority.split('/').next().unwrap_or(authority);
     let connected = tokio::net::TcpStream::connect(authority).await;
     let connected = connected.with_context(|| format!("{authority} does not respond"))?;
-    let here = connected
-        .local_addr()
-        .context("this machine has no address")?;
+    let here = connected.local_addr().context("this machine has no address")?;
     Ok(here.ip())
 }
 
@@ -219,9 +189,5 @@ fn member_of(known: PeerInfo) -> Result<Member, Failure> {
 }
 
 fn parsed(id: u64, address: &str) -> Result<Address, Failure> {
-    address.parse().map_err(|error| {
-        Failure::Usage(format!(
-            "the address {address} of n{id} is not valid: {error}"
-        ))
-    })
+    address.parse().map_err(|error| Failure::Usage(format!("the address {address} of n{id} is not valid: {error}")))
 }

@@ -19,15 +19,10 @@ pub(super) fn start(format: LogFormat, hints: Option<Switch>, is_quiet: bool) {
     });
     let lines = tracing_subscriber::fmt::layer().with_writer(io::stderr);
     let lines = match format {
-        LogFormat::Text => lines
-            .with_ansi(io::IsTerminal::is_terminal(&io::stderr()))
-            .boxed(),
+        LogFormat::Text => lines.with_ansi(io::IsTerminal::is_terminal(&io::stderr())).boxed(),
         LogFormat::Json => lines.json().boxed(),
     };
-    tracing_subscriber::registry()
-        .with(lines)
-        .with(log_levels(is_quiet).with_targets(hints))
-        .init();
+    tracing_subscriber::registry().with(lines).with(log_levels(is_quiet).with_targets(hints)).init();
 }
 
 /// Log levels from the first of two variables that is set and valid.
@@ -41,11 +36,7 @@ fn log_levels(is_quiet: bool) -> Targets {
             // openraft warns about each unanswered heartbeat, and reports errors when its parts stop in order. This
             // node logs unreachable and failed nodes itself, once.
             Targets::new()
-                .with_default(if is_quiet {
-                    LevelFilter::WARN
-                } else {
-                    LevelFilter::INFO
-                })
+                .with_default(if is_quiet { LevelFilter::WARN } else { LevelFilter::INFO })
                 .with_target("zonemq::server", LevelFilter::INFO)
                 .with_target("openraft", LevelFilter::OFF)
                 .with_target("openraft::core::raft_core", LevelFilter::ERROR)

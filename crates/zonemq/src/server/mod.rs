@@ -53,9 +53,7 @@ use self::args::{NodeArgs, api_at, peers_at};
 use crate::failure::Failure;
 use crate::files::identity::Identity;
 use crate::files::key_file::read_secret;
-use crate::files::node_folder::{
-    last_key, lock_folder, marks, own_key_file, store_folder, test_server_file,
-};
+use crate::files::node_folder::{last_key, lock_folder, marks, own_key_file, store_folder, test_server_file};
 use crate::local::memory_limit;
 use crate::local::open_files;
 use crate::local::parent_process::parent_ended;
@@ -80,11 +78,7 @@ struct Keys {
 
 pub(crate) async fn run(args: NodeArgs) -> Result<(), Failure> {
     log::start(args.log_format, args.service.hints, args.is_quiet);
-    let world = if args.skip_syncs {
-        RealWorld::without_syncs()
-    } else {
-        RealWorld::new()
-    };
+    let world = if args.skip_syncs { RealWorld::without_syncs() } else { RealWorld::new() };
     let held = match args.join {
         // Joining writes to the folder immediately, so it must be locked first.
         Some(_) => Some(lock_folder(&args.data, world.disk())?),
@@ -134,14 +128,7 @@ pub(crate) async fn run(args: NodeArgs) -> Result<(), Failure> {
         tls,
         faults: active_faults(&args, book)?,
         webhooks_ca: args.service.topics.authorities()?,
-        ..config(
-            &args,
-            &me,
-            keys,
-            open_files,
-            memory_budget,
-            progress.clone(),
-        )
+        ..config(&args, &me, keys, open_files, memory_budget, progress.clone())
     };
     let node = Node::open(AnyWorld::new(world), config);
     let node = tokio::select! {
@@ -187,9 +174,7 @@ async fn after_failure(node: Node, failure: NodeFailure) -> Failure {
     match failure {
         NodeFailure::Disk(reason) => Failure::Disk(reason),
         NodeFailure::UnsupportedRules(sentence) => Failure::Usage(sentence),
-        NodeFailure::DuplicateNode(_) | NodeFailure::BootstrappedTwice(_) => {
-            Failure::Usage(failure.to_string())
-        }
+        NodeFailure::DuplicateNode(_) | NodeFailure::BootstrappedTwice(_) => Failure::Usage(failure.to_string()),
         NodeFailure::Removed(reason) => Failure::Removed(reason),
         NodeFailure::NoMember => {
             // Requests in progress are completed.
@@ -259,9 +244,7 @@ fn config(
     memory_budget: MemoryBudget,
     progress: Progress,
 ) -> NodeConfig {
-    let other_services = args
-        .other_services
-        .for_server(keys.cluster.first(), crate::terminal::output::text);
+    let other_services = args.other_services.for_server(keys.cluster.first(), crate::terminal::output::text);
     NodeConfig {
         recorder: Recorder::default(),
         progress,
@@ -275,10 +258,7 @@ fn config(
         snapshot_log_bytes: memory_budget.snapshot_log_bytes(),
         scrub_pause: args.service.scrub_pause.0,
         compare_every: NodeConfig::COMPARE_EVERY,
-        build: Build {
-            release: RELEASE.to_owned(),
-            knows: RulesVersion::NEWEST,
-        },
+        build: Build { release: RELEASE.to_owned(), knows: RulesVersion::NEWEST },
         raise_rules_after: args.raise_rules.after(),
         cluster: args.cluster.clone(),
         id: me.id,
@@ -286,16 +266,9 @@ fn config(
         pid: std::process::id(),
         api: api_at(args, me),
         peers: peers_at(args, me),
-        chosen: ChosenAddresses {
-            api: args.listen.is_none(),
-            peers: args.listen_peers.is_none(),
-        },
+        chosen: ChosenAddresses { api: args.listen.is_none(), peers: args.listen_peers.is_none() },
         authentication: authentication(args, me, !keys.cluster.is_empty()),
-        body_encryption: if peer_keys::may_be_missing(&keys.links) {
-            BodyEncryption::Off
-        } else {
-            BodyEncryption::On
-        },
+        body_encryption: if peer_keys::may_be_missing(&keys.links) { BodyEncryption::Off } else { BodyEncryption::On },
         kms_keys: keys.kms,
         link_keys: keys.links,
         routers_need_key: !keys.cluster.is_empty(),
@@ -331,49 +304,28 @@ fn config(
         webhooks_to: args.service.topics.webhooks_to(),
         webhooks_ca: Authorities::default(),
         other_services,
-        clock_command: if args.enable_faults {
-            ClockCommand::FromHere
-        } else {
-            ClockCommand::Refused
-        },
+        clock_command: if args.enable_faults { ClockCommand::FromHere } else { ClockCommand::Refused },
         tls: ClientTls::Off,
-        plain_http: if args.require_tls {
-            PlainHttp::FromHere
-        } else {
-            PlainHttp::FromAnywhere
-        },
-        setup: Setup {
-            gives_hints: args.service.hints == Some(Switch::On),
-            ..args.setup.clone().unwrap_or_default()
-        },
+        plain_http: if args.require_tls { PlainHttp::FromHere } else { PlainHttp::FromAnywhere },
+        setup: Setup { gives_hints: args.service.hints == Some(Switch::On), ..args.setup.clone().unwrap_or_default() },
         faults: None,
     }
 }
 
 /// The real world, wrapped with fault rules if faults are allowed.
-fn with_faults(
-    world: RealWorld,
-    args: &NodeArgs,
-    book: Option<&SharedFaultRules>,
-) -> FaultyWorld<RealWorld> {
+fn with_faults(world: RealWorld, args: &NodeArgs, book: Option<&SharedFaultRules>) -> FaultyWorld<RealWorld> {
     let fault_hooks = book.map(|book| {
         for member in &args.members {
             book.locate(member.id, member.peer.clone());
         }
         let book = book.clone();
-        FaultHooks {
-            faults: book,
-            me: args.id,
-        }
+        FaultHooks { faults: book, me: args.id }
     });
     FaultyWorld::new(world, fault_hooks)
 }
 
 /// The active faults, which can include some from the start.
-fn active_faults(
-    args: &NodeArgs,
-    book: Option<SharedFaultRules>,
-) -> Result<Option<ActiveFaults>, Failure> {
+fn active_faults(args: &NodeArgs, book: Option<SharedFaultRules>) -> Result<Option<ActiveFaults>, Failure> {
     let Some(book) = book else { return Ok(None) };
     let mut active_faults = ActiveFaults::new(args.id, book);
     if args.allow_chaos {
@@ -383,13 +335,10 @@ fn active_faults(
         active_faults = active_faults.with_other_services();
     }
     let active = args.active_faults.as_deref().unwrap_or("[]");
-    let active: Vec<Fault> = serde_json::from_str(active).map_err(|error| {
-        Failure::Usage(format!("--active-faults is not a list of faults: {error}"))
-    })?;
+    let active: Vec<Fault> = serde_json::from_str(active)
+        .map_err(|error| Failure::Usage(format!("--active-faults is not a list of faults: {error}")))?;
     for fault in active {
-        active_faults
-            .post(fault)
-            .map_err(|error| Failure::Usage(format!("--active-faults: {error}")))?;
+        active_faults.post(fault).map_err(|error| Failure::Usage(format!("--active-faults: {error}")))?;
     }
     Ok(Some(active_faults))
 }
@@ -403,14 +352,8 @@ fn check_members(args: &NodeArgs) -> Result<&Member, Failure> {
         ));
     }
     for (index, member) in args.members.iter().enumerate() {
-        if args.members[..index]
-            .iter()
-            .any(|other| other.id == member.id)
-        {
-            return Err(Failure::Usage(format!(
-                "two members have the id {}",
-                member.id
-            )));
+        if args.members[..index].iter().any(|other| other.id == member.id) {
+            return Err(Failure::Usage(format!("two members have the id {}", member.id)));
         }
     }
     args.members
@@ -439,16 +382,10 @@ fn check_zones(args: &NodeArgs) -> Result<(), Failure> {
 /// Checks the identity of the data folder, or writes it.
 fn claim_folder(args: &NodeArgs, me: &Member, disk: &FileSystem) -> Result<(), Failure> {
     let shown = args.data.display();
-    let wanted = Identity {
-        cluster: args.cluster.clone(),
-        id: me.id,
-        zone: me.zone.clone(),
-    };
+    let wanted = Identity { cluster: args.cluster.clone(), id: me.id, zone: me.zone.clone() };
     match Identity::read(&args.data)? {
         Some(found) if found == wanted => Ok(()),
-        Some(found) if found.is_unclaimed() && found.id == me.id => {
-            Ok(wanted.write(disk, &args.data)?)
-        }
+        Some(found) if found.is_unclaimed() && found.id == me.id => Ok(wanted.write(disk, &args.data)?),
         Some(found) if found.is_unclaimed() => Err(Failure::Usage(format!(
             "{shown} was restored from a backup file, and must be node {} of its new cluster: the other nodes start \
              with empty folders",
@@ -491,8 +428,6 @@ fn failed_start(error: StartError) -> Failure {
         | StartError::Tls(_) => Failure::Usage(error.to_string()),
         StartError::Log(_) => Failure::Disk(error.to_string()),
         // A restart can help: the address may become available, or the port free.
-        StartError::Listen { .. } | StartError::Group(_) | StartError::Thread(_) => {
-            Failure::Runtime(error.into())
-        }
+        StartError::Listen { .. } | StartError::Group(_) | StartError::Thread(_) => Failure::Runtime(error.into()),
     }
 }

@@ -28,11 +28,7 @@ pub(crate) fn read_all(args: &NodeArgs) -> Result<Vec<LinkKey>, Failure> {
 }
 
 /// Keys for connections to peers. A cluster on several machines must have a key, or opt out explicitly.
-pub(crate) fn for_links(
-    keys: &[LinkKey],
-    args: &NodeArgs,
-    me: &Member,
-) -> Result<Vec<LinkKey>, Failure> {
+pub(crate) fn for_links(keys: &[LinkKey], args: &NodeArgs, me: &Member) -> Result<Vec<LinkKey>, Failure> {
     let clusters = cluster_keys(keys).map(ClusterKey::fingerprint);
     let fingerprints: Vec<String> = clusters.collect();
     if !fingerprints.is_empty() {
@@ -90,14 +86,9 @@ pub(crate) fn of_itself(
 pub(crate) async fn note_fingerprint(node: &Node, folder: &Path) -> Infallible {
     let (mut written, mut pause) = (last_key(folder), KEY_CHECK_PAUSES[0]);
     loop {
-        if let Some(fingerprint) = node
-            .key_fingerprint()
-            .filter(|it| written.as_ref() != Some(it))
-        {
+        if let Some(fingerprint) = node.key_fingerprint().filter(|it| written.as_ref() != Some(it)) {
             let folder = folder.to_owned();
-            let write = move || {
-                note_key(RealWorld::new().disk(), &folder, &fingerprint).map(|()| fingerprint)
-            };
+            let write = move || note_key(RealWorld::new().disk(), &folder, &fingerprint).map(|()| fingerprint);
             // If the disk is full, the next round tries again.
             written = spawn_blocking(write).await.ok().and_then(Result::ok);
         }
@@ -119,9 +110,5 @@ pub(super) fn cluster_keys(keys: &[LinkKey]) -> impl Iterator<Item = &ClusterKey
 }
 
 fn read(file: &Path) -> Result<LinkKey, Failure> {
-    if file == Path::new(NONE) {
-        Ok(LinkKey::None)
-    } else {
-        read_file(file).map(LinkKey::Cluster)
-    }
+    if file == Path::new(NONE) { Ok(LinkKey::None) } else { read_file(file).map(LinkKey::Cluster) }
 }

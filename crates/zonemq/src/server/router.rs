@@ -31,21 +31,10 @@ use crate::terminal::stop_signal::StopSignal;
 pub(crate) struct RouterArgs {
     /// Address for clients of a node, for example `10.0.0.1:9324`. Name one in each zone: the router learns of the
     /// others from them
-    #[arg(
-        long = "node",
-        value_name = "ADDRESS",
-        required = true,
-        value_delimiter = ',',
-        env = "ZONEMQ_NODES"
-    )]
+    #[arg(long = "node", value_name = "ADDRESS", required = true, value_delimiter = ',', env = "ZONEMQ_NODES")]
     nodes: Vec<Address>,
     /// Address on which to listen for clients
-    #[arg(
-        long,
-        value_name = "ADDRESS",
-        default_value = "127.0.0.1:9879",
-        env = "ZONEMQ_LISTEN"
-    )]
+    #[arg(long, value_name = "ADDRESS", default_value = "127.0.0.1:9879", env = "ZONEMQ_LISTEN")]
     listen: SocketAddr,
     /// File with the cluster key, if the nodes have one. With it, they judge each caller as if there were no router.
     /// While the key is replaced, name both files: `new.key,cluster.key`
@@ -55,12 +44,7 @@ pub(crate) struct RouterArgs {
     #[arg(long, value_name = "AUTO|OFF", env = "ZONEMQ_TLS")]
     tls: Option<Tls>,
     /// Another name or address by which clients reach the router, for its certificate
-    #[arg(
-        long = "host-name",
-        value_name = "NAME",
-        value_delimiter = ',',
-        env = "ZONEMQ_HOST_NAMES"
-    )]
+    #[arg(long = "host-name", value_name = "NAME", value_delimiter = ',', env = "ZONEMQ_HOST_NAMES")]
     host_names: Vec<String>,
     /// Number of threads that serve requests [default: one less than the number of CPU cores, and at least one]
     #[arg(long, value_name = "COUNT", value_parser = threads, env = "ZONEMQ_THREADS")]
@@ -97,9 +81,7 @@ pub(crate) async fn run(args: RouterArgs) -> Result<(), Failure> {
     }
     let mut stop = StopSignal::catch().context("cannot handle signals")?;
     let _held = args.lock.as_deref().map(hold).transpose()?;
-    let other_services = args
-        .other_services
-        .for_server(keys.first(), output::error_text);
+    let other_services = args.other_services.for_server(keys.first(), output::error_text);
     let other_services = other_services.map(|to| (to, args.host_names.clone()));
     let config = RouterConfig {
         address: args.listen,

@@ -25,19 +25,13 @@ const FILE_OF_LOCALSTACK_IMAGE: &str = "/usr/share/zonemq/settings.sh";
 /// Where the image of `ElasticMQ` expects its configuration.
 const ELASTICMQ_FILE: &str = "/opt/elasticmq.conf";
 /// Where the image of `LocalStack` expects init scripts, and where its older releases did.
-const SCRIPT_FOLDERS: [&str; 2] = [
-    "/etc/localstack/init/ready.d",
-    "/docker-entrypoint-initaws.d",
-];
+const SCRIPT_FOLDERS: [&str; 2] = ["/etc/localstack/init/ready.d", "/docker-entrypoint-initaws.d"];
 
 /// The file and the scripts that are mounted where ElasticMQ and LocalStack look for them.
 pub(crate) fn mounted_files() -> SetupArgs {
     SetupArgs {
         queues: Some(PathBuf::from(ELASTICMQ_FILE)).filter(|file| file.exists()),
-        init_scripts: SCRIPT_FOLDERS
-            .map(PathBuf::from)
-            .into_iter()
-            .find(|it| has_files(it)),
+        init_scripts: SCRIPT_FOLDERS.map(PathBuf::from).into_iter().find(|it| has_files(it)),
     }
 }
 
@@ -99,10 +93,7 @@ pub(crate) fn with_mounted_files(given: SetupArgs) -> Result<SetupArgs, Failure>
     }
     match given.init_scripts.or(mounted.init_scripts) {
         Some(scripts) if !Path::new("/bin/sh").exists() => Err(cannot_run(&scripts)),
-        init_scripts => Ok(SetupArgs {
-            queues: given.queues.or(mounted.queues),
-            init_scripts,
-        }),
+        init_scripts => Ok(SetupArgs { queues: given.queues.or(mounted.queues), init_scripts }),
     }
 }
 

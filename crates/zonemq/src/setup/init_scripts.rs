@@ -36,14 +36,10 @@ pub(crate) fn find(path: &Path) -> Result<Vec<PathBuf>, Failure> {
     }
     let mut files = Vec::new();
     list(path, MAX_DEPTH, &mut files).map_err(unreadable)?;
-    let (scripts, others): (Vec<_>, Vec<_>) = files
-        .into_iter()
-        .partition(|file| has_ending(file, "sh") || has_ending(file, "py"));
+    let (scripts, others): (Vec<_>, Vec<_>) =
+        files.into_iter().partition(|file| has_ending(file, "sh") || has_ending(file, "py"));
     for other in others {
-        print_error!(
-            "{} is not run: init scripts end in .sh or .py",
-            other.display()
-        );
+        print_error!("{} is not run: init scripts end in .sh or .py", other.display());
     }
     if scripts.is_empty() {
         print_error!("warning: {shown} has no init scripts");
@@ -53,30 +49,21 @@ pub(crate) fn find(path: &Path) -> Result<Vec<PathBuf>, Failure> {
 
 fn list(folder: &Path, depth: usize, files: &mut Vec<PathBuf>) -> io::Result<()> {
     let entries = fs::read_dir(folder)?.take(MAX_FILES + 1);
-    let mut paths = entries
-        .map(|it| Ok(it?.path()))
-        .collect::<io::Result<Vec<_>>>()?;
+    let mut paths = entries.map(|it| Ok(it?.path())).collect::<io::Result<Vec<_>>>()?;
     if depth == 0 || files.len() + paths.len() > MAX_FILES {
         return Err(io::Error::other(format!(
             "a folder of init scripts can have {MAX_FILES} files in {MAX_DEPTH} levels"
         )));
     }
     // Kubernetes mounts each file a second time, in a hidden folder.
-    let is_hidden = |name: &std::ffi::OsStr| {
-        name.as_encoded_bytes().starts_with(b".") || name == LOST_AND_FOUND
-    };
+    let is_hidden = |name: &std::ffi::OsStr| name.as_encoded_bytes().starts_with(b".") || name == LOST_AND_FOUND;
     paths.retain(|path| !path.file_name().is_some_and(is_hidden));
     paths.sort();
     let (mut folders, here): (Vec<_>, Vec<_>) = paths.into_iter().partition(|path| path.is_dir());
     files.extend(here);
     // The stages of LocalStack are boot, start, ready and shutdown. floci calls the last one stop.
-    for last in folders.extract_if(.., |it| {
-        it.ends_with("shutdown.d") || it.ends_with("stop.d")
-    }) {
-        print_error!(
-            "{} is not run: init scripts run only at the start",
-            last.display()
-        );
+    for last in folders.extract_if(.., |it| it.ends_with("shutdown.d") || it.ends_with("stop.d")) {
+        print_error!("{} is not run: init scripts run only at the start", last.display());
     }
     if folders.iter().any(|it| it.ends_with("start.d")) {
         folders.sort_by_key(|it| it.ends_with("ready.d"));
@@ -85,8 +72,7 @@ fn list(folder: &Path, depth: usize, files: &mut Vec<PathBuf>) -> io::Result<()>
 }
 
 fn has_ending(file: &Path, ending: &str) -> bool {
-    file.extension()
-        .is_some_and(|it| it.eq_ignore_ascii_case(ending))
+    file.extension().is_some_and(|it| it.eq_ignore_ascii_case(ending))
 }
 
 /// Runs scripts with the environment of a cluster.
@@ -107,9 +93,7 @@ impl ScriptRunner {
             return Ok(ScriptRunner { environment: None });
         }
         // LocalStack's own setting.
-        let region = std::env::var("DEFAULT_REGION")
-            .ok()
-            .filter(|_| is_test_server);
+        let region = std::env::var("DEFAULT_REGION").ok().filter(|_| is_test_server);
         let written = write_tools(
             &tools,
             region.as_ref().unwrap_or(&cluster.service.region),
@@ -117,16 +101,9 @@ impl ScriptRunner {
         );
         written.with_context(|| format!("{} cannot be written", tools.display()))?;
         let path = std::env::var_os("PATH").unwrap_or_default();
-        let path = std::env::join_paths(
-            [tools.clone()]
-                .into_iter()
-                .chain(std::env::split_paths(&path)),
-        );
+        let path = std::env::join_paths([tools.clone()].into_iter().chain(std::env::split_paths(&path)));
         let mut environment = SdkEnvironment::of(folder, cluster, cluster.first_address())?;
-        environment.set(
-            "PATH",
-            path.context("the data folder cannot be added to PATH")?,
-        );
+        environment.set("PATH", path.context("the data folder cannot be added to PATH")?);
         environment.set("ZONEMQ_AWS_CLI", in_path("aws").unwrap_or_default());
         // `aws configure` in a script must not replace the user's real keys.
         environment.set("AWS_CONFIG_FILE", tools.join("config"));
@@ -135,10 +112,7 @@ impl ScriptRunner {
         environment.set("LOCALSTACK_HOSTNAME", "localhost");
         environment.set("EDGE_PORT", cluster.nodes[0].api.port().to_string());
         if std::env::var_os("AWS_ENDPOINT_URL").is_none_or(|it| it.is_empty()) {
-            environment.set(
-                "AWS_ENDPOINT_URL",
-                cluster.endpoint(cluster.first_address()),
-            );
+            environment.set("AWS_ENDPOINT_URL", cluster.endpoint(cluster.first_address()));
         }
         for name in REGION_VARIABLES {
             // A server for tests has the environment that LocalStack had. Other clusters tell their clients the region.
@@ -147,8 +121,8 @@ impl ScriptRunner {
             }
         }
         let mut regions = REGION_VARIABLES.into_iter().chain(["DEFAULT_REGION"]);
-        if let Some((name, region)) = regions
-            .find_map(|name| Some((name, std::env::var(name).ok().filter(|it| !it.is_empty())?)))
+        if let Some((name, region)) =
+            regions.find_map(|name| Some((name, std::env::var(name).ok().filter(|it| !it.is_empty())?)))
             && is_test_server
             && region != cluster.service.region
         {
@@ -157,9 +131,7 @@ impl ScriptRunner {
                 cluster.service.region
             );
         }
-        Ok(ScriptRunner {
-            environment: Some(environment),
-        })
+        Ok(ScriptRunner { environment: Some(environment) })
     }
 
     /// Runs a script to its end. Its output goes to standard error. The script is killed if this is cancelled.
@@ -173,13 +145,8 @@ impl ScriptRunner {
         if let Some(environment) = &self.environment {
             environment.apply(&mut command);
         }
-        let spawned = command
-            .stdin(Stdio::null())
-            .stdout(io::stderr())
-            .process_group(0)
-            .spawn();
-        let mut child =
-            spawned.with_context(|| format!("{} cannot be started", program.display()))?;
+        let spawned = command.stdin(Stdio::null()).stdout(io::stderr()).process_group(0).spawn();
+        let mut child = spawned.with_context(|| format!("{} cannot be started", program.display()))?;
         let mut group = ProcessGroup(child.id().and_then(|id| i32::try_from(id).ok()));
         let Ok(ended) = tokio::time::timeout(SCRIPT_TIMEOUT, child.wait()).await else {
             bail!("it was killed after {} s", SCRIPT_TIMEOUT.as_secs());
@@ -214,10 +181,7 @@ fn write_tools(folder: &Path, region: &str, has_other_services: bool) -> io::Res
             &include_str!("aws.sh").replace("HAS_OTHER_SERVICES", &has_other_services.to_string()),
         )?;
     }
-    fs::write(
-        folder.join("config"),
-        format!("[default]\nregion = {region}\n"),
-    )
+    fs::write(folder.join("config"), format!("[default]\nregion = {region}\n"))
 }
 
 /// The program that runs a script, and its option. The script need not be executable, which it often is not after a
@@ -230,10 +194,7 @@ fn interpreter(script: &Path) -> anyhow::Result<(PathBuf, Option<OsString>)> {
     if has_ending(script, "py") {
         return Ok(("python3".into(), None));
     }
-    ensure!(
-        !line.ends_with("\r\n"),
-        "its lines end in CR LF, which shells do not accept: save it with LF"
-    );
+    ensure!(!line.ends_with("\r\n"), "its lines end in CR LF, which shells do not accept: save it with LF");
     let Some(words) = line.strip_prefix("#!").map(str::trim) else {
         return Ok((in_path("bash").unwrap_or_else(|| "/bin/sh".into()), None));
     };
@@ -265,8 +226,7 @@ mod tests {
             fs::create_dir_all(file.parent().expect("a parent")).expect("writable");
             fs::write(file, "").expect("writable");
         }
-        let expected = ["10.SH", "b.sh", "a/c.py", "start.d/e.sh", "ready.d/d.sh"]
-            .map(|it| folder.path().join(it));
+        let expected = ["10.SH", "b.sh", "a/c.py", "start.d/e.sh", "ready.d/d.sh"].map(|it| folder.path().join(it));
         assert_eq!(find(folder.path()).expect("readable"), expected);
     }
 }

@@ -82,12 +82,7 @@ impl SetupPlan {
     }
 
     /// Takes region and account from the file, unless the user has `given` them, or there is `stored` data with them.
-    pub(crate) fn choose_names(
-        &self,
-        service: &mut ServiceArgs,
-        given: GivenNames,
-        stored: Option<[&String; 2]>,
-    ) {
+    pub(crate) fn choose_names(&self, service: &mut ServiceArgs, given: GivenNames, stored: Option<[&String; 2]>) {
         let Some(file) = &self.file else { return };
         let [region, account] = file.region_and_account();
         let names = [
@@ -114,14 +109,10 @@ impl SetupPlan {
     /// hint, so callers skip it with `--hints off`.
     pub(crate) fn check_region(&self, region: &str, given: GivenNames) {
         // The queues of ElasticMQ are found from any region.
-        let file = self
-            .file
-            .as_ref()
-            .filter(|it| !given.region && !it.definitions().is_of_elasticmq);
+        let file = self.file.as_ref().filter(|it| !given.region && !it.definitions().is_of_elasticmq);
         let mut variables = ["AWS_REGION", "AWS_DEFAULT_REGION", "DEFAULT_REGION"].into_iter();
         let is_other = |it: &String| !it.is_empty() && it != region;
-        let other =
-            variables.find_map(|name| Some((name, std::env::var(name).ok().filter(is_other)?)));
+        let other = variables.find_map(|name| Some((name, std::env::var(name).ok().filter(is_other)?)));
         if let Some((file, (name, other))) = file.zip(other) {
             print_error!(
                 "warning: {name} is {other}, but the queues of {} are in {region}: add --region {other}, or set \
@@ -156,11 +147,7 @@ impl SetupPlan {
     }
 
     fn progress_after_file(&self) -> SetupProgress {
-        self.progress(if self.scripts.is_empty() {
-            SetupStage::Done
-        } else {
-            SetupStage::Scripts
-        })
+        self.progress(if self.scripts.is_empty() { SetupStage::Done } else { SetupStage::Scripts })
     }
 
     /// Has the first node apply the file. All nodes become healthy afterwards.
@@ -218,20 +205,10 @@ impl WaitingNodes {
         Ok(())
     }
 
-    async fn call(
-        &self,
-        node: SocketAddr,
-        method: Method,
-        progress: Option<&SetupProgress>,
-    ) -> anyhow::Result<String> {
-        let json = progress
-            .map(serde_json::to_string)
-            .transpose()?
-            .unwrap_or_default();
+    async fn call(&self, node: SocketAddr, method: Method, progress: Option<&SetupProgress>) -> anyhow::Result<String> {
+        let json = progress.map(serde_json::to_string).transpose()?.unwrap_or_default();
         let client = self.client.with_timeout(APPLY_TIMEOUT);
-        let response = client
-            .send(method, &http::url(node, SETUP_PATH), json)
-            .await?;
+        let response = client.send(method, &http::url(node, SETUP_PATH), json).await?;
         ensure!(response.status.is_success(), response.message());
         Ok(response.text)
     }
@@ -240,8 +217,7 @@ impl WaitingNodes {
 /// Waits until a node is healthy, or would be if its file had been applied.
 pub(crate) async fn until_available(node: SocketAddr) {
     let url = http::url(node, "/health");
-    let is_available =
-        |it: Response| it.status.is_success() || it.text.starts_with(FILE_IS_PENDING);
+    let is_available = |it: Response| it.status.is_success() || it.text.starts_with(FILE_IS_PENDING);
     let client = Client::default();
     while !client.get(&url).await.is_ok_and(is_available) {
         tokio::time::sleep(POLL_INTERVAL).await;

@@ -20,11 +20,7 @@ const PORT_VARIABLES: [&str; 7] = [
     "FLOCI_PORT",
     "QUARKUS_HTTP_PORT",
 ];
-const REGION_VARIABLES: [&str; 3] = [
-    "LOCALSTACK_DEFAULT_REGION",
-    "MINISTACK_REGION",
-    "FLOCI_DEFAULT_REGION",
-];
+const REGION_VARIABLES: [&str; 3] = ["LOCALSTACK_DEFAULT_REGION", "MINISTACK_REGION", "FLOCI_DEFAULT_REGION"];
 const ACCOUNT_VARIABLES: [&str; 2] = ["MINISTACK_ACCOUNT_ID", "FLOCI_DEFAULT_ACCOUNT_ID"];
 const SCRIPT_FOLDERS: [&str; 5] = [
     "/etc/localstack/init/boot.d",
@@ -59,10 +55,7 @@ fn names_ipv6(addresses: &str, port: u16) -> bool {
 /// The hosts of the web pages that `EXTRA_CORS_ALLOWED_ORIGINS` allows.
 pub(crate) fn hosts_of_pages() -> Vec<String> {
     let origins = of_localstack("EXTRA_CORS_ALLOWED_ORIGINS");
-    let origins = origins
-        .split(',')
-        .map(str::trim)
-        .filter(|it| !it.is_empty());
+    let origins = origins.split(',').map(str::trim).filter(|it| !it.is_empty());
     let hosts = origins.filter_map(|origin| {
         let host = host_of_origin(origin);
         if host.is_none() {
@@ -85,70 +78,41 @@ fn host_of_origin(origin: &str) -> Option<String> {
 pub(crate) fn warn_of_ignored(port: u16, service: &ServiceArgs, scripts: Option<&Path>) {
     let variable = |name: &str| std::env::var(name).ok().filter(|it| !it.is_empty());
     let mut warnings = of_variables(variable, port, [&service.region, &service.account]);
-    let is_run =
-        |folder: &Path| scripts.is_some_and(|it| folder.starts_with(it) || it.starts_with(folder));
-    let of_old_localstack = variable("INIT_SCRIPTS_PATH")
-        .filter(|it| !SCRIPT_FOLDERS.contains(&it.trim_end_matches('/')));
-    let folders = SCRIPT_FOLDERS
-        .into_iter()
-        .chain(of_old_localstack.as_deref())
-        .map(Path::new);
-    warnings.extend(
-        folders
-            .filter(|it| has_files(it) && !is_run(it))
-            .map(|folder| {
-                // The folder of floci has one for each stage.
-                let stage = if folder.starts_with("/etc/floci") {
-                    ""
-                } else {
-                    "/ready.d"
-                };
-                let place = scripts.map_or(
-                    format!("/etc/localstack/init{stage} of the image zonemq-localstack"),
-                    |it| it.display().to_string(),
-                );
-                format!(
-                    "the scripts in {} are not run: mount them in {place}",
-                    folder.display()
-                )
-            }),
-    );
-    let files = GOAWS_FILES.into_iter().filter(|it| Path::new(it).exists());
-    warnings.extend(files.map(|it| {
-        format!("{it} is not read: describe its queues and topics in a file for `test --queues`")
+    let is_run = |folder: &Path| scripts.is_some_and(|it| folder.starts_with(it) || it.starts_with(folder));
+    let of_old_localstack =
+        variable("INIT_SCRIPTS_PATH").filter(|it| !SCRIPT_FOLDERS.contains(&it.trim_end_matches('/')));
+    let folders = SCRIPT_FOLDERS.into_iter().chain(of_old_localstack.as_deref()).map(Path::new);
+    warnings.extend(folders.filter(|it| has_files(it) && !is_run(it)).map(|folder| {
+        // The folder of floci has one for each stage.
+        let stage = if folder.starts_with("/etc/floci") { "" } else { "/ready.d" };
+        let place = scripts.map_or(format!("/etc/localstack/init{stage} of the image zonemq-localstack"), |it| {
+            it.display().to_string()
+        });
+        format!("the scripts in {} are not run: mount them in {place}", folder.display())
     }));
+    let files = GOAWS_FILES.into_iter().filter(|it| Path::new(it).exists());
+    warnings.extend(
+        files.map(|it| format!("{it} is not read: describe its queues and topics in a file for `test --queues`")),
+    );
     for warning in warnings {
         print_error!("warning: {warning}");
     }
 }
 
 /// A warning for each variable whose value differs from that of the server.
-fn of_variables(
-    variable: impl Fn(&str) -> Option<String>,
-    port: u16,
-    [region, account]: [&str; 2],
-) -> Vec<String> {
+fn of_variables(variable: impl Fn(&str) -> Option<String>, port: u16, [region, account]: [&str; 2]) -> Vec<String> {
     let ports = PORT_VARIABLES.into_iter().filter_map(|name| {
         let value = variable(name)?;
-        let mut ports = value
-            .split(',')
-            .filter_map(|it| it.rsplit(':').next()?.trim().parse::<u16>().ok());
+        let mut ports = value.split(',').filter_map(|it| it.rsplit(':').next()?.trim().parse::<u16>().ok());
         let other = ports.find(|it| *it != port)?;
-        Some(format!(
-            "the port {other} of {name} is not opened: this server listens only on port {port}"
-        ))
+        Some(format!("the port {other} of {name} is not opened: this server listens only on port {port}"))
     });
     let regions = REGION_VARIABLES.map(|name| (name, "region", region, "ZONEMQ_REGION"));
     let accounts = ACCOUNT_VARIABLES.map(|name| (name, "account", account, "ZONEMQ_ACCOUNT"));
-    let names = regions
-        .into_iter()
-        .chain(accounts)
-        .filter_map(|(name, what, own, instead)| {
-            let other = variable(name).filter(|it| it != own)?;
-            Some(format!(
-                "{name} is ignored, so the {what} is {own}: set {instead} to {other}"
-            ))
-        });
+    let names = regions.into_iter().chain(accounts).filter_map(|(name, what, own, instead)| {
+        let other = variable(name).filter(|it| it != own)?;
+        Some(format!("{name} is ignored, so the {what} is {own}: set {instead} to {other}"))
+    });
     ports.chain(names).collect()
 }
 

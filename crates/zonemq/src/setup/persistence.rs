@@ -24,23 +24,14 @@ struct Request {
 /// The folder in which a server for tests keeps its data, if a variable asks for that, or this setting of its file.
 pub(crate) fn folder(of_file: Option<&str>) -> Result<Option<PathBuf>, Failure> {
     let variable = |name: &str| std::env::var(name).ok().filter(|it| !it.is_empty());
-    let of_file = of_file.map(|setting| Request {
-        setting: setting.to_owned(),
-        folder: None,
-    });
+    let of_file = of_file.map(|setting| Request { setting: setting.to_owned(), folder: None });
     let is_localstack = image::replaces_localstack();
     match of_variables(variable, is_localstack).or(of_file) {
         None => Ok(None),
         Some(Request { setting, .. }) if !image::is_in_any_image() => Err(refusal(&setting)),
         Some(Request { folder, .. }) => {
-            let volume = if is_localstack {
-                OF_LOCALSTACK
-            } else {
-                OF_ZONEMQ
-            };
-            Ok(Some(
-                PathBuf::from(folder.as_deref().unwrap_or(volume)).join(SUBFOLDER),
-            ))
+            let volume = if is_localstack { OF_LOCALSTACK } else { OF_ZONEMQ };
+            Ok(Some(PathBuf::from(folder.as_deref().unwrap_or(volume)).join(SUBFOLDER)))
         }
     }
 }
@@ -54,12 +45,9 @@ pub(crate) fn refusal(setting: &str) -> Failure {
 
 /// Only the image that replaces them reads the variables of old LocalStack, `MiniStack` and floci, since some names are common.
 fn of_variables(variable: impl Fn(&str) -> Option<String>, is_localstack: bool) -> Option<Request> {
-    let is_on =
-        |name| variable(name).is_some_and(|it| it == "1" || it.eq_ignore_ascii_case("true"));
+    let is_on = |name| variable(name).is_some_and(|it| it == "1" || it.eq_ignore_ascii_case("true"));
     let or = |name, default: &str| Some(variable(name).unwrap_or_else(|| default.to_owned()));
-    let (name, folder) = if let Some(name) = ["PERSISTENCE", "LOCALSTACK_PERSISTENCE"]
-        .into_iter()
-        .find(|it| is_on(it))
+    let (name, folder) = if let Some(name) = ["PERSISTENCE", "LOCALSTACK_PERSISTENCE"].into_iter().find(|it| is_on(it))
     {
         (name, None)
     } else if !is_localstack {
@@ -67,15 +55,9 @@ fn of_variables(variable: impl Fn(&str) -> Option<String>, is_localstack: bool) 
     } else if is_on("PERSIST_STATE") {
         ("PERSIST_STATE", or("STATE_DIR", "/tmp/ministack-state"))
     } else if variable("FLOCI_STORAGE_MODE").is_some_and(|it| it != "memory") {
-        (
-            "FLOCI_STORAGE_MODE",
-            or("FLOCI_STORAGE_PERSISTENT_PATH", "/app/data"),
-        )
+        ("FLOCI_STORAGE_MODE", or("FLOCI_STORAGE_PERSISTENT_PATH", "/app/data"))
     } else {
-        (
-            "DATA_DIR",
-            Some(variable("DATA_DIR").filter(|it| it.starts_with('/'))?),
-        )
+        ("DATA_DIR", Some(variable("DATA_DIR").filter(|it| it.starts_with('/'))?))
     };
     let setting = format!("the variable {name}");
     Some(Request { setting, folder })
@@ -90,11 +72,7 @@ mod tests {
         for (name, value, folder) in [
             ("PERSISTENCE", "True", Some(None)),
             ("PERSISTENCE", "0", None),
-            (
-                "DATA_DIR",
-                "/tmp/localstack/data",
-                Some(Some("/tmp/localstack/data")),
-            ),
+            ("DATA_DIR", "/tmp/localstack/data", Some(Some("/tmp/localstack/data"))),
             ("DATA_DIR", " ", None),
             ("PERSIST_STATE", "1", Some(Some("/tmp/ministack-state"))),
             ("FLOCI_STORAGE_MODE", "hybrid", Some(Some("/app/data"))),
@@ -102,15 +80,8 @@ mod tests {
         ] {
             let variable = |it: &str| (it == name).then(|| value.to_owned());
             let found = of_variables(variable, true);
-            assert_eq!(
-                found.as_ref().map(|it| it.folder.as_deref()),
-                folder,
-                "{name}={value}"
-            );
-            assert_eq!(
-                of_variables(variable, false).is_some(),
-                folder == Some(None)
-            );
+            assert_eq!(found.as_ref().map(|it| it.folder.as_deref()), folder, "{name}={value}");
+            assert_eq!(of_variables(variable, false).is_some(), folder == Some(None));
         }
     }
 }

@@ -51,32 +51,19 @@ impl QueueFile {
         for warning in &contents.warnings {
             print_error!("warning: {warning}");
         }
-        let file = QueueFile {
-            path: path.to_owned(),
-            contents,
-        };
+        let file = QueueFile { path: path.to_owned(), contents };
         file.warn_of_what_does_nothing();
         Ok(file)
     }
 
     fn warn_of_what_does_nothing(&self) {
         let (shown, all) = (self.path.display(), self.definitions());
-        if all.queues.is_empty()
-            && all.topics.is_empty()
-            && all.templates.is_none()
-            && self.functions().is_empty()
-        {
+        if all.queues.is_empty() && all.topics.is_empty() && all.templates.is_none() && self.functions().is_empty() {
             print_error!("warning: {shown} has no queues and no topics");
         }
         let queues = all.queues.iter().map(|(name, it)| (name, &it.attributes));
-        for (name, attributes) in
-            queues.chain(all.topics.iter().map(|(name, it)| (name, &it.attributes)))
-        {
-            for warning in attributes
-                .get("Policy")
-                .into_iter()
-                .flat_map(|it| unknown_actions(it))
-            {
+        for (name, attributes) in queues.chain(all.topics.iter().map(|(name, it)| (name, &it.attributes))) {
+            for warning in attributes.get("Policy").into_iter().flat_map(|it| unknown_actions(it)) {
                 print_error!("warning: {shown}, the policy of {name}: {warning}");
             }
         }

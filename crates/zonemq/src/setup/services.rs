@@ -40,19 +40,9 @@ pub(crate) fn with_variable(given: OtherServicesArgs) -> OtherServicesArgs {
         print_error!("warning: SERVICES is ignored: {why}");
         return given;
     }
-    let callers = if given.other_services_from_anywhere {
-        "all callers"
-    } else {
-        "callers from private networks"
-    };
-    print_error!(
-        "MiniStack serves {} of SERVICES at the same port, for {callers}",
-        offered.join(", ")
-    );
-    let streams = offered
-        .iter()
-        .any(|it| it == "dynamodb")
-        .then_some("dynamodbstreams");
+    let callers = if given.other_services_from_anywhere { "all callers" } else { "callers from private networks" };
+    print_error!("MiniStack serves {} of SERVICES at the same port, for {callers}", offered.join(", "));
+    let streams = offered.iter().any(|it| it == "dynamodb").then_some("dynamodbstreams");
     let implied = OWN.into_iter().chain(streams).map(str::to_owned);
     OtherServicesArgs {
         other_services: Some(MINISTACK.to_owned()),

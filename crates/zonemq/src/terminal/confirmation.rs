@@ -17,19 +17,12 @@ pub(crate) fn name_cluster(name: &str, place: impl Display) {
 pub(crate) fn confirm() -> Result<bool, Failure> {
     prompt("Type yes to continue: ").context("the terminal was closed")?;
     let mut answer = String::new();
-    let read = io::stdin()
-        .read_line(&mut answer)
-        .context("the answer cannot be read")?;
+    let read = io::stdin().read_line(&mut answer).context("the answer cannot be read")?;
     if !io::stdin().is_terminal() {
         print_line!("{}", answer.trim());
     }
     if read == 0 {
-        return Err(Failure::usage(
-            "there was no answer, so nothing was changed: add --yes",
-        ));
+        return Err(Failure::usage("there was no answer, so nothing was changed: add --yes"));
     }
-    Ok(matches!(
-        answer.trim().to_ascii_lowercase().as_str(),
-        "yes" | "y"
-    ))
+    Ok(matches!(answer.trim().to_ascii_lowercase().as_str(), "yes" | "y"))
 }

@@ -12,10 +12,7 @@ const ABOUT_THE_CLUSTER: [&str; 3] = ["zonemq recover", "zonemq status", "zonemq
 /// `endpoint` is added to the commands, so that they work as printed.
 pub(crate) fn print(diagnosis: &Diagnosis, endpoint: Option<&str>) {
     let description = diagnosis.describe();
-    let problems = description
-        .outages
-        .into_iter()
-        .chain(description.spread_queues);
+    let problems = description.outages.into_iter().chain(description.spread_queues);
     let steps = description.next_steps.into_iter();
     for sentence in problems.chain(steps.map(|step| at_endpoint(&step, endpoint))) {
         print_line!("{}", for_terminal(&sentence));

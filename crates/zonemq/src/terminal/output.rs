@@ -108,6 +108,5 @@ fn check_written(written: io::Result<()>) {
 /// A closed terminal fails with the same error as a broken disk.
 fn is_closed_terminal(error: &io::Error) -> bool {
     Errno::from_io_error(error) == Some(Errno::IO)
-        && fstat(io::stdout())
-            .is_ok_and(|it| FileType::from_raw_mode(it.st_mode) == FileType::CharacterDevice)
+        && fstat(io::stdout()).is_ok_and(|it| FileType::from_raw_mode(it.st_mode) == FileType::CharacterDevice)
 }

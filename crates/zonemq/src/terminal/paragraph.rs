@@ -8,9 +8,7 @@ const MARGIN: usize = 10;
 
 /// The width of the terminal, or 80 if the output goes elsewhere.
 pub(crate) fn width() -> u16 {
-    Term::stdout()
-        .size_checked()
-        .map_or(80, |(_, columns)| columns)
+    Term::stdout().size_checked().map_or(80, |(_, columns)| columns)
 }
 
 /// Wraps the text at the width of the terminal, but not within a command in backticks, which somebody may copy. Other
@@ -46,9 +44,7 @@ pub(crate) fn labelled(word: &str, text: &str) -> String {
     let lines = wrapped(text.split_whitespace(), COLUMNS - MARGIN);
     let margins = std::iter::once(word).chain(std::iter::repeat(""));
     let lines = margins.zip(&lines);
-    let lines: Vec<String> = lines
-        .map(|(word, line)| format!("{word:<MARGIN$}{line}"))
-        .collect();
+    let lines: Vec<String> = lines.map(|(word, line)| format!("{word:<MARGIN$}{line}")).collect();
     lines.join("\n")
 }
 

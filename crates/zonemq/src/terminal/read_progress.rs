@@ -25,11 +25,7 @@ pub(crate) async fn shown<T>(progress: &Progress, work: impl Future<Output = T>)
 }
 
 /// The same for a command without a log.
-pub(crate) async fn shown_as<T>(
-    doing: &str,
-    progress: &Progress,
-    work: impl Future<Output = T>,
-) -> T {
+pub(crate) async fn shown_as<T>(doing: &str, progress: &Progress, work: impl Future<Output = T>) -> T {
     let print = |done, of| match of {
         0 => print_error!("{doing}: waiting"),
         _ => print_error!("{doing}: {} of {}", HumanBytes(done), HumanBytes(of)),
@@ -37,12 +33,7 @@ pub(crate) async fn shown_as<T>(
     show(doing, print, progress, work).await
 }
 
-async fn show<T>(
-    doing: &str,
-    line: impl Fn(u64, u64),
-    progress: &Progress,
-    work: impl Future<Output = T>,
-) -> T {
+async fn show<T>(doing: &str, line: impl Fn(u64, u64), progress: &Progress, work: impl Future<Output = T>) -> T {
     tokio::pin!(work);
     let mut steps = interval_at(Instant::now() + QUIET, STEP);
     steps.set_missed_tick_behavior(MissedTickBehavior::Delay);

@@ -23,11 +23,7 @@ const WORDS: [(&str, Color); 9] = [
 /// Escapes a text, and colours its words if the output supports it.
 pub(crate) fn styled(text: &str) -> String {
     let text = escaped(text);
-    if colors_enabled() {
-        colored(&text)
-    } else {
-        text
-    }
+    if colors_enabled() { colored(&text) } else { text }
 }
 
 /// Writes characters that control the terminal as JSON does, so that a text in JSON keeps its meaning.
@@ -87,14 +83,8 @@ mod tests {
 
     #[test]
     fn only_whole_words_are_colored() {
-        assert_eq!(
-            colored("│ leader │ leaders │"),
-            "│ \u{1b}[32mleader\u{1b}[0m │ leaders │"
-        );
-        assert_eq!(
-            colored(&format!("│ {WITHOUT_MAJORITY} │")),
-            "│ \u{1b}[31mleader without majority\u{1b}[0m │"
-        );
+        assert_eq!(colored("│ leader │ leaders │"), "│ \u{1b}[32mleader\u{1b}[0m │ leaders │");
+        assert_eq!(colored(&format!("│ {WITHOUT_MAJORITY} │")), "│ \u{1b}[31mleader without majority\u{1b}[0m │");
         assert_eq!(colored("nothing"), "nothing");
     }
 

@@ -6,9 +6,7 @@ use console::measure_text_width;
 /// Creates an empty table with this header.
 pub(crate) fn with_header(header: impl Into<Row>) -> Table {
     let mut table = Table::new();
-    table
-        .load_style(presets::UTF8_FULL_CONDENSED)
-        .set_header(header);
+    table.load_style(presets::UTF8_FULL_CONDENSED).set_header(header);
     table
 }
 
@@ -38,15 +36,8 @@ impl Fitted<'_> {
         let cells = |column: usize| self.rows.iter().filter_map(move |row| row.get(column));
         let needed = |column: &usize| {
             let title = self.header[*column];
-            let widest = cells(*column)
-                .map(|cell| measure_text_width(cell))
-                .fold(title.len(), usize::max);
-            usize::from(Self::GAP)
-                + if Some(title) == self.wrapped {
-                    widest.min(Self::MIN_WRAPPED)
-                } else {
-                    widest
-                }
+            let widest = cells(*column).map(|cell| measure_text_width(cell)).fold(title.len(), usize::max);
+            usize::from(Self::GAP) + if Some(title) == self.wrapped { widest.min(Self::MIN_WRAPPED) } else { widest }
         };
         let mut shown: Vec<usize> = (0..self.header.len()).collect();
         for title in self.optional {
@@ -55,16 +46,9 @@ impl Fitted<'_> {
             }
         }
         let mut table = Table::new();
-        table
-            .load_style(presets::NOTHING)
-            .set_content_arrangement(ContentArrangement::Dynamic)
-            .set_width(width);
+        table.load_style(presets::NOTHING).set_content_arrangement(ContentArrangement::Dynamic).set_width(width);
         table.set_header(shown.iter().map(|column| self.header[*column]));
-        table.add_rows(
-            self.rows
-                .iter()
-                .map(|row| shown.iter().filter_map(|column| row.get(*column))),
-        );
+        table.add_rows(self.rows.iter().map(|row| shown.iter().filter_map(|column| row.get(*column))));
         for (column, drawn) in shown.iter().zip(table.column_iter_mut()) {
             drawn.set_padding((0, Self::GAP));
             if Some(self.header[*column]) != self.wrapped {
@@ -84,12 +68,7 @@ mod tests {
 
     #[test]
     fn table_leaves_out_optional_columns_and_wraps_text_until_it_fits() {
-        let row = [
-            "orders",
-            "1204",
-            "12.5",
-            "20 arrive per second, 5.0 are deleted",
-        ];
+        let row = ["orders", "1204", "12.5", "20 arrive per second, 5.0 are deleted"];
         let table = Fitted {
             header: &["queue", "available", "sent/s", "why"],
             rows: vec![row.map(str::to_owned).into()],

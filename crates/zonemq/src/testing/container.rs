@@ -92,9 +92,7 @@ pub(crate) async fn run(container: ContainerArgs) -> Result<(), Failure> {
         (text(name), text(value))
     });
     let of_setting = node_setting(&variables.collect()).map(|name| format!("{name} is set"));
-    let of_data = || {
-        has_node_data(&args.data).then(|| format!("{} has the data of one", args.data.display()))
-    };
+    let of_data = || has_node_data(&args.data).then(|| format!("{} has the data of one", args.data.display()));
     let mut mounted = image::mounted_files();
     let named = image::file_of_properties(&container.properties);
     let remedy = match &named {
@@ -168,15 +166,10 @@ async fn serve_tests(mounted: &SetupArgs, of_node: &NodeArgs) -> Result<(), Fail
     let region = args.service.region.clone();
     let setting_up = async {
         until_available(address).await;
-        let nodes = WaitingNodes {
-            client: Client::default(),
-            addresses: vec![address],
-        };
+        let nodes = WaitingNodes { client: Client::default(), addresses: vec![address] };
         plan.apply_file(&nodes).await?;
         let connection = connection(&nodes.client, vec![http::url(address, "")], &region)?;
-        let _triggers = Triggers::check(plan.functions().mappings(), &connection)
-            .await?
-            .start();
+        let _triggers = Triggers::check(plan.functions().mappings(), &connection).await?.start();
         print_line!("{READY_LINE}");
         std::future::pending().await
     };
@@ -195,9 +188,7 @@ fn mark_as_test_data(file: &Path, args: &NodeArgs) -> anyhow::Result<()> {
     let (world, shown) = (RealWorld::new(), args.data.display());
     let written = world.disk().create_folder(&args.data);
     let written = written.and_then(|()| durable_file::replace(world.disk(), file, &text));
-    written.with_context(|| {
-        format!("{shown} cannot be written (the command `test` needs no data folder)")
-    })
+    written.with_context(|| format!("{shown} cannot be written (the command `test` needs no data folder)"))
 }
 
 fn node_command() -> Command {
@@ -216,32 +207,22 @@ fn node_args(options: &[&str]) -> Result<(NodeArgs, GivenNames), Failure> {
     let matches = command.try_get_matches_from_mut(options).map_err(invalid)?;
     environment::check_comments(&command, &matches)?;
     let given = GivenNames::from_arg_matches(&matches).map_err(invalid)?;
-    Ok((
-        NodeArgs::from_arg_matches(&matches).map_err(invalid)?,
-        given,
-    ))
+    Ok((NodeArgs::from_arg_matches(&matches).map_err(invalid)?, given))
 }
 
 /// A variable that asks for a node. Those that no node reads, such as the addresses that Kubernetes adds, never do.
 fn node_setting(variables: &BTreeMap<String, String>) -> Option<String> {
     let command = node_command();
-    let names = command
-        .get_arguments()
-        .filter_map(|it| it.get_env()?.to_str());
+    let names = command.get_arguments().filter_map(|it| it.get_env()?.to_str());
     let mut names = names.filter(|name| !SETTINGS_FOR_TESTS.contains(name));
     let of_image = BTreeMap::from(image::SETTINGS);
-    let is_changed =
-        |name: &&str| variables.get(*name).map(String::as_str) != of_image.get(name).copied();
+    let is_changed = |name: &&str| variables.get(*name).map(String::as_str) != of_image.get(name).copied();
     names.find(is_changed).map(str::to_owned)
 }
 
 /// Whether a node has stored something here. If the folder cannot be read, the node says why.
 fn has_node_data(folder: &Path) -> bool {
-    let signs = [
-        identity_file(folder),
-        store_folder(folder),
-        joined_file(folder),
-    ];
+    let signs = [identity_file(folder), store_folder(folder), joined_file(folder)];
     !test_server_file(folder).exists() && signs.iter().any(|it| it.try_exists().unwrap_or(true))
 }
 
@@ -253,29 +234,12 @@ mod tests {
     fn container_runs_a_test_server_unless_production_settings_are_set() {
         let with = |name: &str| {
             let all = image::SETTINGS.into_iter().chain([(name, "x")]);
-            node_setting(
-                &all.map(|(name, it)| (name.to_owned(), it.to_owned()))
-                    .collect(),
-            )
+            node_setting(&all.map(|(name, it)| (name.to_owned(), it.to_owned())).collect())
         };
-        for name in [
-            "PATH",
-            "ZONEMQ_REGION",
-            "ZONEMQ_LOG",
-            "ZONEMQ_PORT",
-            "ZONEMQ_ENDPOINT",
-        ] {
+        for name in ["PATH", "ZONEMQ_REGION", "ZONEMQ_LOG", "ZONEMQ_PORT", "ZONEMQ_ENDPOINT"] {
             assert_eq!(with(name), None);
         }
-        for name in [
-            "DATA",
-            "CLUSTER_KEY",
-            "AUTH",
-            "ADMIN_FROM",
-            "TLS",
-            "ID",
-            "JOIN",
-        ] {
+        for name in ["DATA", "CLUSTER_KEY", "AUTH", "ADMIN_FROM", "TLS", "ID", "JOIN"] {
             let name = format!("ZONEMQ_{name}");
             assert_eq!(with(&name).as_ref(), Some(&name));
         }

@@ -59,10 +59,7 @@ pub(crate) struct TestArgs {
 
 /// Runs until it is stopped.
 pub(crate) async fn run(args: TestArgs) -> Result<(), Failure> {
-    let mut service = ServiceArgs {
-        auth: args.service.auth.or(Some(Auth::Off)),
-        ..args.service
-    };
+    let mut service = ServiceArgs { auth: args.service.auth.or(Some(Auth::Off)), ..args.service };
     if args.chaos.is_some() && service.auth == Some(Auth::On) {
         return Err(Failure::Usage(FaultError::ChaosNotAllowed.to_string()));
     }
@@ -91,14 +88,8 @@ pub(crate) async fn run(args: TestArgs) -> Result<(), Failure> {
     };
     up::run(UpArgs {
         // A temporary one is used instead.
-        data: DataArgs {
-            data: PathBuf::new(),
-        },
-        shape: ShapeArgs {
-            zones: Some(vec!["a".to_owned()]),
-            nodes_per_zone: None,
-            port: Some(args.port),
-        },
+        data: DataArgs { data: PathBuf::new() },
+        shape: ShapeArgs { zones: Some(vec!["a".to_owned()]), nodes_per_zone: None, port: Some(args.port) },
         regional_port: None,
         fresh: false,
         restore: up::RestoreArgs::default(),
@@ -114,11 +105,7 @@ pub(crate) async fn run(args: TestArgs) -> Result<(), Failure> {
         other_services,
         listens_on_ipv6: image::replaces_localstack() && other_emulators::asks_for_ipv6(args.port),
         chaos: args.chaos,
-        audience: if is_open {
-            Audience::Tests
-        } else {
-            Audience::LocalTests
-        },
+        audience: if is_open { Audience::Tests } else { Audience::LocalTests },
         service,
     })
     .await

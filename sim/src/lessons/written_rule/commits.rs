@@ -78,17 +78,13 @@ impl Commits {
             if status.role != Role::Leader {
                 continue;
             }
-            let leader = Leader {
-                id: group.me(),
-                term: status.term,
-            };
+            let leader = Leader { id: group.me(), term: status.term };
             if !has_ended {
                 self.ask(cluster, &group, leader)?;
             }
             let purged = group.purged_index();
             for (entry, answer) in &self.marked {
-                let has_it =
-                    entry.index <= purged || group.term_at(entry.index) == Some(entry.term);
+                let has_it = entry.index <= purged || group.term_at(entry.index) == Some(entry.term);
                 if answer.leader.term < leader.term && !has_it {
                     self.lost.entry(*entry).or_insert(leader);
                 }
@@ -122,12 +118,7 @@ impl Commits {
                     entry_term: about.term,
                     current_term: leader.term,
                 };
-                let answer = Answer {
-                    at: cluster.now(),
-                    leader,
-                    about,
-                    inputs,
-                };
+                let answer = Answer { at: cluster.now(), leader, about, inputs };
                 if self.rule.evaluate(inputs)? {
                     for entry in &log[..=place] {
                         self.marked.entry(*entry).or_insert(answer);
@@ -154,11 +145,7 @@ impl Commits {
             let changes = self.indexes.get(&named.name).map_or(&[][..], Vec::as_slice);
             let begun = changes.partition_point(|(at, _)| *at <= start);
             let shown = changes[begun.saturating_sub(1)..].iter();
-            marks.extend(shown.map(|&(at, index)| CommitMark {
-                at: micros(at.saturating_sub(start)),
-                node,
-                index,
-            }));
+            marks.extend(shown.map(|&(at, index)| CommitMark { at: micros(at.saturating_sub(start)), node, index }));
         }
         marks.sort_by_key(|mark| mark.at);
         marks
@@ -176,11 +163,7 @@ impl Commits {
             cause: Deviation {
                 at: answer.at,
                 inputs: answer.inputs,
-                question: format!(
-                    "n{} counts the copies of {}.",
-                    answer.leader.id,
-                    name(&answer.about)
-                ),
+                question: format!("n{} counts the copies of {}.", answer.leader.id, name(&answer.about)),
             },
             words,
         };

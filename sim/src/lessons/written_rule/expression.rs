@@ -15,10 +15,7 @@ const COMPARISONS: [&str; 6] = ["<", "<=", "==", "!=", ">=", ">"];
 
 /// Signs from other languages, each with what to write instead.
 const SIGNS: &[(&[&str], &str)] = &[
-    (
-        &["//", "/*", "#"],
-        "a rule has no comments, and / already rounds down",
-    ),
+    (&["//", "/*", "#"], "a rule has no comments, and / already rounds down"),
     (&["> =", "< =", "! =", "= ="], "remove the space"),
     (&["===", "!=="], "compare with == or !="),
     (&["=>", "≥"], "write >="),
@@ -26,10 +23,7 @@ const SIGNS: &[(&[&str], &str)] = &[
     (&["<>", "≠"], "write !="),
     (&["∧"], "write &&"),
     (&["∨"], "write ||"),
-    (
-        &["."],
-        "a rule has only whole numbers: for “more than half”, you can compare 2 * a with b",
-    ),
+    (&["."], "a rule has only whole numbers: for “more than half”, you can compare 2 * a with b"),
     (&["?", ":"], "write if A { B } else { C }"),
     (&[";"], "a rule is one expression, without a semicolon"),
 ];
@@ -44,10 +38,7 @@ const WORDS: &[(&str, &str)] = &[
     ("floor", "/ already rounds down"),
     ("ceil", "(a + 1) / 2 is half of a, rounded up"),
     ("return", "a rule is one expression: leave this word out"),
-    (
-        "let",
-        "a rule is one expression, without variables of its own",
-    ),
+    ("let", "a rule is one expression, without variables of its own"),
 ];
 
 /// Why a rule gets no verdict.
@@ -56,11 +47,7 @@ pub(crate) enum BadRule {
     #[error("the rule is empty: write an expression of {0}")]
     Empty(String),
     #[error("the rule has “{found}” at character {at}: {advice}")]
-    Misspelled {
-        found: String,
-        at: usize,
-        advice: String,
-    },
+    Misspelled { found: String, at: usize, advice: String },
     #[error("the rule is no expression{}: {problem}", at.map_or_default(|at| format!(" at character {at}")))]
     Syntax { at: Option<usize>, problem: String },
     #[error("the rule cannot be evaluated for {inputs}: {problem}")]
@@ -106,9 +93,7 @@ impl Expression {
         for (name, value) in inputs.named() {
             scope.push_constant(name, INT::try_from(value).unwrap_or(INT::MAX));
         }
-        let value = self
-            .engine
-            .eval_ast_with_scope::<rhai::Dynamic>(&mut scope, &self.tree);
+        let value = self.engine.eval_ast_with_scope::<rhai::Dynamic>(&mut scope, &self.tree);
         let problem = match value {
             Ok(value) => match (value.as_bool(), value.as_int()) {
                 (Ok(answer), _) => return Ok(answer),
@@ -117,10 +102,7 @@ impl Expression {
             },
             Err(error) => in_plain_words(&error),
         };
-        Err(BadRule::Evaluation {
-            inputs: inputs.to_string(),
-            problem,
-        })
+        Err(BadRule::Evaluation { inputs: inputs.to_string(), problem })
     }
 }
 
@@ -140,32 +122,19 @@ fn engine() -> Engine {
         .register_fn("max", INT::max);
     // rhai would make `1 < 2 < 3` false.
     let mixed = || -> Result<bool, Box<EvalAltResult>> {
-        Err(
-            "it compares true or false with a number. Write a < b && b < c in place of a < b < c"
-                .into(),
-        )
+        Err("it compares true or false with a number. Write a < b && b < c in place of a < b < c".into())
     };
     for sign in COMPARISONS {
-        engine
-            .register_fn(sign, move |_: bool, _: INT| mixed())
-            .register_fn(sign, move |_: INT, _: bool| mixed());
+        engine.register_fn(sign, move |_: bool, _: INT| mixed()).register_fn(sign, move |_: INT, _: bool| mixed());
     }
     engine
 }
 
 /// The quotient, rounded down, and the remainder. rhai would round a negative quotient up.
 fn floor_division(a: INT, b: INT) -> Result<(INT, INT), Box<EvalAltResult>> {
-    let why = if b == 0 {
-        "division by zero"
-    } else {
-        "overflow"
-    };
+    let why = if b == 0 { "division by zero" } else { "overflow" };
     let (quotient, remainder) = a.checked_div(b).zip(a.checked_rem(b)).ok_or(why)?;
-    Ok(if remainder != 0 && (remainder < 0) != (b < 0) {
-        (quotient - 1, remainder + b)
-    } else {
-        (quotient, remainder)
-    })
+    Ok(if remainder != 0 && (remainder < 0) != (b < 0) { (quotient - 1, remainder + b) } else { (quotient, remainder) })
 }
 
 /// Accepts only the signs and words of arithmetic and logic, and the names of the inputs.
@@ -175,11 +144,7 @@ fn check_spelling(text: &str, names: [&str; 4]) -> Result<(), BadRule> {
     for ((start, first), at) in text.char_indices().zip(1..) {
         let rest = &text[start..];
         let misspelled = |found: &str, advice: &str| {
-            Err(BadRule::Misspelled {
-                found: found.to_owned(),
-                at,
-                advice: advice.to_owned(),
-            })
+            Err(BadRule::Misspelled { found: found.to_owned(), at, advice: advice.to_owned() })
         };
         for (signs, advice) in SIGNS {
             if let Some(sign) = signs.iter().find(|sign| rest.starts_with(**sign)) {
@@ -211,13 +176,9 @@ fn in_plain_words(error: &EvalAltResult) -> String {
     match error.unwrap_inner() {
         EvalAltResult::ErrorRuntime(words, _) => words.to_string(),
         EvalAltResult::ErrorArithmetic(words, _) => words.to_lowercase(),
-        EvalAltResult::ErrorMismatchDataType(..) => {
-            "&&, || and `if` need true or false, and not a number".to_owned()
-        }
+        EvalAltResult::ErrorMismatchDataType(..) => "&&, || and `if` need true or false, and not a number".to_owned(),
         EvalAltResult::ErrorFunctionNotFound(signature, _) => {
-            let types = signature
-                .replace("i64", "a number")
-                .replace("bool", "true or false");
+            let types = signature.replace("i64", "a number").replace("bool", "true or false");
             format!("there is no operation {types}")
         }
         EvalAltResult::ErrorVariableNotFound(name, _) => {
@@ -234,16 +195,8 @@ mod tests {
     use super::*;
 
     fn evaluate(text: &str) -> Result<bool, BadRule> {
-        let rule = WrittenRule {
-            decision: Decision::Commit,
-            text: text.to_owned(),
-        };
-        Expression::parse(&rule)?.evaluate(Inputs::Commit {
-            copies: 2,
-            nodes: 3,
-            entry_term: 1,
-            current_term: 1,
-        })
+        let rule = WrittenRule { decision: Decision::Commit, text: text.to_owned() };
+        Expression::parse(&rule)?.evaluate(Inputs::Commit { copies: 2, nodes: 3, entry_term: 1, current_term: 1 })
     }
 
     #[test]
@@ -265,18 +218,12 @@ mod tests {
         let deep = format!("{}true{}", "(".repeat(240), ")".repeat(240));
         for (text, expected) in [
             (" \n", "is empty: write an expression of copies, nodes"),
-            (
-                "copies > nodes // 2",
-                "“//” at character 16: a rule has no comments",
-            ),
+            ("copies > nodes // 2", "“//” at character 16: a rule has no comments"),
             ("copies = 2", "“=” at character 8: compare with =="),
             ("true AND false", "“AND” at character 6: write &&"),
             ("copies ≥ 2", "write >="),
             ("copies > 0.5 * nodes", "only whole numbers"),
-            (
-                "their_term > 1",
-                "“their_term” at character 1: its names are copies",
-            ),
+            ("their_term > 1", "“their_term” at character 1: its names are copies"),
             ("loop { }", "“loop”"),
             ("copies == \"2\"", "at character 11: a rule consists of"),
             ("(copies, 1) > (nodes, 1)", "there are no tuples"),
@@ -285,10 +232,7 @@ mod tests {
             ("copies >", "it ends too early"),
             ("(copies > 1", "is no expression at character 12"),
             (&deep, "nested too deeply"),
-            (
-                "copies",
-                "for copies = 2, nodes = 3, entry_term = 1, current_term = 1: it gives the number 2",
-            ),
+            ("copies", "for copies = 2, nodes = 3, entry_term = 1, current_term = 1: it gives the number 2"),
             ("if copies > 2 { true }", "have an `else`?"),
             ("1 < copies < 3", "Write a < b && b < c"),
             ("copies && true", "need true or false"),

@@ -21,17 +21,9 @@ const OWN_NUMBERS: std::ops::RangeInclusive<u64> = 5..=1_000_000;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Inputs {
     /// The term and the index of the last entry of the candidate's log, and of the voter's. An empty log has 0 and 0.
-    Vote {
-        theirs: (u64, u64),
-        mine: (u64, u64),
-    },
+    Vote { theirs: (u64, u64), mine: (u64, u64) },
     /// `copies` includes the leader's own.
-    Commit {
-        copies: u64,
-        nodes: u64,
-        entry_term: u64,
-        current_term: u64,
-    },
+    Commit { copies: u64, nodes: u64, entry_term: u64, current_term: u64 },
 }
 
 /// The variables of a rule.
@@ -47,12 +39,9 @@ impl Inputs {
     pub(super) fn named(self) -> impl Iterator<Item = (&'static str, u64)> {
         let (decision, values) = match self {
             Inputs::Vote { theirs, mine } => (Decision::Vote, [theirs.0, theirs.1, mine.0, mine.1]),
-            Inputs::Commit {
-                copies,
-                nodes,
-                entry_term,
-                current_term,
-            } => (Decision::Commit, [copies, nodes, entry_term, current_term]),
+            Inputs::Commit { copies, nodes, entry_term, current_term } => {
+                (Decision::Commit, [copies, nodes, entry_term, current_term])
+            }
         };
         names(decision).into_iter().zip(values)
     }
@@ -61,20 +50,16 @@ impl Inputs {
     pub(super) fn by_paper(self) -> bool {
         match self {
             Inputs::Vote { theirs, mine } => theirs >= mine,
-            Inputs::Commit {
-                copies,
-                nodes,
-                entry_term,
-                current_term,
-            } => 2 * copies > nodes && entry_term == current_term,
+            Inputs::Commit { copies, nodes, entry_term, current_term } => {
+                2 * copies > nodes && entry_term == current_term
+            }
         }
     }
 
     /// Inputs that Raft can produce, the simplest first. So no entry is of a later term than its leader.
     pub(super) fn table(rule: &WrittenRule) -> Vec<Inputs> {
         let own = own_numbers(&rule.text);
-        let with_own =
-            |usual: &[u64]| -> BTreeSet<u64> { usual.iter().chain(&own).copied().collect() };
+        let with_own = |usual: &[u64]| -> BTreeSet<u64> { usual.iter().chain(&own).copied().collect() };
         let (mut table, terms) = (Vec::new(), with_own(&TERMS));
         match rule.decision {
             Decision::Vote => {
@@ -89,11 +74,8 @@ impl Inputs {
             Decision::Commit => {
                 let sizes = with_own(&SIZES).into_iter().flat_map(|nodes| {
                     let half = nodes / 2;
-                    let copies =
-                        with_own(&[1, 2, 3, 4, 5, 6, half, half + 1, half + 2, nodes - 1, nodes]);
-                    let possible = copies
-                        .into_iter()
-                        .filter(move |it| (1..=nodes).contains(it));
+                    let copies = with_own(&[1, 2, 3, 4, 5, 6, half, half + 1, half + 2, nodes - 1, nodes]);
+                    let possible = copies.into_iter().filter(move |it| (1..=nodes).contains(it));
                     possible.map(move |it| (it, nodes))
                 });
                 for (copies, nodes) in sizes {
@@ -116,10 +98,7 @@ impl Inputs {
     /// A sentence about a rule that gives another answer than the paper for these inputs.
     pub(super) fn difference(self) -> String {
         let paper = self.by_paper();
-        format!(
-            "For {self}, your rule says {}, and the paper says {paper}.",
-            !paper
-        )
+        format!("For {self}, your rule says {}, and the paper says {paper}.", !paper)
     }
 }
 
@@ -134,9 +113,7 @@ fn own_numbers(text: &str) -> Vec<u64> {
 
 impl fmt::Display for Inputs {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let values = self
-            .named()
-            .map(|(name, value)| format!("{name} = {value}"));
+        let values = self.named().map(|(name, value)| format!("{name} = {value}"));
         f.write_str(&values.collect::<Vec<_>>().join(", "))
     }
 }

@@ -14,8 +14,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use zonemq_lessons::{
-    CommitMark, Counterexample, Decision, Lesson, Moment, RecordedStep, RuleVerdict, Story,
-    WrittenRule,
+    CommitMark, Counterexample, Decision, Lesson, Moment, RecordedStep, RuleVerdict, Story, WrittenRule,
 };
 use zonemq_recording::{Recording, micros};
 
@@ -123,20 +122,12 @@ impl Trial {
     }
 
     /// The counterexample, if the run shows harm, and one of its steps has the answer that caused it.
-    pub(super) fn counterexample(
-        &self,
-        script: &Lesson,
-        story: &Story<Recording>,
-    ) -> Option<Counterexample> {
+    pub(super) fn counterexample(&self, script: &Lesson, story: &Story<Recording>) -> Option<Counterexample> {
         let harm = match self {
             Trial::Votes(votes) => votes.harm(&story.broken),
             Trial::Commits(commits) => commits.harm(&bodies(script, &story.steps)),
         }?;
-        let Deviation {
-            at,
-            inputs,
-            question,
-        } = harm.cause;
+        let Deviation { at, inputs, question } = harm.cause;
         let mut steps = story.steps.iter().zip(1..);
         let (step, number) = steps.find(|(it, _)| micros(at) <= it.start + it.recording.end)?;
         Some(Counterexample {
@@ -146,11 +137,7 @@ impl Trial {
                 at: micros(at).saturating_sub(step.start),
                 words: format!("{question} {}", inputs.difference()),
             },
-            harm: Moment {
-                step: story.steps.len(),
-                at: story.steps.last()?.recording.end,
-                words: harm.words,
-            },
+            harm: Moment { step: story.steps.len(), at: story.steps.last()?.recording.end, words: harm.words },
         })
     }
 }
@@ -162,9 +149,7 @@ fn bodies(script: &Lesson, steps: &[RecordedStep<Recording>]) -> BTreeMap<EntryI
         let before = known.len();
         for entry in &recorded.recording.entries {
             let (index, term) = (entry.index, entry.term);
-            if entry.command.starts_with("SendMessages")
-                && !known.contains(&EntryId { index, term })
-            {
+            if entry.command.starts_with("SendMessages") && !known.contains(&EntryId { index, term }) {
                 known.push(EntryId { index, term });
             }
         }

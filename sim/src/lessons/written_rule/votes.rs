@@ -30,10 +30,7 @@ impl Votes {
             index => (term, index),
         };
         replace_vote_rule(Box::new(move |case| {
-            let inputs = Inputs::Vote {
-                theirs: as_shown(case.candidates_log),
-                mine: as_shown(case.voters_log),
-            };
+            let inputs = Inputs::Vote { theirs: as_shown(case.candidates_log), mine: as_shown(case.voters_log) };
             let answer = rule.evaluate(inputs);
             let is_up_to_date = answer == Ok(true);
             if answer != Ok(inputs.by_paper()) {
@@ -41,10 +38,7 @@ impl Votes {
             }
             is_up_to_date
         }));
-        Votes {
-            reported,
-            deviations: Vec::new(),
-        }
+        Votes { reported, deviations: Vec::new() }
     }
 
     /// To be called after each step of the simulation.
@@ -67,11 +61,7 @@ impl Votes {
             let is_by_refusal = broken.guarantee == "liveness";
             let mut deviations = self.deviations.iter();
             let cause = deviations.find(|it| it.inputs.by_paper() == is_by_refusal)?;
-            Some(Harm {
-                guarantee: broken.guarantee.clone(),
-                cause: cause.clone(),
-                words: broken.evidence.clone(),
-            })
+            Some(Harm { guarantee: broken.guarantee.clone(), cause: cause.clone(), words: broken.evidence.clone() })
         })
     }
 }

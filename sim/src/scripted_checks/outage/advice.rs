@@ -23,20 +23,13 @@ const RECOVERED_WITHIN: Duration = Duration::from_secs(30);
 impl Outage {
     pub(super) fn follow_until_whole(&mut self) -> anyhow::Result<()> {
         let end = self.operator.now() + WHOLE_WITHIN;
-        while self.follow_one_step()?
-            || !self.operator.is_settled()
-            || self.crowded_group().is_some()
-        {
+        while self.follow_one_step()? || !self.operator.is_settled() || self.crowded_group().is_some() {
             if self.operator.now() > end {
                 let (diagnosis, cluster) = (self.diagnose()?, &self.operator.cluster);
-                let groups: Vec<String> =
-                    diagnosis.groups.iter().map(ToString::to_string).collect();
+                let groups: Vec<String> = diagnosis.groups.iter().map(ToString::to_string).collect();
                 let unsettled = cluster.unsettled_queue_group(&self.operator.gone);
                 let unsettled = unsettled.or_else(|| self.crowded_group());
-                bail!(
-                    "the cluster is not whole: {groups:?}; {unsettled:?}; {}",
-                    cluster.describe_positions()
-                );
+                bail!("the cluster is not whole: {groups:?}; {unsettled:?}; {}", cluster.describe_positions());
             }
             self.operator.pass(Duration::from_secs(1))?;
         }
@@ -51,11 +44,7 @@ impl Outage {
             let mut voters = operator.hosts_of(group);
             // After a recovery, a new node can have the id of a destroyed one.
             voters.retain(|it| !operator.gone.contains(it));
-            let risk = zone_risk(
-                voters
-                    .iter()
-                    .map(|it| operator.cluster.host(*it).zone.as_str()),
-            )?;
+            let risk = zone_risk(voters.iter().map(|it| operator.cluster.host(*it).zone.as_str()))?;
             matches!(risk, ZoneRisk::Crowded { .. }).then(|| format!("group {}: {risk}", group.0))
         })
     }
@@ -77,23 +66,14 @@ impl Outage {
                     self.operator.add_node(&zone)?;
                     self.operator.pass(Duration::from_secs(1))?;
                 }
-                let replace =
-                    Request::Admin(AdminRequest::change_members(&MemberChange::Replace {
-                        node,
-                    }));
+                let replace = Request::Admin(AdminRequest::change_members(&MemberChange::Replace { node }));
                 if let Err(refusal) = self.operator.ask(self.best_node()?, replace)? {
                     self.note(&format!("refused: {refusal}"));
                 }
             }
-            NextStep::Recover {
-                silent,
-                without_data,
-            } => {
-                let mut request = RecoveryRequest {
-                    destroyed: silent,
-                    abandon_groups: without_data,
-                    ..RecoveryRequest::default()
-                };
+            NextStep::Recover { silent, without_data } => {
+                let mut request =
+                    RecoveryRequest { destroyed: silent, abandon_groups: without_data, ..RecoveryRequest::default() };
                 // The log of a survivor can name further nodes, which it learns of during the recovery.
                 while let Some(silent) = self.recover(&request)? {
                     request.destroyed = silent;
@@ -101,16 +81,11 @@ impl Outage {
             }
             NextStep::AddNodes { .. } => {
                 let cluster = &self.operator.cluster;
-                let is_free =
-                    |zone: &&str| !cluster.hosts.iter().any(|it| it.is_up && it.zone == *zone);
-                self.operator
-                    .add_node(ZONES.into_iter().find(is_free).unwrap_or(ZONES[0]))?;
+                let is_free = |zone: &&str| !cluster.hosts.iter().any(|it| it.is_up && it.zone == *zone);
+                self.operator.add_node(ZONES.into_iter().find(is_free).unwrap_or(ZONES[0]))?;
                 self.operator.pass(Duration::from_secs(1))?;
             }
-            NextStep::FreeSpace
-            | NextStep::Restore
-            | NextStep::Separate { .. }
-            | NextStep::UseKey { .. } => {
+            NextStep::FreeSpace | NextStep::Restore | NextStep::Separate { .. } | NextStep::UseKey { .. } => {
                 bail!("the advice does not fit: {step}")
             }
         }
@@ -118,11 +93,7 @@ impl Outage {
     }
 
     pub(super) fn stop(&mut self, nodes: &BTreeSet<u64>) {
-        for host in self
-            .operator
-            .cluster
-            .hosts_of(&nodes.iter().copied().collect::<Vec<_>>())
-        {
+        for host in self.operator.cluster.hosts_of(&nodes.iter().copied().collect::<Vec<_>>()) {
             self.wipe(host);
             self.operator.gone.insert(host);
         }
@@ -130,10 +101,7 @@ impl Outage {
 
     fn ensure_destroyed(&self, node: u64) -> anyhow::Result<()> {
         let hosts = self.operator.cluster.hosts_of(&[node]);
-        ensure!(
-            hosts.iter().all(|host| self.operator.gone.contains(host)),
-            "n{node} runs, and is said to be silent"
-        );
+        ensure!(hosts.iter().all(|host| self.operator.gone.contains(host)), "n{node} runs, and is said to be silent");
         Ok(())
     }
 
@@ -204,9 +172,7 @@ impl Outage {
     fn note_plan(&mut self, plan: &RecoveryPlan, request: &RecoveryRequest) {
         if plan.continued.iter().any(|it| it.how.is_empty) {
             // The group begins without the votes of former replicas.
-            self.operator
-                .emptied
-                .extend(self.operator.cluster.indexes());
+            self.operator.emptied.extend(self.operator.cluster.indexes());
         }
         let (cluster, recoveries) = (&self.operator.cluster, &mut self.recoveries);
         let mut known = request.destroyed.clone();
@@ -221,9 +187,7 @@ impl Outage {
             recoveries.continued.insert(group);
             if group == GroupId::CLUSTER {
                 let gone = self.operator.gone.iter().map(|it| cluster.host(*it).id);
-                recoveries
-                    .forgotten_ids
-                    .extend(gone.filter(|id| Some(id) > known.last()));
+                recoveries.forgotten_ids.extend(gone.filter(|id| Some(id) > known.last()));
             }
         }
     }
@@ -245,9 +209,7 @@ impl AsMut<Operator> for Outage {
 fn undeclared(error: &RecoveryError<anyhow::Error>) -> Option<&BTreeSet<u64>> {
     match error {
         RecoveryError::Interrupted(cause) => undeclared(cause),
-        RecoveryError::Call(CallError::Refused(refused))
-            if refused.code == Some(RefusalCode::NotDeclared) =>
-        {
+        RecoveryError::Call(CallError::Refused(refused)) if refused.code == Some(RefusalCode::NotDeclared) => {
             Some(&refused.nodes)
         }
         _ => None,

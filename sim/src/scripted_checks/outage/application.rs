@@ -68,10 +68,7 @@ fn key_of(queue: &DrawnQueue) -> Option<QueueKey> {
 impl Application {
     pub(super) fn begin(operator: &mut Operator, seed: u64) -> anyhow::Result<Application> {
         let has_groups = operator.groups() != [GroupId::CLUSTER];
-        let (queues, names) = (
-            application::draw(seed, has_groups, false).queues,
-            Names::default(),
-        );
+        let (queues, names) = (application::draw(seed, has_groups, false).queues, Names::default());
         for queue in &queues {
             let mut input = names.creation_of(&queue.name, &queue.settings);
             input["tags"] = json!({"created": "first"});
@@ -99,13 +96,8 @@ impl Application {
     pub(super) fn act(&mut self, operator: &Operator, host: HostIndex) {
         self.collect();
         self.requests += 1;
-        let (queue, choice, group) = self.random.draw(|rng| {
-            (
-                self.queues.choose(rng),
-                rng.random_range(0..20),
-                rng.random_range(0..12),
-            )
-        });
+        let (queue, choice, group) =
+            self.random.draw(|rng| (self.queues.choose(rng), rng.random_range(0..20), rng.random_range(0..12)));
         let Some(queue) = queue else { return };
         let (name, body) = (&queue.name, format!("a{}", self.requests));
         let message = NewMessage {
@@ -116,8 +108,7 @@ impl Application {
         };
         let request = match (choice, &queue.topic, &queue.moves_to) {
             (0, _, Some(to)) => {
-                let input =
-                    json!({"SourceArn": arn("sqs", name), "DestinationArn": arn("sqs", to)});
+                let input = json!({"SourceArn": arn("sqs", name), "DestinationArn": arn("sqs", to)});
                 Request::Sqs("StartMessageMoveTask", input)
             }
             (1..=3, ..) => {
@@ -127,11 +118,10 @@ impl Application {
             (4..=7, ..) if queue.has(Feature::DeadLettersOut) => {
                 sqs("ReceiveMessage", name, json!({"VisibilityTimeout": 0}))
             }
-            (8..=16, Some((topic, _)), _) => {
-                Request::Sns(Names::default().publication(topic, &message, 0))
-            }
+            (8..=16, Some((topic, _)), _) => Request::Sns(Names::default().publication(topic, &message, 0)),
             _ if queue.settings.fifo => {
-                let input = json!({"MessageBody": body, "MessageGroupId": message.group, "MessageDeduplicationId": body});
+                let input =
+                    json!({"MessageBody": body, "MessageGroupId": message.group, "MessageDeduplicationId": body});
                 sqs("SendMessage", name, input)
             }
             _ => sqs("SendMessage", name, json!({"MessageBody": body})),
@@ -141,8 +131,7 @@ impl Application {
 
     /// Right after a failure: begins to add a permission to a spread queue, or repeats that as an SDK does.
     pub(super) fn add_permission(&mut self, operator: &Operator, host: HostIndex) {
-        let queue =
-            (self.random).draw(|rng| self.queues.choose(rng).filter(|_| rng.random_bool(0.1)));
+        let queue = (self.random).draw(|rng| self.queues.choose(rng).filter(|_| rng.random_bool(0.1)));
         if let Some(key) = queue.filter(|it| it.has(Feature::Spread)).and_then(key_of) {
             let input = json!({"Label": self.label(), "AWSAccountIds": [GUEST_ACCOUNT], "Actions": ["SendMessage"]});
             let pending = operator.begin(host, sqs("AddPermission", &key.name, input));
@@ -156,23 +145,12 @@ impl Application {
         self.failures += 1;
         let mut attempts = std::mem::take(&mut self.permissions).into_iter();
         attempts.find_map(|(key, mut pending)| {
-            if (pending.try_recv().ok()?)
-                .is_err_and(|it| !format!("{it:#}").contains("Already exists"))
-            {
+            if (pending.try_recv().ok()?).is_err_and(|it| !format!("{it:#}").contains("Already exists")) {
                 return None;
             }
-            let has_label = |state: &State| {
-                (state.queue_policy(&key).flatten()).is_some_and(|it| it.contains(&label))
-            };
-            let mut groups = operator
-                .groups()
-                .into_iter()
-                .filter(|it| *it != GroupId::CLUSTER);
-            let group = groups.find(|group| {
-                !replicas
-                    .iter()
-                    .any(|(_, it)| it.id() == *group && it.read(has_label))
-            })?;
+            let has_label = |state: &State| (state.queue_policy(&key).flatten()).is_some_and(|it| it.contains(&label));
+            let mut groups = operator.groups().into_iter().filter(|it| *it != GroupId::CLUSTER);
+            let group = groups.find(|group| !replicas.iter().any(|(_, it)| it.id() == *group && it.read(has_label)))?;
             Some(format!(
                 "settings: a change of {} looked complete, although group {} did not have it",
                 key.name, group.0
@@ -191,16 +169,11 @@ impl Application {
                 return true;
             };
             let response = response.unwrap_or_default();
-            let published = response
-                .as_str()
-                .and_then(|xml| xml.split("MessageId>").nth(1)?.strip_suffix("</"));
-            let sent = published
-                .or(response["MessageId"].as_str())
-                .map(|id| (id, body.clone()));
+            let published = response.as_str().and_then(|xml| xml.split("MessageId>").nth(1)?.strip_suffix("</"));
+            let sent = published.or(response["MessageId"].as_str()).map(|id| (id, body.clone()));
             let received = response["Messages"].as_array().into_iter().flatten();
             let received = received.filter_map(|it| Some((it["MessageId"].as_str()?, body_of(it))));
-            self.bodies
-                .extend(received.chain(sent).map(|(id, body)| (id.to_owned(), body)));
+            self.bodies.extend(received.chain(sent).map(|(id, body)| (id.to_owned(), body)));
             false
         });
     }
@@ -217,14 +190,10 @@ impl Application {
         for (queue, key) in self.queues.iter().filter_map(|it| Some((it, key_of(it)?))) {
             let survives = working.iter().any(|state| state.queue_tags(&key).is_some());
             for state in &working {
-                *self.stock.stored.entry(queue.chain.clone()).or_default() +=
-                    state.messages_in(&key);
+                *self.stock.stored.entry(queue.chain.clone()).or_default() += state.messages_in(&key);
                 // Other messages return to their queues if this one is gone.
-                let waiting = state
-                    .in_channels()
-                    .filter(|it| it.destinations().any(|to| *to == key));
-                let waiting =
-                    waiting.filter(|it| survives || it.origin().starts_with(&queue.chain));
+                let waiting = state.in_channels().filter(|it| it.destinations().any(|to| *to == key));
+                let waiting = waiting.filter(|it| survives || it.origin().starts_with(&queue.chain));
                 let ids = waiting.map(|it| (queue.chain.clone(), it.id().to_string()));
                 self.stock.in_channels.extend(ids);
                 if let Some(tags) = state.spread_of(&key).and(state.queue_tags(&key)) {
@@ -238,8 +207,7 @@ impl Application {
     /// Like an application that starts: creates the queues that do not exist, and does not wait for anything.
     pub(super) fn restart(&mut self, operator: &Operator, host: HostIndex) {
         for queue in &self.queues {
-            self.pending
-                .push((String::new(), operator.begin(host, creation_of(queue))));
+            self.pending.push((String::new(), operator.begin(host, creation_of(queue))));
         }
     }
 
@@ -250,10 +218,7 @@ impl Application {
     }
 
     /// Drains the queues, and returns their messages and the violations.
-    pub(super) fn check(
-        &mut self,
-        operator: &mut Operator,
-    ) -> anyhow::Result<(Vec<Received>, Vec<String>)> {
+    pub(super) fn check(&mut self, operator: &mut Operator) -> anyhow::Result<(Vec<Received>, Vec<String>)> {
         let mut violations = Vec::new();
         for queue in &self.queues {
             operator.until_served(|| creation_of(queue))?;
@@ -277,10 +242,7 @@ impl Application {
             }
         }
         for (chain, id) in &self.stock.in_channels {
-            let message = self
-                .bodies
-                .get(id)
-                .map(|body| (chain.clone(), body.clone()));
+            let message = self.bodies.get(id).map(|body| (chain.clone(), body.clone()));
             if let Some((_, body)) = message.filter(|it| !received.contains(it)) {
                 violations.push(format!(
                     "durability: {body} for {chain} is lost, although it waited in a group with a majority"
@@ -294,18 +256,13 @@ impl Application {
     pub(super) fn drain(&self, operator: &mut Operator) -> anyhow::Result<Vec<Received>> {
         let (end, mut received) = (operator.now() + DRAINED_WITHIN, Vec::new());
         let keys: Vec<QueueKey> = self.queues.iter().filter_map(key_of).collect();
-        let holds_any = |state: &State| {
-            state.messages_in_channels() > 0 || keys.iter().any(|key| state.messages_in(key) > 0)
-        };
+        let holds_any =
+            |state: &State| state.messages_in_channels() > 0 || keys.iter().any(|key| state.messages_in(key) > 0);
         while (operator.cluster.replicas().iter()).any(|(_, it)| it.read(holds_any)) {
-            ensure!(
-                operator.now() < end,
-                "the application's queues are not drained"
-            );
+            ensure!(operator.now() < end, "the application's queues are not drained");
             for DrawnQueue { name, chain, .. } in &self.queues {
                 let input = json!({"MaxNumberOfMessages": 10});
-                let response =
-                    operator.until_served(|| sqs("ReceiveMessage", name, input.clone()))?;
+                let response = operator.until_served(|| sqs("ReceiveMessage", name, input.clone()))?;
                 for message in response["Messages"].as_array().into_iter().flatten() {
                     let input = json!({"ReceiptHandle": message["ReceiptHandle"]});
                     operator.until_served(|| sqs("DeleteMessage", name, input.clone()))?;

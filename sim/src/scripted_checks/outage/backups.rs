@@ -75,17 +75,15 @@ fn compare(
         }
     }
     counts.into_iter().find_map(|((chain, body), [wanted, found])| {
-        let is_wrong = (found > wanted && is_whole) || (found < wanted && acknowledged.contains(body) && (is_whole || found == 0));
+        let is_wrong =
+            (found > wanted && is_whole) || (found < wanted && acknowledged.contains(body) && (is_whole || found == 0));
         is_wrong.then(|| format!("backup: it has {body} for {chain} {found} times, and the original {wanted} times"))
     })
 }
 
 impl Outage {
     fn any_node(&self) -> HostIndex {
-        HostIndex(
-            self.random
-                .draw(|rng| rng.random_range(0..self.operator.cluster.hosts.len())),
-        )
+        HostIndex(self.random.draw(|rng| rng.random_range(0..self.operator.cluster.hosts.len())))
     }
 
     /// Returns the file, and the bodies that were acknowledged before it was begun.
@@ -93,9 +91,7 @@ impl Outage {
         for attempt in 0..MAX_ATTEMPTS {
             let (node, far, victim) = (self.any_node(), self.any_node(), self.any_node());
             let sender = task.and_then(|task| task.leader(&self.operator));
-            let far = sender
-                .filter(|_| self.random.draw(|rng| rng.random_bool(0.7)))
-                .unwrap_or(far);
+            let far = sender.filter(|_| self.random.draw(|rng| rng.random_bool(0.7))).unwrap_or(far);
             // The hardest case: the messages keep moving while the backup waits for the capture of their sender.
             let hardest = task
                 .filter(|_| attempt == 0 && self.random.draw(|rng| rng.random_bool(0.5)))
@@ -104,18 +100,10 @@ impl Outage {
             task.inspect(|task| task.start(&self.operator));
             let is_faulty = attempt < FAULTY_ATTEMPTS;
             // The leader there captures its state later than the others.
-            let latency_millis =
-                self.random.draw(|rng| rng.random_range(0..200)) * u64::from(is_faulty);
-            self.operator.set_links(
-                &[far],
-                LinkRule {
-                    latency_millis,
-                    ..LinkRule::default()
-                },
-            );
+            let latency_millis = self.random.draw(|rng| rng.random_range(0..200)) * u64::from(is_faulty);
+            self.operator.set_links(&[far], LinkRule { latency_millis, ..LinkRule::default() });
             self.send_for(500)?;
-            let (acknowledged, (to, mut file)) =
-                (self.application.acknowledged(), oneshot::channel());
+            let (acknowledged, (to, mut file)) = (self.application.acknowledged(), oneshot::channel());
             self.note(&format!(
                 "a backup begins at {}; {} is {latency_millis} ms away",
                 self.name(node),
@@ -153,22 +141,12 @@ impl Outage {
 
     /// Delays the capture on one node, while its group goes on exchanging messages with the others.
     fn stall_link(&mut self, from: HostIndex, to: HostIndex) -> anyhow::Result<()> {
-        self.note(&format!(
-            "the link from {} to {} stalls",
-            self.name(from),
-            self.name(to)
-        ));
+        self.note(&format!("the link from {} to {} stalls", self.name(from), self.name(to)));
         let [from, to] = [from, to].map(|host| self.operator.cluster.host(host).ip);
-        self.operator
-            .cluster
-            .fabric
-            .set(from, to, LinkRule::passing(Passage::Held));
+        self.operator.cluster.fabric.set(from, to, LinkRule::passing(Passage::Held));
         // A stall of a second would make a new connection time out, and the backup would capture all groups anew.
         self.work_for(Duration::from_millis(800), true)?;
-        self.operator
-            .cluster
-            .fabric
-            .set(from, to, LinkRule::default());
+        self.operator.cluster.fabric.set(from, to, LinkRule::default());
         Ok(())
     }
 
@@ -183,8 +161,7 @@ impl Outage {
             }
             1 => {
                 self.note(&format!("{} is cut off", self.name(host)));
-                self.operator
-                    .set_links(&[host], LinkRule::passing(Passage::Held));
+                self.operator.set_links(&[host], LinkRule::passing(Passage::Held));
                 self.send_for(4_000)?;
                 self.operator.set_links(&[host], LinkRule::default());
             }
@@ -200,16 +177,10 @@ impl Outage {
         work: impl FnOnce(&mut Outage) -> anyhow::Result<T>,
     ) -> anyhow::Result<T> {
         // Each group of a copy continues from one replica.
-        let of_copy = Recoveries {
-            continued: self.operator.groups().into_iter().collect(),
-            ..Recoveries::default()
-        };
+        let of_copy = Recoveries { continued: self.operator.groups().into_iter().collect(), ..Recoveries::default() };
         let of_original = std::mem::replace(&mut self.recoveries, of_copy);
         let operator = &mut self.operator;
-        let kept = (
-            std::mem::take(&mut operator.invariants),
-            std::mem::take(&mut operator.gone),
-        );
+        let kept = (std::mem::take(&mut operator.invariants), std::mem::take(&mut operator.gone));
         let contact = std::mem::replace(&mut operator.contact, HostIndex(0));
         std::mem::swap(&mut operator.cluster.hosts, hosts);
         let result = work(self);
@@ -225,29 +196,20 @@ impl Outage {
     fn shut_down(&mut self, mut copy: Vec<Host>) -> anyhow::Result<()> {
         self.at_copy(&mut copy, |outage| {
             let cluster = &mut outage.operator.cluster;
-            cluster
-                .indexes()
-                .for_each(|host| cluster.crash(host, Crash::ForGood));
+            cluster.indexes().for_each(|host| cluster.crash(host, Crash::ForGood));
             Ok(())
         })
     }
 
     /// Restores the file on one node or on three, and returns the messages there.
     fn try_file(&mut self, file: &[u8], task: Option<&MoveTask>) -> anyhow::Result<Vec<Received>> {
-        let nodes: Vec<u64> =
-            (1..=self.random.draw(|rng| [1, 1, 3][rng.random_range(0..3)])).collect();
+        let nodes: Vec<u64> = (1..=self.random.draw(|rng| [1, 1, 3][rng.random_range(0..3)])).collect();
         self.note(&format!("the file is restored on the nodes {nodes:?}"));
-        let copy = Copy {
-            source: Source::File(file.to_vec()),
-            nodes,
-            names_original: false,
-        };
+        let copy = Copy { source: Source::File(file.to_vec()), nodes, names_original: false };
         let mut copy = self.operator.cluster.start_beside("file", copy);
         let received = self.at_copy(&mut copy, |outage| {
             let size = outage.operator.cluster.hosts.len();
-            outage.operator.wait_for("all nodes vote", |it| {
-                it.cluster.voters().len() == size && it.is_settled()
-            })?;
+            outage.operator.wait_for("all nodes vote", |it| it.cluster.voters().len() == size && it.is_settled())?;
             if let Some(task) = task {
                 let violation = task.check(&mut outage.operator)?;
                 outage.violations.extend(violation);
@@ -262,26 +224,16 @@ impl Outage {
     fn try_file_with_wrong_addresses(&mut self, file: Vec<u8>) -> anyhow::Result<()> {
         self.stop_for_a_copy(HostIndex(0))?;
         self.note("the file is restored, with the addresses of the original in the member list");
-        let copy = Copy {
-            source: Source::File(file),
-            nodes: vec![1],
-            names_original: true,
-        };
+        let copy = Copy { source: Source::File(file), nodes: vec![1], names_original: true };
         let copy = self.operator.cluster.start_beside("mistake", copy);
         self.watch_original(HostIndex(0))?;
         self.note("the disk of n3 is replaced");
-        let id_at = |it: &Outage, host| {
-            it.operator
-                .cluster
-                .group(host)?
-                .read(|it| it.access_keys().cluster_id())
-        };
+        let id_at = |it: &Outage, host| it.operator.cluster.group(host)?.read(|it| it.access_keys().cluster_id());
         self.wipe(HostIndex(2));
         self.operator.cluster.restart(HostIndex(2));
         self.operator.pass(WATCHED_FOR)?;
         if id_at(self, HostIndex(2)).is_some_and(|id| Some(id) != id_at(self, HostIndex(1))) {
-            self.violations
-                .push("isolation: n3 has joined the copy".to_owned());
+            self.violations.push("isolation: n3 has joined the copy".to_owned());
             bail!("two histories have met");
         }
         self.shut_down(copy)?;
@@ -302,21 +254,12 @@ impl Outage {
         let mut nodes = vec![id];
         let count = self.random.draw(|rng| rng.random_range(0..3));
         nodes.extend((1..=3).filter(|other| *other != id).take(count));
-        self.note(&format!(
-            "the folder of n{id} is restored beside the original, with the nodes {nodes:?}"
-        ));
+        self.note(&format!("the folder of n{id} is restored beside the original, with the nodes {nodes:?}"));
         let destroyed = (1..=3).filter(|id| !nodes.contains(id)).collect();
-        let copy = Copy {
-            source: Source::Folder(id, folder),
-            nodes,
-            names_original: false,
-        };
+        let copy = Copy { source: Source::Folder(id, folder), nodes, names_original: false };
         let mut copy = self.operator.cluster.start_beside("folder", copy);
         self.watch_original(host)?;
-        let request = RecoveryRequest {
-            destroyed,
-            ..RecoveryRequest::default()
-        };
+        let request = RecoveryRequest { destroyed, ..RecoveryRequest::default() };
         self.at_copy(&mut copy, |outage| {
             let end = outage.operator.now() + Duration::from_secs(30);
             loop {
@@ -344,17 +287,11 @@ impl Outage {
 
     /// A node that restarts reads the old addresses again.
     fn send_and_restart_one(&mut self) -> anyhow::Result<()> {
-        let (host, pause) = (
-            self.any_node(),
-            self.random.draw(|rng| rng.random_range(0..2_000)),
-        );
+        let (host, pause) = (self.any_node(), self.random.draw(|rng| rng.random_range(0..2_000)));
         self.operator.pass(Duration::from_millis(pause))?;
         self.operator.restart(&[host], Duration::ZERO)?;
-        self.operator
-            .wait_for("the node runs again", |it| it.cluster.group(host).is_some())?;
-        self.operator
-            .until_served(|| sqs("CreateQueue", "only-in-the-copy", json!({})))
-            .map(drop)
+        self.operator.wait_for("the node runs again", |it| it.cluster.group(host).is_some())?;
+        self.operator.until_served(|| sqs("CreateQueue", "only-in-the-copy", json!({}))).map(drop)
     }
 
     /// Without this node, the others would follow a copy that has its id.
@@ -367,18 +304,12 @@ impl Outage {
 
     /// Fails if a node of the original hears from the one that is stopped.
     fn watch_original(&mut self, stopped: HostIndex) -> anyhow::Result<()> {
-        let (id, end) = (
-            self.operator.cluster.host(stopped).id,
-            self.operator.now() + WATCHED_FOR,
-        );
+        let (id, end) = (self.operator.cluster.host(stopped).id, self.operator.now() + WATCHED_FOR);
         while self.operator.now() < end {
             self.work_for(STEP, true)?;
             let replicas = self.operator.cluster.replicas();
             if let Some((host, _)) = replicas.iter().find(|(_, it)| it.answers(id)) {
-                self.violations.push(format!(
-                    "isolation: {} has taken a copy for n{id}",
-                    self.name(*host)
-                ));
+                self.violations.push(format!("isolation: {} has taken a copy for n{id}", self.name(*host)));
                 bail!("two histories have met");
             }
         }
@@ -401,16 +332,14 @@ impl Outage {
         self.take_invariants();
         self.operator.restart(&destroyed, Duration::ZERO)?;
         let have_ended = |it: &Operator| destroyed.iter().all(|host| !it.cluster.host(*host).is_up);
-        self.operator
-            .wait_for("the removed nodes stop", have_ended)?;
+        self.operator.wait_for("the removed nodes stop", have_ended)?;
         self.operator.cluster.crash(survivor, Crash::Process);
         self.note("the removed nodes start again while the survivor is stopped");
         self.operator.restart(&destroyed, Duration::ZERO)?;
         self.operator.pass(NOTICED_WITHIN)?;
         let request = Request::Sqs("CreateQueue", json!({"QueueName": "lost"}));
         if self.operator.ask(destroyed[0], request)?.is_ok() {
-            self.violations
-                .push("durability: removed nodes have acknowledged a request".to_owned());
+            self.violations.push("durability: removed nodes have acknowledged a request".to_owned());
         }
         // Their logs belong to the time before the recovery.
         drop(std::mem::take(&mut self.operator.invariants));

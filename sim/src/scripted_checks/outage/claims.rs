@@ -17,13 +17,8 @@ use crate::scripted_checks::operator::Request;
 impl Outage {
     /// Makes a diagnosis as `zonemq status` does, and checks it.
     pub(super) fn diagnose(&mut self) -> anyhow::Result<Diagnosis> {
-        let asked: Vec<_> = self
-            .reachable()
-            .map(|host| {
-                self.operator
-                    .begin(host, Request::Admin(AdminRequest::status()))
-            })
-            .collect();
+        let asked: Vec<_> =
+            self.reachable().map(|host| self.operator.begin(host, Request::Admin(AdminRequest::status()))).collect();
         let mut statuses: Vec<Status> = Vec::new();
         for pending in asked {
             if let Ok(response) = self.operator.finish(pending)? {
@@ -34,8 +29,7 @@ impl Outage {
         let diagnosis = diagnose(&statuses);
         for group in &diagnosis.groups {
             if !self.is_true(group) {
-                self.violations
-                    .push(format!("diagnosis: it is false that {group}"));
+                self.violations.push(format!("diagnosis: it is false that {group}"));
             }
         }
         Ok(diagnosis)
@@ -49,24 +43,17 @@ impl Outage {
     /// The state of the replica on a node that can be reached.
     fn copy(&self, node: u64, group: GroupId) -> Option<CopyState> {
         let cluster = &self.operator.cluster;
-        let host = self
-            .reachable()
-            .find(|host| cluster.host(*host).id == node)?;
+        let host = self.reachable().find(|host| cluster.host(*host).id == node)?;
         Some(cluster.replica(host, group)?.status().copy)
     }
 
     fn is_true(&self, claim: &GroupDiagnosis) -> bool {
         let group = GroupId(claim.group);
-        let follows = |node| {
-            self.copy(node, group)
-                .is_some_and(|copy| copy != CopyState::Empty)
-        };
+        let follows = |node| self.copy(node, group).is_some_and(|copy| copy != CopyState::Empty);
         match claim.state {
-            GroupState::Available => claim
-                .members
-                .all_voters()
-                .into_iter()
-                .all(|node| self.copy(node, group) == Some(CopyState::Complete)),
+            GroupState::Available => {
+                claim.members.all_voters().into_iter().all(|node| self.copy(node, group) == Some(CopyState::Complete))
+            }
             GroupState::Degraded => claim.members.is_majority(follows),
             GroupState::WithoutMajority => ledger::longest_log(&self.operator, group).1 > 0,
             GroupState::Lost => ledger::longest_log(&self.operator, group).1 == 0,
@@ -78,14 +65,9 @@ impl Outage {
     pub(super) fn check_plan(&mut self, plan: &RecoveryPlan) -> anyhow::Result<()> {
         self.operator.pass(Duration::from_secs(2))?;
         let later = self.diagnose()?;
-        for group in plan
-            .continued
-            .iter()
-            .filter_map(|it| later.groups.get(it.group as usize))
-        {
+        for group in plan.continued.iter().filter_map(|it| later.groups.get(it.group as usize)) {
             if group.state.serves() {
-                self.violations
-                    .push(format!("diagnosis: a recovery was planned, but {group}"));
+                self.violations.push(format!("diagnosis: a recovery was planned, but {group}"));
             }
         }
         Ok(())
@@ -105,9 +87,7 @@ impl Outage {
     /// Empty if the diagnosis changes meanwhile.
     fn differences_of_tools(&mut self) -> anyhow::Result<Vec<String>> {
         let mut differences = Vec::new();
-        let serving = |it: &Diagnosis| -> Vec<bool> {
-            it.groups.iter().map(|group| group.state.serves()).collect()
-        };
+        let serving = |it: &Diagnosis| -> Vec<bool> { it.groups.iter().map(|group| group.state.serves()).collect() };
         let (before, host) = (serving(&self.diagnose()?), self.best_node()?);
         let get = |path| Request::Admin(AdminRequest::get(path));
         let metrics = self.operator.ask(host, get("/metrics"))??;
@@ -115,25 +95,14 @@ impl Outage {
         if serving(&self.diagnose()?) != before {
             return Ok(differences);
         }
-        let (name, metrics) = (
-            self.name(host),
-            metrics.as_str().context("a response is text")?,
-        );
+        let (name, metrics) = (self.name(host), metrics.as_str().context("a response is text")?);
         if is_healthy && !before.contains(&true) {
-            differences.push(format!(
-                "health: {name} is healthy, although no group serves"
-            ));
+            differences.push(format!("health: {name} is healthy, although no group serves"));
         }
         for (group, serves) in before.into_iter().enumerate() {
-            let is = |state| {
-                metrics.contains(&format!(
-                    "zonemq_group_state{{group=\"{group}\",state=\"{state}\"}} 1"
-                ))
-            };
+            let is = |state| metrics.contains(&format!("zonemq_group_state{{group=\"{group}\",state=\"{state}\"}} 1"));
             if (is("available") || is("degraded")) != serves {
-                differences.push(format!(
-                    "metrics: {name} disagrees with the diagnosis of group {group}"
-                ));
+                differences.push(format!("metrics: {name} disagrees with the diagnosis of group {group}"));
             }
         }
         Ok(differences)

@@ -42,22 +42,15 @@ pub(super) struct Ledger {
 
 /// The end of the longest log that a running node has of a group.
 pub(super) fn longest_log(operator: &Operator, group: GroupId) -> Position {
-    let replicas = operator
-        .cluster
-        .indexes()
-        .filter_map(|host| operator.cluster.replica(host, group));
-    replicas
-        .map(|it| it.last_log_position())
-        .max()
-        .unwrap_or_default()
+    let replicas = operator.cluster.indexes().filter_map(|host| operator.cluster.replica(host, group));
+    replicas.map(|it| it.last_log_position()).max().unwrap_or_default()
 }
 
 /// The group in which a running node has the message of this response.
 fn partition_of(operator: &Operator, sent: &Value) -> Option<GroupId> {
     let id = u128::from_str_radix(&sent["MessageId"].as_str()?.replace('-', ""), 16).ok()?;
     let mut replicas = operator.cluster.replicas().into_iter();
-    let (_, holder) =
-        replicas.find(|(_, it)| it.read(|state| state.find_message(MessageId(id)).is_some()))?;
+    let (_, holder) = replicas.find(|(_, it)| it.read(|state| state.find_message(MessageId(id)).is_some()))?;
     Some(holder.id())
 }
 
@@ -91,8 +84,7 @@ impl Ledger {
         let groups = operator.groups();
         let at = random.draw(|rng| rng.random_range(0..=groups.len()));
         let mut message = self.next_message(groups[at % groups.len()], at == groups.len());
-        message.is_spread =
-            self.has_spread_queue && !message.is_published && self.sent.is_multiple_of(3);
+        message.is_spread = self.has_spread_queue && !message.is_published && self.sent.is_multiple_of(3);
         let pending = operator.begin(host, self.request(&message));
         self.pending.push((message, pending));
     }
@@ -111,23 +103,14 @@ impl Ledger {
 
     fn next_message(&mut self, group: GroupId, is_published: bool) -> Message {
         self.sent += 1;
-        Message {
-            body: format!("m{}", self.sent),
-            group,
-            is_published,
-            is_spread: false,
-        }
+        Message { body: format!("m{}", self.sent), group, is_published, is_spread: false }
     }
 
     fn request(&self, message: &Message) -> Request {
         if message.is_published {
             return Request::Sns(format!("{}&Message={}", self.publish, message.body));
         }
-        let queue = if message.is_spread {
-            SPREAD_QUEUE
-        } else {
-            &self.queues[&message.group]
-        };
+        let queue = if message.is_spread { SPREAD_QUEUE } else { &self.queues[&message.group] };
         sqs("SendMessage", queue, json!({"MessageBody": message.body}))
     }
 
@@ -158,16 +141,14 @@ impl Ledger {
     /// After a failure: gives up the messages of which no copy is left, and those that were under way.
     pub(super) fn forget_lost(&mut self, operator: &Operator) {
         self.pending.clear();
-        self.acknowledged
-            .retain(|(message, position)| *position <= longest_log(operator, message.group));
+        self.acknowledged.retain(|(message, position)| *position <= longest_log(operator, message.group));
     }
 
     /// A topic forgets a message once it has arrived, so a recovery of the queue's group may lose the only copy.
     pub(super) fn note_recovery(&mut self, group: GroupId, is_abandoned: bool) {
         if self.queues.keys().next_back() == Some(&group) {
             self.is_subscriber_gone |= is_abandoned;
-            self.acknowledged
-                .retain(|(message, _)| !message.is_published);
+            self.acknowledged.retain(|(message, _)| !message.is_published);
         }
     }
 
@@ -193,15 +174,9 @@ impl Ledger {
             let twice = bodies.filter(|body| !received.insert(body.clone()));
             violations.extend(twice.map(|body| format!("integrity: {body} was received twice")));
         }
-        let lost = self
-            .acknowledged
-            .iter()
-            .filter(|(it, _)| !received.contains(&it.body));
+        let lost = self.acknowledged.iter().filter(|(it, _)| !received.contains(&it.body));
         violations.extend(lost.map(|(it, at)| {
-            format!(
-                "durability: {} is lost, although entry {at:?} of group {} has survived",
-                it.body, it.group.0
-            )
+            format!("durability: {} is lost, although entry {at:?} of group {} has survived", it.body, it.group.0)
         }));
         Ok(violations)
     }

@@ -58,33 +58,20 @@ pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
         if fails_by_group {
             return (rng.random_range(2..=3), 2);
         }
-        (
-            [0, 1, 6, 6][rng.random_range(0..4)],
-            1 + u8::from(rng.random_ratio(1, 8)),
-        )
+        ([0, 1, 6, 6][rng.random_range(0..4)], 1 + u8::from(rng.random_ratio(1, 8)))
     });
-    let first: fn(&mut Outage) -> anyhow::Result<()> = if fails_by_group {
-        Outage::destroy_a_group
-    } else {
-        Outage::grow_and_fail
-    };
-    Ok(
-        Outage::begin(seed, random, per_zone, queue_groups)?.judge(|outage| {
-            outage.send_for(1_000)?;
-            first(outage)?;
-            outage.follow_until_whole()?;
-            outage.check_messages().map(drop)
-        }),
-    )
+    let first: fn(&mut Outage) -> anyhow::Result<()> =
+        if fails_by_group { Outage::destroy_a_group } else { Outage::grow_and_fail };
+    Ok(Outage::begin(seed, random, per_zone, queue_groups)?.judge(|outage| {
+        outage.send_for(1_000)?;
+        first(outage)?;
+        outage.follow_until_whole()?;
+        outage.check_messages().map(drop)
+    }))
 }
 
 impl Outage {
-    fn begin(
-        seed: u64,
-        random: SimRandom,
-        per_zone: u8,
-        queue_groups: u32,
-    ) -> anyhow::Result<Outage> {
+    fn begin(seed: u64, random: SimRandom, per_zone: u8, queue_groups: u32) -> anyhow::Result<Outage> {
         let mut operator = Operator::in_three_zones(seed, per_zone, queue_groups)?;
         let mut outage = Outage {
             ledger: Ledger::begin(&mut operator, queue_groups > 1 && seed % 2 == 1)?,
@@ -96,10 +83,7 @@ impl Outage {
             story: Vec::new(),
             violations: Vec::new(),
         };
-        outage.note(&format!(
-            "{} nodes with {queue_groups} queue groups",
-            3 * per_zone
-        ));
+        outage.note(&format!("{} nodes with {queue_groups} queue groups", 3 * per_zone));
         Ok(outage)
     }
 
@@ -156,8 +140,7 @@ impl Outage {
         let end = self.operator.now() + time;
         while self.operator.now() < end {
             let hosts: Vec<HostIndex> = self.operator.cluster.running().collect();
-            let (host, pause) =
-                (self.random).draw(|rng| (hosts.choose(rng).copied(), rng.random_range(1..100)));
+            let (host, pause) = (self.random).draw(|rng| (hosts.choose(rng).copied(), rng.random_range(1..100)));
             let host = host.unwrap_or(self.operator.contact);
             self.application.act(&self.operator, host);
             if with_ledger {
@@ -180,16 +163,12 @@ impl Outage {
         let cluster = &self.operator.cluster;
         let mut hosts: Vec<HostIndex> = cluster.running().collect();
         self.random.draw(|rng| hosts.shuffle(rng));
-        let has_data =
-            |host: &HostIndex| cluster.status(*host).is_some_and(|it| it.applied_index > 0);
+        let has_data = |host: &HostIndex| cluster.status(*host).is_some_and(|it| it.applied_index > 0);
         if let Some(spared) = hosts.iter().position(has_data) {
             hosts.remove(spared);
         }
         // Few nodes are more likely than many.
-        let count = self.random.draw(|rng| {
-            rng.random_range(1..=most)
-                .min(rng.random_range(1..=most) + 1)
-        });
+        let count = self.random.draw(|rng| rng.random_range(1..=most).min(rng.random_range(1..=most) + 1));
         hosts.truncate(count);
         hosts
     }
@@ -229,13 +208,10 @@ impl Outage {
             self.note(&format!("{} is stopped", self.name(*host)));
             self.send_for(3_000)?;
         }
-        let share = self
-            .random
-            .draw(|rng| [0.0, 0.5, 1.0][rng.random_range(0..3)]);
+        let share = self.random.draw(|rng| [0.0, 0.5, 1.0][rng.random_range(0..3)]);
         for host in destroyed {
             self.wipe(host);
-            if self.random.draw(|rng| rng.random_bool(share)) && !self.operator.gone.contains(&host)
-            {
+            if self.random.draw(|rng| rng.random_bool(share)) && !self.operator.gone.contains(&host) {
                 self.operator.cluster.restart(host);
                 self.note(&format!("{} returns with an empty disk", self.name(host)));
             } else {
@@ -275,11 +251,9 @@ impl Outage {
         self.cut_off = self.some_nodes(4);
         let names: Vec<String> = self.cut_off.iter().map(|host| self.name(*host)).collect();
         self.note(&format!("{names:?} are cut off"));
-        self.operator
-            .set_links(&self.cut_off, LinkRule::passing(Passage::Held));
+        self.operator.set_links(&self.cut_off, LinkRule::passing(Passage::Held));
         self.take_stock()?;
-        self.operator
-            .set_links(&std::mem::take(&mut self.cut_off), LinkRule::default());
+        self.operator.set_links(&std::mem::take(&mut self.cut_off), LinkRule::default());
         self.operator.pass(NOTICED_WITHIN)
     }
 
@@ -291,10 +265,7 @@ impl Outage {
         let Some(backup) = self.diagnose()?.backup.filter(|it| it.at_once) else {
             return Ok(false);
         };
-        let hosts = self
-            .operator
-            .cluster
-            .hosts_of(&Vec::from_iter(backup.nodes));
+        let hosts = self.operator.cluster.hosts_of(&Vec::from_iter(backup.nodes));
         let mut copies = Vec::new();
         for host in &hosts {
             self.operator.cluster.crash(*host, Crash::Process);
@@ -302,11 +273,7 @@ impl Outage {
             self.note(&format!("{} is stopped for a backup", self.name(*host)));
         }
         let served = self.ledger.send_to_each_group(&mut self.operator);
-        self.violations.extend(
-            served
-                .err()
-                .map(|error| format!("backup: it stops a group: {error:#}")),
-        );
+        self.violations.extend(served.err().map(|error| format!("backup: it stops a group: {error:#}")));
         self.operator.restart(&hosts, Duration::ZERO)?;
         self.send_for(3_000)?;
 
@@ -323,15 +290,10 @@ impl Outage {
         self.operator.restart(&all, Duration::ZERO)?;
         self.note("all disks are lost, and the backup is restored");
         self.take_stock()?;
-        let missing: BTreeSet<GroupId> = self
-            .operator
-            .groups()
-            .into_iter()
-            .filter(|it| ledger::longest_log(&self.operator, *it).1 == 0)
-            .collect();
+        let missing: BTreeSet<GroupId> =
+            self.operator.groups().into_iter().filter(|it| ledger::longest_log(&self.operator, *it).1 == 0).collect();
         if !missing.is_empty() {
-            self.violations
-                .push(format!("backup: it lacks {missing:?}"));
+            self.violations.push(format!("backup: it lacks {missing:?}"));
         }
         Ok(true)
     }
@@ -340,21 +302,15 @@ impl Outage {
     fn take_invariants(&mut self) {
         let invariants = &mut self.operator.invariants;
         invariants.check_states(&self.operator.cluster);
-        invariants
-            .violations
-            .retain(|it| !self.recoveries.explain(it.kind));
+        invariants.violations.retain(|it| !self.recoveries.explain(it.kind));
         self.violations.extend(invariants.take_violations());
     }
 
     /// The running node with the most data, as an operator would choose it.
     fn best_node(&self) -> anyhow::Result<HostIndex> {
         let cluster = &self.operator.cluster;
-        let running = cluster
-            .indexes()
-            .filter(|host| !self.cut_off.contains(host));
-        let best = running
-            .filter_map(|host| Some((cluster.group(host)?.last_log_position(), host)))
-            .max();
+        let running = cluster.indexes().filter(|host| !self.cut_off.contains(host));
+        let best = running.filter_map(|host| Some((cluster.group(host)?.last_log_position(), host))).max();
         Ok(best.context("no node runs")?.1)
     }
 
@@ -364,9 +320,6 @@ impl Outage {
 
     fn note(&mut self, what: &str) {
         tracing::info!(what, "operator");
-        self.story.push(format!(
-            "  {:6.1} s  {what}",
-            self.operator.now().as_secs_f64()
-        ));
+        self.story.push(format!("  {:6.1} s  {what}", self.operator.now().as_secs_f64()));
     }
 }

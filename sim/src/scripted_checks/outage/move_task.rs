@@ -23,26 +23,17 @@ impl MoveTask {
             return Ok(None);
         };
         // With this ending, a name stays in its group.
-        let (source, target) = (
-            operator.name_in(group)? + "-dlq",
-            operator.name_in(other)? + "-dlq",
-        );
+        let (source, target) = (operator.name_in(group)? + "-dlq", operator.name_in(other)? + "-dlq");
         operator.sqs("CreateQueue", &source, json!({}))?;
         // Only a dead-letter queue can be the source of a task.
         let policy = json!({"deadLetterTargetArn": arn("sqs", &source), "maxReceiveCount": 1_000});
         operator.create_queue(&target, &json!({"RedrivePolicy": policy.to_string()}))?;
         for batch in 0..BATCHES {
-            let entry =
-                |at| json!({"Id": format!("m{at}"), "MessageBody": format!("{batch}-{at}")});
+            let entry = |at| json!({"Id": format!("m{at}"), "MessageBody": format!("{batch}-{at}")});
             let entries: Vec<Value> = (0..10).map(entry).collect();
             operator.sqs("SendMessageBatch", &source, json!({"Entries": entries}))?;
         }
-        Ok(Some(MoveTask {
-            group,
-            target_group: other,
-            source,
-            target,
-        }))
+        Ok(Some(MoveTask { group, target_group: other, source, target }))
     }
 
     /// The node that sends the messages.
@@ -52,10 +43,7 @@ impl MoveTask {
 
     /// A node that neither sends nor takes the messages, if they travel between two others.
     pub(super) fn bystander(&self, operator: &Operator) -> Option<HostIndex> {
-        let (from, to) = (
-            self.leader(operator)?,
-            operator.cluster.leader_of(self.target_group)?,
-        );
+        let (from, to) = (self.leader(operator)?, operator.cluster.leader_of(self.target_group)?);
         let mut others = operator.cluster.others(from).into_iter();
         others.find(|it| *it != to).filter(|_| from != to)
     }
@@ -64,10 +52,7 @@ impl MoveTask {
     pub(super) fn start(&self, operator: &Operator) {
         let (source, target) = (arn("sqs", &self.source), arn("sqs", &self.target));
         let input = json!({"SourceArn": source, "DestinationArn": target, "MaxNumberOfMessagesPerSecond": PER_SECOND});
-        drop(operator.begin(
-            operator.contact,
-            Request::Sqs("StartMessageMoveTask", input),
-        ));
+        drop(operator.begin(operator.contact, Request::Sqs("StartMessageMoveTask", input)));
     }
 
     /// A violation unless the two queues together have each message once.
@@ -79,9 +64,7 @@ impl MoveTask {
         bodies.dedup();
         let (distinct, sent) = (bodies.len(), 10 * BATCHES);
         let violation = || {
-            format!(
-                "backup: of {sent} messages that were being moved, it has {found}, and {distinct} different ones"
-            )
+            format!("backup: of {sent} messages that were being moved, it has {found}, and {distinct} different ones")
         };
         Ok((found != sent || distinct != sent).then(violation))
     }

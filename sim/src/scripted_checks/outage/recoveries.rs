@@ -26,13 +26,9 @@ impl Recoveries {
             Broken::UndecidedMember => is_set_back(GroupId::CLUSTER),
             Broken::DuplicateId(id) => self.forgotten_ids.contains(&id),
             // They differ until the home has copied its settings again. The ledger waits for that.
-            Broken::PartitionDiffers { home, partition } => {
-                is_set_back(home) || is_set_back(partition)
-            }
+            Broken::PartitionDiffers { home, partition } => is_set_back(home) || is_set_back(partition),
             // A home that was set back can have messages of a message group that has left it since.
-            Broken::DividedMessageGroup { home, partitions } => {
-                is_set_back(home) && partitions.contains(&home)
-            }
+            Broken::DividedMessageGroup { home, partitions } => is_set_back(home) && partitions.contains(&home),
             Broken::DurableVotes
             | Broken::DurableEntries
             | Broken::ElectionSafety
@@ -52,10 +48,7 @@ mod tests {
     use super::*;
 
     fn of_groups(groups: &[u32]) -> Recoveries {
-        Recoveries {
-            continued: groups.iter().copied().map(GroupId).collect(),
-            ..Recoveries::default()
-        }
+        Recoveries { continued: groups.iter().copied().map(GroupId).collect(), ..Recoveries::default() }
     }
 
     #[test]

@@ -40,10 +40,8 @@ struct Region {
 
 /// A waiting receive outlasts its node, takes messages once, and leaves nothing behind there. Returns the violations.
 pub(super) fn check_resumed_receives(seed: u64) -> anyhow::Result<Vec<String>> {
-    let mut region = Region::start(
-        Operator::in_three_zones(seed, 1, if seed.is_multiple_of(3) { 0 } else { 3 })?,
-        None,
-    )?;
+    let mut region =
+        Region::start(Operator::in_three_zones(seed, 1, if seed.is_multiple_of(3) { 0 } else { 3 })?, None)?;
     let mut result = Ok(());
     if seed % 3 == 1 {
         region.operator.spread(QUEUE)?;
@@ -78,11 +76,7 @@ pub(super) fn check_resumed_in_partitions(seed: u64) -> anyhow::Result<Vec<Strin
             (4..14)
                 .try_for_each(|step| region.overlap(SECOND * step / 20))
                 .context("overlap")
-                .and_then(|()| {
-                    (10..15)
-                        .try_for_each(|step| region.slow_link(SECOND * step / 10))
-                        .context("slow link")
-                })
+                .and_then(|()| (10..15).try_for_each(|step| region.slow_link(SECOND * step / 10)).context("slow link"))
         } else {
             region.lost_partition().context("lost partition")
         };
@@ -97,11 +91,7 @@ pub(super) fn check_other_cluster(seed: u64) -> anyhow::Result<Vec<String>> {
     operator.create_queue(QUEUE, &json!({}))?;
     let (to, mut file) = oneshot::channel();
     operator.ask(operator.contact, Request::Backup(to))??;
-    let copy = Copy {
-        source: Source::File(file.try_recv()?),
-        nodes: vec![1],
-        names_original: false,
-    };
+    let copy = Copy { source: Source::File(file.try_recv()?), nodes: vec![1], names_original: false };
     let stranger = operator.cluster.start_beside("copy", copy)[0].api;
     operator.pass(2 * SECOND)?;
     let mut region = Region::start(operator, Some(stranger))?;
@@ -125,61 +115,40 @@ impl Region {
             make_small([(Limit::BytesInAFrame, 1)].into());
         }
         operator.create_queue(QUEUE, &json!({}))?;
-        let nodes = operator
-            .cluster
-            .hosts
-            .iter()
-            .map(|it| it.api)
-            .chain(stranger)
-            .collect();
-        let router = operator
-            .cluster
-            .start_router(nodes, ClientAddress::Regional, None);
+        let nodes = operator.cluster.hosts.iter().map(|it| it.api).chain(stranger).collect();
+        let router = operator.cluster.start_router(nodes, ClientAddress::Regional, None);
         operator.pass(SECOND)?;
         Ok(Region { operator, router })
     }
 
     fn sqs(&mut self, action: &'static str, input: Value) -> anyhow::Result<Value> {
-        self.operator.finish(
-            self.operator
-                .begin_at(self.router, sqs(action, QUEUE, input)),
-        )?
+        self.operator.finish(self.operator.begin_at(self.router, sqs(action, QUEUE, input)))?
     }
 
     /// The node that the router uses. The operator uses another one from now on.
     fn used_node(&mut self) -> anyhow::Result<HostIndex> {
         self.operator.settle()?;
         self.operator.pass(3 * SECOND)?;
-        let leader = self
-            .operator
-            .cluster
-            .leader()
-            .context("there is no leader")?;
+        let leader = self.operator.cluster.leader().context("there is no leader")?;
         self.operator.contact = self.operator.cluster.others(leader)[0];
         Ok(leader)
     }
 
     fn set_link(&self, node: HostIndex, requests: Passage, responses: Passage) {
-        let (fabric, node) = (
-            &self.operator.cluster.fabric,
-            self.operator.cluster.host(node).ip,
-        );
+        let (fabric, node) = (&self.operator.cluster.fabric, self.operator.cluster.host(node).ip);
         fabric.set(self.router.ip(), node, LinkRule::passing(requests));
         fabric.set(node, self.router.ip(), LinkRule::passing(responses));
     }
 
     fn wait(&mut self, seconds: u64) -> anyhow::Result<Pending> {
         let input = json!({"WaitTimeSeconds": seconds, "VisibilityTimeout": 3_600});
-        let receiver = self
-            .operator
-            .begin_at(self.router, sqs("ReceiveMessage", QUEUE, input));
+        let receiver = self.operator.begin_at(self.router, sqs("ReceiveMessage", QUEUE, input));
         self.operator.pass(SECOND)?;
         Ok(receiver)
     }
 
     fn send_directly(&mut self, body: &str) -> anyhow::Result<()> {
-        self.operator
-            .sqs("SendMessage", QUEUE, json!({"MessageBody": body}))?;
+        self.operator.sqs("SendMessage", QUEUE, json!({"MessageBody": body}))?;
         self.operator.pass(SECOND / 10)
     }
 
@@ -219,10 +188,7 @@ impl Region {
         change_key(&mut self.operator, &KeyChange::Delete { id })?;
         let response = self.operator.finish(receiver)?;
         let is_undecided = |it: &anyhow::Error| it.to_string().contains("may have taken effect");
-        ensure!(
-            response.as_ref().is_err_and(is_undecided),
-            "the receiver got {response:?}"
-        );
+        ensure!(response.as_ref().is_err_and(is_undecided), "the receiver got {response:?}");
         Ok(())
     }
 
@@ -241,12 +207,10 @@ impl Region {
             self.set_link(*other, Passage::Open, Passage::Held);
         }
         self.send_directly("taken")?;
-        self.operator
-            .set_links(&[next], LinkRule::passing(Passage::Held));
+        self.operator.set_links(&[next], LinkRule::passing(Passage::Held));
         self.operator.restart(&[next], Duration::ZERO)?;
         self.operator.pass(SECOND)?;
-        self.operator
-            .set_links(&[next], LinkRule::passing(Passage::Open));
+        self.operator.set_links(&[next], LinkRule::passing(Passage::Open));
         self.operator.pass(SECOND)?;
         self.expect(receiver, "taken")?;
         for other in others {
@@ -302,12 +266,10 @@ impl Region {
     /// The router leaves a node that was isolated for a moment, and whose lease is still valid when messages arrive.
     fn overlap(&mut self, isolated_for: Duration) -> anyhow::Result<()> {
         let (node, receiver) = (self.used_node()?, self.wait(20)?);
-        self.operator
-            .set_links(&[node], LinkRule::passing(Passage::Held));
+        self.operator.set_links(&[node], LinkRule::passing(Passage::Held));
         self.operator.pass(isolated_for)?;
         self.set_link(node, Passage::Held, Passage::Held);
-        self.operator
-            .set_links(&[node], LinkRule::passing(Passage::Open));
+        self.operator.set_links(&[node], LinkRule::passing(Passage::Open));
         self.operator.pass(SECOND / 3)?;
         let hosts: Vec<HostIndex> = self.operator.cluster.indexes().collect();
         self.send_to_partitions(&hosts)?;
@@ -322,10 +284,7 @@ impl Region {
         for other in &others {
             self.set_link(*other, Passage::Held, Passage::Held);
         }
-        let slow = LinkRule {
-            latency_millis: millis(latency),
-            ..LinkRule::default()
-        };
+        let slow = LinkRule { latency_millis: millis(latency), ..LinkRule::default() };
         self.operator.set_links(&[node], slow);
         // The node's groups elect other leaders. Until these have measured its links, they try to hand their groups back,
         // which stops them for seconds.
@@ -334,17 +293,13 @@ impl Region {
         self.operator.pass(5 * SECOND)?;
         self.send_to_partitions(&others)?;
         // The node hears of the messages just before its lease ends.
-        self.operator
-            .pass(latency.saturating_sub(SECOND * 3 / 10))?;
+        self.operator.pass(latency.saturating_sub(SECOND * 3 / 10))?;
         self.set_link(node, Passage::Held, Passage::Held);
         for other in others {
             self.set_link(other, Passage::Open, Passage::Open);
         }
         let response = self.operator.finish(receiver)??;
-        ensure!(
-            response["Messages"][0]["Body"] == "m",
-            "the receiver got {response}"
-        );
+        ensure!(response["Messages"][0]["Body"] == "m", "the receiver got {response}");
         self.operator.pass(5 * SECOND)?;
         self.operator.set_links(&[node], LinkRule::default());
         self.expect_rest(node)
@@ -365,10 +320,7 @@ impl Region {
     fn expect_rest(&mut self, node: HostIndex) -> anyhow::Result<()> {
         self.set_link(node, Passage::Open, Passage::Open);
         let rest = self.operator.receive_all(QUEUE)?.len();
-        ensure!(
-            rest == MESSAGES - 1,
-            "one of {MESSAGES} messages was received, and {rest} are left"
-        );
+        ensure!(rest == MESSAGES - 1, "one of {MESSAGES} messages was received, and {rest} are left");
         Ok(())
     }
 
@@ -383,9 +335,7 @@ impl Region {
         self.set_link(node, Passage::Held, Passage::Held);
         let response = self.operator.finish(receiver)?;
         ensure!(
-            response
-                .as_ref()
-                .is_err_and(|it| it.to_string().contains("cannot tell")),
+            response.as_ref().is_err_and(|it| it.to_string().contains("cannot tell")),
             "the receiver got {response:?}"
         );
         Ok(())
@@ -394,11 +344,7 @@ impl Region {
     /// The first attempt has taken a message, and waits for a dead letter to arrive in a group that is down.
     fn pending_dead_letter(&mut self) -> anyhow::Result<()> {
         let (node, operator) = (self.used_node()?, &mut self.operator);
-        let other = GroupId(if operator.is_home(GroupId(1), QUEUE) {
-            2
-        } else {
-            1
-        });
+        let other = GroupId(if operator.is_home(GroupId(1), QUEUE) { 2 } else { 1 });
         let dead = operator.name_in(other)?;
         operator.create_queue(&dead, &json!({}))?;
         let policy = json!({"deadLetterTargetArn": arn("sqs", &dead), "maxReceiveCount": 1});
@@ -418,8 +364,7 @@ impl Region {
 
     fn failover(&mut self) -> anyhow::Result<()> {
         let (node, receiver) = (self.used_node()?, self.wait(20)?);
-        self.operator
-            .set_links(&[node], LinkRule::passing(Passage::Held));
+        self.operator.set_links(&[node], LinkRule::passing(Passage::Held));
         self.operator.pass(4 * SECOND)?;
         self.operator.kill(&[node]);
         self.send_directly("fourth")?;
@@ -433,17 +378,12 @@ impl Region {
         self.operator.pass(SECOND / 5)?;
         self.sqs("SendMessage", json!({"MessageBody": "during"}))?;
         let stored = self.operator.receive_all(QUEUE)?;
-        ensure!(
-            stored == ["before", "during"],
-            "of two acknowledged messages, the original has {stored:?}"
-        );
+        ensure!(stored == ["before", "during"], "of two acknowledged messages, the original has {stored:?}");
         Ok(())
     }
 
     fn fill(&mut self, pause: Duration) -> anyhow::Result<()> {
-        let entries: Vec<Value> = (0..10)
-            .map(|id| json!({"Id": id.to_string(), "MessageBody": "m"}))
-            .collect();
+        let entries: Vec<Value> = (0..10).map(|id| json!({"Id": id.to_string(), "MessageBody": "m"})).collect();
         for _ in 0..300 {
             self.sqs("SendMessageBatch", json!({"Entries": entries}))?;
             self.operator.pass(pause)?;
@@ -454,10 +394,7 @@ impl Region {
             stored[host.0] += group.read(State::messages);
         }
         let mean = stored.iter().sum::<u64>() / 6;
-        ensure!(
-            stored.iter().all(|it| it * 10 <= mean * 13),
-            "the nodes have {stored:?} messages"
-        );
+        ensure!(stored.iter().all(|it| it * 10 <= mean * 13), "the nodes have {stored:?} messages");
         Ok(())
     }
 }

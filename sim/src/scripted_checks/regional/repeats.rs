@@ -93,10 +93,7 @@ impl Region {
         self.set_link(node, Passage::Open, Passage::Open);
         self.operator.pass(5 * SECOND)?;
         let stored = self.operator.receive_all(QUEUE)?;
-        ensure!(
-            stored == ["a", "b", "published", "sent"],
-            "the queue has {stored:?}"
-        );
+        ensure!(stored == ["a", "b", "published", "sent"], "the queue has {stored:?}");
         Ok(())
     }
 
@@ -181,10 +178,7 @@ impl Region {
         let node = self.used_node()?;
         let link = (self.router.ip(), self.operator.cluster.host(node).ip);
         let set_latency = |operator: &Operator, latency_millis| {
-            let rule = LinkRule {
-                latency_millis,
-                ..LinkRule::default()
-            };
+            let rule = LinkRule { latency_millis, ..LinkRule::default() };
             operator.cluster.fabric.set(link.0, link.1, rule);
         };
         self.open_connections()?;

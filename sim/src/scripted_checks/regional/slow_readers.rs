@@ -105,9 +105,7 @@ impl Region {
     fn receive_fresh(&mut self, sent: Duration) -> anyhow::Result<bool> {
         let input = json!({"AttributeNames": ["All"]});
         let receive = sqs("ReceiveMessage", QUEUE, input);
-        let response = self
-            .operator
-            .finish(self.operator.begin_at(self.router, receive))?;
+        let response = self.operator.finish(self.operator.begin_at(self.router, receive))?;
         let took = self.operator.now().saturating_sub(sent);
         let output = match response {
             Ok(output) => Some(output),
@@ -120,10 +118,7 @@ impl Region {
         };
         let waited = time_until_taken(&output).context("the receive got no message")?;
         let age = took.saturating_sub(waited);
-        ensure!(
-            age <= AGE_LIMIT,
-            "a message was taken {age:?} before it arrived"
-        );
+        ensure!(age <= AGE_LIMIT, "a message was taken {age:?} before it arrived");
         Ok(true)
     }
 }

@@ -11,10 +11,7 @@ use crate::report::HARNESS_FAILED;
 impl Outcome {
     /// Whether no data was lost, the node is repaired, and necessary reports were made.
     pub(super) fn is_good(&self) -> bool {
-        !self.is_unreported
-            && self.lost.is_empty()
-            && self.unrepaired.is_empty()
-            && self.failure.is_none()
+        !self.is_unreported && self.lost.is_empty() && self.unrepaired.is_empty() && self.failure.is_none()
     }
 }
 
@@ -59,19 +56,9 @@ impl Tally {
 
 impl fmt::Display for Tally {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Tally {
-            flipped,
-            harmless,
-            at_start,
-            by_scrub,
-            repaired,
-            ..
-        } = self;
+        let Tally { flipped, harmless, at_start, by_scrub, repaired, .. } = self;
         let bad = self.bad();
-        write!(
-            f,
-            "{flipped:>8} {harmless:>8} {at_start:>8} {by_scrub:>8} {repaired:>8} {bad:>5}"
-        )
+        write!(f, "{flipped:>8} {harmless:>8} {at_start:>8} {by_scrub:>8} {repaired:>8} {bad:>5}")
     }
 }
 
@@ -126,24 +113,10 @@ impl fmt::Display for Counts {
         }
         writeln!(f, "{COLUMNS}")?;
         for ((is_passed_over, kind), tally) in &self.kinds {
-            let where_ = if *is_passed_over {
-                ", in segments that the start passes over"
-            } else {
-                ""
-            };
+            let where_ = if *is_passed_over { ", in segments that the start passes over" } else { "" };
             writeln!(f, "{tally}  {kind}{where_}")?;
         }
-        let Tally {
-            flipped,
-            harmless,
-            at_start,
-            by_scrub,
-            repaired,
-            untold,
-            lost,
-            unrepaired,
-            failures,
-        } = self.all;
+        let Tally { flipped, harmless, at_start, by_scrub, repaired, untold, lost, unrepaired, failures } = self.all;
         let (reported_again, drained) = (self.reported_again, self.drained);
         let noticed = at_start + by_scrub;
         write!(

@@ -95,8 +95,7 @@ impl Fixture {
     pub(super) fn play(node: &str, seed: u64, observer: Observer) -> anyhow::Result<Fixture> {
         run::watch_panics();
         let (sim, size) = (run::simulation(seed), Size::default());
-        let mut cluster =
-            Cluster::start(sim, seed, size, STORE.into(), 1, Builds::Newest, recorder);
+        let mut cluster = Cluster::start(sim, seed, size, STORE.into(), 1, Builds::Newest, recorder);
         let damaged = cluster
             .indexes()
             .find(|index| cluster.host(*index).name == node)
@@ -129,9 +128,7 @@ impl Fixture {
         fixture.settle()?;
         let group = fixture.cluster.group(damaged).context("the node is down")?;
         fixture.before = Some(group.status());
-        fixture.whole = fixture
-            .inspect(damaged)?
-            .context("the disk does not answer")?;
+        fixture.whole = fixture.inspect(damaged)?.context("the disk does not answer")?;
         fixture.cluster.crash(damaged, Crash::Process);
         // The others continue, so there is a leader when the node restarts.
         let leads = |fixture: &Fixture| fixture.cluster.leader().is_some();
@@ -148,10 +145,7 @@ impl Fixture {
         if self.until(TIMEOUT, is_settled)? {
             return Ok(());
         }
-        bail!(
-            "the nodes do not settle: {}",
-            self.cluster.describe_positions()
-        )
+        bail!("the nodes do not settle: {}", self.cluster.describe_positions())
     }
 
     /// Kills the leader, and restarts it after another one is elected.

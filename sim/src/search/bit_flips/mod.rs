@@ -67,11 +67,7 @@ pub(crate) fn flips(args: &FlipsArgs) -> anyhow::Result<ExitCode> {
                 expected = Some(trials);
                 bar.set_length(trials);
             }
-            Progress::Tried {
-                number,
-                place,
-                outcome,
-            } => {
+            Progress::Tried { number, place, outcome } => {
                 counts.add(&place, &outcome);
                 if args.bit.is_some() || !outcome.is_good() {
                     bar.suspend(|| show(args, number, &place, &outcome));
@@ -84,21 +80,14 @@ pub(crate) fn flips(args: &FlipsArgs) -> anyhow::Result<ExitCode> {
     }
     simulation.finish()?;
     bar.finish();
-    ensure!(
-        expected == Some(counts.trials()),
-        "the simulation ended too early"
-    );
+    ensure!(expected == Some(counts.trials()), "the simulation ended too early");
     println!("{counts}");
     Ok(ExitCode::from(counts.exit_code()))
 }
 
 fn show(args: &FlipsArgs, number: u64, place: &BitPosition, outcome: &Outcome) {
     println!("{place}:");
-    let all = [
-        ("lost", &outcome.lost),
-        ("not repaired", &outcome.unrepaired),
-        ("told", &outcome.warnings),
-    ];
+    let all = [("lost", &outcome.lost), ("not repaired", &outcome.unrepaired), ("told", &outcome.warnings)];
     for (what, texts) in all {
         for text in texts {
             println!("  {what}: {text}");
@@ -164,11 +153,7 @@ fn simulate(args: &FlipsArgs, pipe: &mut PipeWriter) -> anyhow::Result<()> {
         }
         let place = stored.place(number).context("a bit of the store")?;
         let is_drained = args.bit.is_some() || number % DRAIN_ONE_IN == 0;
-        let ending = if is_drained {
-            Ending::Drained
-        } else {
-            Ending::NotDrained
-        };
+        let ending = if is_drained { Ending::Drained } else { Ending::NotDrained };
         let copy = begin(&mut fixture, Some(&place), ending)?;
         running.push_back((number, place, copy));
     }
@@ -179,11 +164,7 @@ fn simulate(args: &FlipsArgs, pipe: &mut PipeWriter) -> anyhow::Result<()> {
 }
 
 /// Starts a copy of this process that runs one trial.
-fn begin(
-    fixture: &mut Fixture,
-    place: Option<&BitPosition>,
-    ending: Ending,
-) -> std::io::Result<ProcessCopy> {
+fn begin(fixture: &mut Fixture, place: Option<&BitPosition>, ending: Ending) -> std::io::Result<ProcessCopy> {
     ProcessCopy::begin(|pipe| {
         let outcome = trial::run(fixture, place, ending);
         let line = serde_json::to_string(&outcome).unwrap_or_default();
@@ -192,22 +173,13 @@ fn begin(
     })
 }
 
-fn collect(
-    running: &mut VecDeque<(u64, BitPosition, ProcessCopy)>,
-    pipe: &mut PipeWriter,
-) -> anyhow::Result<()> {
+fn collect(running: &mut VecDeque<(u64, BitPosition, ProcessCopy)>, pipe: &mut PipeWriter) -> anyhow::Result<()> {
     let Some((number, place, copy)) = running.pop_front() else {
         return Ok(());
     };
-    let outcome = outcome(copy).unwrap_or_else(|error| Outcome {
-        failure: Some(format!("{error:#}")),
-        ..Outcome::default()
-    });
-    let tried = Progress::Tried {
-        number,
-        place,
-        outcome,
-    };
+    let outcome =
+        outcome(copy).unwrap_or_else(|error| Outcome { failure: Some(format!("{error:#}")), ..Outcome::default() });
+    let tried = Progress::Tried { number, place, outcome };
     send_progress(pipe, &tried)
 }
 

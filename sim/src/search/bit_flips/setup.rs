@@ -71,11 +71,7 @@ impl SetupHandle {
                 Ok(())
             });
         }
-        SetupHandle {
-            recorder,
-            step,
-            done,
-        }
+        SetupHandle { recorder, step, done }
     }
 
     /// Starts a step.
@@ -91,10 +87,7 @@ impl SetupHandle {
     /// The queues of the client.
     pub(super) fn queues() -> Vec<(&'static str, Settings)> {
         let workloads = [Workload::Standard, Workload::Fifo];
-        workloads
-            .iter()
-            .flat_map(|workload| workload.queues())
-            .collect()
+        workloads.iter().flat_map(|workload| workload.queues()).collect()
     }
 }
 
@@ -110,11 +103,7 @@ struct SetupClient {
 }
 
 impl SetupClient {
-    async fn run(
-        mut self,
-        mut steps: watch::Receiver<Option<Step>>,
-        finished: watch::Sender<Option<Step>>,
-    ) {
+    async fn run(mut self, mut steps: watch::Receiver<Option<Step>>, finished: watch::Sender<Option<Step>>) {
         while steps.changed().await.is_ok() {
             let step = *steps.borrow_and_update();
             match step {

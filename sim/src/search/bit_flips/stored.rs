@@ -30,9 +30,7 @@ pub(super) struct BitPosition {
 
 impl fmt::Display for BitPosition {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let BitPosition {
-            file, byte, bit, ..
-        } = self;
+        let BitPosition { file, byte, bit, .. } = self;
         let file = file.display();
         write!(f, "bit {bit} of byte {byte} of {file} ({})", self.kind)
     }
@@ -48,11 +46,7 @@ impl BitPosition {
     pub(super) fn must_be_reported(&self) -> bool {
         match self.kind {
             DataKind::Header | DataKind::Entry | DataKind::LatestVote | DataKind::Snapshot => true,
-            DataKind::End
-            | DataKind::Zeros
-            | DataKind::Summary
-            | DataKind::NotBegun
-            | DataKind::EndMark => false,
+            DataKind::End | DataKind::Zeros | DataKind::Summary | DataKind::NotBegun | DataKind::EndMark => false,
             DataKind::Head
             | DataKind::Segments
             | DataKind::PurgedEntry
@@ -150,10 +144,7 @@ impl Stored {
         }
         let regions = segments.iter().filter_map(|(.., regions)| regions.as_ref());
         let last_vote = regions.clone().flatten().rev().find_map(vote_of).cloned();
-        let purged_at_opening = regions
-            .clone()
-            .next_back()
-            .and_then(|regions| purged_at(regions));
+        let purged_at_opening = regions.clone().next_back().and_then(|regions| purged_at(regions));
         let mut is_read = false;
         let files = segments.into_iter().map(|(path, bytes, regions)| {
             let end = bytes.iter().rposition(|byte| *byte != 0);
@@ -178,9 +169,7 @@ impl Stored {
                 path,
             }
         });
-        Stored {
-            files: files.collect(),
-        }
+        Stored { files: files.collect() }
     }
 
     pub(super) fn bits(&self) -> u64 {
@@ -211,10 +200,7 @@ impl Stored {
         let files = self.files.iter().map(|file| {
             let (bytes, path) = (file.bytes, file.path.display());
             let records = file.regions.iter().filter(|(_, kind)| {
-                !matches!(
-                    kind,
-                    DataKind::Header | DataKind::Head | DataKind::End | DataKind::Segments
-                )
+                !matches!(kind, DataKind::Header | DataKind::Head | DataKind::End | DataKind::Segments)
             });
             let records = match records.count() {
                 0 => String::new(),
@@ -248,9 +234,7 @@ fn vote_of(region: &Region) -> Option<&Bytes> {
 
 /// The purged index in the first write of a segment.
 fn purged_at(regions: &[Region]) -> Option<u64> {
-    let opening = regions
-        .iter()
-        .take_while(|region| region.what != RegionKind::End);
+    let opening = regions.iter().take_while(|region| region.what != RegionKind::End);
     let purges = opening.filter_map(|region| match &region.what {
         RegionKind::Record(Record::PurgeThrough { index, .. }) => Some(*index),
         _ => None,
@@ -270,9 +254,7 @@ fn data_kind(region: &Region, first: u64, is_last_vote: bool) -> DataKind {
             Record::Retained { .. } => DataKind::Kept,
             Record::Vote { .. } if is_last_vote => DataKind::LatestVote,
             Record::Vote { .. } => DataKind::OlderVote,
-            Record::Note { .. } | Record::PurgeThrough { .. } | Record::TruncateAfter { .. } => {
-                DataKind::Other
-            }
+            Record::Note { .. } | Record::PurgeThrough { .. } | Record::TruncateAfter { .. } => DataKind::Other,
         },
     }
 }

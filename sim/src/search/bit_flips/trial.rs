@@ -65,23 +65,14 @@ pub(super) struct Outcome {
 
 /// Flips the bit, if there is one, and runs the trial.
 pub(super) fn run(fixture: &mut Fixture, place: Option<&BitPosition>, ending: Ending) -> Outcome {
-    let mut trial = Trial {
-        fixture,
-        outcome: Outcome::default(),
-    };
+    let mut trial = Trial { fixture, outcome: Outcome::default() };
     if let Err(error) = trial.continue_trial(place, ending) {
         trial.outcome.failure = Some(format!("{error:#}"));
     }
-    let Trial {
-        fixture,
-        mut outcome,
-    } = trial;
-    outcome.is_unreported =
-        outcome.notice == DetectedAt::Never && place.is_some_and(BitPosition::must_be_reported);
+    let Trial { fixture, mut outcome } = trial;
+    outcome.is_unreported = outcome.notice == DetectedAt::Never && place.is_some_and(BitPosition::must_be_reported);
     let panics = panics();
-    outcome
-        .lost
-        .extend(panics.iter().map(|panic| format!("panic: {panic}")));
+    outcome.lost.extend(panics.iter().map(|panic| format!("panic: {panic}")));
     outcome.lost.extend(fixture.invariants.take_violations());
     outcome
 }
@@ -92,16 +83,9 @@ struct Trial<'s> {
 }
 
 impl Trial<'_> {
-    fn continue_trial(
-        &mut self,
-        place: Option<&BitPosition>,
-        ending: Ending,
-    ) -> anyhow::Result<()> {
+    fn continue_trial(&mut self, place: Option<&BitPosition>, ending: Ending) -> anyhow::Result<()> {
         let damaged = self.fixture.damaged;
-        if let Some(BitPosition {
-            file, byte, bit, ..
-        }) = place
-        {
+        if let Some(BitPosition { file, byte, bit, .. }) = place {
             let disk = self.fixture.cluster.host(damaged).world.disk();
             disk.flip(file, *byte, *bit)?;
         }
@@ -152,9 +136,9 @@ impl Trial<'_> {
         if !has_caught_up {
             let standing = fixture.cluster.describe_positions();
             let votes = fixture.cluster.group(damaged).map(|group| group.votes());
-            self.outcome.unrepaired.push(format!(
-                "after {CATCH_UP_TIMEOUT:?} it is not up to date: {standing}; votes: {votes:?}"
-            ));
+            self.outcome
+                .unrepaired
+                .push(format!("after {CATCH_UP_TIMEOUT:?} it is not up to date: {standing}; votes: {votes:?}"));
             self.outcome.warnings.append(&mut fixture.take_warnings());
         }
         Ok(first)
@@ -166,13 +150,11 @@ impl Trial<'_> {
             return;
         };
         if first.vote_term < before.vote_term {
-            self.outcome.lost.push(format!(
-                "it has voted in term {} and knows of term {} only",
-                before.vote_term, first.vote_term
-            ));
+            self.outcome
+                .lost
+                .push(format!("it has voted in term {} and knows of term {} only", before.vote_term, first.vote_term));
         }
-        if first.last_log_index < before.last_log_index && self.outcome.notice == DetectedAt::Never
-        {
+        if first.last_log_index < before.last_log_index && self.outcome.notice == DetectedAt::Never {
             self.outcome.lost.push(format!(
                 "its log ended at {} and ends at {}, and it tells nobody",
                 before.last_log_index, first.last_log_index
@@ -217,11 +199,8 @@ impl Trial<'_> {
         let unrepaired = &mut self.outcome.unrepaired;
         unrepaired.extend(found.problems.into_iter().map(after));
         // Repaired damage is reported again at each start, until the segment is deleted.
-        let (stays, new): (Vec<String>, Vec<String>) = self
-            .fixture
-            .take_warnings()
-            .into_iter()
-            .partition(|line| line.contains(zonemq_wal::DAMAGE_FOUND));
+        let (stays, new): (Vec<String>, Vec<String>) =
+            self.fixture.take_warnings().into_iter().partition(|line| line.contains(zonemq_wal::DAMAGE_FOUND));
         self.outcome.is_reported_again = !stays.is_empty();
         unrepaired.extend(new.into_iter().map(after));
         Ok(())
@@ -237,10 +216,9 @@ impl Trial<'_> {
             fixture.depose_leader()?;
         }
         if fixture.cluster.leader() != Some(fixture.damaged) {
-            self.outcome.unrepaired.push(format!(
-                "it wins none of {ELECTIONS} elections: {}",
-                fixture.cluster.describe_positions()
-            ));
+            self.outcome
+                .unrepaired
+                .push(format!("it wins none of {ELECTIONS} elections: {}", fixture.cluster.describe_positions()));
             return Ok(());
         }
         fixture.setup.recorder.note(EventKind::Healed);
@@ -258,11 +236,10 @@ impl Trial<'_> {
         fixture.invariants.check_states(&fixture.cluster);
         match judge(&fixture.setup.recorder.history()?) {
             Verdict::Pass(_) => self.outcome.is_drained = true,
-            Verdict::Violated(_, broken) => self.outcome.lost.extend(
-                broken
-                    .into_iter()
-                    .map(|broken| format!("{}: {}", broken.invariant.as_str(), broken.story)),
-            ),
+            Verdict::Violated(_, broken) => self
+                .outcome
+                .lost
+                .extend(broken.into_iter().map(|broken| format!("{}: {}", broken.invariant.as_str(), broken.story))),
             Verdict::Unknown(why) => anyhow::bail!("the judge cannot say: {why}"),
         }
         Ok(())

@@ -58,20 +58,14 @@ impl SimDisk {
             let file = state.files.get(number)?;
             Some((*number, file.as_durable()))
         });
-        DiskSnapshot {
-            files: files.collect(),
-            directories: state.directories.clone(),
-            names,
-        }
+        DiskSnapshot { files: files.collect(), directories: state.directories.clone(), names }
     }
 
     /// Restores an earlier state. The node must not be running.
     pub(crate) fn roll_back(&self, past: &DiskSnapshot) {
         let mut state = self.locked();
         let files = past.files.iter();
-        state.files = files
-            .map(|(number, file)| (*number, file.as_durable()))
-            .collect();
+        state.files = files.map(|(number, file)| (*number, file.as_durable())).collect();
         // The state may be that of another disk.
         let after_last = past.files.keys().next_back().map_or(0, |last| last + 1);
         state.next_file = state.next_file.max(after_last);
@@ -104,8 +98,7 @@ impl SimDisk {
         let number = *state.names.get(path).ok_or(io::ErrorKind::NotFound)?;
         let file = state.files.get_mut(&number);
         let file = file.ok_or(io::ErrorKind::NotFound)?;
-        file.flip(byte, 1 << bit)
-            .ok_or(io::ErrorKind::UnexpectedEof)?;
+        file.flip(byte, 1 << bit).ok_or(io::ErrorKind::UnexpectedEof)?;
         self.coverage.add("disk: bits flipped", 1);
         Ok(())
     }

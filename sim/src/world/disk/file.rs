@@ -58,11 +58,7 @@ impl FileState {
     pub(crate) fn write(&mut self, offset: u64, bytes: &[u8]) {
         self.visible.write(offset, bytes);
         self.writes += 1;
-        self.unsynced.push(Write {
-            number: self.writes,
-            offset,
-            bytes: bytes.into(),
-        });
+        self.unsynced.push(Write { number: self.writes, offset, bytes: bytes.into() });
     }
 
     /// The number of the last write. A sync that begins now covers all writes up to it.
@@ -84,10 +80,7 @@ impl FileState {
         let range = write.offset..write.offset + write.bytes.len() as u64;
         // Extends the file with zeros, so that the whole range can be read.
         self.durable.write(range.end, &[]);
-        let before = self
-            .durable
-            .read(range.start, write.bytes.len())
-            .unwrap_or_default();
+        let before = self.durable.read(range.start, write.bytes.len()).unwrap_or_default();
         // Preallocation changes nothing that could be lost.
         if *before != *write.bytes {
             self.confirmed.push(ConfirmedWrite { at, range, before });
@@ -131,10 +124,7 @@ impl FileState {
     /// time. Returns how many of them have changed the file.
     pub(crate) fn drop_writes(&mut self, byte: u64, most: usize, spared_after: Duration) -> usize {
         let old = self.confirmed.partition_point(|it| it.at <= spared_after);
-        let Some(first) = self.confirmed[..old]
-            .iter()
-            .rposition(|it| it.range.contains(&byte))
-        else {
+        let Some(first) = self.confirmed[..old].iter().rposition(|it| it.range.contains(&byte)) else {
             return 0;
         };
         let mut dropped = 0;
@@ -164,8 +154,7 @@ impl FileState {
             while at < write.bytes.len() {
                 let place = write.offset + at as u64;
                 // At most one sector.
-                let to_boundary =
-                    usize::try_from(SECTOR_BYTES - place % SECTOR_BYTES).unwrap_or(usize::MAX);
+                let to_boundary = usize::try_from(SECTOR_BYTES - place % SECTOR_BYTES).unwrap_or(usize::MAX);
                 let end = write.bytes.len().min(at + to_boundary);
                 if keeps() {
                     self.durable.write(place, &write.bytes[at..end]);
@@ -184,11 +173,7 @@ impl FileState {
 
     /// The file with only its durable content.
     pub(crate) fn as_durable(&self) -> FileState {
-        FileState {
-            durable: self.durable.clone(),
-            visible: self.durable.clone(),
-            ..FileState::default()
-        }
+        FileState { durable: self.durable.clone(), visible: self.durable.clone(), ..FileState::default() }
     }
 
     pub(crate) fn has_data(&self) -> bool {

@@ -39,9 +39,10 @@ impl SimDisk {
 
     /// The segments of the log that have a header, in order.
     pub(crate) fn segments(&self) -> Vec<PathBuf> {
-        let segments = self.files().into_iter().filter_map(|(path, bytes)| {
-            regions(path.file_name()?.to_str()?, &bytes.into()).map(|_| path)
-        });
+        let segments = self
+            .files()
+            .into_iter()
+            .filter_map(|(path, bytes)| regions(path.file_name()?.to_str()?, &bytes.into()).map(|_| path));
         segments.collect()
     }
 
@@ -110,26 +111,16 @@ impl DiskState {
         let (path, file) = self.newest_segments().next()?;
         let last = file.end_of_data(spared_after).checked_sub(1)?;
         let farthest = *[0, 512, 4096, 16_384].choose(rng)?;
-        Some(Place {
-            path: path.clone(),
-            byte: last - rng.random_range(0..=last.min(farthest)),
-            aim: "end of the log",
-        })
+        Some(Place { path: path.clone(), byte: last - rng.random_range(0..=last.min(farthest)), aim: "end of the log" })
     }
 
     fn latest_vote(&self) -> Option<Place> {
         self.newest_segments().find_map(|(path, file)| {
             let regions = regions(path.file_name()?.to_str()?, &file.bytes().into())?;
-            let mut votes = regions
-                .iter()
-                .filter(|it| matches!(it.what, RegionKind::Record(Record::Vote { .. })));
+            let mut votes = regions.iter().filter(|it| matches!(it.what, RegionKind::Record(Record::Vote { .. })));
             // The first of its two copies.
             let vote = votes.nth_back(1)?;
-            Some(Place {
-                path: path.clone(),
-                byte: vote.bytes.start as u64,
-                aim: "latest vote",
-            })
+            Some(Place { path: path.clone(), byte: vote.bytes.start as u64, aim: "latest vote" })
         })
     }
 
@@ -142,18 +133,12 @@ impl DiskState {
         } else {
             (rng.random_range(0..end), "any place")
         };
-        Some(Place {
-            path: path.clone(),
-            byte,
-            aim,
-        })
+        Some(Place { path: path.clone(), byte, aim })
     }
 
     /// Random bytes, or a block of another file, which can have valid checksums.
     fn foreign_block(&self, own: &Path, size: u16, rng: &mut impl RngExt) -> Vec<u8> {
-        let source = self
-            .any_place(rng)
-            .filter(|it| it.path != own && rng.random_bool(0.5));
+        let source = self.any_place(rng).filter(|it| it.path != own && rng.random_bool(0.5));
         let copied = source.and_then(|Place { path, byte, .. }| {
             let file = self.files.get(self.names.get(&path)?)?;
             file.read(byte - byte % u64::from(size), size.into()).ok()
@@ -162,13 +147,7 @@ impl DiskState {
     }
 
     /// Says what has happened to the file; `None` if it is unchanged.
-    fn damage(
-        &mut self,
-        kind: Kind,
-        place: &Place,
-        spared_after: Duration,
-        rng: &mut impl RngExt,
-    ) -> Option<String> {
+    fn damage(&mut self, kind: Kind, place: &Place, spared_after: Duration, rng: &mut impl RngExt) -> Option<String> {
         let (path, byte) = (&place.path, place.byte);
         let size = *BLOCK_BYTES.choose(rng)?;
         let block = byte - byte % u64::from(size);
@@ -197,18 +176,13 @@ impl DiskState {
                 })
             }
             Kind::WritesDropped => {
-                let most = if rng.random_ratio(1, 4) {
-                    1
-                } else {
-                    usize::MAX
-                };
+                let most = if rng.random_ratio(1, 4) { 1 } else { usize::MAX };
                 let count = file.drop_writes(byte, most, spared_after);
-                (count > 0)
-                    .then(|| format!("lacks {count} of its writes, the first at byte {byte}"))
+                (count > 0).then(|| format!("lacks {count} of its writes, the first at byte {byte}"))
             }
-            Kind::BlockZeroed | Kind::BlockOverwritten => file
-                .overwrite(block, &filling, spared_after)
-                .then(|| format!("has {size} {content} at byte {block}")),
+            Kind::BlockZeroed | Kind::BlockOverwritten => {
+                file.overwrite(block, &filling, spared_after).then(|| format!("has {size} {content} at byte {block}"))
+            }
             _ => None,
         }
     }
@@ -235,8 +209,7 @@ mod tests {
     fn damaged(kind: Kind, seed: u64, spared_after: Duration) -> Option<Vec<u8>> {
         let disk = SimDisk::new(SimRandom::new(seed, "disk"), &Coverage::default());
         disk.locked().files.insert(0, three_writes());
-        disk.locked()
-            .rename(vec![("/data/log/1.log".into(), Some(0))]);
+        disk.locked().rename(vec![("/data/log/1.log".into(), Some(0))]);
         disk.write_back();
         disk.damage_a_file(kind, spared_after).unwrap();
         disk.lose_power(PowerLoss::LosesUnsynced);
@@ -246,21 +219,14 @@ mod tests {
     #[test]
     fn bad_blocks_and_dropped_writes_spare_only_the_writes_within_the_window() {
         let intact = three_writes().bytes();
-        for kind in [
-            Kind::BlockZeroed,
-            Kind::BlockOverwritten,
-            Kind::WritesDropped,
-        ] {
+        for kind in [Kind::BlockZeroed, Kind::BlockOverwritten, Kind::WritesDropped] {
             for seed in 0..20 {
                 let bytes = damaged(kind, seed, Duration::from_secs(2)).unwrap();
                 assert_ne!(bytes[..600], intact[..600], "{kind}");
                 assert_eq!(bytes[600..], intact[600..], "{kind}");
             }
             let mut without_window = (0..20).filter_map(|seed| damaged(kind, seed, Duration::MAX));
-            assert!(
-                without_window.any(|it| it[600..] != intact[600..]),
-                "{kind}"
-            );
+            assert!(without_window.any(|it| it[600..] != intact[600..]), "{kind}");
         }
     }
 

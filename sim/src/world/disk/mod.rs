@@ -45,10 +45,7 @@ pub(crate) enum PowerLoss {
 
 /// What the disk does wrong at present.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[expect(
-    clippy::struct_excessive_bools,
-    reason = "faults that are at work or not, each by itself"
-)]
+#[expect(clippy::struct_excessive_bools, reason = "faults that are at work or not, each by itself")]
 pub(crate) struct DiskFaults {
     pub(crate) reads_fail: bool,
     pub(crate) writes_fail: bool,
@@ -75,11 +72,7 @@ impl DiskFaults {
             is_full: self.is_full || other.is_full,
             is_stalled: self.is_stalled || other.is_stalled,
             delay: self.delay.max(other.delay),
-            bytes_per_second: self
-                .bytes_per_second
-                .into_iter()
-                .chain(other.bytes_per_second)
-                .min(),
+            bytes_per_second: self.bytes_per_second.into_iter().chain(other.bytes_per_second).min(),
             misdirects_next_write: self.misdirects_next_write || other.misdirects_next_write,
         }
     }
@@ -142,21 +135,14 @@ impl Renaming {
 
 impl DiskState {
     fn rename(&mut self, changes: Vec<(PathBuf, Option<u64>)>) {
-        Renaming {
-            changes: changes.clone(),
-        }
-        .apply(&mut self.names);
+        Renaming { changes: changes.clone() }.apply(&mut self.names);
         self.renamings.push(Renaming { changes });
     }
 
     /// Counts a sync.
     fn begin_sync(&mut self) -> Sync {
         self.syncs += 1;
-        if self.failing_sync == Some(self.syncs) {
-            Sync::Fails
-        } else {
-            Sync::AsTheDiskIs
-        }
+        if self.failing_sync == Some(self.syncs) { Sync::Fails } else { Sync::AsTheDiskIs }
     }
 
     /// Whether a file lies in the folder of the log.
@@ -178,8 +164,7 @@ impl DiskState {
             return 0;
         }
         // Counting takes long if there are many files.
-        self.size
-            .map_or(u64::MAX, |size| size.saturating_sub(self.used()))
+        self.size.map_or(u64::MAX, |size| size.saturating_sub(self.used()))
     }
 
     /// Forgets the files that have no name any more.
@@ -207,11 +192,7 @@ pub(crate) fn is_end_mark(file: &Path) -> bool {
 
 impl SimDisk {
     pub(crate) fn new(random: SimRandom, coverage: &Coverage) -> SimDisk {
-        SimDisk {
-            state: Arc::default(),
-            random,
-            coverage: coverage.clone(),
-        }
+        SimDisk { state: Arc::default(), random, coverage: coverage.clone() }
     }
 
     fn locked(&self) -> MutexGuard<'_, DiskState> {
@@ -224,9 +205,7 @@ impl SimDisk {
 
     /// How long a sync takes on the healthy disk; `None` if nodes do not sync.
     fn sync_time(&self) -> Option<Duration> {
-        let DiskSettings {
-            sync, sync_millis, ..
-        } = self.locked().settings;
+        let DiskSettings { sync, sync_millis, .. } = self.locked().settings;
         sync.then(|| Duration::from_millis(sync_millis))
     }
 
@@ -290,9 +269,7 @@ impl SimDisk {
         let renamings = std::mem::take(&mut state.renamings);
         let kept = match loss {
             PowerLoss::LosesUnsynced => 0,
-            PowerLoss::TearsUnsynced => self
-                .random
-                .draw(|rng| rng.random_range(0..=renamings.len())),
+            PowerLoss::TearsUnsynced => self.random.draw(|rng| rng.random_range(0..=renamings.len())),
         };
         let forgotten = renamings.len() - kept;
         for renaming in renamings.into_iter().take(kept) {
@@ -302,8 +279,7 @@ impl SimDisk {
         state.collect();
         self.coverage.add("disk: unsynced bytes lost", dropped);
         self.coverage.add("disk: writes torn", torn);
-        self.coverage
-            .add("disk: unsynced names lost", forgotten as u64);
+        self.coverage.add("disk: unsynced names lost", forgotten as u64);
     }
 
     /// Time passes as the disk works, and the disk may fail.
@@ -361,8 +337,7 @@ impl SimDisk {
         if state.free() > bytes {
             return Ok(());
         }
-        self.coverage
-            .add("disk: writes refused for lack of space", 1);
+        self.coverage.add("disk: writes refused for lack of space", 1);
         Err(io::ErrorKind::StorageFull.into())
     }
 }
@@ -373,9 +348,7 @@ impl Disk for SimDisk {
     async fn create_dir_all(&self, path: &Path) -> io::Result<()> {
         // Directories are few and made once: they are durable at once.
         let mut state = self.change().await?;
-        state
-            .directories
-            .extend(path.ancestors().map(Path::to_owned));
+        state.directories.extend(path.ancestors().map(Path::to_owned));
         Ok(())
     }
 
@@ -384,10 +357,7 @@ impl Disk for SimDisk {
         if !state.directories.contains(path) {
             return Err(io::ErrorKind::NotFound.into());
         }
-        let inside = state
-            .names
-            .keys()
-            .filter(|name| name.parent() == Some(path));
+        let inside = state.names.keys().filter(|name| name.parent() == Some(path));
         let names = inside.filter_map(|name| name.file_name()?.to_str().map(str::to_owned));
         Ok(names.collect())
     }
@@ -401,9 +371,7 @@ impl Disk for SimDisk {
         let number = match (mode, known) {
             (OpenMode::CreateNew, Some(_)) => return Err(io::ErrorKind::AlreadyExists.into()),
             (OpenMode::CreateNew, None) => {
-                let parent = path
-                    .parent()
-                    .is_some_and(|parent| state.directories.contains(parent));
+                let parent = path.parent().is_some_and(|parent| state.directories.contains(parent));
                 if !parent {
                     return Err(io::ErrorKind::NotFound.into());
                 }
@@ -418,10 +386,7 @@ impl Disk for SimDisk {
             (_, None) => return Err(io::ErrorKind::NotFound.into()),
         };
         drop(state);
-        Ok(SimFile {
-            disk: self.clone(),
-            number,
-        })
+        Ok(SimFile { disk: self.clone(), number })
     }
 
     async fn is_at(&self, path: &Path, file: &SimFile) -> io::Result<bool> {
@@ -463,9 +428,8 @@ impl Disk for SimDisk {
         };
 
         let state = &mut *state;
-        let (covered, rest) = std::mem::take(&mut state.renamings)
-            .into_iter()
-            .partition(|renaming| renaming.is_in(path));
+        let (covered, rest) =
+            std::mem::take(&mut state.renamings).into_iter().partition(|renaming| renaming.is_in(path));
         state.renamings = rest;
         let covered: Vec<Renaming> = covered;
         for renaming in covered {
@@ -474,12 +438,7 @@ impl Disk for SimDisk {
         Ok(())
     }
 
-    fn spawn(
-        &self,
-        _name: &str,
-        _urgency: Urgency,
-        task: impl Future<Output = ()> + Send + 'static,
-    ) -> io::Result<()> {
+    fn spawn(&self, _name: &str, _urgency: Urgency, task: impl Future<Output = ()> + Send + 'static) -> io::Result<()> {
         tokio::spawn(task);
         Ok(())
     }

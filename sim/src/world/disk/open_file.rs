@@ -9,10 +9,7 @@ use zonemq_faults::DiskRule;
 use zonemq_world::DiskFile;
 
 use super::file::FileState;
-use super::{
-    DiskFaults, DiskState, SECTOR_BYTES, STALL_POLL_INTERVAL, SimDisk, input_output_error,
-    sync_failure,
-};
+use super::{DiskFaults, DiskState, SECTOR_BYTES, STALL_POLL_INTERVAL, SimDisk, input_output_error, sync_failure};
 
 /// An open file.
 #[derive(Debug)]

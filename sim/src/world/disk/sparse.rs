@@ -38,8 +38,7 @@ impl Sparse {
         let len = len.min(self.len);
         // The rest of the last page must read as zeros if the array grows again.
         self.write(len, &ZEROS);
-        self.pages
-            .retain(|page, _| page * (PAGE_BYTES as u64) < len);
+        self.pages.retain(|page, _| page * (PAGE_BYTES as u64) < len);
         self.len = len;
     }
 

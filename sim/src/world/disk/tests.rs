@@ -16,10 +16,7 @@ async fn disk(coverage: &Coverage) -> SimDisk {
 }
 
 async fn write(disk: &SimDisk, bytes: &[u8]) -> super::SimFile {
-    let file = disk
-        .open(Path::new(FILE), OpenMode::CreateNew)
-        .await
-        .unwrap();
+    let file = disk.open(Path::new(FILE), OpenMode::CreateNew).await.unwrap();
     file.write_at(0, bytes).await.unwrap();
     file
 }
@@ -63,11 +60,7 @@ async fn torn_write_keeps_only_whole_sectors() {
     disk.lose_power(PowerLoss::TearsUnsynced);
     let bytes = read(&disk).await.unwrap();
     let sectors: Vec<&[u8]> = bytes.chunks(512).collect();
-    assert!(
-        sectors
-            .iter()
-            .all(|sector| sector.iter().all(|byte| *byte == sector[0]))
-    );
+    assert!(sectors.iter().all(|sector| sector.iter().all(|byte| *byte == sector[0])));
     assert!(sectors.iter().any(|sector| sector[0] == 1));
     assert!(sectors.iter().any(|sector| sector[0] == 2));
     assert_eq!(coverage.counts()["disk: writes torn"], 1);

@@ -21,8 +21,7 @@ struct Node {
 impl ReferenceCluster {
     /// Starts them from `program`, which is `zonemq-checks`, with their files in a new folder.
     pub fn start(program: &Path, folder: &Path) -> anyhow::Result<ReferenceCluster> {
-        std::fs::create_dir_all(folder)
-            .with_context(|| format!("{} cannot be made", folder.display()))?;
+        std::fs::create_dir_all(folder).with_context(|| format!("{} cannot be made", folder.display()))?;
         let mut nodes = Vec::new();
         for file in ["follower-1", "follower-2"] {
             nodes.push(Node::start(program, &folder.join(file), &[])?);
@@ -35,10 +34,7 @@ impl ReferenceCluster {
 
     /// The address of the leader.
     pub fn endpoint(&self) -> anyhow::Result<Endpoint> {
-        let leader = self
-            .nodes
-            .last()
-            .context("the reference server has no leader")?;
+        let leader = self.nodes.last().context("the reference server has no leader")?;
         Ok(format!("http://{}", leader.address).parse()?)
     }
 
@@ -60,13 +56,8 @@ impl Node {
             .context("the reference server cannot be started")?;
         let mut line = String::new();
         let printed = process.stdout.take().map(BufReader::new);
-        let mut node = Node {
-            process,
-            address: String::new(),
-        };
-        printed
-            .context("its output is piped")?
-            .read_line(&mut line)?;
+        let mut node = Node { process, address: String::new() };
+        printed.context("its output is piped")?.read_line(&mut line)?;
         let address = line.trim().strip_prefix("ready ");
         let address = address.context("the reference server ended before it was ready")?;
         address.clone_into(&mut node.address);

@@ -41,17 +41,12 @@ pub(crate) async fn serve(listener: TcpListener, commits: Commits) -> anyhow::Re
             let service = service_fn(|request| respond(request, &commits));
             let connection = http1::Builder::new().pipeline_flush(true).to_owned();
             // Errors only mean that the client has disconnected.
-            let _ = connection
-                .serve_connection(TokioIo::new(stream), service)
-                .await;
+            let _ = connection.serve_connection(TokioIo::new(stream), service).await;
         });
     }
 }
 
-async fn respond(
-    request: Request<Incoming>,
-    commits: &Commits,
-) -> Result<Response<Full<Bytes>>, Infallible> {
+async fn respond(request: Request<Incoming>, commits: &Commits) -> Result<Response<Full<Bytes>>, Infallible> {
     let answer = answer(request, commits).await;
     let status = match &answer {
         Some(_) => StatusCode::OK,

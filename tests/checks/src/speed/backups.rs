@@ -41,54 +41,24 @@ pub async fn run(args: &BackupsArgs, report: &mut Report) -> anyhow::Result<()> 
         let before = of_each_node(&cluster);
         let (seconds, command) = measure(&cluster).await?;
         let after = of_each_node(&cluster);
-        let grown = before
-            .iter()
-            .zip(&after)
-            .map(|(one, other)| other.peak_bytes.saturating_sub(one.peak_bytes));
+        let grown = before.iter().zip(&after).map(|(one, other)| other.peak_bytes.saturating_sub(one.peak_bytes));
         report.note(&format!("backup of {size} MB"), format!("{seconds:.2} s"));
         report.note("  peak memory of the command", format!("{command:.0} MiB"));
-        report.at_most(
-            "  growth of a node's peak memory",
-            32.0,
-            mib(grown.max().unwrap_or(0)),
-            "MiB",
-        );
+        report.at_most("  growth of a node's peak memory", 32.0, mib(grown.max().unwrap_or(0)), "MiB");
         measured.push([seconds, command]);
     }
     let ratio = |at: usize| measured[1][at] / measured[0][at];
-    report.at_most(
-        "time of the large backup to the small one",
-        15.0,
-        ratio(0),
-        "times",
-    );
-    report.at_most(
-        "memory of the large backup to the small one",
-        1.5,
-        ratio(1),
-        "times",
-    );
+    report.at_most("time of the large backup to the small one", 15.0, ratio(0), "times");
+    report.at_most("memory of the large backup to the small one", 1.5, ratio(1), "times");
     let share = share_of_sends(&cluster, args.rounds).await?;
-    report.figure(
-        "sends during a backup, to those without",
-        "at least 0.7",
-        format!("{share:.2}"),
-        share >= 0.7,
-    );
+    report.figure("sends during a backup, to those without", "at least 0.7", format!("{share:.2}"), share >= 0.7);
     Ok(())
 }
 
 fn begin(cluster: &TestCluster, folder: &Path) -> anyhow::Result<Child> {
     let mut command = binary::command();
-    command
-        .arg("backup")
-        .arg(folder.join("file"))
-        .arg("--data")
-        .arg(cluster.data());
-    Ok(command
-        .stdout(Stdio::null())
-        .stderr(Stdio::null())
-        .spawn()?)
+    command.arg("backup").arg(folder.join("file")).arg("--data").arg(cluster.data());
+    Ok(command.stdout(Stdio::null()).stderr(Stdio::null()).spawn()?)
 }
 
 /// The seconds of a whole backup, and the peak memory of its command in MiB.
@@ -107,22 +77,14 @@ async fn measure(cluster: &TestCluster) -> anyhow::Result<(f64, f64)> {
 
 /// The order alternates between rounds, so that a change in the speed of the machine affects both alike.
 async fn share_of_sends(cluster: &TestCluster, rounds: u32) -> anyhow::Result<f64> {
-    let cases = compared_with_reference(&Scale {
-        run: Duration::from_secs(4),
-        ..Scale::full()
-    });
-    let case = cases
-        .iter()
-        .find(|case| case.name == SEND_64)
-        .context("the case is in the set")?;
+    let cases = compared_with_reference(&Scale { run: Duration::from_secs(4), ..Scale::full() });
+    let case = cases.iter().find(|case| case.name == SEND_64).context("the case is in the set")?;
     let (mut shares, mut runs) = (Vec::new(), 0);
     for round in 0..rounds {
         let mut rates = [0.0; 2];
         for is_backed_up in [round % 2 == 0, round % 2 == 1] {
             let folder = tempfile::tempdir()?;
-            let backup = is_backed_up
-                .then(|| begin(cluster, folder.path()))
-                .transpose()?;
+            let backup = is_backed_up.then(|| begin(cluster, folder.path())).transpose()?;
             runs += 1;
             let rate = sends_per_second(cluster, case, 1, runs).await;
             if let Some(mut backup) = backup {

@@ -112,10 +112,7 @@ impl Case {
     }
 
     fn mixed(name: &'static str, standing: Option<u64>, scale: &Scale) -> Case {
-        Case {
-            workload: Workload::Mixed { standing },
-            ..Case::sends(name, Subject::Leader, 64, scale)
-        }
+        Case { workload: Workload::Mixed { standing }, ..Case::sends(name, Subject::Leader, 64, scale) }
     }
 
     fn waits(name: &'static str, clients: usize, duration: Duration) -> Case {
@@ -134,36 +131,22 @@ impl Case {
 
 /// Idle long polls: one as the baseline, and then many.
 pub fn idle(scale: &Scale) -> Vec<Case> {
-    vec![
-        Case::waits(IDLE_ONE, 1, scale.run),
-        Case::waits(IDLE_MANY, scale.idle_clients, scale.idle_run),
-    ]
+    vec![Case::waits(IDLE_ONE, 1, scale.run), Case::waits(IDLE_MANY, scale.idle_clients, scale.idle_run)]
 }
 
 /// Each case follows the case that it is compared with, which usually runs on the reference server.
 pub fn compared_with_reference(scale: &Scale) -> Vec<Case> {
     let sends = |name, subject, clients| Case::sends(name, subject, clients, scale);
-    let tens = |name, subject| Case {
-        batch: BATCH,
-        ..sends(name, subject, 64)
-    };
+    let tens = |name, subject| Case { batch: BATCH, ..sends(name, subject, 64) };
     vec![
         sends(REFERENCE_SEND_1, Subject::Reference, 1),
         sends(SEND_1, Subject::Leader, 1),
         sends(REFERENCE_SEND_64, Subject::Reference, 64),
         sends(SEND_64, Subject::Leader, 64),
         sends(SEND_64_FOLLOWER, Subject::Follower, 64),
-        Case {
-            kind: QueueKind::Fifo {
-                groups: FIFO_GROUPS,
-            },
-            ..sends(SEND_64_FIFO, Subject::Leader, 64)
-        },
+        Case { kind: QueueKind::Fifo { groups: FIFO_GROUPS }, ..sends(SEND_64_FIFO, Subject::Leader, 64) },
         Case::mixed(MIXED_64, None, scale),
-        Case {
-            receive_up_to: BATCH,
-            ..Case::mixed(MIXED_64_TENS, None, scale)
-        },
+        Case { receive_up_to: BATCH, ..Case::mixed(MIXED_64_TENS, None, scale) },
         sends(REFERENCE_SEND_256, Subject::Reference, 256),
         sends(SEND_256, Subject::Leader, 256),
         tens(REFERENCE_BATCH_64, Subject::Reference),
@@ -174,10 +157,7 @@ pub fn compared_with_reference(scale: &Scale) -> Vec<Case> {
 /// The same load with a short and a long backlog, whose length stays constant.
 pub fn backlogs(scale: &Scale) -> Vec<Case> {
     let (short, long) = scale.backlogs;
-    vec![
-        Case::mixed(SHORT_BACKLOG, Some(short), scale),
-        Case::mixed(LONG_BACKLOG, Some(long), scale),
-    ]
+    vec![Case::mixed(SHORT_BACKLOG, Some(short), scale), Case::mixed(LONG_BACKLOG, Some(long), scale)]
 }
 
 #[cfg(test)]
@@ -189,12 +169,7 @@ mod tests {
     #[test]
     fn benchmark_cases_have_unique_names() {
         let scale = Scale::full();
-        let all = [
-            idle(&scale),
-            compared_with_reference(&scale),
-            backlogs(&scale),
-        ]
-        .concat();
+        let all = [idle(&scale), compared_with_reference(&scale), backlogs(&scale)].concat();
         let names: BTreeSet<&str> = all.iter().map(|case| case.name).collect();
         assert_eq!(names.len(), all.len());
     }

@@ -41,10 +41,7 @@ impl BenchArgs {
         Scale {
             rounds: self.rounds.unwrap_or(full.rounds),
             run: self.seconds.map_or(full.run, Duration::from_secs),
-            backlogs: (
-                full.backlogs.0,
-                self.long_backlog.unwrap_or(full.backlogs.1),
-            ),
+            backlogs: (full.backlogs.0, self.long_backlog.unwrap_or(full.backlogs.1)),
             ..full
         }
     }
@@ -54,12 +51,9 @@ impl BenchArgs {
 pub async fn run(args: &BenchArgs) -> anyhow::Result<bool> {
     let before = args.before.as_deref().map(Record::read).transpose()?;
     let record = measure(args).await?;
-    args.output
-        .save(&record, &table::render(&record, before.as_ref()))?;
+    args.output.save(&record, &table::render(&record, before.as_ref()))?;
     if args.quick || record.profile != "release" {
-        println!(
-            "These results are not meaningful: the run was short, or the build was not optimized."
-        );
+        println!("These results are not meaningful: the run was short, or the build was not optimized.");
         return Ok(true);
     }
     Ok(record.figures.iter().all(|figure| figure.holds))
@@ -74,11 +68,7 @@ async fn measure(args: &BenchArgs) -> anyhow::Result<Record> {
     let runs = speed::run(&scale, &std::env::current_exe()?, folder.path()).await?;
     Ok(Record {
         revision: args.output.revision.clone(),
-        profile: if cfg!(debug_assertions) {
-            "debug".to_owned()
-        } else {
-            "release".to_owned()
-        },
+        profile: if cfg!(debug_assertions) { "debug".to_owned() } else { "release".to_owned() },
         machine,
         scale,
         figures: figures(&runs),

@@ -46,10 +46,7 @@ pub async fn run(args: &ConsolesArgs, report: &mut Report) -> anyhow::Result<()>
     let cluster = TestCluster::start();
     create_many(&Arc::new(Api::of(&cluster, 1)), args.queues).await;
     let nodes = cluster.status().nodes.len() as u64;
-    let scale = Scale {
-        run: Duration::from_secs(args.seconds),
-        ..Scale::full()
-    };
+    let scale = Scale { run: Duration::from_secs(args.seconds), ..Scale::full() };
     let cases = compared_with_reference(&scale);
     let case = cases.iter().find(|case| case.name == SEND_64);
     let case = case.context("the case is in the set")?;
@@ -78,10 +75,7 @@ pub async fn run(args: &ConsolesArgs, report: &mut Report) -> anyhow::Result<()>
             if consoles > 0 {
                 watched += began.elapsed();
             }
-            ensure!(
-                viewers.try_join_next().is_none(),
-                "a console lost its connection"
-            );
+            ensure!(viewers.try_join_next().is_none(), "a console lost its connection");
         }
         eprintln!("round {round}  {without:>9.0} without, {with:>9.0} with consoles, sends/s");
         shares.push(with / without);
@@ -124,10 +118,7 @@ struct Seen {
 async fn watch(api: Api, detail: String, seen: Arc<Seen>) -> anyhow::Result<()> {
     let count = |bytes: usize| seen.bytes.fetch_add(bytes as u64, Ordering::Relaxed);
     let views = async {
-        let events = api.request(
-            reqwest::Method::GET,
-            &format!("/console/events?detail={detail}"),
-        );
+        let events = api.request(reqwest::Method::GET, &format!("/console/events?detail={detail}"));
         let mut answer = events.send().await?.error_for_status()?;
         while let Some(bytes) = answer.chunk().await? {
             count(bytes.len());

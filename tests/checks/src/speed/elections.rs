@@ -34,11 +34,8 @@ pub async fn run(args: &ElectionsArgs, report: &mut Report) {
         clients.spawn(async move {
             while Instant::now() < end {
                 let receives = turn % 2 == 0;
-                let done = if receives {
-                    load.receive_and_delete(turn).await.map(drop)
-                } else {
-                    load.send_one(turn).await
-                };
+                let done =
+                    if receives { load.receive_and_delete(turn).await.map(drop) } else { load.send_one(turn).await };
                 if done.is_err() {
                     tokio::time::sleep(PAUSE_AFTER_ERROR).await;
                 }

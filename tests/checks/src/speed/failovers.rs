@@ -78,12 +78,7 @@ pub async fn run(args: &FailoversArgs, report: &mut Report) {
     gaps.sort_unstable();
     let share = |hundredths: usize| gaps[(gaps.len() - 1) * hundredths / 100].as_secs_f64();
     report.note("leaders killed", gaps.len());
-    report.at_most(
-        "median of the times without an acknowledgement",
-        args.median,
-        share(50),
-        "s",
-    );
+    report.at_most("median of the times without an acknowledgement", args.median, share(50), "s");
     report.at_most("p99 of them", args.longest, share(99), "s");
     let counts = load.ledger.counts();
     report.note("acknowledged", counts.acknowledged);

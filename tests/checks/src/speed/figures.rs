@@ -4,9 +4,8 @@ use serde::{Deserialize, Serialize};
 use zonemq_bench::Results;
 
 use super::cases::{
-    BATCH_64, IDLE_MANY, IDLE_ONE, LONG_BACKLOG, MIXED_64, REFERENCE_BATCH_64, REFERENCE_SEND_1,
-    REFERENCE_SEND_64, REFERENCE_SEND_256, SEND_1, SEND_64, SEND_64_FIFO, SEND_64_FOLLOWER,
-    SEND_256, SHORT_BACKLOG,
+    BATCH_64, IDLE_MANY, IDLE_ONE, LONG_BACKLOG, MIXED_64, REFERENCE_BATCH_64, REFERENCE_SEND_1, REFERENCE_SEND_64,
+    REFERENCE_SEND_256, SEND_1, SEND_64, SEND_64_FIFO, SEND_64_FOLLOWER, SEND_256, SHORT_BACKLOG,
 };
 use super::rounds::{median, per_round};
 use crate::report::mib;
@@ -175,10 +174,7 @@ impl Round<'_> {
     }
 }
 
-#[expect(
-    clippy::unnecessary_wraps,
-    reason = "one of several values, which may be missing"
-)]
+#[expect(clippy::unnecessary_wraps, reason = "one of several values, which may be missing")]
 fn rate(results: &Results) -> Option<f64> {
     Some(results.messages_per_second)
 }

@@ -42,17 +42,12 @@ fn value(text: &str, name: &str) -> String {
 }
 
 fn memory(text: &str) -> u64 {
-    let kibibytes: u64 = first_word(&value(text, "MemTotal"))
-        .parse()
-        .unwrap_or_default();
+    let kibibytes: u64 = first_word(&value(text, "MemTotal")).parse().unwrap_or_default();
     kibibytes * 1024
 }
 
 fn first_word(text: &str) -> String {
-    text.split_whitespace()
-        .next()
-        .unwrap_or_default()
-        .to_owned()
+    text.split_whitespace().next().unwrap_or_default().to_owned()
 }
 
 /// The type of the longest mount point that contains the folder.

@@ -82,48 +82,25 @@ impl Servers {
             }
             Subject::AllNodes => (endpoints(&before, |_| true)?, pids(&before)),
         };
-        ensure!(
-            !endpoints.is_empty(),
-            "{}: there is no such node",
-            case.name
-        );
+        ensure!(!endpoints.is_empty(), "{}: there is no such node", case.name);
         let name = case.name;
         let options = options(&case, endpoints, server_pids, self.runs.len());
         let results = zonemq_bench::run(&options, pending(), |_| ()).await;
         let results = results.with_context(|| format!("{name} could not be measured"))?;
-        rounds::print_progress(
-            round,
-            name,
-            results.messages_per_second,
-            results.error_count(),
-        );
+        rounds::print_progress(round, name, results.messages_per_second, results.error_count());
         let led_by = self.cluster.caught_up().await.leader().map(|node| node.id);
-        self.runs.push(Run {
-            round,
-            case: name.to_owned(),
-            leader_stayed: led_by == Some(leader),
-            results,
-        });
+        self.runs.push(Run { round, case: name.to_owned(), leader_stayed: led_by == Some(leader), results });
         Ok(())
     }
 }
 
 /// The load of a case for these addresses, with queue names that no earlier run has used.
-pub fn options(
-    case: &Case,
-    endpoints: Vec<Endpoint>,
-    server_pids: Vec<u32>,
-    runs_before: usize,
-) -> Options {
+pub fn options(case: &Case, endpoints: Vec<Endpoint>, server_pids: Vec<u32>, runs_before: usize) -> Options {
     let cores = std::thread::available_parallelism().map_or(1, std::num::NonZero::get);
     Options {
         trust: Trust::default(),
         endpoints,
-        credentials: Credentials {
-            access_key: "zonemq".to_owned(),
-            secret: None,
-            region: "us-east-1".to_owned(),
-        },
+        credentials: Credentials { access_key: "zonemq".to_owned(), secret: None, region: "us-east-1".to_owned() },
         run: format!("speed{runs_before}"),
         workload: case.workload,
         clients: case.clients,
@@ -161,11 +138,7 @@ pub fn pids(status: &Status) -> Vec<u32> {
 /// The sum of the durations of all runs.
 pub fn minimum_duration(scale: &Scale) -> Duration {
     let idle: Duration = cases::idle(scale).iter().map(|case| case.duration).sum();
-    let round = [
-        cases::compared_with_reference(scale),
-        cases::backlogs(scale),
-    ]
-    .concat();
+    let round = [cases::compared_with_reference(scale), cases::backlogs(scale)].concat();
     let round: Duration = round.iter().map(|case| case.duration).sum();
     idle + round * scale.rounds
 }

@@ -27,8 +27,7 @@ impl Record {
     pub fn read(file: &Path) -> anyhow::Result<Record> {
         let text = fs::read_to_string(file);
         let text = text.with_context(|| format!("{} cannot be read", file.display()))?;
-        serde_json::from_str(&text)
-            .with_context(|| format!("{} is no record of this set", file.display()))
+        serde_json::from_str(&text).with_context(|| format!("{} is no record of this set", file.display()))
     }
 
     /// The median of a measure, if it was measured.
@@ -57,10 +56,7 @@ mod tests {
             figures: figures(&runs),
             runs,
         };
-        let args = RecordArgs {
-            record: file.clone(),
-            revision: String::new(),
-        };
+        let args = RecordArgs { record: file.clone(), revision: String::new() };
         args.data_folder().expect("created");
         args.save(&record, "").expect("written");
         assert_eq!(Record::read(&file).expect("read"), record);

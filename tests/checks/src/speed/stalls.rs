@@ -50,10 +50,7 @@ pub async fn run(args: &StallsArgs, report: &mut Report) {
     for (name, attributes) in [("groups", json!({})), ("groups.fifo", fifo)] {
         create(&api, name, &attributes).await;
         let gap = longest_gap(&api, fill(&api, name, args.groups, Groups::OneEach)).await;
-        let what = format!(
-            "{} groups in {name}, beside all queues: nothing acknowledged for",
-            args.groups
-        );
+        let what = format!("{} groups in {name}, beside all queues: nothing acknowledged for", args.groups);
         report.at_most(&what, args.longest, gap, "s");
     }
     for operation in ["PurgeQueue", "DeleteQueue"] {
@@ -84,11 +81,7 @@ fn url(api: &Api, queue: &str) -> String {
 
 async fn call(api: &Api, operation: &str, request: &Value) -> Value {
     let answer = api.json(operation, request.to_string()).await;
-    if answer.status == 200 && answer.body.is_empty() {
-        Value::Null
-    } else {
-        answer.value()
-    }
+    if answer.status == 200 && answer.body.is_empty() { Value::Null } else { answer.value() }
 }
 
 async fn create(api: &Api, name: &str, attributes: &Value) {

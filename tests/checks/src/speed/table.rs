@@ -90,9 +90,7 @@ mod tests {
     fn table_shows_each_result_with_its_target_and_previous_value() {
         let actual = render(&record(50.0), Some(&record(70.0)));
         let sends = line(&actual, "sends, 64 clients: rate / yardstick");
-        let shown = [
-            ">=", "0.6", "1", "0.50", "0.50", "to", "0.50", "0.70", "MISSED",
-        ];
+        let shown = [">=", "0.6", "1", "0.50", "0.50", "to", "0.50", "0.70", "MISSED"];
         assert_eq!(sends, shown);
         let rates = line(&actual, "yardstick: 64 send");
         assert_eq!(rates, ["100", "-", "-", "100", "100", "0"]);

@@ -42,13 +42,9 @@ pub async fn run(args: &TestSuitesArgs, report: &mut Report) -> anyhow::Result<(
     for count in [0].iter().chain(&args.queues) {
         std::fs::write(&file, queue_file(*count)?)?;
         let start = millis(async || start(Some(&file))).await?;
-        report.note(
-            &format!("start with {count} queues"),
-            format!("{start:.0} ms"),
-        );
+        report.note(&format!("start with {count} queues"), format!("{start:.0} ms"));
         let (_server, api) = self::start(Some(&file))?;
-        let reset =
-            millis(async || succeeds(&api, Method::POST, "/admin/reset?recreate").await).await?;
+        let reset = millis(async || succeeds(&api, Method::POST, "/admin/reset?recreate").await).await?;
         report.note("  reset?recreate", format!("{reset:.1} ms"));
     }
     let (_server, api) = start(None)?;
@@ -56,16 +52,8 @@ pub async fn run(args: &TestSuitesArgs, report: &mut Report) -> anyhow::Result<(
     let listing = listing(&api, args.notifications).await?;
     let check = format!("a look at {} notifications", args.notifications);
     report.at_most(&check, 200.0, listing, "ms");
-    report.at_most(
-        "the end of `with`, with a function",
-        150.0,
-        end_of_with(&file)?,
-        "ms",
-    );
-    report.note(
-        "an idle cluster",
-        format!("{:.1} % of a core", idle().await?),
-    );
+    report.at_most("the end of `with`, with a function", 150.0, end_of_with(&file)?, "ms");
+    report.note("an idle cluster", format!("{:.1} % of a core", idle().await?));
     Ok(())
 }
 
@@ -73,10 +61,7 @@ pub async fn run(args: &TestSuitesArgs, report: &mut Report) -> anyhow::Result<(
 fn queue_file(count: usize) -> anyhow::Result<String> {
     let mut text = "[queues.dead]\n".to_owned();
     for queue in 0..count {
-        writeln!(
-            text,
-            "[queues.q{queue}]\ndead_letters = {{ queue = 'dead', after = 3 }}"
-        )?;
+        writeln!(text, "[queues.q{queue}]\ndead_letters = {{ queue = 'dead', after = 3 }}")?;
     }
     for queue in (0..count).step_by(2) {
         writeln!(text, "[topics.t{}.subscribers.q{queue}]", queue / 10)?;
@@ -110,12 +95,10 @@ async fn succeeds(api: &Api, method: Method, path: &str) -> anyhow::Result<Strin
 
 /// Times calls that follow each other, and counts the log entries of the reads among them.
 async fn lone_calls(api: &Api, report: &mut Report) -> anyhow::Result<()> {
-    let input =
-        json!({"QueueName": "q", "QueueUrl": "q", "MessageBody": "m", "AttributeNames": ["All"]});
+    let input = json!({"QueueName": "q", "QueueUrl": "q", "MessageBody": "m", "AttributeNames": ["All"]});
     api.call("CreateQueue", &input).await.ok();
     let entries = async || -> anyhow::Result<u64> {
-        let status: Value =
-            serde_json::from_str(&succeeds(api, Method::GET, "/admin/status").await?)?;
+        let status: Value = serde_json::from_str(&succeeds(api, Method::GET, "/admin/status").await?)?;
         status["applied_index"].as_u64().context("no index")
     };
     for operation in ["SendMessage", "GetQueueUrl", "GetQueueAttributes"] {
@@ -126,22 +109,16 @@ async fn lone_calls(api: &Api, report: &mut Report) -> anyhow::Result<()> {
             }
             Ok(())
         });
-        report.note(
-            &format!("{READS} times {operation}"),
-            format!("{:.0} ms", calls.await?),
-        );
+        report.note(&format!("{READS} times {operation}"), format!("{:.0} ms", calls.await?));
         report.note("  log entries in all rounds", entries().await? - before);
     }
     Ok(())
 }
 
 async fn listing(api: &Api, notifications: usize) -> anyhow::Result<f64> {
-    api.call("CreateQueue", &json!({"QueueName": "events"}))
-        .await
-        .ok();
+    api.call("CreateQueue", &json!({"QueueName": "events"})).await.ok();
     let topic = api.create_topic("events", &[]).await;
-    api.subscribe(&topic, "arn:aws:sqs:us-east-1:000000000000:events", &[])
-        .await;
+    api.subscribe(&topic, "arn:aws:sqs:us-east-1:000000000000:events", &[]).await;
     let publishes = stream::iter(0..notifications).map(|_| api.publish(&topic, "m"));
     publishes.buffer_unordered(16).count().await;
     let path = "/_aws/sqs/messages/us-east-1/000000000000/events";
@@ -151,10 +128,7 @@ async fn listing(api: &Api, notifications: usize) -> anyhow::Result<f64> {
 /// The milliseconds from the end of a command until `zonemq with` has ended, while a trigger waits for messages.
 fn end_of_with(file: &Path) -> anyhow::Result<f64> {
     let function = TcpListener::bind("127.0.0.1:0")?;
-    let url = format!(
-        "http://{}/2015-03-31/functions/f/invocations",
-        function.local_addr()?
-    );
+    let url = format!("http://{}/2015-03-31/functions/f/invocations", function.local_addr()?);
     // A trigger receives only after its function's server has read a probe to the end, and has closed it.
     std::thread::spawn(move || {
         for mut probe in function.incoming().flatten() {

@@ -74,13 +74,7 @@ fn describe(drained: &Drained) -> String {
     format!("{:.0} messages/s, {errors} errors", drained.rate())
 }
 
-fn report_disk(
-    args: &BacklogArgs,
-    report: &mut Report,
-    when: &str,
-    nodes: &[Footprint],
-    load: &Load,
-) {
+fn report_disk(args: &BacklogArgs, report: &mut Report, when: &str, nodes: &[Footprint], load: &Load) {
     let live = load.ledger.counts().backlog() * load.ledger.body_bytes() as u64;
     let limit = args.disk_ratio * mib(live) + args.disk_constant;
     for node in nodes {

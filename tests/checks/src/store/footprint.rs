@@ -37,10 +37,7 @@ pub fn of_each_node(cluster: &TestCluster) -> Vec<Footprint> {
 
 /// The most resident memory that a process has had so far.
 pub fn peak_bytes_of(pid: u32) -> Option<u64> {
-    kibibytes(
-        &std::fs::read_to_string(format!("/proc/{pid}/status")).ok()?,
-        "VmHWM:",
-    )
+    kibibytes(&std::fs::read_to_string(format!("/proc/{pid}/status")).ok()?, "VmHWM:")
 }
 
 fn kibibytes(text: &str, name: &str) -> Option<u64> {

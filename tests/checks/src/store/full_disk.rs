@@ -60,11 +60,8 @@ impl SmallDisk {
 
     fn mount(path: &Path, size_mib: u64) -> anyhow::Result<SmallDisk> {
         std::fs::create_dir_all(path)?;
-        tmpfs::mount(path, size_mib)
-            .with_context(|| format!("a tmpfs cannot be mounted on {}", path.display()))?;
-        Ok(SmallDisk {
-            path: path.to_owned(),
-        })
+        tmpfs::mount(path, size_mib).with_context(|| format!("a tmpfs cannot be mounted on {}", path.display()))?;
+        Ok(SmallDisk { path: path.to_owned() })
     }
 
     /// Occupies space, which `free` releases.
@@ -124,9 +121,8 @@ pub async fn run(args: &FullDiskArgs, report: &mut Report) -> anyhow::Result<()>
     let mut new = TestCluster::start_in(home.path(), &[]);
     new.down();
     // Dropped from the last to the first: the cluster, the disks, the folder.
-    let disks: Vec<SmallDisk> = (1..=NODES)
-        .map(|id| SmallDisk::under(&new.node_folder(id), args.disk))
-        .collect::<anyhow::Result<_>>()?;
+    let disks: Vec<SmallDisk> =
+        (1..=NODES).map(|id| SmallDisk::under(&new.node_folder(id), args.disk)).collect::<anyhow::Result<_>>()?;
     let mut cluster = new;
     cluster.up(&[]);
     let load = Load::create(&cluster, "work", args.body, &[]).await;
@@ -155,16 +151,9 @@ pub async fn run(args: &FullDiskArgs, report: &mut Report) -> anyhow::Result<()>
     let freed = Instant::now();
     let limit = Duration::from_secs_f64(args.back_within);
     let back = accepted_within(&load, limit).await;
-    let seen = back.map_or("never".to_owned(), |at| {
-        format!("{:.2} s", (at - freed).as_secs_f64())
-    });
+    let seen = back.map_or("never".to_owned(), |at| format!("{:.2} s", (at - freed).as_secs_f64()));
     let figure = format!("within {} s", args.back_within);
-    report.figure(
-        "sends accepted again after space was freed",
-        figure,
-        seen,
-        back.is_some(),
-    );
+    report.figure("sends accepted again after space was freed", figure, seen, back.is_some());
     report_processes(report, "at the end", &before, &cluster);
     if back.is_some() {
         load.fill(1000).await;
@@ -186,8 +175,7 @@ pub async fn fill_one(disk_mib: u64, body_bytes: usize) -> anyhow::Result<()> {
     let mut cluster = new;
     cluster.up(&[]);
     let load = Load::create(&cluster, "work", body_bytes, &[]).await;
-    load.fill((disk_mib << 20) / body_bytes as u64 * 5 / 4)
-        .await;
+    load.fill((disk_mib << 20) / body_bytes as u64 * 5 / 4).await;
     let applied = |status: &Status, id: u64| {
         let mut nodes = status.nodes.iter();
         nodes.find(|node| node.id == id)?.applied_index
@@ -261,17 +249,10 @@ fn report_refusals(args: &FullDiskArgs, report: &mut Report, refusals: Option<&R
     // Error codes have no spaces. Other errors are sentences.
     let codes = refusals.words.keys();
     let clear = codes.clone().all(|words| !words.contains(' '));
-    let codes: Vec<String> = codes
-        .map(|words| words.chars().take(120).collect())
-        .collect();
+    let codes: Vec<String> = codes.map(|words| words.chars().take(120).collect()).collect();
     report.figure(check, "with an SQS error", codes.join(", "), clear);
     let longest = refusals.longest.as_secs_f64();
-    report.at_most(
-        "the longest wait for a refusal",
-        args.refused_within,
-        longest,
-        "s",
-    );
+    report.at_most("the longest wait for a refusal", args.refused_within, longest, "s");
 }
 
 /// Receives and deletes, and returns the number of successful deletes.
@@ -304,18 +285,9 @@ fn processes(cluster: &TestCluster) -> Vec<Option<i32>> {
     status.nodes.iter().map(|node| node.pid).collect()
 }
 
-fn report_processes(
-    report: &mut Report,
-    when: &str,
-    before: &[Option<i32>],
-    cluster: &TestCluster,
-) {
+fn report_processes(report: &mut Report, when: &str, before: &[Option<i32>], cluster: &TestCluster) {
     let now = processes(cluster);
-    let same = before
-        .iter()
-        .zip(&now)
-        .filter(|(old, new)| old == new)
-        .count();
+    let same = before.iter().zip(&now).filter(|(old, new)| old == new).count();
     let check = format!("processes that live on {when}");
     report.figure(&check, NODES, same, same == before.len());
 }

@@ -63,12 +63,7 @@ fn letters() -> String {
 impl Ledger {
     /// For messages with bodies of this size, but at least the 17 bytes that hold the number.
     pub fn new(body_bytes: usize) -> Ledger {
-        Ledger {
-            body_bytes,
-            letters: letters(),
-            next: AtomicU64::new(0),
-            messages: Mutex::default(),
-        }
+        Ledger { body_bytes, letters: letters(), next: AtomicU64::new(0), messages: Mutex::default() }
     }
 
     pub fn body_bytes(&self) -> usize {
@@ -150,9 +145,7 @@ impl Ledger {
 
 impl Messages {
     fn state(&self, number: u64) -> u8 {
-        let state = usize::try_from(number)
-            .ok()
-            .and_then(|at| self.states.get(at));
+        let state = usize::try_from(number).ok().and_then(|at| self.states.get(at));
         state.copied().unwrap_or_default()
     }
 

@@ -4,9 +4,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use aws_sdk_sqs::error::{DisplayErrorContext, ProvideErrorMetadata, SdkError};
-use aws_sdk_sqs::types::{
-    DeleteMessageBatchRequestEntry, QueueAttributeName, SendMessageBatchRequestEntry,
-};
+use aws_sdk_sqs::types::{DeleteMessageBatchRequestEntry, QueueAttributeName, SendMessageBatchRequestEntry};
 use indicatif::{ProgressBar, ProgressStyle};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -78,10 +76,7 @@ impl Load {
     pub async fn fill(&self, messages: u64) -> Duration {
         let start = Instant::now();
         let bar = bar("fill", messages);
-        self.until(messages, &bar, |load, turn| async move {
-            load.send_batch(turn, BATCH).await
-        })
-        .await;
+        self.until(messages, &bar, |load, turn| async move { load.send_batch(turn, BATCH).await }).await;
         bar.finish_and_clear();
         start.elapsed()
     }
@@ -105,11 +100,7 @@ impl Load {
             })
             .await;
         bar.finish_and_clear();
-        Drained {
-            messages: progress.done,
-            took: progress.at - start,
-            errors: progress.errors,
-        }
+        Drained { messages: progress.done, took: progress.at - start, errors: progress.errors }
     }
 
     /// Repeats a step on all connections until they reach the goal together, or one finds nothing left to do.
@@ -118,11 +109,7 @@ impl Load {
         Step: Fn(Load, usize) -> Done + Clone + Send + 'static,
         Done: Future<Output = Result<Option<u64>, String>> + Send,
     {
-        let (progress, mut seen) = watch::channel(Progress {
-            done: 0,
-            errors: 0,
-            at: Instant::now(),
-        });
+        let (progress, mut seen) = watch::channel(Progress { done: 0, errors: 0, at: Instant::now() });
         let progress = Arc::new(progress);
         let mut tasks = JoinSet::new();
         for connection in 0..CONNECTIONS {
@@ -152,19 +139,13 @@ impl Load {
         while let Ok(changed) = tokio::time::timeout(STUCK_AFTER, seen.changed()).await {
             let now = *seen.borrow();
             bar.set_position(now.done);
-            assert!(
-                now.at.elapsed() < STUCK_AFTER,
-                "no progress any more: {now:?} of {goal}"
-            );
+            assert!(now.at.elapsed() < STUCK_AFTER, "no progress any more: {now:?} of {goal}");
             if changed.is_err() {
                 break;
             }
         }
         let last = *seen.borrow();
-        assert!(
-            last.at.elapsed() < STUCK_AFTER,
-            "no progress any more: {last:?} of {goal}"
-        );
+        assert!(last.at.elapsed() < STUCK_AFTER, "no progress any more: {last:?} of {goal}");
         // Propagates panics of the connections.
         tasks.join_all().await;
         last
@@ -175,9 +156,8 @@ impl Load {
         let queue = self.queue(turn);
         let numbers = self.ledger.take(count);
         let entries = numbers.clone().map(|number| {
-            let entry = SendMessageBatchRequestEntry::builder()
-                .id(number.to_string())
-                .message_body(self.ledger.body(number));
+            let entry =
+                SendMessageBatchRequestEntry::builder().id(number.to_string()).message_body(self.ledger.body(number));
             entry.build().expect("a whole entry")
         });
         let batch = queue.client.send_message_batch().queue_url(&queue.url);
@@ -230,9 +210,7 @@ impl Load {
         let queue = self.queue(turn);
         // Entries are named by index, because one batch may contain two deliveries of the same message.
         let entries = received.iter().enumerate().map(|(place, (_, handle))| {
-            let entry = DeleteMessageBatchRequestEntry::builder()
-                .id(place.to_string())
-                .receipt_handle(handle);
+            let entry = DeleteMessageBatchRequestEntry::builder().id(place.to_string()).receipt_handle(handle);
             entry.build().expect("a whole entry")
         });
         let delete = queue.client.delete_message_batch().queue_url(&queue.url);
@@ -260,9 +238,7 @@ impl Load {
 }
 
 /// The code of a service error, or the description of any other error.
-pub fn in_words<E: ProvideErrorMetadata + std::error::Error + 'static>(
-    error: &SdkError<E>,
-) -> String {
+pub fn in_words<E: ProvideErrorMetadata + std::error::Error + 'static>(error: &SdkError<E>) -> String {
     match error {
         SdkError::ServiceError(refused) => {
             let code = refused.err().code().unwrap_or("an error without a code");

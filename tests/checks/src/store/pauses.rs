@@ -66,14 +66,10 @@ pub async fn run(args: &PausesArgs, report: &mut Report) {
         let end = sent.at + sent.took;
         // The times are sorted, so the first one that is late enough decides.
         let next = work.partition_point(|end_of_work| *end_of_work + after < sent.at);
-        work.get(next)
-            .is_some_and(|end_of_work| *end_of_work <= end + before)
+        work.get(next).is_some_and(|end_of_work| *end_of_work <= end + before)
     };
     let (beside, without): (Vec<Sent>, Vec<Sent>) = sends.iter().partition(|sent| within(sent));
-    let all = format!(
-        "{:.0}/s",
-        rate(sends.len() as u64, Duration::from_secs(args.seconds))
-    );
+    let all = format!("{:.0}/s", rate(sends.len() as u64, Duration::from_secs(args.seconds)));
     report.note("sends", all);
     let pieces = work.len();
     let check = "checkpoints, snapshots and compactions seen";

@@ -38,11 +38,7 @@ pub async fn run(args: &RestartArgs, report: &mut Report) {
     cluster.caught_up().await;
     let leader = cluster.leader().await;
     let follower = leader % 3 + 1;
-    for (who, nodes) in [
-        ("a follower", vec![follower]),
-        ("the leader", vec![leader]),
-        ("all three", vec![1, 2, 3]),
-    ] {
+    for (who, nodes) in [("a follower", vec![follower]), ("the leader", vec![leader]), ("all three", vec![1, 2, 3])] {
         kill(&cluster, &nodes).await;
         for (node, took) in start(&cluster, &load, &nodes).await {
             let check = format!("{who} killed: n{node} serves again after");
@@ -73,8 +69,7 @@ async fn start(cluster: &TestCluster, load: &Load, nodes: &[u64]) -> Vec<(u64, D
         let data = cluster.data().display().to_string();
         starting.spawn_blocking(move || {
             let target = format!("n{node}");
-            let started =
-                zonemq_tests::binary::run(&["fault", "restart", &target, "--data", &data]);
+            let started = zonemq_tests::binary::run(&["fault", "restart", &target, "--data", &data]);
             assert!(started.status.success(), "{started:?}");
         });
         let (load, turn) = (load.clone(), node_turn(node));

@@ -24,10 +24,7 @@ pub async fn watch(cluster: &TestCluster, mut seen: impl FnMut(Instant)) {
                 continue;
             };
             let now = relevant_lines(&text);
-            if before
-                .insert(*node, now.clone())
-                .is_some_and(|old| old != now)
-            {
+            if before.insert(*node, now.clone()).is_some_and(|old| old != now) {
                 seen(Instant::now());
             }
         }

@@ -92,9 +92,7 @@ fn work(args: &SoakArgs, load: &Load, end: Instant) -> JoinSet<()> {
                     waiting <= backlog + slack && random.random_range(0..2) == 0
                 };
                 let done = if sends {
-                    load.send_batch(turn, 1 + random.random_range(0..BATCH))
-                        .await
-                        .map(drop)
+                    load.send_batch(turn, 1 + random.random_range(0..BATCH)).await.map(drop)
                 } else if random.random_range(0..SKIP_DELETE_ONE_IN) == 0 {
                     load.receive(turn).await.map(drop)
                 } else {
@@ -125,9 +123,7 @@ async fn kill(args: &SoakArgs, cluster: &TestCluster, end: Instant) -> u64 {
         kills += 1;
         tokio::time::sleep(DOWNTIME).await;
         cluster.fault("restart", &node);
-        cluster
-            .wait_until("the killed node answers", all_answer)
-            .await;
+        cluster.wait_until("the killed node answers", all_answer).await;
     }
 }
 
@@ -139,11 +135,7 @@ async fn look(args: &SoakArgs, cluster: &TestCluster, end: Instant) -> Vec<Footp
     while Instant::now() < end {
         samples.extend(of_each_node(cluster));
         let part = start.elapsed().as_secs_f64() / (end - start).as_secs_f64();
-        #[expect(
-            clippy::cast_possible_truncation,
-            clippy::cast_sign_loss,
-            reason = "0 to 1000"
-        )]
+        #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "0 to 1000")]
         bar.set_position((part * 1000.0) as u64);
         tokio::time::sleep(Duration::from_secs_f64(args.look_every)).await;
     }

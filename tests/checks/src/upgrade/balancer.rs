@@ -39,9 +39,6 @@ impl Balancer {
                 while connections.try_join_next().is_some() {}
             }
         });
-        Ok(Balancer {
-            address,
-            _serving: serving,
-        })
+        Ok(Balancer { address, _serving: serving })
     }
 }

@@ -34,12 +34,7 @@ impl Duplicates {
     pub async fn begin(client: &Client) -> Duplicates {
         let by_body = [(QueueAttributeName::ContentBasedDeduplication, "true")];
         let queue = Queue::create_fifo(client, "duplicates.fifo", &by_body).await;
-        let mut duplicates = Duplicates {
-            queue,
-            sent: Vec::new(),
-            sent_again: 0,
-            taken_twice: Vec::new(),
-        };
+        let mut duplicates = Duplicates { queue, sent: Vec::new(), sent_again: 0, taken_twice: Vec::new() };
         duplicates.go_on(client, "the beginning").await;
         duplicates
     }

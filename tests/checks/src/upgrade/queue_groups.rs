@@ -17,19 +17,9 @@ pub async fn check_after_upgrade(cluster: &TestCluster, report: &mut Report) {
     let mut queues = BusyQueues::start(&clients).await;
     queues.acknowledge(20).await;
     let queues = queues.finish().await;
-    let in_groups = |status: &Status| {
-        status
-            .queue_groups
-            .iter()
-            .map(|it| it.messages)
-            .sum::<u64>()
-    };
+    let in_groups = |status: &Status| status.queue_groups.iter().map(|it| it.messages).sum::<u64>();
     let sent = queues.messages();
-    let status = cluster
-        .wait_until("the groups report their messages", |it| {
-            in_groups(it) >= sent
-        })
-        .await;
+    let status = cluster.wait_until("the groups report their messages", |it| in_groups(it) >= sent).await;
     let found = in_groups(&status);
     report.equal("messages of new queues in queue groups", sent, found);
     queues.drain(&clients).await;

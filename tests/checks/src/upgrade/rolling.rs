@@ -90,12 +90,7 @@ pub async fn run(args: &RollingArgs, report: &mut Report) -> anyhow::Result<()> 
     let since = raised_at.unwrap_or_default();
     let hashes = compared_after(&cluster, since).await;
     let are_equal = hashes.windows(2).all(|pair| pair[0] == pair[1]);
-    report.figure(
-        "states after the same entry",
-        "equal",
-        format!("{hashes:?}"),
-        are_equal,
-    );
+    report.figure("states after the same entry", "equal", format!("{hashes:?}"), are_equal);
 
     settings.check_after_upgrade(&cluster, report).await?;
     queue_groups::check_after_upgrade(&cluster, report).await;
@@ -108,11 +103,7 @@ pub async fn run(args: &RollingArgs, report: &mut Report) -> anyhow::Result<()> 
     }
     let received = drain(&cluster.clients_except(0), &url).await;
     assert_exactly_as_sent(&outcome.acknowledged, &received);
-    report.equal(
-        "acknowledged messages that came out, as sent",
-        outcome.acknowledged.len(),
-        received.len(),
-    );
+    report.equal("acknowledged messages that came out, as sent", outcome.acknowledged.len(), received.len());
 
     if admin_status(&cluster, 1).await["rules"] == before["rules"] {
         check_downgrade(&cluster, 3, args).await;
@@ -125,21 +116,14 @@ pub async fn run(args: &RollingArgs, report: &mut Report) -> anyhow::Result<()> 
 /// Starts a node with the last release, which knows the rules in force, and so must serve again.
 async fn check_downgrade(cluster: &TestCluster, node: u64, args: &RollingArgs) {
     cluster.terminate(node).await;
-    let restarted = cluster.run(
-        &args.from,
-        &["fault", "restart", &format!("n{node}"), "--no-watch"],
-    );
+    let restarted = cluster.run(&args.from, &["fault", "restart", &format!("n{node}"), "--no-watch"]);
     assert!(restarted.status.success(), "{restarted:?}");
     cluster.caught_up().await;
     change_queues(cluster, node).await;
 }
 
 /// Starts n3 with the earlier release, which does not know the new rules.
-async fn check_refused_downgrade(
-    cluster: &TestCluster,
-    args: &RollingArgs,
-    report: &mut Report,
-) -> anyhow::Result<()> {
+async fn check_refused_downgrade(cluster: &TestCluster, args: &RollingArgs, report: &mut Report) -> anyhow::Result<()> {
     cluster.terminate(3).await;
     // The command may fail, because the node exits again.
     cluster.run(&args.from, &["fault", "restart", "n3", "--no-watch"]);
@@ -148,12 +132,7 @@ async fn check_refused_downgrade(
     let log = std::fs::read_to_string(cluster.node_folder(3).join("node.log"))?;
     let last = log.lines().last().unwrap_or_default();
     let says_why = last.contains("rules");
-    report.figure(
-        "the earlier release on n3",
-        "stops, and says why",
-        last,
-        says_why,
-    );
+    report.figure("the earlier release on n3", "stops, and says why", last, says_why);
     cluster.fault("restart", "n3");
     cluster.caught_up().await;
     Ok(())
@@ -188,19 +167,13 @@ async fn compared_after(cluster: &TestCluster, index: u64) -> Vec<String> {
         let mut compared = Vec::new();
         for node in NODES {
             let response = admin_status(cluster, node).await;
-            compared.push((
-                response["compared_index"].as_u64(),
-                response["compared_hash"].to_string(),
-            ));
+            compared.push((response["compared_index"].as_u64(), response["compared_hash"].to_string()));
         }
         let (first, _) = compared[0];
         if first > Some(index) && compared.iter().all(|(at, _)| *at == first) {
             return compared.into_iter().map(|(_, hash)| hash).collect();
         }
-        assert!(
-            Instant::now() < until,
-            "states are not compared: {compared:?}"
-        );
+        assert!(Instant::now() < until, "states are not compared: {compared:?}");
         tokio::time::sleep(POLL_INTERVAL).await;
     }
 }
@@ -229,10 +202,7 @@ async fn passes_comparison(cluster: &TestCluster, last: u64) {
         if applied > reached {
             (reached, grown_at) = (applied, Instant::now());
         }
-        assert!(
-            grown_at.elapsed() < GROWS_WITHIN,
-            "the log has stopped at entry {reached}, on its way past {next}"
-        );
+        assert!(grown_at.elapsed() < GROWS_WITHIN, "the log has stopped at entry {reached}, on its way past {next}");
     }
 }
 

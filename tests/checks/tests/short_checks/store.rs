@@ -34,11 +34,7 @@ fn skip(test: &str) {
 async fn a_backlog_takes_less_memory_than_its_bodies() {
     let mut report = Report::begin("memory");
     // 80 MiB of bodies.
-    let args = MemoryArgs {
-        messages: 10_000,
-        body: 8_192,
-        limit: 160.0,
-    };
+    let args = MemoryArgs { messages: 10_000, body: 8_192, limit: 160.0 };
     memory::run(&args, &mut report).await;
     assert_holds(&report);
 }
@@ -49,11 +45,7 @@ async fn killed_nodes_serve_again_and_lose_nothing() {
     let args = RestartArgs {
         messages: 10_000,
         body: BODY_BYTES,
-        limit: if benchmark::is_enforced() {
-            5.0
-        } else {
-            f64::INFINITY
-        },
+        limit: if benchmark::is_enforced() { 5.0 } else { f64::INFINITY },
         drain: true,
     };
     restart::run(&args, &mut report).await;
@@ -85,16 +77,9 @@ async fn full_disks_reject_sends_until_space_is_freed() {
         return;
     }
     let mut report = Report::begin("full disks");
-    let args = full_disk::FullDiskArgs {
-        disk: 256,
-        ballast: 96,
-        body: 16_384,
-        refused_within: 15.0,
-        back_within: 30.0,
-    };
-    full_disk::run(&args, &mut report)
-        .await
-        .expect("small disks");
+    let args =
+        full_disk::FullDiskArgs { disk: 256, ballast: 96, body: 16_384, refused_within: 15.0, back_within: 30.0 };
+    full_disk::run(&args, &mut report).await.expect("small disks");
     assert_holds(&report);
 }
 
@@ -120,9 +105,7 @@ fn segments(cluster: &TestCluster, node: u64) -> Vec<PathBuf> {
     let log = cluster.node_folder(node).join("store/log");
     let files = std::fs::read_dir(log).expect("a log");
     let paths = files.map(|file| file.expect("listed").path());
-    let mut segments: Vec<PathBuf> = paths
-        .filter(|path| path.extension().is_some_and(|end| end == "log"))
-        .collect();
+    let mut segments: Vec<PathBuf> = paths.filter(|path| path.extension().is_some_and(|end| end == "log")).collect();
     segments.sort();
     segments
 }
@@ -132,9 +115,7 @@ fn damage_a_body(path: &Path) -> usize {
     // So an encrypted one begins: see `queue/src/messages/encrypted_body.rs`.
     const ENCRYPTED_PREFIX: [u8; 4] = [0xff, 2, 0, 0];
     let mut bytes = std::fs::read(path).expect("a segment");
-    let body = bytes
-        .windows(ENCRYPTED_PREFIX.len())
-        .position(|it| it == ENCRYPTED_PREFIX);
+    let body = bytes.windows(ENCRYPTED_PREFIX.len()).position(|it| it == ENCRYPTED_PREFIX);
     let at = body.expect("a body in this segment") + 100;
     bytes[at] ^= 1;
     std::fs::write(path, bytes).expect("written");
@@ -173,11 +154,7 @@ async fn check_store_counts_messages_and_detects_corruption_without_writing() {
         let store = cluster.node_folder(node).join("store");
         store.join("snapshots/group-0.snapshot")
     });
-    cluster
-        .wait_until("snapshots are taken", |_| {
-            snapshots.iter().all(|snapshot| snapshot.exists())
-        })
-        .await;
+    cluster.wait_until("snapshots are taken", |_| snapshots.iter().all(|snapshot| snapshot.exists())).await;
     load.fill(100).await;
     cluster.caught_up().await;
     // Not what was acknowledged: a send that timed out may have been carried out all the same.
@@ -196,10 +173,7 @@ async fn check_store_counts_messages_and_detects_corruption_without_writing() {
         assert!(text.contains(words), "{words}: {text}");
     }
     assert_eq!(text.matches("intact: ").count(), 3, "{text}");
-    assert!(
-        contents_of(&cluster.data()) == before,
-        "files were changed by a check"
-    );
+    assert!(contents_of(&cluster.data()) == before, "files were changed by a check");
     finds_each_kind_of_damage(&cluster.node_folder(2), &segments(&cluster, 2));
 }
 
@@ -230,12 +204,7 @@ fn finds_each_kind_of_damage(folder: &Path, log: &[PathBuf]) {
         }
     };
     restored(last, &flip(8), "a header's copy", "at byte 0");
-    restored(
-        &snapshot,
-        &flip(40),
-        "the snapshot",
-        "the snapshot cannot be",
-    );
+    restored(&snapshot, &flip(40), "the snapshot", "the snapshot cannot be");
     let remove = |path: &Path| std::fs::remove_file(path).expect("removed");
     restored(&snapshot, &remove, "no snapshot", "it is missing");
     restored(&log[1], &remove, "no segment", "is missing");

@@ -14,11 +14,7 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 
 fn cut(pairs: &[(u64, u64)]) -> Vec<Effect> {
     let rule = LinkRule::passing(Passage::Held);
-    let effect = |(from, to): &(u64, u64)| Effect::Link {
-        from: *from,
-        to: *to,
-        rule,
-    };
+    let effect = |(from, to): &(u64, u64)| Effect::Link { from: *from, to: *to, rule };
     pairs.iter().map(effect).collect()
 }
 
@@ -34,9 +30,7 @@ fn predicted(after: &ClusterView) -> (Leadership, String) {
 }
 
 fn changes(candidates: &[u64]) -> Leadership {
-    Leadership::Changes {
-        candidates: candidates.to_vec(),
-    }
+    Leadership::Changes { candidates: candidates.to_vec() }
 }
 
 #[test]
@@ -73,11 +67,7 @@ fn loss_of_a_follower_only_reduces_fault_tolerance() {
     let after = cluster(3, Some(1)).with_state(&[2], ProcessState::Down);
     let (leadership, says) = predicted(&after);
     assert_eq!(leadership, Leadership::Stays { leader: 1 });
-    assert!(
-        says.starts_with(
-            "2 of 3 voters (nodes whose votes count) stay connected: n1 keeps leading"
-        )
-    );
+    assert!(says.starts_with("2 of 3 voters (nodes whose votes count) stay connected: n1 keeps leading"));
     assert!(says.contains("Clients of zone b are not served there, because n2 is down"));
     let after = cluster(5, Some(1)).with_state(&[2], ProcessState::Paused);
     let (_, says) = predicted(&after);
@@ -87,9 +77,7 @@ fn loss_of_a_follower_only_reduces_fault_tolerance() {
 
 #[test]
 fn without_a_majority_there_is_no_leader_and_nothing_is_lost() {
-    let apart = both_ways(&[1], &[2, 3])
-        .into_iter()
-        .chain(both_ways(&[2], &[3]));
+    let apart = both_ways(&[1], &[2, 3]).into_iter().chain(both_ways(&[2], &[3]));
     let after = cluster(3, Some(1)).with_effects(&apart.collect::<Vec<_>>());
     let prediction = predict(&after, &[], TIMEOUT, None);
     assert_eq!(prediction.leadership, Leadership::Nobody);
@@ -107,10 +95,7 @@ fn cut_link_between_leader_and_follower_is_bypassed_through_a_third_node() {
     let after = cluster(3, Some(1)).with_effects(&cut(&[(1, 3)]));
     let (leadership, says) = predicted(&after);
     assert_eq!(leadership, Leadership::Stays { leader: 1 });
-    assert!(
-        says.contains("2 of 3 voters (nodes whose votes count) stay connected"),
-        "{says}"
-    );
+    assert!(says.contains("2 of 3 voters (nodes whose votes count) stay connected"), "{says}");
     assert!(says.contains("Clients of all zones are served"), "{says}");
     let bridge = cluster(3, None).with_effects(&both_ways(&[1], &[3]));
     let prediction = predict(&bridge, &[], TIMEOUT, None);
@@ -129,14 +114,8 @@ fn leader_with_cut_inbound_links_is_replaced_after_a_delay() {
 
 #[test]
 fn an_election_takes_longer_if_votes_are_slow() {
-    let disk = |node| Effect::Disk {
-        node,
-        rule: DiskRule {
-            fsync_millis: 300,
-            is_full: false,
-            ..DiskRule::default()
-        },
-    };
+    let disk =
+        |node| Effect::Disk { node, rule: DiskRule { fsync_millis: 300, is_full: false, ..DiskRule::default() } };
     let slow = cluster(3, Some(1)).with_effects(&[disk(1), disk(2), disk(3)]);
     let says = predicted(&slow.with_state(&[1], ProcessState::Down)).1;
     assert!(says.contains("in some seconds"), "{says}");
@@ -144,58 +123,26 @@ fn an_election_takes_longer_if_votes_are_slow() {
 
 #[test]
 fn slow_leader_is_expected_to_hand_over_only_if_another_voter_is_faster() {
-    let slow = |(from, to)| Effect::Link {
-        from,
-        to,
-        rule: LinkRule {
-            latency_millis: 60,
-            ..LinkRule::default()
-        },
-    };
+    let slow = |(from, to)| Effect::Link { from, to, rule: LinkRule { latency_millis: 60, ..LinkRule::default() } };
     let far = cluster(3, Some(1)).with_effects(&[(1, 2), (1, 3)].map(slow));
     assert!(predicted(&far).1.contains("n1 hands over"));
-    for alike in [
-        far.with_effects(&[slow((2, 3))]),
-        far.with_state(&[3], ProcessState::Down),
-    ] {
+    for alike in [far.with_effects(&[slow((2, 3))]), far.with_state(&[3], ProcessState::Down)] {
         assert!(!predicted(&alike).1.contains("hands over"));
     }
 }
 
 #[test]
 fn write_latency_is_that_of_the_fastest_majority() {
-    let slow = |from, to| Effect::Link {
-        from,
-        to,
-        rule: LinkRule {
-            latency_millis: 350,
-            ..LinkRule::default()
-        },
-    };
+    let slow = |from, to| Effect::Link { from, to, rule: LinkRule { latency_millis: 350, ..LinkRule::default() } };
     let one = cluster(3, Some(1)).with_effects(&[slow(1, 2), slow(2, 1)]);
     assert!(predicted(&one).1.contains("as fast as before"));
     let both = one.with_effects(&[slow(1, 3), slow(3, 1)]);
     let says = predicted(&both).1;
-    assert!(
-        says.contains("about 700 ms longer, and a read about 700 ms."),
-        "{says}"
-    );
-    assert!(
-        says.contains("takes no writes until its links are faster"),
-        "{says}"
-    );
-    assert!(
-        says.contains("no requests are served") && !says.contains("Clients of"),
-        "{says}"
-    );
-    let disk = |node| Effect::Disk {
-        node,
-        rule: DiskRule {
-            fsync_millis: 500,
-            is_full: false,
-            ..DiskRule::default()
-        },
-    };
+    assert!(says.contains("about 700 ms longer, and a read about 700 ms."), "{says}");
+    assert!(says.contains("takes no writes until its links are faster"), "{says}");
+    assert!(says.contains("no requests are served") && !says.contains("Clients of"), "{says}");
+    let disk =
+        |node| Effect::Disk { node, rule: DiskRule { fsync_millis: 500, is_full: false, ..DiskRule::default() } };
     let one = cluster(3, Some(1)).with_effects(&[disk(2)]);
     assert!(predicted(&one).1.contains("as fast as before"));
     let two = one.with_effects(&[disk(3)]);
@@ -206,10 +153,9 @@ fn write_latency_is_that_of_the_fastest_majority() {
 
 #[test]
 fn killed_leader_is_replaced_sooner_than_a_paused_one() {
-    for (state, when) in [
-        (ProcessState::Down, "within a tenth of a second"),
-        (ProcessState::Paused, "in about half a second"),
-    ] {
+    for (state, when) in
+        [(ProcessState::Down, "within a tenth of a second"), (ProcessState::Paused, "in about half a second")]
+    {
         let says = predicted(&cluster(3, Some(1)).with_state(&[1], state)).1;
         assert!(says.contains(when), "{says}");
     }
@@ -220,19 +166,13 @@ fn an_election_is_possible_if_too_few_voters_hear_the_leader_in_time() {
     let slow = |from, to, latency_millis, loss| Effect::Link {
         from,
         to,
-        rule: LinkRule {
-            latency_millis,
-            loss,
-            ..LinkRule::default()
-        },
+        rule: LinkRule { latency_millis, loss, ..LinkRule::default() },
     };
     let three = cluster(3, Some(1));
     // n3 still gets heartbeats, and votes for no other node.
     let one = three.with_effects(&[slow(1, 2, 400, 0.0)]);
     assert_eq!(predicted(&one).0, Leadership::Stays { leader: 1 });
-    let may_change = Leadership::MayChange {
-        candidates: vec![1, 2, 3],
-    };
+    let may_change = Leadership::MayChange { candidates: vec![1, 2, 3] };
     for (latency, loss) in [(400, 0.0), (0, 0.3)] {
         let both = three.with_effects(&[slow(1, 2, latency, loss), slow(1, 3, latency, loss)]);
         assert_eq!(predicted(&both).0, may_change);
@@ -243,18 +183,14 @@ fn an_election_is_possible_if_too_few_voters_hear_the_leader_in_time() {
 
 #[test]
 fn node_cut_off_from_clients_still_votes_and_its_clients_use_other_nodes() {
-    let held = ClientRule {
-        requests: Passage::Held,
-        answers: Passage::Held,
-    };
-    let after = cluster(3, Some(1)).with_effects(&[Effect::Clients {
-        node: 1,
-        rule: held,
-    }]);
+    let held = ClientRule { requests: Passage::Held, answers: Passage::Held };
+    let after = cluster(3, Some(1)).with_effects(&[Effect::Clients { node: 1, rule: held }]);
     let (leadership, says) = predicted(&after);
     assert_eq!(leadership, Leadership::Stays { leader: 1 });
     assert!(
-        says.contains("zone a are not served there, because n1 and its clients do not hear each other; n2 or n3 would serve them"),
+        says.contains(
+            "zone a are not served there, because n1 and its clients do not hear each other; n2 or n3 would serve them"
+        ),
         "{says}"
     );
 }
@@ -271,14 +207,7 @@ fn restart_transfers_leadership_from_a_leader_and_is_harmless_on_a_follower() {
 
 #[test]
 fn full_disk_on_the_leader_moves_leadership_unless_too_few_voters_have_space() {
-    let full = |node| Effect::Disk {
-        node,
-        rule: DiskRule {
-            fsync_millis: 0,
-            is_full: true,
-            ..DiskRule::default()
-        },
-    };
+    let full = |node| Effect::Disk { node, rule: DiskRule { fsync_millis: 0, is_full: true, ..DiskRule::default() } };
     let three = cluster(3, Some(1));
     let (leadership, says) = predicted(&three.with_effects(&[full(1)]));
     assert_eq!(leadership, changes(&[2, 3]));
@@ -290,9 +219,6 @@ fn full_disk_on_the_leader_moves_leadership_unless_too_few_voters_have_space() {
     for both in [[1, 2], [2, 3]] {
         let (leadership, says) = predicted(&three.with_effects(&both.map(full)));
         assert_eq!(leadership, Leadership::Stays { leader: 1 });
-        assert!(
-            says.contains("sends are refused within two seconds"),
-            "{says}"
-        );
+        assert!(says.contains("sends are refused within two seconds"), "{says}");
     }
 }

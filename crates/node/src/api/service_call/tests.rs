@@ -33,18 +33,15 @@ type ExpectedError<'t> = (u16, &'t str, &'t str, String);
 fn request(protocol: Protocol, operation: &str, input: &[(&str, &str)]) -> Request<Bytes> {
     let post = Request::post("/").header("host", "localhost:9324");
     let request = if protocol == Protocol::Json {
-        let input: serde_json::Map<String, Value> = input
-            .iter()
-            .map(|(name, value)| ((*name).to_owned(), Value::from(*value)))
-            .collect();
+        let input: serde_json::Map<String, Value> =
+            input.iter().map(|(name, value)| ((*name).to_owned(), Value::from(*value))).collect();
         post.header("content-type", "application/x-amz-json-1.0")
             .header("x-amz-target", format!("AmazonSQS.{operation}"))
             .body(Bytes::from(Value::from(input).to_string()))
     } else {
         let input = input.iter().map(|(name, value)| format!("&{name}={value}"));
         let form = format!("Action={operation}{}", input.collect::<String>());
-        post.header("content-type", "application/x-www-form-urlencoded")
-            .body(Bytes::from(form))
+        post.header("content-type", "application/x-www-form-urlencoded").body(Bytes::from(form))
     };
     request.expect("a request")
 }
@@ -59,11 +56,7 @@ fn error_parts(protocol: Protocol, response: &Response<Bytes>) -> (u16, String, 
         let body: Value = serde_json::from_str(body).expect("JSON");
         let text = |name: &str| body[name].as_str().unwrap_or_default().to_owned();
         // Placeholders in the recordings.
-        let name = if code == Some("AccessDenied") {
-            "Message"
-        } else {
-            "message"
-        };
+        let name = if code == Some("AccessDenied") { "Message" } else { "message" };
         let code = code.expect("the sender is at fault").to_owned();
         return (status, code, text("__type"), text(name));
     }
@@ -88,20 +81,9 @@ fn check(protocol: Protocol, response: &Response<Bytes>, wanted: &ExpectedError<
 /// A valid request with a known access key, after this change.
 fn refused(protocol: Protocol, change: impl Fn(&mut Request<Bytes>)) -> Response<Bytes> {
     let mut request = request(protocol, "ListQueues", &[]);
-    let service = if protocol == Protocol::Sns {
-        "sns"
-    } else {
-        "sqs"
-    };
-    let key = AccessKey {
-        id: "key".to_owned(),
-        secret: Secret::new(SECRET.to_owned()),
-    };
-    let signature = Signature {
-        key: &key,
-        region: "eu-west-1",
-        service,
-    };
+    let service = if protocol == Protocol::Sns { "sns" } else { "sqs" };
+    let key = AccessKey { id: "key".to_owned(), secret: Secret::new(SECRET.to_owned()) };
+    let signature = Signature { key: &key, region: "eu-west-1", service };
     signature.add_to(&mut request, NOW);
     change(&mut request);
     let identified = read_claim(&request, NOW.into()).and_then(|claim| {
@@ -130,11 +112,7 @@ fn say(request: &mut Request<Bytes>, what: &str, instead: &str) {
 }
 
 /// A change of a valid request, and the resulting error.
-type Row = (
-    &'static str,
-    fn(&mut Request<Bytes>),
-    (u16, &'static str, &'static str, &'static str),
-);
+type Row = (&'static str, fn(&mut Request<Bytes>), (u16, &'static str, &'static str, &'static str));
 
 const SIGNATURES: [Row; 9] = [
     (
@@ -230,12 +208,7 @@ const SIGNATURES: [Row; 9] = [
     (
         "no region",
         |request| say(request, "/eu-west-1/", "/_/"),
-        (
-            403,
-            "SignatureDoesNotMatch",
-            "InvalidSignatureException",
-            "Credential should be scoped to a valid region. ",
-        ),
+        (403, "SignatureDoesNotMatch", "InvalidSignatureException", "Credential should be scoped to a valid region. "),
     ),
 ];
 
@@ -284,11 +257,7 @@ fn state() -> State {
 
 fn apply(state: &mut State, command: Command) -> Reply {
     // A new id each time: a repeated one would get the first reply.
-    let batch = Batch {
-        stamp: Millis(1),
-        nonce: 1,
-        requests: vec![testing::request(state.hash(), 1, 0, command)],
-    };
+    let batch = Batch { stamp: Millis(1), nonce: 1, requests: vec![testing::request(state.hash(), 1, 0, command)] };
     let reply = state.apply(&batch, &[]).replies.remove(0);
     reply.map(|outcome| outcome.with_contents(Vec::new()))
 }
@@ -315,14 +284,7 @@ fn errors_for_missing_permissions_match_aws() {
         assert_eq!(ask(&mut state, &create, owner()).status(), 200);
         let send = [("QueueUrl", QUEUE), ("MessageBody", "m")];
         let send = request(protocol, "SendMessage", &send);
-        let denied = |text: &str| {
-            (
-                403,
-                "AccessDenied",
-                "AccessDeniedException",
-                text.to_owned(),
-            )
-        };
+        let denied = |text: &str| (403, "AccessDenied", "AccessDeniedException", text.to_owned());
         let error = ask(&mut state, &send, Identity::Anonymous);
         let wanted = denied("Access to the resource http://localhost:9324/ is denied.");
         check(protocol, &error, &wanted, "nobody has signed");
@@ -334,11 +296,7 @@ fn errors_for_missing_permissions_match_aws() {
         );
         check(protocol, &other, &wanted, "no policy allows it");
 
-        let json = request(
-            Protocol::Json,
-            "SetQueueAttributes",
-            &[("QueueUrl", QUEUE), ("Attributes", "")],
-        );
+        let json = request(Protocol::Json, "SetQueueAttributes", &[("QueueUrl", QUEUE), ("Attributes", "")]);
         let (head, _) = json.into_parts();
         let input = serde_json::json!({"QueueUrl": QUEUE, "Attributes": {"Policy": shut}});
         let set = Request::from_parts(head, Bytes::from(input.to_string()));
@@ -347,22 +305,13 @@ fn errors_for_missing_permissions_match_aws() {
             "User: arn:aws:iam::111111111111:user/owner is not authorized to perform: sqs:sendmessage on resource: \
              arn:aws:sqs:us-east-1:111111111111:orders with an explicit deny in a resource-based policy",
         );
-        check(
-            protocol,
-            &ask(&mut state, &send, owner()),
-            &wanted,
-            "denied",
-        );
+        check(protocol, &ask(&mut state, &send, owner()), &wanted, "denied");
     }
     let mut state = state();
     let create = request(Protocol::Sns, "CreateTopic", &[("Name", "orders")]);
     assert_eq!(ask(&mut state, &create, owner()).status(), 200);
     let topic = "arn:aws:sns:us-east-1:111111111111:orders";
-    let publish = request(
-        Protocol::Sns,
-        "Publish",
-        &[("TopicArn", topic), ("Message", "m")],
-    );
+    let publish = request(Protocol::Sns, "Publish", &[("TopicArn", topic), ("Message", "m")]);
     let error = ask(&mut state, &publish, Identity::Anonymous);
     let text = "Request is missing Authentication Token".to_owned();
     let wanted = (403, "MissingAuthenticationToken", "", text);

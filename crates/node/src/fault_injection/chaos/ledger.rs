@@ -57,11 +57,7 @@ impl Request {
 
     /// The behaviour that fails an entry of this batch.
     pub(crate) fn failing_entries(&self) -> Behaviour {
-        if self.target.is_topic {
-            Behaviour::FailedPublish
-        } else {
-            Behaviour::FailedEntry
-        }
+        if self.target.is_topic { Behaviour::FailedPublish } else { Behaviour::FailedEntry }
     }
 }
 
@@ -99,28 +95,20 @@ struct Traffic {
 impl Traffic {
     /// The findings about failed requests and entries that no client has repeated so far.
     fn findings(&self) -> impl Iterator<Item = Finding> {
-        let requests = self
-            .failed_requests
-            .values()
-            .filter(|failed| !failed.is_repeated)
-            .map(|failed| Finding {
-                kind: FindingKind::RequestNotRepeated,
-                // Not a proven mistake: the client may have told its caller, used another queue, or been stopped.
-                is_proven: false,
-                count: 1,
-                first: failed.example.clone(),
-            });
-        let entries = self
-            .first_failed_entry
-            .iter()
-            .filter(|_| !self.failed_entries.is_empty())
-            .map(|first| Finding {
-                kind: FindingKind::EntryNotRepeated,
-                // Not a proven mistake: a library may have told its caller instead.
-                is_proven: false,
-                count: self.failed_entries.len() as u64,
-                first: first.clone(),
-            });
+        let requests = self.failed_requests.values().filter(|failed| !failed.is_repeated).map(|failed| Finding {
+            kind: FindingKind::RequestNotRepeated,
+            // Not a proven mistake: the client may have told its caller, used another queue, or been stopped.
+            is_proven: false,
+            count: 1,
+            first: failed.example.clone(),
+        });
+        let entries = self.first_failed_entry.iter().filter(|_| !self.failed_entries.is_empty()).map(|first| Finding {
+            kind: FindingKind::EntryNotRepeated,
+            // Not a proven mistake: a library may have told its caller instead.
+            is_proven: false,
+            count: self.failed_entries.len() as u64,
+            first: first.clone(),
+        });
         requests.chain(entries)
     }
 }
@@ -181,14 +169,8 @@ impl Ledger {
             has_failed |= traffic.repeated_entries.contains(body);
         }
         let mut is_repeat = false;
-        if let Some(failed) = traffic
-            .failed_requests
-            .get_mut(request.command)
-            .filter(|failed| !failed.is_repeated)
-        {
-            is_repeat = failed
-                .body
-                .is_none_or(|body| request.bodies.contains(&body));
+        if let Some(failed) = traffic.failed_requests.get_mut(request.command).filter(|failed| !failed.is_repeated) {
+            is_repeat = failed.body.is_none_or(|body| request.bodies.contains(&body));
             failed.is_repeated = is_repeat;
         }
         self.counts(Behaviour::ServerError).repeated += u64::from(is_repeat);
@@ -202,15 +184,11 @@ impl Ledger {
     /// or topic fails, because SDKs pause before each retry.
     pub(crate) fn fail_request(&mut self, request: &Request) -> bool {
         let traffic = self.traffic(&request.target);
-        let Some(traffic) = traffic.filter(|it| !it.failed_requests.contains_key(request.command))
-        else {
+        let Some(traffic) = traffic.filter(|it| !it.failed_requests.contains_key(request.command)) else {
             return false;
         };
-        let failed = FailedRequest {
-            example: request.example(None),
-            body: request.bodies.first().copied(),
-            is_repeated: false,
-        };
+        let failed =
+            FailedRequest { example: request.example(None), body: request.bodies.first().copied(), is_repeated: false };
         traffic.failed_requests.insert(request.command, failed);
         self.acted(Behaviour::ServerError, request.example(None));
         true
@@ -232,9 +210,7 @@ impl Ledger {
             _ => MORE_SPARED_BATCHES,
         };
         traffic.failed_entries.insert(*last);
-        traffic
-            .first_failed_entry
-            .get_or_insert_with(|| request.example(None));
+        traffic.first_failed_entry.get_or_insert_with(|| request.example(None));
         true
     }
 
@@ -243,9 +219,7 @@ impl Ledger {
     pub(crate) fn settle_failed_entry(&mut self, request: &Request, was_told: bool) {
         if was_told {
             self.acted(request.failing_entries(), request.example(None));
-        } else if let Some((traffic, last)) =
-            self.traffic(&request.target).zip(request.bodies.last())
-        {
+        } else if let Some((traffic, last)) = self.traffic(&request.target).zip(request.bodies.last()) {
             traffic.failed_entries.remove(last);
         }
     }
@@ -291,46 +265,23 @@ impl Ledger {
     pub(crate) fn delivered(&mut self, message: &ReceivedMessage) {
         let key = (message.receipt_handle.queue, message.receipt_handle.message);
         if message.receive_count == 1 {
-            self.deliveries.insert(
-                key,
-                Delivery {
-                    id: message.id,
-                    was_returned: false,
-                },
-            );
+            self.deliveries.insert(key, Delivery { id: message.id, was_returned: false });
             if self.deliveries.len() > MAX_DELIVERIES {
                 self.deliveries.pop_first();
             }
-        } else if self
-            .deliveries
-            .remove(&key)
-            .is_some_and(|first| first.was_returned)
-        {
+        } else if self.deliveries.remove(&key).is_some_and(|first| first.was_returned) {
             self.counts(Behaviour::Redelivery).repeated += 1;
         }
     }
 
     /// Decides about a client's delete. Returns the message's id if it is to be redelivered instead, which happens at most
     /// once for each message, and only if `may_return` is set.
-    pub(crate) fn deleted(
-        &mut self,
-        handle: &ReceiptHandle,
-        may_return: bool,
-    ) -> Option<MessageId> {
+    pub(crate) fn deleted(&mut self, handle: &ReceiptHandle, may_return: bool) -> Option<MessageId> {
         let key = (handle.queue, handle.message);
-        let first = self
-            .deliveries
-            .remove(&key)
-            .filter(|first| !first.was_returned)?;
+        let first = self.deliveries.remove(&key).filter(|first| !first.was_returned)?;
         self.counts(Behaviour::Redelivery).chances += 1;
         may_return.then(|| {
-            self.deliveries.insert(
-                key,
-                Delivery {
-                    was_returned: true,
-                    ..first
-                },
-            );
+            self.deliveries.insert(key, Delivery { was_returned: true, ..first });
             first.id
         })
     }
@@ -348,16 +299,11 @@ impl Ledger {
     pub(crate) fn rejected_batch(&mut self, operation: &str, request: &str) {
         let mut duplicates = self.duplicates.iter();
         let is_named = |handle: &ReceiptHandle| request.contains(&handle.to_string());
-        if let Some(([handle, _], example)) =
-            duplicates.rfind(|(handles, _)| handles.iter().all(is_named))
+        if let Some(([handle, _], example)) = duplicates.rfind(|(handles, _)| handles.iter().all(is_named))
             && self.rejected.len() < MAX_DUPLICATES
         {
-            let example = Example {
-                operation: operation.to_owned(),
-                ..example.clone()
-            };
-            self.rejected
-                .insert((handle.queue, handle.message), (example, true));
+            let example = Example { operation: operation.to_owned(), ..example.clone() };
+            self.rejected.insert((handle.queue, handle.message), (example, true));
         }
     }
 
@@ -374,25 +320,15 @@ impl Ledger {
     /// Forgets deleted queues and topics, and keeps their findings in the report. A new one of the same name starts afresh.
     pub(crate) fn forget(&mut self, is_deleted: impl Fn(&Target) -> bool) {
         for (_, traffic) in self.targets.extract_if(.., |target, _| is_deleted(target)) {
-            traffic
-                .findings()
-                .for_each(|finding| self.report.add(finding));
+            traffic.findings().for_each(|finding| self.report.add(finding));
         }
     }
 
     pub(crate) fn report(&self) -> Report {
         let mut report = self.report.clone();
-        self.targets
-            .values()
-            .flat_map(Traffic::findings)
-            .for_each(|finding| report.add(finding));
+        self.targets.values().flat_map(Traffic::findings).for_each(|finding| report.add(finding));
         for (first, is_proven) in self.rejected.values().cloned() {
-            report.add(Finding {
-                kind: FindingKind::BatchIdsNotDistinct,
-                is_proven,
-                count: 1,
-                first,
-            });
+            report.add(Finding { kind: FindingKind::BatchIdsNotDistinct, is_proven, count: 1, first });
         }
         report
     }

@@ -37,18 +37,13 @@ pub(crate) struct State {
 impl State {
     pub(crate) fn behaviour_of(&self, name: &str) -> Option<Behaviour> {
         let mut active = self.active.iter();
-        active
-            .find(|(_, only)| only.as_ref().is_none_or(|only| only == name))
-            .map(|(behaviour, _)| *behaviour)
+        active.find(|(_, only)| only.as_ref().is_none_or(|only| only == name)).map(|(behaviour, _)| *behaviour)
     }
 }
 
 impl Chaos {
     pub(super) fn new(observes: bool) -> Chaos {
-        Chaos {
-            observes,
-            ..Chaos::default()
-        }
+        Chaos { observes, ..Chaos::default() }
     }
 
     pub(crate) fn locked(&self) -> MutexGuard<'_, State> {
@@ -75,10 +70,7 @@ impl Chaos {
     }
 
     pub(super) fn report(&self) -> Report {
-        Report {
-            is_allowed: true,
-            ..self.locked().ledger.report()
-        }
+        Report { is_allowed: true, ..self.locked().ledger.report() }
     }
 
     /// Notes that all queues and topics were deleted.
@@ -89,14 +81,8 @@ impl Chaos {
     /// Shows chaos a decoded call. A batch with repeated entry ids is recorded here, since its command does not show that.
     pub(crate) fn decoded(&self, call: &zonemq_sqs::Call, request: &Request<Bytes>) {
         if call.repeats_entry_ids() {
-            let text = format!(
-                "{} {}",
-                request.uri(),
-                String::from_utf8_lossy(request.body())
-            );
-            self.locked()
-                .ledger
-                .rejected_batch(call.operation().as_str(), &text);
+            let text = format!("{} {}", request.uri(), String::from_utf8_lossy(request.body()));
+            self.locked().ledger.rejected_batch(call.operation().as_str(), &text);
         }
     }
 
@@ -118,9 +104,6 @@ impl Chaos {
 
     /// Records that the endpoint has responded to the second delivery.
     pub(crate) fn webhook_answered_again(&self) {
-        self.locked()
-            .ledger
-            .counts(Behaviour::DuplicateWebhook)
-            .repeated += 1;
+        self.locked().ledger.counts(Behaviour::DuplicateWebhook).repeated += 1;
     }
 }

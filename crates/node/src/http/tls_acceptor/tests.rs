@@ -21,33 +21,21 @@ fn authority(secret: &[u8]) -> Authority {
 }
 
 fn port(authority: &Authority, names: &[&str]) -> TlsServer {
-    let names = names
-        .iter()
-        .filter_map(|name| subject_alt_name(name))
-        .collect();
+    let names = names.iter().filter_map(|name| subject_alt_name(name)).collect();
     let certificate = ShownCertificate::default();
     certificate.show(authority.issue(1, names).expect("a certificate"));
     TlsServer::new(certificate).expect("TLS is known")
 }
 
 /// A new connection to this port, and its other end.
-fn connect(
-    port: &TlsServer,
-) -> (
-    DuplexStream,
-    impl Future<Output = io::Result<(AnyStream, Transport)>>,
-) {
+fn connect(port: &TlsServer) -> (DuplexStream, impl Future<Output = io::Result<(AnyStream, Transport)>>) {
     let (here, there) = duplex(1 << 16);
     let port = port.clone();
     let accepted = async move {
         let stream = TimeoutStream::new(there, ClientsWaiting::default());
         let requests = stream.requests();
-        let accepted = Accepted {
-            stream: Box::new(stream),
-            requests,
-            usage: ConnectionLimit::new(1).usage(),
-            permit: None,
-        };
+        let accepted =
+            Accepted { stream: Box::new(stream), requests, usage: ConnectionLimit::new(1).usage(), permit: None };
         let (tls, links) = (Some(port), None);
         let opened = Protocols { tls, links }.open(accepted).await?;
         let (stream, transport, _) = opened.expect("it is no link");
@@ -81,13 +69,9 @@ async fn issued_certificates_are_valid_for_all_names_of_the_node() {
     // Each node reads it separately.
     let (issues, trusted) = (authority(&secret), authority(&secret));
     let port = port(&issues, &["localhost", "127.0.0.1", "[::1]", "zonemq-1"]);
-    for (name, is_good) in [
-        ("localhost", true),
-        ("127.0.0.1", true),
-        ("::1", true),
-        ("zonemq-1", true),
-        ("zonemq-2", false),
-    ] {
+    for (name, is_good) in
+        [("localhost", true), ("127.0.0.1", true), ("::1", true), ("zonemq-1", true), ("zonemq-2", false)]
+    {
         let (client, accepted) = connect(&port);
         let (greeted, _) = tokio::join!(greet(client, &trusted, name), accepted);
         assert_eq!(greeted.is_ok(), is_good, "{name}: {greeted:?}");
@@ -112,11 +96,7 @@ async fn the_first_byte_distinguishes_tls_from_plain_http() {
     let (client, accepted) = connect(&port);
     let (greeted, accepted) = tokio::join!(greet(client, &authority, "localhost"), accepted);
     let (mut heard, transport) = accepted.expect("a client");
-    greeted
-        .expect("greeted")
-        .write_all(b"GET /")
-        .await
-        .expect("written");
+    greeted.expect("greeted").write_all(b"GET /").await.expect("written");
     heard.read_exact(&mut received).await.expect("all of it");
     assert_eq!((&received, transport), (b"GET /", Transport::Tls));
 }

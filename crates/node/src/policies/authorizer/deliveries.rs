@@ -39,11 +39,7 @@ impl Delivery<'_> {
         let account = &self.topic.account;
         let context = RequestContext {
             state: self.state,
-            by: &Requester {
-                account: account.clone(),
-                transport: Transport::Tls,
-                ..Requester::default()
-            },
+            by: &Requester { account: account.clone(), transport: Transport::Tls, ..Requester::default() },
             who: &VerifiedIdentity::Root,
             command: None,
             now: self.now,
@@ -65,22 +61,9 @@ impl Authorizer {
     }
 
     /// Whether the policy of a queue allows a topic to send to it.
-    pub(super) fn allows_topic(
-        &self,
-        state: &State,
-        topic: &TopicKey,
-        queue: &QueueKey,
-        now: Millis,
-    ) -> bool {
-        let delivery = &Delivery {
-            state,
-            topic,
-            queue,
-            now,
-        };
-        let decision = self
-            .policy_for(delivery)
-            .map(|it| delivery.decision_of(&it));
+    pub(super) fn allows_topic(&self, state: &State, topic: &TopicKey, queue: &QueueKey, now: Millis) -> bool {
+        let delivery = &Delivery { state, topic, queue, now };
+        let decision = self.policy_for(delivery).map(|it| delivery.decision_of(&it));
         matches!(decision, Some(Decision::Allow(_)))
     }
 
@@ -98,9 +81,7 @@ impl Authorizer {
         match current.as_ref().map(|it| delivery.decision_of(it)) {
             Some(Decision::Deny(_)) => true,
             Some(Decision::Allow(_)) => false,
-            _ if withdrawn().any(|it| matches!(delivery.decision_of(&it), Decision::Allow(_))) => {
-                true
-            }
+            _ if withdrawn().any(|it| matches!(delivery.decision_of(&it), Decision::Allow(_))) => true,
             _ if *account == delivery.queue.account => false,
             // A user of another account can also subscribe a queue because it may send to it. The queue's owner cannot list
             // such a subscription, so it is also stopped if its permission may be among the forgotten withdrawals.

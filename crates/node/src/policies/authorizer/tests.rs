@@ -21,26 +21,15 @@ mod partitions;
 const OWNER: &str = "111111111111";
 
 fn queue() -> QueueKey {
-    QueueKey {
-        account: OWNER.to_owned(),
-        region: "eu-west-1".to_owned(),
-        name: "orders".to_owned(),
-    }
+    QueueKey { account: OWNER.to_owned(), region: "eu-west-1".to_owned(), name: "orders".to_owned() }
 }
 
 fn topic() -> TopicKey {
-    TopicKey {
-        account: OWNER.to_owned(),
-        region: "eu-west-1".to_owned(),
-        name: "events".to_owned(),
-    }
+    TopicKey { account: OWNER.to_owned(), region: "eu-west-1".to_owned(), name: "events".to_owned() }
 }
 
 fn send() -> Command {
-    Command::SendMessages {
-        queue: queue(),
-        messages: Vec::new(),
-    }
+    Command::SendMessages { queue: queue(), messages: Vec::new() }
 }
 
 /// A queue with this policy, and a user whose access key has all permissions.
@@ -55,19 +44,12 @@ fn state_with(policy: Option<&str>, own: Option<&str>) -> State {
 
 /// The same, with policies that were set under other rules.
 fn state_by(rules: RulesVersion, policy: Option<&str>, own: Option<&str>) -> State {
-    let attributes = AttributeChanges {
-        policy: policy.map(|policy| Change::Set(policy.to_owned())),
-        ..AttributeChanges::default()
-    };
+    let attributes =
+        AttributeChanges { policy: policy.map(|policy| Change::Set(policy.to_owned())), ..AttributeChanges::default() };
     let create = create_queue_with(queue(), attributes);
     let (id, user, account) = ("key".to_owned(), "somebody".to_owned(), OWNER.to_owned());
     let key = match own {
-        None => AccessKeyCommand::Create {
-            id,
-            user,
-            account,
-            sealed_secret: Vec::new(),
-        },
+        None => AccessKeyCommand::Create { id, user, account, sealed_secret: Vec::new() },
         Some(policy) => AccessKeyCommand::CreateWithPolicy {
             id,
             user,
@@ -77,9 +59,7 @@ fn state_by(rules: RulesVersion, policy: Option<&str>, own: Option<&str>) -> Sta
         },
     };
     let mut state = State::default();
-    let raised = (2..=rules.0).map(|to| Command::RaiseRules {
-        to: RulesVersion(to),
-    });
+    let raised = (2..=rules.0).map(|to| Command::RaiseRules { to: RulesVersion(to) });
     apply(&mut state, raised);
     apply(&mut state, [create, Command::AccessKey(Box::new(key))]);
     state
@@ -88,14 +68,8 @@ fn state_by(rules: RulesVersion, policy: Option<&str>, own: Option<&str>) -> Sta
 fn apply(state: &mut State, commands: impl IntoIterator<Item = Command>) {
     // A new id each time: a repeated one would get the first reply.
     let session = state.hash();
-    let requests = (1..)
-        .zip(commands)
-        .map(|(sequence, command)| testing::request(session, sequence, 0, command));
-    let batch = Batch {
-        stamp: Millis(1),
-        nonce: 1,
-        requests: requests.collect(),
-    };
+    let requests = (1..).zip(commands).map(|(sequence, command)| testing::request(session, sequence, 0, command));
+    let batch = Batch { stamp: Millis(1), nonce: 1, requests: requests.collect() };
     let replies = state.apply(&batch, &[]).replies;
     assert!(replies.iter().all(Result::is_ok), "{replies:?}");
 }
@@ -119,29 +93,12 @@ fn shared() -> Vec<Command> {
     vec![
         send(),
         testing::receive(queue.clone(), 1),
-        Command::DeleteMessages {
-            queue: queue.clone(),
-            handles: Vec::new(),
-        },
-        Command::ChangeMessageVisibilities {
-            queue: queue.clone(),
-            changes: Vec::new(),
-        },
-        Command::GetQueueUrl {
-            queue: queue.clone(),
-        },
-        Command::GetQueueAttributes {
-            queue: queue.clone(),
-        },
-        Command::PurgeQueue {
-            queue: queue.clone(),
-            cooldown: Cooldown::Off,
-        },
-        Command::ListDeadLetterSourceQueues {
-            queue,
-            after: None,
-            limit: 1,
-        },
+        Command::DeleteMessages { queue: queue.clone(), handles: Vec::new() },
+        Command::ChangeMessageVisibilities { queue: queue.clone(), changes: Vec::new() },
+        Command::GetQueueUrl { queue: queue.clone() },
+        Command::GetQueueAttributes { queue: queue.clone() },
+        Command::PurgeQueue { queue: queue.clone(), cooldown: Cooldown::Off },
+        Command::ListDeadLetterSourceQueues { queue, after: None, limit: 1 },
     ]
 }
 
@@ -149,47 +106,21 @@ fn shared() -> Vec<Command> {
 fn for_owners() -> Vec<Command> {
     let queue = queue();
     vec![
-        Command::DeleteQueue {
-            queue: queue.clone(),
-        },
-        Command::SetQueueAttributes {
-            queue: queue.clone(),
-            changes: Box::default(),
-        },
-        Command::TagQueue {
-            queue: queue.clone(),
-            tags: BTreeMap::new(),
-        },
-        Command::UntagQueue {
-            queue: queue.clone(),
-            keys: Vec::new(),
-        },
-        Command::ListQueueTags {
-            queue: queue.clone(),
-        },
+        Command::DeleteQueue { queue: queue.clone() },
+        Command::SetQueueAttributes { queue: queue.clone(), changes: Box::default() },
+        Command::TagQueue { queue: queue.clone(), tags: BTreeMap::new() },
+        Command::UntagQueue { queue: queue.clone(), keys: Vec::new() },
+        Command::ListQueueTags { queue: queue.clone() },
         Command::AddPermission {
             queue: queue.clone(),
             label: String::new(),
             accounts: Vec::new(),
             actions: Vec::new(),
         },
-        Command::RemovePermission {
-            queue: queue.clone(),
-            label: String::new(),
-        },
-        Command::StartMessageMoveTask {
-            source: queue.clone(),
-            destination: None,
-            max_per_second: None,
-        },
-        Command::ListMessageMoveTasks {
-            source: queue.clone(),
-            limit: 1,
-        },
-        Command::CancelMessageMoveTask {
-            source: queue,
-            task: MoveTaskId(1),
-        },
+        Command::RemovePermission { queue: queue.clone(), label: String::new() },
+        Command::StartMessageMoveTask { source: queue.clone(), destination: None, max_per_second: None },
+        Command::ListMessageMoveTasks { source: queue.clone(), limit: 1 },
+        Command::CancelMessageMoveTask { source: queue, task: MoveTaskId(1) },
     ]
 }
 
@@ -201,16 +132,11 @@ fn each_operation_is_reserved_for_owners_or_can_be_allowed_to_other_accounts() {
     let shared = shared().into_iter().map(|command| (command, true));
     let for_owners = for_owners().into_iter().map(|command| (command, false));
     for (command, is_shared) in shared.chain(for_owners) {
-        let may = |state: &State, by: Requester| {
-            authorizer.check(state, &by, &command, Millis(1)).is_ok()
-        };
+        let may = |state: &State, by: Requester| authorizer.check(state, &by, &command, Millis(1)).is_ok();
         for state in [&closed, &open] {
             assert!(may(state, by(OWNER, user())), "{command:?}");
         }
-        for stranger in [
-            by("222222222222", user()),
-            by(OWNER, VerifiedIdentity::Anonymous),
-        ] {
+        for stranger in [by("222222222222", user()), by(OWNER, VerifiedIdentity::Anonymous)] {
             assert!(!may(&closed, stranger.clone()), "{command:?}");
             assert_eq!(may(&open, stranger), is_shared, "{command:?}");
         }
@@ -224,16 +150,10 @@ fn the_operator_can_repair_a_policy_that_is_invalid_or_denies_everything() {
     for policy in [shut, r#"{"Statement": {"Effect": "Perhaps"}}"#] {
         let state = state(Some(policy));
         for command in shared().into_iter().chain(for_owners()) {
-            let may = |who| {
-                authorizer
-                    .check(&state, &by(OWNER, who), &command, Millis(1))
-                    .is_ok()
-            };
+            let may = |who| authorizer.check(&state, &by(OWNER, who), &command, Millis(1)).is_ok();
             assert!(!may(user()), "{command:?}");
-            let is_root_repair = matches!(
-                command,
-                Command::SetQueueAttributes { .. } | Command::GetQueueAttributes { .. }
-            );
+            let is_root_repair =
+                matches!(command, Command::SetQueueAttributes { .. } | Command::GetQueueAttributes { .. });
             assert_eq!(may(VerifiedIdentity::Root), is_root_repair, "{command:?}");
         }
     }
@@ -246,10 +166,7 @@ fn a_policy_can_deny_requests_over_plain_http() {
     let (authorizer, state) = (Authorizer::default(), state(Some(policy)));
     for (transport, may) in [(Transport::Plain, false), (Transport::Tls, true)] {
         // As reported by another node.
-        let by = Requester::from(Vec::from(Requester {
-            transport,
-            ..by(OWNER, user())
-        }));
+        let by = Requester::from(Vec::from(Requester { transport, ..by(OWNER, user()) }));
         for command in shared() {
             let checked = authorizer.check(&state, &by, &command, Millis(1));
             assert_eq!(checked.is_ok(), may, "{command:?}");
@@ -272,42 +189,12 @@ fn policy_explanation_names_the_deciding_statement() {
     ]}"#;
     let (own, other) = (OWNER, "222222222222");
     for (policy, account, action, part) in [
-        (
-            None,
-            own,
-            "sqs:SendMessage",
-            "allowed: the queue is of the same account",
-        ),
-        (
-            None,
-            other,
-            "sqs:SendMessage",
-            "denied: no statement allows it",
-        ),
-        (
-            Some(open),
-            other,
-            "sqs:SendMessage",
-            "allowed: the statement \"all\"",
-        ),
-        (
-            Some(open),
-            own,
-            "sqs:PurgeQueue",
-            "denied: the statement \"no\"",
-        ),
-        (
-            Some(open),
-            other,
-            "sqs:DeleteQueue",
-            "denied: this is for the queue's own account",
-        ),
-        (
-            Some("{}"),
-            own,
-            "sqs:SendMessage",
-            "the element Statement is missing",
-        ),
+        (None, own, "sqs:SendMessage", "allowed: the queue is of the same account"),
+        (None, other, "sqs:SendMessage", "denied: no statement allows it"),
+        (Some(open), other, "sqs:SendMessage", "allowed: the statement \"all\""),
+        (Some(open), own, "sqs:PurgeQueue", "denied: the statement \"no\""),
+        (Some(open), other, "sqs:DeleteQueue", "denied: this is for the queue's own account"),
+        (Some("{}"), own, "sqs:SendMessage", "the element Statement is missing"),
     ] {
         let explanation = explanation(policy, account, action);
         assert!(explanation.contains(part), "{explanation}");
@@ -333,8 +220,7 @@ fn policy_explanation_covers_each_access_key_of_a_user() {
     assert_eq!(explanation.as_deref(), Some(wanted));
 }
 
-const ALLOW: &str =
-    r#"{"Effect": "Allow", "Action": "sqs:SendMessage", "Resource": "arn:aws:sqs:*:*:orders"}"#;
+const ALLOW: &str = r#"{"Effect": "Allow", "Action": "sqs:SendMessage", "Resource": "arn:aws:sqs:*:*:orders"}"#;
 const DENY: &str = r#"{"Effect": "Deny", "Action": "sqs:*", "Resource": "*"}"#;
 const SILENT: &str = r#"{"Effect": "Allow", "Action": "sqs:ReceiveMessage", "Resource": "*"}"#;
 
@@ -349,10 +235,8 @@ fn within_an_account_either_policy_is_sufficient_and_across_accounts_both_are_ne
         Some(r#""Effect": "Deny", "Principal": "*""#),
     );
     let (allowed, by_own, by_queue) = ("", "no identity-based", "no resource-based");
-    let (own_denies, queue_denies) = (
-        "with an explicit deny in an identity-based policy",
-        "with an explicit deny in a resource-based policy",
-    );
+    let (own_denies, queue_denies) =
+        ("with an explicit deny in an identity-based policy", "with an explicit deny in a resource-based policy");
     for (of_queue, own, in_account, in_other) in [
         (None, None, allowed, by_queue),
         (None, Some(ALLOW), allowed, by_queue),
@@ -376,10 +260,7 @@ fn within_an_account_either_policy_is_sufficient_and_across_accounts_both_are_ne
             let what = format!("{of_queue:?} {own:?} {account}: {checked:?}");
             match checked {
                 Ok(()) => assert_eq!(wanted, allowed, "{what}"),
-                Err(why) => assert!(
-                    wanted != allowed && why.to_string().contains(wanted),
-                    "{what}"
-                ),
+                Err(why) => assert!(wanted != allowed && why.to_string().contains(wanted), "{what}"),
             }
         }
     }
@@ -391,10 +272,7 @@ fn the_leader_rejects_disabled_and_deleted_keys_at_once() {
     let mut state = state(None);
     let get = Command::GetQueueUrl { queue: queue() };
     let mut may = |change: Option<AccessKeyCommand>| {
-        apply(
-            &mut state,
-            change.map(|change| Command::AccessKey(Box::new(change))),
-        );
+        apply(&mut state, change.map(|change| Command::AccessKey(Box::new(change))));
         let checked = authorizer.check(&state, &by(OWNER, user()), &get, Millis(1));
         checked.is_ok()
     };
@@ -413,11 +291,7 @@ fn move_task_requires_permission_to_send_to_the_destination() {
         "Action": ["sqs:StartMessageMoveTask", "sqs:ReceiveMessage", "sqs:DeleteMessage", "sqs:Get*"]}}"#;
     let state = state_with(None, Some(move_only));
     let may = |destination| {
-        let start = Command::StartMessageMoveTask {
-            source: queue(),
-            destination,
-            max_per_second: None,
-        };
+        let start = Command::StartMessageMoveTask { source: queue(), destination, max_per_second: None };
         authorizer.check(&state, &by(OWNER, user()), &start, Millis(1))
     };
     assert_eq!(may(None), Ok(()));
@@ -428,10 +302,7 @@ fn move_task_requires_permission_to_send_to_the_destination() {
 #[test]
 fn subscribing_a_queue_requires_permission_for_the_caller_or_the_topic() {
     let authorizer = Authorizer::default();
-    let topic = |account: &str| TopicKey {
-        account: account.to_owned(),
-        ..topic()
-    };
+    let topic = |account: &str| TopicKey { account: account.to_owned(), ..topic() };
     let of_console = r#"{"Statement": {"Effect": "Allow", "Principal": {"Service": "sns.amazonaws.com"},
         "Action": "sqs:SendMessage", "Resource": "arn:aws:sqs:eu-west-1:111111111111:orders",
         "Condition": {"ArnEquals": {"aws:SourceArn": "arn:aws:sns:eu-west-1:222222222222:events"}}}}"#;
@@ -439,8 +310,7 @@ fn subscribing_a_queue_requires_permission_for_the_caller_or_the_topic() {
         "Condition": {"ArnLike": {"aws:SourceArn": "arn:aws:sns:*:222222222222:*"}}}}"#;
     let of_other_topic = of_console.replace(":events", ":news");
     let other = "222222222222";
-    let subscribe_only =
-        r#"{"Statement": {"Effect": "Allow", "Action": "sns:*", "Resource": "*"}}"#;
+    let subscribe_only = r#"{"Statement": {"Effect": "Allow", "Action": "sns:*", "Resource": "*"}}"#;
     for (of_queue, own, account, may) in [
         (None, None, OWNER, true),
         (None, Some(subscribe_only), OWNER, false),
@@ -451,11 +321,7 @@ fn subscribing_a_queue_requires_permission_for_the_caller_or_the_topic() {
         (Some(&*of_other_topic), None, other, false),
     ] {
         let mut state = state_with(of_queue, own);
-        let create = TopicCommand::Create {
-            topic: topic(account),
-            attributes: BTreeMap::new(),
-            tags: BTreeMap::new(),
-        };
+        let create = TopicCommand::Create { topic: topic(account), attributes: BTreeMap::new(), tags: BTreeMap::new() };
         apply(&mut state, [Command::Topic(Box::new(create))]);
         let subscribe = Command::Topic(Box::new(TopicCommand::Subscribe {
             topic: topic(account),
@@ -463,10 +329,6 @@ fn subscribing_a_queue_requires_permission_for_the_caller_or_the_topic() {
             wanted: Box::default(),
         }));
         let checked = authorizer.check(&state, &by(account, user()), &subscribe, Millis(1));
-        assert_eq!(
-            checked.is_ok(),
-            may,
-            "{of_queue:?} {own:?} {account}: {checked:?}"
-        );
+        assert_eq!(checked.is_ok(), may, "{of_queue:?} {own:?} {account}: {checked:?}");
     }
 }

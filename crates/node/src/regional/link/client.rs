@@ -111,10 +111,7 @@ impl LargeBody {
     }
 
     /// The next part; `None` at the end. If all that was pulled has been taken, it pulls the next `window` bytes.
-    pub(in crate::regional) async fn next_part(
-        &mut self,
-        window: usize,
-    ) -> Option<Result<Bytes, NoResponse>> {
+    pub(in crate::regional) async fn next_part(&mut self, window: usize) -> Option<Result<Bytes, NoResponse>> {
         if self.taken >= self.length {
             return None;
         } else if self.taken >= self.pulled {
@@ -145,17 +142,10 @@ pub(in crate::regional) struct Driver {
 }
 
 impl Link {
-    pub(in crate::regional) async fn open(
-        mut stream: AnyStream,
-        key: &RouterKey,
-    ) -> io::Result<(Arc<Link>, Driver)> {
+    pub(in crate::regional) async fn open(mut stream: AnyStream, key: &RouterKey) -> io::Result<(Arc<Link>, Driver)> {
         handshake::prove(&mut stream, key).await?;
         let (reading, writing) = tokio::io::split(stream);
-        let link = Arc::new(Link {
-            outbox: Outbox::new(writing),
-            calls: Mutex::default(),
-            is_silent: Notify::new(),
-        });
+        let link = Arc::new(Link { outbox: Outbox::new(writing), calls: Mutex::default(), is_silent: Notify::new() });
         let reader = FrameReader::new(reading);
         Ok((link.clone(), Driver { link, reader }))
     }
@@ -174,14 +164,8 @@ impl Link {
             Reply::Whole(response) => Ok(response.map(LinkBody::Small)),
             Reply::NotExecuted => Err(NoResponse::NotExecuted),
             Reply::Large(response, length, parts) => {
-                let body = LargeBody {
-                    call,
-                    parts,
-                    length,
-                    obeys_windows: !response.body().is_empty(),
-                    pulled: 0,
-                    taken: 0,
-                };
+                let body =
+                    LargeBody { call, parts, length, obeys_windows: !response.body().is_empty(), pulled: 0, taken: 0 };
                 Ok(response.map(|_| LinkBody::Large(body)))
             }
         }

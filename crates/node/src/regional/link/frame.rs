@@ -131,11 +131,7 @@ impl<S: AsyncRead + Unpin> FrameReader<S> {
         // The content is copied, or a long poll would keep the whole buffer in memory.
         let (call, content) = (prefix.get_u64(), Bytes::copy_from_slice(content));
         self.buffer.advance(PREFIX_BYTES + length);
-        Ok(Some(Frame {
-            kind,
-            call,
-            content,
-        }))
+        Ok(Some(Frame { kind, call, content }))
     }
 }
 
@@ -200,11 +196,7 @@ pub(super) fn put_grant(bytes: &mut Vec<u8>, grant: Option<RouterGrant>) {
 /// Reads a grant. A link has only one lease, so the grant has no number.
 pub(crate) fn read_grant(content: &mut Bytes) -> Option<RouterGrant> {
     let [at_millis, valid_millis] = read_numbers(content)?;
-    Some(RouterGrant {
-        lease: 0,
-        at_millis,
-        valid_millis,
-    })
+    Some(RouterGrant { lease: 0, at_millis, valid_millis })
 }
 
 pub(super) fn put_window(bytes: &mut Vec<u8>, window: usize) {
@@ -223,11 +215,7 @@ pub(crate) fn is_large(body: &Bytes) -> bool {
 
 pub(crate) fn put_response(bytes: &mut Vec<u8>, response: &Response<Bytes>) {
     let body = response.body();
-    let (large, small) = if is_large(body) {
-        (body.len(), &[OBEYS_WINDOWS][..])
-    } else {
-        (0, &body[..])
-    };
+    let (large, small) = if is_large(body) { (body.len(), &[OBEYS_WINDOWS][..]) } else { (0, &body[..]) };
     bytes.put_u32(length(large));
     bytes.put_u16(response.status().as_u16());
     put_headers(bytes, response.headers(), &[]);
@@ -287,11 +275,7 @@ mod tests {
             address: SocketAddr::from(([10, 0, 0, 1], 2)),
             transport: Transport::Tls,
             port: 3,
-            grant: Some(RouterGrant {
-                lease: 0,
-                at_millis: 4,
-                valid_millis: 5,
-            }),
+            grant: Some(RouterGrant { lease: 0, at_millis: 4, valid_millis: 5 }),
             identity: Identity::from_numbers([6, 7, 1, 9]),
         }
     }

@@ -29,11 +29,7 @@ pub(super) async fn prove(stream: &mut impl Stream, key: &RouterKey) -> io::Resu
 }
 
 /// The node's side. `challenge` must not have been used before.
-pub(crate) async fn verify(
-    stream: &mut impl Stream,
-    keys: &[RouterKey],
-    challenge: u128,
-) -> io::Result<()> {
+pub(crate) async fn verify(stream: &mut impl Stream, keys: &[RouterKey], challenge: u128) -> io::Result<()> {
     if stream.read_u16().await?.to_be_bytes() != PREFACE {
         return Err(io::Error::other("it has another version"));
     }

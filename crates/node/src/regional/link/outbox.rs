@@ -56,12 +56,7 @@ impl Unwritten {
 impl Outbox {
     pub(crate) fn new(stream: WriteHalf<AnyStream>) -> Outbox {
         Outbox {
-            unwritten: Mutex::new(Unwritten {
-                stream: Some(stream),
-                bytes: Vec::new(),
-                frames: 0,
-                is_blocked: false,
-            }),
+            unwritten: Mutex::new(Unwritten { stream: Some(stream), bytes: Vec::new(), frames: 0, is_blocked: false }),
             filled: Notify::new(),
             drained: Notify::new(),
         }

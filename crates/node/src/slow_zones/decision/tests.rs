@@ -1,19 +1,10 @@
 use super::*;
 
 const GROUP: u32 = 4;
-const N1: Leader = Leader {
-    id: 1,
-    term: 7,
-    shortest_round_trip: None,
-    log_bytes_per_second: LOAD_BYTES_PER_SECOND,
-};
+const N1: Leader = Leader { id: 1, term: 7, shortest_round_trip: None, log_bytes_per_second: LOAD_BYTES_PER_SECOND };
 
 fn range(best: u64, worst: u64) -> TimeRange {
-    TimeRange {
-        best: Duration::from_millis(best),
-        worst: Duration::from_millis(worst),
-        is_complete: true,
-    }
+    TimeRange { best: Duration::from_millis(best), worst: Duration::from_millis(worst), is_complete: true }
 }
 
 struct Cluster {
@@ -25,10 +16,7 @@ impl Cluster {
     /// All links have this round trip, and each sync takes 1 ms.
     fn new(voters: u64, round_trip: TimeRange) -> Cluster {
         let node = |id| NodeTimes {
-            round_trips: (1..=voters)
-                .filter(|it| *it != id)
-                .map(|it| (it, round_trip))
-                .collect(),
+            round_trips: (1..=voters).filter(|it| *it != id).map(|it| (it, round_trip)).collect(),
             sync: Some(range(1, 1)),
             scheduling_delay: Some(range(0, 0)),
             can_lead: [GROUP].into(),
@@ -58,11 +46,7 @@ impl Cluster {
     }
 
     fn voters(&self) -> Voters<'_> {
-        Voters {
-            group: GROUP,
-            members: &self.members,
-            times: &self.times,
-        }
+        Voters { group: GROUP, members: &self.members, times: &self.times }
     }
 
     fn successor_of(&self, leader: Leader) -> Option<u64> {
@@ -72,11 +56,7 @@ impl Cluster {
 
 #[test]
 fn leader_hands_over_if_another_voter_commits_in_less_than_half_the_time() {
-    let expected = Successor {
-        id: 2,
-        before: Duration::from_millis(47),
-        after: Duration::from_millis(21),
-    };
+    let expected = Successor { id: 2, before: Duration::from_millis(47), after: Duration::from_millis(21) };
     let cluster = Cluster::with_n1_at(range(46, 300));
     assert_eq!(cluster.voters().successor(N1, |_| true), Some(expected));
     assert_eq!(Cluster::with_n1_at(range(45, 300)).successor_of(N1), None);
@@ -113,10 +93,7 @@ fn leader_stays_if_its_round_trips_may_be_due_to_its_own_load() {
 
 #[test]
 fn successor_needs_fast_links_and_disks_in_every_period() {
-    let interrupted = TimeRange {
-        is_complete: false,
-        ..range(20, 20)
-    };
+    let interrupted = TimeRange { is_complete: false, ..range(20, 20) };
     for round_trip in [range(20, 100), interrupted] {
         let mut cluster = Cluster::with_n1_at(range(120, 120));
         cluster.link(2, 3, round_trip);
@@ -132,12 +109,7 @@ fn successor_needs_fast_links_and_disks_in_every_period() {
 #[test]
 fn successor_is_a_voter_that_can_lead_keeps_up_and_leads_the_fewest_groups() {
     let mut cluster = Cluster::with_n1_at(range(120, 120));
-    let keeping_up = |id| {
-        cluster
-            .voters()
-            .successor(N1, |it| it == id)
-            .map(|it| it.id)
-    };
+    let keeping_up = |id| cluster.voters().successor(N1, |it| it == id).map(|it| it.id);
     assert_eq!([keeping_up(3), keeping_up(1)], [Some(3), None]);
     cluster.node(2).leads = 1;
     assert_eq!(cluster.successor_of(N1), Some(3));
@@ -159,16 +131,10 @@ fn slowness_that_has_followed_the_leadership_moves_it_no_further() {
         expected_millis: 21,
         seconds_ago: 15,
     });
-    let once_at = |millis| Leader {
-        shortest_round_trip: Some(Duration::from_millis(millis)),
-        ..N1
-    };
+    let once_at = |millis| Leader { shortest_round_trip: Some(Duration::from_millis(millis)), ..N1 };
     assert_eq!(cluster.successor_of(once_at(100)), None);
     assert_eq!(cluster.successor_of(once_at(20)), Some(2));
-    let idle = Leader {
-        log_bytes_per_second: LOAD_BYTES_PER_SECOND - 1,
-        ..once_at(100)
-    };
+    let idle = Leader { log_bytes_per_second: LOAD_BYTES_PER_SECOND - 1, ..once_at(100) };
     assert_eq!(cluster.successor_of(idle), Some(2));
     cluster.node(2).hand_overs[0].seconds_ago = FUTILE_PAUSE_SECONDS;
     assert_eq!(cluster.successor_of(once_at(100)), Some(2));
@@ -183,11 +149,7 @@ fn wanted_leader_gets_its_group_back_only_well_below_the_time_at_which_it_leaves
     });
     let (returns, rests, leaves) = ((true, false), (false, false), (false, true));
     assert_eq!(outcomes, [returns, returns, rests, rests, leaves]);
-    assert!(
-        !Cluster::with_n1_at(range(20, 120))
-            .voters()
-            .is_fast_enough(1, 2)
-    );
+    assert!(!Cluster::with_n1_at(range(20, 120)).voters().is_fast_enough(1, 2));
 }
 
 #[test]

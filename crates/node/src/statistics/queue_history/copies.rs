@@ -61,39 +61,22 @@ impl QueueHistory {
             let mut runs = std::iter::once((all.run, &all.own)).chain(all.copies.iter());
             runs.find_map(|(run, it)| it.part(run, has.get(&run).copied().unwrap_or(0)))
         });
-        let copied = all
-            .copies
-            .iter()
-            .filter_map(|(run, it)| Some((run, it.last()?.0)));
-        Offer {
-            has: copied.chain([(all.run, u64::MAX)]).collect(),
-            part,
-        }
+        let copied = all.copies.iter().filter_map(|(run, it)| Some((run, it.last()?.0)));
+        Offer { has: copied.chain([(all.run, u64::MAX)]).collect(), part }
     }
 }
 
 impl History {
     fn part(&self, run: u64, after: u64) -> Option<Part> {
-        let is_offered =
-            |step: &Step| step.follows() >= after && !step.standing.led_terms.is_empty();
+        let is_offered = |step: &Step| step.follows() >= after && !step.standing.led_terms.is_empty();
         if self.queues.len() > MAX_QUEUES || !self.steps.iter().any(is_offered) {
             return None;
         }
         let cut = self.cut.filter(|(number, _)| *number > after);
-        let unmoved = |number, holds: Holds| {
-            (
-                number,
-                Point {
-                    number,
-                    holds,
-                    ..Point::default()
-                },
-            )
-        };
+        let unmoved = |number, holds: Holds| (number, Point { number, holds, ..Point::default() });
         // A step has only the queues that have changed, so it must take over the changes of the steps that are left out.
         let before = cut.iter().flat_map(|_| &self.before);
-        let mut changed: BTreeMap<u32, Point> =
-            before.map(|(number, it)| unmoved(*number, *it)).collect();
+        let mut changed: BTreeMap<u32, Point> = before.map(|(number, it)| unmoved(*number, *it)).collect();
         let (mut steps, mut points, mut numbers) = (Vec::new(), 0, BTreeSet::new());
         for step in self.steps.iter().filter(|it| it.number > after) {
             if !is_offered(step) {
@@ -112,18 +95,9 @@ impl History {
                 break;
             }
         }
-        let named = self
-            .queues
-            .iter()
-            .filter(|(_, it)| numbers.contains(&it.number));
+        let named = self.queues.iter().filter(|(_, it)| numbers.contains(&it.number));
         let queues = named.map(|(key, it)| (it.number, key.clone())).collect();
-        Some(Part {
-            run,
-            after,
-            cut,
-            queues,
-            steps,
-        })
+        Some(Part { run, after, cut, queues, steps })
     }
 }
 
@@ -139,35 +113,17 @@ impl Copies {
             return;
         }
         if part.cut.is_some() {
-            *copy = History {
-                cut: part.cut,
-                ..History::default()
-            };
+            *copy = History { cut: part.cut, ..History::default() };
         }
         for (number, key) in part.queues {
-            copy.queues.insert(
-                key,
-                KnownQueue {
-                    number,
-                    ..KnownQueue::default()
-                },
-            );
+            copy.queues.insert(key, KnownQueue { number, ..KnownQueue::default() });
         }
         for step in part.steps {
             copy.push(step);
         }
-        while self.points() > UNMERGED_POINTS
-            && self
-                .0
-                .values_mut()
-                .find_map(History::merge_oldest)
-                .is_some()
-        {}
+        while self.points() > UNMERGED_POINTS && self.0.values_mut().find_map(History::merge_oldest).is_some() {}
         while self.points() > MAX_POINTS
-            && let Some(oldest) = self
-                .0
-                .values_mut()
-                .min_by_key(|it| it.steps.front().map_or(u64::MAX, |it| it.at.0))
+            && let Some(oldest) = self.0.values_mut().min_by_key(|it| it.steps.front().map_or(u64::MAX, |it| it.at.0))
         {
             oldest.drop_first();
         }
@@ -182,12 +138,9 @@ impl Copies {
     pub(super) fn expire(&mut self, own: &History) {
         let Some(now) = own.steps.back() else { return };
         let is_old = |at: Millis| now.at.millis_since(at) >= STEP_MILLIS * u64::from(MAX_RECORDS);
-        self.0
-            .retain(|_, copy| copy.last().is_some_and(|(_, at)| !is_old(at)));
+        self.0.retain(|_, copy| copy.last().is_some_and(|(_, at)| !is_old(at)));
         while self.0.len() > MAX_RUNS
-            && let Some((oldest, _)) = self
-                .iter()
-                .min_by_key(|(_, it)| it.last().map(|(_, at)| at))
+            && let Some((oldest, _)) = self.iter().min_by_key(|(_, it)| it.last().map(|(_, at)| at))
         {
             self.0.remove(&oldest);
         }
@@ -221,10 +174,7 @@ mod tests {
         let mut moment = moment(number);
         moment.standing.has_leader = true;
         history.note_term(1, leads, moment.at);
-        history.record(
-            moment,
-            &[reading("a", visible, sent), reading("idle", 0, 0)],
-        );
+        history.record(moment, &[reading("a", visible, sent), reading("idle", 0, 0)]);
     }
 
     fn copy(from: &QueueHistory, to: &QueueHistory) {
@@ -239,17 +189,8 @@ mod tests {
     /// The visible and the sent messages of each step.
     fn samples(replicas: &[&QueueHistory], queue: &str) -> Vec<(u64, u64)> {
         let periods = |it: &&QueueHistory| it.periods(0, &queue_key(queue), Some(Millis(0)), 5);
-        let samples = combine(
-            &replicas.iter().map(periods).collect::<Vec<_>>(),
-            0,
-            &[0],
-            5,
-            Millis(0),
-        );
-        samples
-            .iter()
-            .map(|it| (it.depth.unwrap().visible, it.flow.unwrap().sent))
-            .collect()
+        let samples = combine(&replicas.iter().map(periods).collect::<Vec<_>>(), 0, &[0], 5, Millis(0));
+        samples.iter().map(|it| (it.depth.unwrap().visible, it.flow.unwrap().sent)).collect()
     }
 
     #[test]

@@ -22,10 +22,7 @@ impl QueueHistory {
     ) -> ReplicaPeriods {
         let (all, seconds) = (self.0.lock(), seconds.max(STEP.as_secs()));
         let is_created = |step: &Step| created_at.is_some_and(|at| at <= step.queue_time);
-        let copies = all
-            .copies
-            .iter()
-            .map(|(run, it)| (run, it.periods(queue, seconds, is_created)));
+        let copies = all.copies.iter().map(|(run, it)| (run, it.periods(queue, seconds, is_created)));
         let since = all.own.queues.get(queue).map(|it| it.since);
         let is_read = |step: &Step| is_created(step) && since.is_some_and(|at| at <= step.at);
         ReplicaPeriods {
@@ -48,22 +45,13 @@ impl History {
         exists: impl Fn(&Step) -> bool,
     ) -> BTreeMap<u64, Period> {
         let number = self.queues.get(queue).map(|it| it.number);
-        let mut holds = number
-            .and_then(|it| self.before.get(&it))
-            .copied()
-            .unwrap_or_default();
+        let mut holds = number.and_then(|it| self.before.get(&it)).copied().unwrap_or_default();
         let mut periods = BTreeMap::new();
         for step in &self.steps {
-            let period: &mut Period =
-                periods
-                    .entry(period_of(step.at, seconds))
-                    .or_insert_with(|| Period {
-                        standing: Standing {
-                            first_term: step.standing.first_term,
-                            ..Standing::default()
-                        },
-                        ..Period::default()
-                    });
+            let period: &mut Period = periods.entry(period_of(step.at, seconds)).or_insert_with(|| Period {
+                standing: Standing { first_term: step.standing.first_term, ..Standing::default() },
+                ..Period::default()
+            });
             let had_leader = period.standing.has_leader;
             period.standing.extend(&step.standing);
             period.standing.has_leader |= had_leader;
@@ -81,12 +69,7 @@ impl History {
             if step.standing.has_leader || !had_leader {
                 let since = Some(u64::from(holds.waiting_since)).filter(|at| *at > 0);
                 let age = since.map_or(0, |at| (step.queue_time.0 / 1000).saturating_sub(at));
-                let values = [
-                    holds.visible.into(),
-                    holds.in_flight.into(),
-                    holds.delayed.into(),
-                    age,
-                ];
+                let values = [holds.visible.into(), holds.in_flight.into(), holds.delayed.into(), age];
                 (period.until, period.holds) = (step.at.0, exists(step).then_some(values));
             }
         }
@@ -94,10 +77,7 @@ impl History {
             periods.remove(&period_of(Millis(at.0 + STEP_MILLIS), seconds));
         }
         for step in &self.steps {
-            let (first, last) = (
-                period_of(step.first_at, seconds),
-                period_of(step.at, seconds),
-            );
+            let (first, last) = (period_of(step.first_at, seconds), period_of(step.at, seconds));
             // A merged step that spans several periods cannot be divided among them, so they are left out.
             if first != last {
                 periods.remove(&first);

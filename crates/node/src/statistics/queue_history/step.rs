@@ -37,53 +37,16 @@ pub(super) struct Point {
 
 impl From<Point> for [u32; 9] {
     fn from(it: Point) -> Self {
-        let Holds {
-            visible,
-            in_flight,
-            delayed,
-            waiting_since,
-        } = it.holds;
-        [
-            it.number,
-            visible,
-            in_flight,
-            delayed,
-            waiting_since,
-            it.sent,
-            it.received,
-            it.deleted,
-            it.duplicates,
-        ]
+        let Holds { visible, in_flight, delayed, waiting_since } = it.holds;
+        [it.number, visible, in_flight, delayed, waiting_since, it.sent, it.received, it.deleted, it.duplicates]
     }
 }
 
 impl From<[u32; 9]> for Point {
     fn from(numbers: [u32; 9]) -> Self {
-        let [
-            number,
-            visible,
-            in_flight,
-            delayed,
-            waiting_since,
-            sent,
-            received,
-            deleted,
-            duplicates,
-        ] = numbers;
-        let holds = Holds {
-            visible,
-            in_flight,
-            delayed,
-            waiting_since,
-        };
-        Point {
-            number,
-            holds,
-            sent,
-            received,
-            deleted,
-            duplicates,
-        }
+        let [number, visible, in_flight, delayed, waiting_since, sent, received, deleted, duplicates] = numbers;
+        let holds = Holds { visible, in_flight, delayed, waiting_since };
+        Point { number, holds, sent, received, deleted, duplicates }
     }
 }
 
@@ -116,11 +79,7 @@ impl Step {
 
     /// The time and point of each record of this step, for the queue with this number. Merged records get equal shares of
     /// the messages, so that curves have no gaps or spikes.
-    pub(super) fn records_of(
-        &self,
-        number: u32,
-        step_millis: u64,
-    ) -> impl Iterator<Item = (Millis, Option<Point>)> {
+    pub(super) fn records_of(&self, number: u32, step_millis: u64) -> impl Iterator<Item = (Millis, Option<Point>)> {
         let point = self.point(number);
         (0..self.records).rev().map(move |back| {
             let share = |all: u32| all / self.records + u32::from(back < all % self.records);

@@ -5,21 +5,11 @@ use super::*;
 pub(super) fn reading(name: &str, visible: u64, sent: u64) -> QueueRecord {
     let reading = QueueReading {
         key: queue_key(name),
-        holds: QueueStatistics {
-            visible,
-            ..QueueStatistics::default()
-        },
+        holds: QueueStatistics { visible, ..QueueStatistics::default() },
         oldest_age_millis: None,
-        moved: Counts {
-            sent,
-            ..Counts::default()
-        },
+        moved: Counts { sent, ..Counts::default() },
     };
-    QueueRecord {
-        reading,
-        waiting_since: None,
-        duplicates: 0,
-    }
+    QueueRecord { reading, waiting_since: None, duplicates: 0 }
 }
 
 fn step(number: u64) -> Millis {
@@ -27,10 +17,7 @@ fn step(number: u64) -> Millis {
 }
 
 pub(super) fn moment(number: u64) -> Moment {
-    Moment {
-        at: step(number),
-        ..Moment::default()
-    }
+    Moment { at: step(number), ..Moment::default() }
 }
 
 fn history(readings: &[&[QueueRecord]], max_points: usize) -> History {
@@ -63,18 +50,11 @@ fn queue_history_shows_depth_and_throughput() {
         ],
         MAX_POINTS,
     );
-    let window = Window {
-        from_millis: 0,
-        interval_millis: 2 * STEP_MILLIS,
-        intervals: 3,
-    };
+    let window = Window { from_millis: 0, interval_millis: 2 * STEP_MILLIS, intervals: 3 };
     let curves = history.curves(&queue_key("a"), window);
     assert_eq!(curves.visible, [Some(2), Some(1), None]);
     assert_eq!(curves.sent, [2, 10, 0]);
-    assert_eq!(
-        history.curves(&queue_key("b"), window).visible,
-        [Some(5), Some(5), None]
-    );
+    assert_eq!(history.curves(&queue_key("b"), window).visible, [Some(5), Some(5), None]);
     assert_eq!(history.points, 3, "idle queues take no memory");
     assert!((history.rates(&queue_key("a")).sent - 1.0).abs() < 1e-9);
 }
@@ -86,28 +66,14 @@ fn idle_queue_keeps_its_history_when_old_samples_are_evicted() {
     let readings: Vec<&[QueueRecord]> = readings.iter().map(<[_; 2]>::as_slice).collect();
     let history = history(&readings, 3);
     assert_eq!(history.steps.len(), 3);
-    let window = Window {
-        from_millis: 6 * STEP_MILLIS,
-        interval_millis: STEP_MILLIS,
-        intervals: 3,
-    };
-    assert_eq!(
-        history.curves(&queue_key("old"), window).visible,
-        [Some(7); 3]
-    );
+    let window = Window { from_millis: 6 * STEP_MILLIS, interval_millis: STEP_MILLIS, intervals: 3 };
+    assert_eq!(history.curves(&queue_key("old"), window).visible, [Some(7); 3]);
 }
 
 #[test]
 fn recreated_queue_starts_with_an_empty_history() {
-    let history = history(
-        &[&[reading("a", 9, 9)], &[], &[reading("a", 1, 1)]],
-        MAX_POINTS,
-    );
-    let window = Window {
-        from_millis: 0,
-        interval_millis: STEP_MILLIS,
-        intervals: 3,
-    };
+    let history = history(&[&[reading("a", 9, 9)], &[], &[reading("a", 1, 1)]], MAX_POINTS);
+    let window = Window { from_millis: 0, interval_millis: STEP_MILLIS, intervals: 3 };
     let curves = history.curves(&queue_key("a"), window);
     assert_eq!(curves.visible, [Some(0), Some(0), Some(1)]);
     assert_eq!(curves.sent, [0, 0, 1]);
@@ -136,32 +102,15 @@ fn seven_thousand_busy_queues_keep_an_hour_of_exact_minutes() {
         let queues = [reading("a", number, 3 * number), reading("b", 0, number)];
         merged.record(moment.clone(), &queues, share);
         exact.record(moment, &queues, MAX_POINTS);
-        assert!(
-            merged
-                .steps
-                .iter()
-                .map(|it| it.changed.len())
-                .sum::<usize>()
-                <= share
-        );
+        assert!(merged.steps.iter().map(|it| it.changed.len()).sum::<usize>() <= share);
     }
     assert_eq!(merged.periods(queue, 60, |_| true).len(), 60);
-    assert_eq!(
-        merged.periods(queue, 60, |_| true),
-        exact.periods(queue, 60, |_| true)
-    );
+    assert_eq!(merged.periods(queue, 60, |_| true), exact.periods(queue, 60, |_| true));
     for seconds in [5, 10, 20, 30] {
-        let (few, all) = (
-            merged.periods(queue, seconds, |_| true),
-            exact.periods(queue, seconds, |_| true),
-        );
+        let (few, all) = (merged.periods(queue, seconds, |_| true), exact.periods(queue, seconds, |_| true));
         assert!(few.len() as u64 >= 60 / seconds);
         assert!(few.iter().all(|(start, period)| all[start] == *period));
     }
-    let window = Window {
-        from_millis: step(300).0,
-        interval_millis: STEP_MILLIS,
-        intervals: 700,
-    };
+    let window = Window { from_millis: step(300).0, interval_millis: STEP_MILLIS, intervals: 700 };
     assert_eq!(merged.curves(queue, window).sent, [3; 700]);
 }

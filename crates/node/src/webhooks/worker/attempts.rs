@@ -83,9 +83,7 @@ impl Worker {
                     return self.execute(command).await.map(drop);
                 }
                 Err(cause) => {
-                    return self
-                        .give_up_and_delete(received, body, cause, settings)
-                        .await;
+                    return self.give_up_and_delete(received, body, cause, settings).await;
                 }
             }
         }
@@ -152,8 +150,7 @@ impl Worker {
             return Err(GiveUpCause::Refused(status));
         }
         let tries = received.message.receive_count;
-        let exhausted =
-            GiveUpCause::Exhausted(u16::try_from(tries).unwrap_or(u16::MAX), refusal.status);
+        let exhausted = GiveUpCause::Exhausted(u16::try_from(tries).unwrap_or(u16::MAX), refusal.status);
         let delay = policy.delay_after(tries).ok_or(exhausted)?;
         if self.overdue_until(policy) >= Some(received.message.sent_at) {
             return Err(GiveUpCause::Overdue);
@@ -169,16 +166,9 @@ impl Worker {
         settings: &DeliverySettings,
     ) {
         let (status, failure) = match response {
-            Ok(status)
-            | Err(Refusal {
-                status: Some(status),
-                ..
-            }) => (Some(*status), None),
+            Ok(status) | Err(Refusal { status: Some(status), .. }) => (Some(*status), None),
             Err(Refusal { why, .. }) => {
-                let (events, now) = (
-                    &self.service.message_counters.events,
-                    self.service.group.time().now(),
-                );
+                let (events, now) = (&self.service.message_counters.events, self.service.group.time().now());
                 (None, events.explanation(now, why))
             }
         };
@@ -200,18 +190,8 @@ impl Worker {
     }
 
     /// Returns the status with which the endpoint has taken the request.
-    pub(super) async fn post(
-        &self,
-        server: &HttpEndpoint,
-        request: Request<Bytes>,
-    ) -> Result<StatusCode, Refusal> {
-        let refused = |kind| {
-            move |why| Refusal {
-                why,
-                kind,
-                status: None,
-            }
-        };
+    pub(super) async fn post(&self, server: &HttpEndpoint, request: Request<Bytes>) -> Result<StatusCode, Refusal> {
+        let refused = |kind| move |why| Refusal { why, kind, status: None };
         let found = Server::find(&self.node, &server.url).await;
         if let Err(error @ AddressError::NotAllowed { .. }) = &found {
             let mistake = Mistake::NotCalled(self.topic.clone(), error.to_string());
@@ -227,10 +207,6 @@ impl Worker {
         if status.is_success() {
             return Ok(status);
         }
-        Err(Refusal {
-            why: format!("it answers {status}"),
-            kind: RefusalKind::of(status),
-            status: Some(status),
-        })
+        Err(Refusal { why: format!("it answers {status}"), kind: RefusalKind::of(status), status: Some(status) })
     }
 }

@@ -32,17 +32,11 @@ impl Worker {
         settings: &DeliverySettings,
     ) -> Result<(), Unavailable> {
         let (original, message) = (published_id(&received), received.message);
-        self.given_up
-            .lock()
-            .insert(message.sent_at, message.id, cause);
-        if self
-            .give_up((original, cause), message.content, body, settings)
-            .await?
-        {
+        self.given_up.lock().insert(message.sent_at, message.id, cause);
+        if self.give_up((original, cause), message.content, body, settings).await? {
             let queue = QueueKey::clone(&settings.subscriber.subscription.queue);
             let handles = vec![message.receipt_handle];
-            self.execute(Command::DeleteMessages { queue, handles })
-                .await?;
+            self.execute(Command::DeleteMessages { queue, handles }).await?;
             self.given_up.lock().remove(message.sent_at, message.id);
         }
         Ok(())
@@ -68,8 +62,7 @@ impl Worker {
         let settings = self.settings()?;
         let until = self.overdue_until(&settings.policy)?;
         let queue = QueueKey::clone(&settings.subscriber.subscription.queue);
-        let overdue =
-            (self.service.group).read(|it| it.visible_sent_by(&queue, until, STEP_MESSAGES));
+        let overdue = (self.service.group).read(|it| it.visible_sent_by(&queue, until, STEP_MESSAGES));
         let mut bytes = 0;
         let step = overdue.into_iter().take_while(|it| {
             let fits = bytes < STEP_BYTES;
@@ -99,23 +92,14 @@ impl Worker {
 
     /// Like [`give_up`](Self::give_up), for a message whose body is still in the log. The body is read only if there is a
     /// dead-letter queue. Returns `None` after an error.
-    async fn give_up_unread(
-        &self,
-        message: Notified<ContentLocation>,
-        settings: &DeliverySettings,
-    ) -> Option<bool> {
+    async fn give_up_unread(&self, message: Notified<ContentLocation>, settings: &DeliverySettings) -> Option<bool> {
         let why = (published_id(&message), GiveUpCause::Overdue);
         if settings.subscriber.dead_letter_queue.is_none() {
             self.note_dropped(why, settings);
             return Some(true);
         }
-        let read = self
-            .service
-            .group
-            .read_bodies(Ok(Outcome::Notified(vec![message])));
-        let Ok(Outcome::Notified(mut read)) =
-            self.service.encryption.decrypt_reply(read.await.ok()?)
-        else {
+        let read = self.service.group.read_bodies(Ok(Outcome::Notified(vec![message])));
+        let Ok(Outcome::Notified(mut read)) = self.service.encryption.decrypt_reply(read.await.ok()?) else {
             return None;
         };
         let message = read.pop()?;
@@ -142,11 +126,7 @@ impl Worker {
         };
         let command = Command::SendMessages {
             queue: QueueKey::clone(queue),
-            messages: vec![dead_letter(
-                content,
-                body,
-                settings.subscriber.subscription.form,
-            )],
+            messages: vec![dead_letter(content, body, settings.subscriber.subscription.form)],
         };
         let sent = match self.node.router.execute(command, None).await? {
             Ok(Outcome::Sent(mut sent)) => sent.pop().transpose(),
@@ -157,21 +137,11 @@ impl Worker {
                 self.count(&CopyResult::DeadLettered);
                 if let Some(letter) = letter.map(|it| it.id) {
                     let to = Arc::new(QueueKey::clone(queue));
-                    self.record(
-                        settings,
-                        EventKind::DeadLettered {
-                            original,
-                            letter,
-                            to,
-                            cause,
-                        },
-                    );
+                    self.record(settings, EventKind::DeadLettered { original, letter, to, cause });
                 }
                 Ok(true)
             }
-            Err(
-                error @ (CommandError::QueueDoesNotExist | CommandError::MessageTooLong { .. }),
-            ) => {
+            Err(error @ (CommandError::QueueDoesNotExist | CommandError::MessageTooLong { .. })) => {
                 let why = format!("its dead-letter queue rejects it: {error}");
                 self.log_failure(&settings.server, "has lost a message", &why);
                 self.note_dropped((original, cause), settings);
@@ -186,21 +156,10 @@ impl Worker {
         }
     }
 
-    fn note_dropped(
-        &self,
-        (original, cause): (MessageId, GiveUpCause),
-        settings: &DeliverySettings,
-    ) {
+    fn note_dropped(&self, (original, cause): (MessageId, GiveUpCause), settings: &DeliverySettings) {
         self.count(&CopyResult::Dropped);
         let is_rejected = settings.subscriber.dead_letter_queue.is_some();
-        self.record(
-            settings,
-            EventKind::Dropped {
-                original,
-                cause,
-                is_rejected,
-            },
-        );
+        self.record(settings, EventKind::Dropped { original, cause, is_rejected });
     }
 }
 
@@ -210,13 +169,5 @@ fn dead_letter(content: Content, body: Bytes, form: DeliveryFormat) -> NewMessag
         DeliveryFormat::Envelope => MessageAttributes::new(),
         DeliveryFormat::Raw => content.attributes,
     };
-    NewMessage {
-        content: Content {
-            body,
-            attributes,
-            ..content
-        },
-        delay: None,
-        message_group: None,
-    }
+    NewMessage { content: Content { body, attributes, ..content }, delay: None, message_group: None }
 }

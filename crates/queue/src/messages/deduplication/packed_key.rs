@@ -27,8 +27,7 @@ impl PackedKey {
                 group_bytes: u32::try_from(group.len()).expect("a group fits in a log entry"),
             };
         }
-        let is_canonical =
-            id.len() == Hyphenated::LENGTH && !id.bytes().any(|it| it.is_ascii_uppercase());
+        let is_canonical = id.len() == Hyphenated::LENGTH && !id.bytes().any(|it| it.is_ascii_uppercase());
         match is_canonical.then(|| Uuid::try_parse(&id)) {
             Some(Ok(uuid)) => PackedKey::Uuid(uuid),
             _ => PackedKey::Id(id.into()),

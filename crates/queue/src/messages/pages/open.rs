@@ -30,10 +30,7 @@ impl Clone for Page {
     fn clone(&self) -> Page {
         let mut messages = VecDeque::with_capacity(self.messages.capacity());
         messages.extend(self.messages.iter().cloned());
-        Page {
-            occupied: self.occupied,
-            messages,
-        }
+        Page { occupied: self.occupied, messages }
     }
 }
 
@@ -42,10 +39,7 @@ impl Page {
         self.messages.iter().map(|message| message.content)
     }
 
-    pub(super) fn iter(
-        &self,
-        number: PageNumber,
-    ) -> impl Iterator<Item = (MessageKey, &StoredMessage)> {
+    pub(super) fn iter(&self, number: PageNumber) -> impl Iterator<Item = (MessageKey, &StoredMessage)> {
         keys_in(number.0, self.occupied).zip(&self.messages)
     }
 

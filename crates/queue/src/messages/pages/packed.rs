@@ -80,8 +80,7 @@ fn index_in<T: ?Sized>(list: &mut Vec<Arc<T>>, value: Option<&Arc<T>>) -> u64 {
 }
 
 fn at_index<T: ?Sized>(list: &[Arc<T>], index: u64) -> Option<Arc<T>> {
-    list.get(usize::try_from(index.checked_sub(1)?).ok()?)
-        .cloned()
+    list.get(usize::try_from(index.checked_sub(1)?).ok()?).cloned()
 }
 
 #[allow(clippy::cast_possible_truncation, reason = "takes the two halves")]
@@ -99,11 +98,7 @@ fn narrow(value: u64) -> u32 {
 }
 
 fn content_of([index, offset, length]: [u64; 3]) -> ContentLocation {
-    ContentLocation {
-        index,
-        offset: narrow(offset),
-        length: narrow(length),
-    }
+    ContentLocation { index, offset: narrow(offset), length: narrow(length) }
 }
 
 impl PackedMessages {
@@ -153,10 +148,7 @@ impl PackedMessages {
             }
             rows.push(row);
         }
-        debug_assert!(
-            (1..=64).contains(&rows.len()),
-            "a page has 1 to 64 messages"
-        );
+        debug_assert!((1..=64).contains(&rows.len()), "a page has 1 to 64 messages");
         PackedMessages {
             columns: Columns::new(&rows),
             groups: groups.into(),
@@ -171,10 +163,7 @@ impl PackedMessages {
         let row = self.columns.row(row);
         let id = |columns: [usize; 2]| id_of(columns.map(|it| row[it]));
         let time = |column: usize| Millis(row[SENT_AT].wrapping_add(row[column]));
-        let identity = Identity {
-            id: MessageId(id(ID)),
-            secret: row[SECRET],
-        };
+        let identity = Identity { id: MessageId(id(ID)), secret: row[SECRET] };
         let content = content_of([row[INDEX], row[OFFSET], row[LENGTH]]);
         let group = at_index(&self.groups, row[GROUP]);
         let mut message = StoredMessage::new(Millis(row[SENT_AT]), identity, content, group);

@@ -18,11 +18,7 @@ use crate::time::Millis;
 use crate::topics::subscription::{Heading, Notification};
 
 fn message(number: u64) -> StoredMessage {
-    let location = ContentLocation {
-        index: number,
-        offset: 0,
-        length: 1,
-    };
+    let location = ContentLocation { index: number, offset: 0, length: 1 };
     let identity = Identity::derived(number.into(), 2, 3);
     StoredMessage::new(Millis(number), identity, location, None)
 }
@@ -34,11 +30,7 @@ fn any_message() -> impl Strategy<Value = StoredMessage> {
     (numbers, others, 0..5_usize).prop_map(|(numbers, (ids, counts, has), state)| {
         let (times, [index, secret]) = (numbers.map(Millis), [numbers[6], numbers[7]]);
         let (id, [offset, length, ..]) = (MessageId(ids[0]), counts);
-        let content = ContentLocation {
-            index,
-            offset,
-            length,
-        };
+        let content = ContentLocation { index, offset, length };
         let group = has[0].then(|| Arc::from(index.to_string()));
         let mut message = StoredMessage::new(times[0], Identity { id, secret }, content, group);
         (message.first_received_at, message.last_received_at) = (times[1], times[2]);
@@ -56,10 +48,7 @@ fn any_message() -> impl Strategy<Value = StoredMessage> {
         }
         if has[1] && has[2] {
             let (receive_count, sent_at) = (counts[3], times[4]);
-            message.set_history(DeadLetterHistory {
-                receive_count,
-                sent_at,
-            });
+            message.set_history(DeadLetterHistory { receive_count, sent_at });
         }
         if has[3] {
             message.set_dead_letter_id(MessageId(ids[usize::from(has[2])]));
@@ -72,9 +61,7 @@ fn any_message() -> impl Strategy<Value = StoredMessage> {
                 heading: Heading::of(None, has[5].then(|| secret.to_string().into())),
                 published_at: times[5],
             };
-            let (origins, share) = (&mut Interner::default(), |it: &Heading| {
-                Arc::new(it.clone())
-            });
+            let (origins, share) = (&mut Interner::default(), |it: &Heading| Arc::new(it.clone()));
             message.set_notification(StoredNotification::new(&notification, origins, share));
         }
         if has[6] {
@@ -106,9 +93,7 @@ fn assert_holds(pages: &Pages, expected: &BTreeMap<MessageKey, StoredMessage>) {
     assert_eq!(pages.len(), expected.len() as u64);
     let contents = expected.values().map(|it| it.content);
     assert!(pages.content_locations().eq(contents));
-    let expected = expected
-        .iter()
-        .map(|(key, message)| (*key, Cow::Borrowed(message)));
+    let expected = expected.iter().map(|(key, message)| (*key, Cow::Borrowed(message)));
     assert!(pages.read_all().eq(expected));
     let open = pages.open.values().map(|it| it.memory_bytes());
     let packed = pages.packed.values().map(|it| it.messages.memory_bytes());

@@ -67,8 +67,7 @@ impl Page {
 impl PackedPart {
     pub(super) fn view(&self, key: MessageKey) -> Option<MessageView<'_>> {
         let (_, bit) = split(key);
-        (self.live & bit != 0)
-            .then(|| MessageView::Packed(&self.messages, rank(self.rows, bit), key))
+        (self.live & bit != 0).then(|| MessageView::Packed(&self.messages, rank(self.rows, bit), key))
     }
 }
 
@@ -109,9 +108,6 @@ impl<'p> PageView<'p> {
         let occupied = self.occupied();
         let mut messages = Vec::with_capacity(occupied.count_ones() as usize);
         messages.extend(self.messages().map(|(_, it)| it.read().into_owned()));
-        Page {
-            occupied,
-            messages: messages.into(),
-        }
+        Page { occupied, messages: messages.into() }
     }
 }

@@ -77,11 +77,7 @@ impl MoveTasks {
     }
 
     /// Restores the tasks of a queue. `None` if it has some already.
-    pub(crate) fn restore_tasks(
-        &mut self,
-        source: QueueKey,
-        tasks: VecDeque<MoveTask>,
-    ) -> Option<()> {
+    pub(crate) fn restore_tasks(&mut self, source: QueueKey, tasks: VecDeque<MoveTask>) -> Option<()> {
         if tasks.front().is_some_and(MoveTask::is_running) {
             self.running.insert(source.clone());
         }
@@ -89,9 +85,7 @@ impl MoveTasks {
     }
 
     pub(crate) fn running(&self) -> impl Iterator<Item = (&QueueKey, MoveTaskId)> {
-        self.running
-            .iter()
-            .filter_map(|source| Some((source, self.by_source.get(source)?.front()?.id)))
+        self.running.iter().filter_map(|source| Some((source, self.by_source.get(source)?.front()?.id)))
     }
 
     /// The tasks of a queue, newest first.
@@ -114,10 +108,7 @@ impl MoveTasks {
         if !self.running.insert(source.clone()) {
             return None;
         }
-        debug_assert!(
-            self.latest(source).is_none_or(|it| !it.is_running()),
-            "a queue has one running task"
-        );
+        debug_assert!(self.latest(source).is_none_or(|it| !it.is_running()), "a queue has one running task");
         self.started += 1;
         let (id, tasks) = (task.id, self.by_source.entry(source.clone()).or_default());
         tasks.push_front(task);
@@ -127,21 +118,11 @@ impl MoveTasks {
 
     /// Starts this partition's part of a task that the home of a spread queue has started. A running part of an earlier
     /// task is cancelled.
-    pub(crate) fn start_part(
-        &mut self,
-        source: &QueueKey,
-        task: &MoveTask,
-        to_move: u64,
-        now: Millis,
-    ) {
+    pub(crate) fn start_part(&mut self, source: &QueueKey, task: &MoveTask, to_move: u64, now: Millis) {
         if let Some(earlier) = self.latest(source).map(|it| it.id) {
             self.end(source, earlier, MoveTaskStatus::Cancelled);
         }
-        let part = MoveTask {
-            to_move,
-            started_at: now,
-            ..task.clone()
-        };
+        let part = MoveTask { to_move, started_at: now, ..task.clone() };
         self.start(source, part);
     }
 
@@ -152,11 +133,7 @@ impl MoveTasks {
     }
 
     /// The running task with this id. Only the latest task of a queue can be running.
-    pub(super) fn find_running(
-        &mut self,
-        source: &QueueKey,
-        id: MoveTaskId,
-    ) -> Option<&mut MoveTask> {
+    pub(super) fn find_running(&mut self, source: &QueueKey, id: MoveTaskId) -> Option<&mut MoveTask> {
         let latest = self.by_source.get_mut(source)?.front_mut()?;
         (latest.id == id && latest.status == MoveTaskStatus::Running).then_some(latest)
     }

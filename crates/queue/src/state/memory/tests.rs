@@ -16,41 +16,25 @@ const COUNT: u64 = 3_200;
 /// A state with a topic to which these queues are subscribed.
 fn subscribed(topic: &str, queues: &[&str]) -> LoggedState {
     let mut logged = LoggedState::new(RulesVersion::NEWEST);
-    let create = TopicCommand::Create {
-        topic: topic_key(topic),
-        attributes: TopicAttributes::default(),
-        tags: Tags::new(),
-    };
+    let create =
+        TopicCommand::Create { topic: topic_key(topic), attributes: TopicAttributes::default(), tags: Tags::new() };
     logged.execute(Command::Topic(Box::new(create))).unwrap();
     for queue in queues.iter().copied().map(queue_key) {
-        logged
-            .execute(testing::create_queue(queue.clone()))
-            .unwrap();
-        let subscribe = TopicCommand::Subscribe {
-            topic: topic_key(topic),
-            queue,
-            wanted: Box::default(),
-        };
+        logged.execute(testing::create_queue(queue.clone())).unwrap();
+        let subscribe = TopicCommand::Subscribe { topic: topic_key(topic), queue, wanted: Box::default() };
         logged.execute(Command::Topic(Box::new(subscribe))).unwrap();
     }
     logged
 }
 
 fn publish(logged: &mut LoggedState, topic: &str, message: NewMessage, part: Part) {
-    let (topic, messages) = (
-        Box::new(topic_key(topic)),
-        vec![Publication { message, part }],
-    );
-    logged
-        .execute(Command::Publish { topic, messages })
-        .unwrap();
+    let (topic, messages) = (Box::new(topic_key(topic)), vec![Publication { message, part }]);
+    logged.execute(Command::Publish { topic, messages }).unwrap();
 }
 
 fn send(logged: &mut LoggedState, queue: &str, message: NewMessage) {
     let (queue, messages) = (queue_key(queue), vec![message]);
-    logged
-        .execute(Command::SendMessages { queue, messages })
-        .unwrap();
+    logged.execute(Command::SendMessages { queue, messages }).unwrap();
 }
 
 /// A message with this group and deduplication id.
@@ -116,22 +100,14 @@ fn a_fifo_message_of_20_groups_takes_at_most_55_bytes_after_five_minutes() {
     });
     logged.now = logged.now + Seconds(301);
     let queue = queue_key("q.fifo");
-    logged
-        .execute(Command::GetQueueAttributes { queue })
-        .unwrap();
+    logged.execute(Command::GetQueueAttributes { queue }).unwrap();
     assert_each_takes(logged, 35..56);
 }
 
 /// Creates the queue `q`, whose dead-letter queue is `letters`.
 fn create_with_redrive_policy(logged: &mut LoggedState) {
-    let policy = RedrivePolicy {
-        dead_letter_queue: queue_key("letters"),
-        max_receive_count: 3,
-    };
-    let attributes = AttributeChanges {
-        redrive_policy: Some(Change::Set(policy)),
-        ..AttributeChanges::default()
-    };
+    let policy = RedrivePolicy { dead_letter_queue: queue_key("letters"), max_receive_count: 3 };
+    let attributes = AttributeChanges { redrive_policy: Some(Change::Set(policy)), ..AttributeChanges::default() };
     let create = testing::create_queue_with(queue_key("q"), attributes);
     logged.execute(create).unwrap();
 }
@@ -151,9 +127,7 @@ fn exhaust(logged: &mut LoggedState) {
     for _ in 0..4 {
         for _ in 0..COUNT / 10 {
             logged.now.0 += 1;
-            logged
-                .execute(testing::receive(queue_key("q"), 10))
-                .unwrap();
+            logged.execute(testing::receive(queue_key("q"), 10)).unwrap();
         }
         logged.now = logged.now + Seconds(30);
     }
@@ -185,9 +159,7 @@ fn the_reserve_of_a_fair_queue_covers_its_dead_letters() {
 fn a_fifo_message_takes_about_300_bytes_with_uuids_and_530_with_the_longest_ids() {
     for (width, bytes) in [(36, 270..320), (128, 495..545)] {
         let mut logged = subscribed("t", &[]);
-        logged
-            .execute(testing::create_queue(queue_key("q.fifo")))
-            .unwrap();
+        logged.execute(testing::create_queue(queue_key("q.fifo"))).unwrap();
         for number in 0..COUNT {
             let id = MessageId(number.into()).to_string();
             send(&mut logged, "q.fifo", named(format!("{id:x<width$}")));
@@ -201,12 +173,7 @@ fn notifications_share_their_topic_and_subject_also_after_a_restart() {
     for restarts in [false, true] {
         let mut logged = subscribed("t", &["a", "b"]);
         for subject in ["first", "second"] {
-            publish(
-                &mut logged,
-                "t",
-                testing::message("body"),
-                Part::WithSubject(subject.to_owned()),
-            );
+            publish(&mut logged, "t", testing::message("body"), Part::WithSubject(subject.to_owned()));
         }
         if restarts {
             let mut assembly = crate::state::snapshot::SnapshotAssembly::default();
@@ -218,12 +185,11 @@ fn notifications_share_their_topic_and_subject_also_after_a_restart() {
             }
             logged.state = assembly.finish().unwrap();
         }
-        let [first, second, copy] = ["a", "a", "b"].map(|queue| {
-            match logged.execute(testing::receive(queue_key(queue), 1)) {
+        let [first, second, copy] =
+            ["a", "a", "b"].map(|queue| match logged.execute(testing::receive(queue_key(queue), 1)) {
                 Ok(Outcome::Notified(mut each)) => each.remove(0).notification.unwrap(),
                 other => panic!("{other:?}"),
-            }
-        });
+            });
         assert!(Arc::ptr_eq(&first.topic, &second.topic));
         let [subject, of_copy] = [&first, &copy].map(|it| it.heading.subject().unwrap());
         assert!(std::ptr::eq(subject, of_copy));
@@ -238,12 +204,7 @@ fn a_queue_takes_no_memory_after_messages_in_all_states_have_expired() {
             let mut message = named(number.to_string());
             message.message_group = Some((number % 150).to_string());
             if number % 2 == 0 {
-                publish(
-                    &mut logged,
-                    topic,
-                    message,
-                    Part::WithSubject("s".to_owned()),
-                );
+                publish(&mut logged, topic, message, Part::WithSubject("s".to_owned()));
             } else {
                 message.delay = Some(Seconds(number % 90));
                 send(&mut logged, name, message);
@@ -256,9 +217,7 @@ fn a_queue_takes_no_memory_after_messages_in_all_states_have_expired() {
         }
         assert!(queued_bytes(&logged) > 50_000);
         logged.now = logged.now + Seconds(14 * 86_400);
-        logged
-            .execute(Command::GetQueueAttributes { queue })
-            .unwrap();
+        logged.execute(Command::GetQueueAttributes { queue }).unwrap();
         assert_eq!(queued_bytes(&logged), 0);
     }
 }

@@ -17,8 +17,7 @@ fn encode(chunk: &impl Serialize) -> Vec<u8> {
 }
 
 fn decode(bytes: &[u8]) -> SnapshotChunk {
-    let (chunk, _) =
-        bincode::serde::decode_from_slice(bytes, bincode::config::standard()).expect("a chunk");
+    let (chunk, _) = bincode::serde::decode_from_slice(bytes, bincode::config::standard()).expect("a chunk");
     chunk
 }
 
@@ -26,10 +25,7 @@ fn decode(bytes: &[u8]) -> SnapshotChunk {
 fn message(queue: &QueueKey, number: u64) -> NewMessage {
     let is_fifo = queue.is_fifo();
     NewMessage {
-        content: Content {
-            deduplication_id: is_fifo.then(|| number.to_string()),
-            ..testing::content("body")
-        },
+        content: Content { deduplication_id: is_fifo.then(|| number.to_string()), ..testing::content("body") },
         delay: (!is_fifo && number.is_multiple_of(3)).then_some(Seconds(900)),
         message_group: Some(format!("group-{}", number / 2)),
     }
@@ -37,20 +33,14 @@ fn message(queue: &QueueKey, number: u64) -> NewMessage {
 
 /// Applies these commands as one batch, of a session that finishes with nothing.
 fn apply(state: &mut State, session: u64, commands: Vec<Command>) {
-    let requests = (1..)
-        .zip(commands)
-        .map(|(sequence, command)| testing::request(session, sequence, 0, command));
+    let requests = (1..).zip(commands).map(|(sequence, command)| testing::request(session, sequence, 0, command));
     let batch = Batch {
         stamp: Millis(1_700_000_000_000),
         nonce: u128::MAX - u128::from(session),
         requests: requests.collect(),
     };
     // The widest numbers there are.
-    let location = ContentLocation {
-        index: u64::MAX,
-        offset: u32::MAX,
-        length: u32::MAX,
-    };
+    let location = ContentLocation { index: u64::MAX, offset: u32::MAX, length: u32::MAX };
     let logged = batch.logged_at(std::iter::repeat(location));
     let applied = state.apply(&batch, &logged);
     assert!(applied.replies.iter().all(Result::is_ok));
@@ -62,13 +52,9 @@ fn state() -> State {
     for (session, name) in (1..).zip(["orders", "orders.fifo"]) {
         let queue = queue_key(name);
         let mut commands = vec![testing::create_queue(queue.clone())];
-        commands.extend((0..1_000).map(|number| {
-            Command::SendMessages {
-                queue: queue.clone(),
-                messages: (0..10)
-                    .map(|at| message(&queue, number * 10 + at))
-                    .collect(),
-            }
+        commands.extend((0..1_000).map(|number| Command::SendMessages {
+            queue: queue.clone(),
+            messages: (0..10).map(|at| message(&queue, number * 10 + at)).collect(),
         }));
         commands.extend((0..10).map(|number| Command::ReceiveMessages {
             queue: queue.clone(),
@@ -99,11 +85,8 @@ fn state() -> State {
         sealed_secret: vec![7; 72],
         policy: "{}".repeat(1_000),
     }));
-    let addresses = || NodeAddresses {
-        zone: "a".to_owned(),
-        api: "10.0.0.1:9324".to_owned(),
-        peer: "10.0.0.1:9424".to_owned(),
-    };
+    let addresses =
+        || NodeAddresses { zone: "a".to_owned(), api: "10.0.0.1:9324".to_owned(), peer: "10.0.0.1:9424".to_owned() };
     let nodes = vec![(1, addresses()), (2, addresses())];
     let bootstrapped = Command::Member(Box::new(MemberCommand::Bootstrap { nodes }));
     let disk = 7;
@@ -112,9 +95,7 @@ fn state() -> State {
     let others = [requires, secret, limited, bootstrapped, joined];
     apply(&mut state, 3, keys.chain(others).collect());
     // The policy is one of before them.
-    let raised = (2..=8).map(|to| Command::RaiseRules {
-        to: RulesVersion(to),
-    });
+    let raised = (2..=8).map(|to| Command::RaiseRules { to: RulesVersion(to) });
     apply(&mut state, 4, raised.collect());
     state
 }
@@ -135,11 +116,7 @@ fn state_round_trips_through_small_snapshot_chunks() {
     let all: usize = chunks.iter().map(Vec::len).sum();
     assert!(largest <= 256 * 1024, "{largest}");
     let few = all.div_ceil(256 * 1024) * 3;
-    assert!(
-        chunks.len() <= few,
-        "{} chunks for {all} bytes",
-        chunks.len()
-    );
+    assert!(chunks.len() <= few, "{} chunks for {all} bytes", chunks.len());
     let restored = assemble(chunks.iter().map(|bytes| decode(bytes))).expect("all chunks");
     assert_eq!(restored.hash(), state.hash());
     assert_eq!(restored, state);
@@ -162,20 +139,12 @@ fn missing_duplicate_and_extra_snapshot_chunks_are_detected() {
         without.remove(at);
         let error = assemble(without).expect_err("one is missing");
         let number = at as u64;
-        let expected = AssemblyError::OutOfOrder {
-            expected: number,
-            found: number + 1,
-        };
+        let expected = AssemblyError::OutOfOrder { expected: number, found: number + 1 };
         assert_eq!(error, expected);
     }
     let cut = assemble(chunks[..count - 1].iter().cloned());
     let pieces_there = count as u64 - 1;
-    assert_eq!(
-        cut,
-        Err(AssemblyError::Incomplete {
-            chunks: pieces_there
-        })
-    );
+    assert_eq!(cut, Err(AssemblyError::Incomplete { chunks: pieces_there }));
     let twice = chunks.iter().chain(&chunks[count - 1..]).cloned();
     assert_matches!(assemble(twice), Err(AssemblyError::OutOfOrder { .. }));
     assert_eq!(assemble([]), Err(AssemblyError::Incomplete { chunks: 0 }));
@@ -201,23 +170,11 @@ fn the_snapshot_format_of_access_keys_is_stable() {
         created_at: Millis(5),
     };
     let parts: [(AccessKeysPart, &[u8]); 5] = [
-        (
-            AccessKeysPart::WrappedKeys(vec![vec![9]]),
-            b"\0\x01\x01\x09",
-        ),
-        (
-            AccessKeysPart::Key("k".to_owned(), Arc::new(key)),
-            b"\x01\x01k\x01u\x010\x02\x07\x08\x01\x05",
-        ),
+        (AccessKeysPart::WrappedKeys(vec![vec![9]]), b"\0\x01\x01\x09"),
+        (AccessKeysPart::Key("k".to_owned(), Arc::new(key)), b"\x01\x01k\x01u\x010\x02\x07\x08\x01\x05"),
         (AccessKeysPart::RequiresSignatures, b"\x02"),
-        (
-            AccessKeysPart::Secret("s".to_owned(), vec![9]),
-            b"\x03\x01s\x01\x09",
-        ),
-        (
-            AccessKeysPart::Policy("k".to_owned(), Arc::from("{}")),
-            b"\x04\x01k\x02{}",
-        ),
+        (AccessKeysPart::Secret("s".to_owned(), vec![9]), b"\x03\x01s\x01\x09"),
+        (AccessKeysPart::Policy("k".to_owned(), Arc::from("{}")), b"\x04\x01k\x02{}"),
     ];
     for (part, bytes) in parts {
         assert_eq!(encode(&part), bytes);
@@ -227,48 +184,26 @@ fn the_snapshot_format_of_access_keys_is_stable() {
 #[test]
 fn the_snapshot_format_of_members_is_stable() {
     let member = Member {
-        addresses: NodeAddresses {
-            zone: "z".to_owned(),
-            api: "a:1".to_owned(),
-            peer: "p:2".to_owned(),
-        },
+        addresses: NodeAddresses { zone: "z".to_owned(), api: "a:1".to_owned(), peer: "p:2".to_owned() },
         wanted: NodeRole::Learner,
         disk: Some(7),
     };
-    let head = MembersPart::Head {
-        last_id: 4,
-        revision: 5,
-    };
-    for (part, bytes) in [
-        (head, &b"\0\x04\x05"[..]),
-        (
-            MembersPart::Member(4, member),
-            b"\x01\x04\x01z\x03a:1\x03p:2\x01\x01\x07",
-        ),
-    ] {
+    let head = MembersPart::Head { last_id: 4, revision: 5 };
+    for (part, bytes) in
+        [(head, &b"\0\x04\x05"[..]), (MembersPart::Member(4, member), b"\x01\x04\x01z\x03a:1\x03p:2\x01\x01\x07")]
+    {
         assert_eq!(encode(&part), bytes);
     }
 }
 
 #[test]
 fn the_snapshot_format_of_legacy_policies_is_stable() {
-    let topic = TopicKey {
-        account: "0".to_owned(),
-        region: "r".to_owned(),
-        name: "t".to_owned(),
-    };
-    let queue = QueueKey {
-        account: "0".to_owned(),
-        region: "r".to_owned(),
-        name: "q".to_owned(),
-    };
+    let topic = TopicKey { account: "0".to_owned(), region: "r".to_owned(), name: "t".to_owned() };
+    let queue = QueueKey { account: "0".to_owned(), region: "r".to_owned(), name: "q".to_owned() };
     let parts: [(LegacyPoliciesPart, &[u8]); 3] = [
         (LegacyPoliciesPart::Queue(queue), b"\x09\0\x010\x01r\x01q"),
         (LegacyPoliciesPart::Topic(topic), b"\x09\x01\x010\x01r\x01t"),
-        (
-            LegacyPoliciesPart::AccessKey("k".to_owned()),
-            b"\x09\x02\x01k",
-        ),
+        (LegacyPoliciesPart::AccessKey("k".to_owned()), b"\x09\x02\x01k"),
     ];
     for (part, bytes) in parts {
         assert_eq!(encode(&Part::LegacyPolicies(part.clone())), bytes);
@@ -285,18 +220,11 @@ fn deleted_queues_and_move_tasks_are_split_into_chunks_of_the_usual_size() {
         let [source, dead] = ["s", "d"].map(|it| queue_key(&format!("{it}{number:079}")));
         execute(testing::create_queue(dead.clone()));
         let changes = AttributeChanges {
-            redrive_policy: Some(Change::Set(RedrivePolicy {
-                dead_letter_queue: dead.clone(),
-                max_receive_count: 1,
-            })),
+            redrive_policy: Some(Change::Set(RedrivePolicy { dead_letter_queue: dead.clone(), max_receive_count: 1 })),
             ..AttributeChanges::default()
         };
         execute(testing::create_queue_with(source.clone(), changes));
-        execute(Command::StartMessageMoveTask {
-            source: dead,
-            destination: None,
-            max_per_second: None,
-        });
+        execute(Command::StartMessageMoveTask { source: dead, destination: None, max_per_second: None });
         execute(Command::DeleteQueue { queue: source });
     }
     let chunks = logged.state.clone().into_chunks();

@@ -10,19 +10,11 @@ use super::*;
 
 /// The size of sends with bodies of the given length.
 fn batch(requests: usize, body_bytes: usize) -> Size {
-    Size {
-        requests,
-        bytes: requests * body_bytes,
-        copies: 0,
-    }
+    Size { requests, bytes: requests * body_bytes, copies: 0 }
 }
 
 fn queue(name: &str) -> QueueKey {
-    QueueKey {
-        account: String::new(),
-        region: String::new(),
-        name: name.to_owned(),
-    }
+    QueueKey { account: String::new(), region: String::new(), name: name.to_owned() }
 }
 
 type Asked = (WaitingRequest, PendingReply);
@@ -43,10 +35,7 @@ pub(crate) fn send_to(name: &str, sequence: usize, body_bytes: usize) -> Asked {
         delay: None,
         message_group: None,
     };
-    let command = Command::SendMessages {
-        queue: queue(name),
-        messages: vec![message],
-    };
+    let command = Command::SendMessages { queue: queue(name), messages: vec![message] };
     ask(sequence, command)
 }
 
@@ -64,10 +53,7 @@ fn entry_has_attached_requests_last_and_none_whose_caller_has_gone() {
 }
 
 pub(crate) fn delete(sequence: usize) -> Asked {
-    let command = Command::DeleteMessages {
-        queue: queue("q"),
-        handles: Vec::new(),
-    };
+    let command = Command::DeleteMessages { queue: queue("q"), handles: Vec::new() };
     ask(sequence, command)
 }
 
@@ -85,9 +71,7 @@ fn sequences(entry: &PendingBatch) -> Vec<u64> {
 /// These entries in flight, on fast disks.
 fn in_flight(entries: &[Size]) -> InFlight {
     let mut in_flight = InFlight::new(Duration::from_secs(10));
-    in_flight
-        .window
-        .committed(Instant::now(), Duration::from_millis(1), 1 << 20, false);
+    in_flight.window.committed(Instant::now(), Duration::from_millis(1), 1 << 20, false);
     for entry in entries {
         in_flight.add(*entry, pending());
     }
@@ -160,10 +144,7 @@ async fn batch_size_limit_grows_with_the_bytes_being_replicated() {
     let taken_beside = |others: &[usize]| {
         let others: Vec<Size> = others.iter().map(|kib| batch(1, kib << 10)).collect();
         let in_flight = in_flight(&others);
-        (1..100)
-            .find(|sends| in_flight.is_full(batch(*sends, 64 << 10)))
-            .unwrap()
-            * 64
+        (1..100).find(|sends| in_flight.is_full(batch(*sends, 64 << 10))).unwrap() * 64
     };
     assert_eq!(taken_beside(&[]), 320);
     assert_eq!(taken_beside(&[320]), 320);
@@ -173,10 +154,7 @@ async fn batch_size_limit_grows_with_the_bytes_being_replicated() {
 
 #[tokio::test]
 async fn copies_of_published_messages_bound_an_entry_and_the_entries_in_flight() {
-    let publish = |copies| Size {
-        copies,
-        ..batch(1, 100)
-    };
+    let publish = |copies| Size { copies, ..batch(1, 100) };
     assert!(!in_flight(&[]).is_full(publish(4_999)));
     assert!(in_flight(&[]).is_full(publish(5_000)));
     assert!(in_flight(&[publish(5_000)]).has_room_for(publish(5_000), Duration::ZERO));
@@ -207,9 +185,7 @@ async fn request_waits_for_earlier_entries_only_if_commits_take_three_round_trip
 
 #[tokio::test(start_paused = true)]
 async fn pipeline_to_distant_followers_is_bounded_in_entries_and_bytes() {
-    let entries = |count, requests, bytes| -> Vec<Size> {
-        (0..count).map(|_| batch(requests, bytes)).collect()
-    };
+    let entries = |count, requests, bytes| -> Vec<Size> { (0..count).map(|_| batch(requests, bytes)).collect() };
     let many = after_commits_of(ROUND_TRIP, &entries(16, 10, 1)).await;
     assert!(!many.has_room_for(batch(9, 1), ROUND_TRIP));
     assert!(many.has_room_for(batch(10, 1), ROUND_TRIP));

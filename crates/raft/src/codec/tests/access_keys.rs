@@ -18,35 +18,13 @@ fn encoding_of_access_key_commands_is_stable() {
             },
             b"\x1a\0\x01k\x01u\x010\x02\x07\x08",
         ),
-        (
-            AccessKeyCommand::SetStatus {
-                id: id(),
-                status: KeyStatus::Inactive,
-            },
-            b"\x1a\x01\x01k\x01",
-        ),
+        (AccessKeyCommand::SetStatus { id: id(), status: KeyStatus::Inactive }, b"\x1a\x01\x01k\x01"),
         (AccessKeyCommand::Delete { id: id() }, b"\x1a\x02\x01k"),
         (AccessKeyCommand::Get { id: id() }, b"\x1a\x03\x01k"),
-        (
-            AccessKeyCommand::InitWrappedKey {
-                wrapped_key: vec![9],
-            },
-            b"\x1a\x04\x01\x09",
-        ),
-        (
-            AccessKeyCommand::AddWrappedKey {
-                wrapped_key: vec![9],
-            },
-            b"\x1a\x05\x01\x09",
-        ),
+        (AccessKeyCommand::InitWrappedKey { wrapped_key: vec![9] }, b"\x1a\x04\x01\x09"),
+        (AccessKeyCommand::AddWrappedKey { wrapped_key: vec![9] }, b"\x1a\x05\x01\x09"),
         (AccessKeyCommand::RequireSignatures, b"\x1a\x06"),
-        (
-            AccessKeyCommand::InitSecret {
-                name: "s".to_owned(),
-                sealed: vec![9],
-            },
-            b"\x1a\x07\x01s\x01\x09",
-        ),
+        (AccessKeyCommand::InitSecret { name: "s".to_owned(), sealed: vec![9] }, b"\x1a\x07\x01s\x01\x09"),
         (
             AccessKeyCommand::CreateWithPolicy {
                 id: id(),

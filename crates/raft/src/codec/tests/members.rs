@@ -7,32 +7,11 @@ use crate::codec::encode;
 
 #[test]
 fn encoding_of_member_commands_is_stable() {
-    let addresses = || NodeAddresses {
-        zone: "z".to_owned(),
-        api: "a:1".to_owned(),
-        peer: "p:2".to_owned(),
-    };
+    let addresses = || NodeAddresses { zone: "z".to_owned(), api: "a:1".to_owned(), peer: "p:2".to_owned() };
     let asked: [(MemberCommand, &[u8]); 4] = [
-        (
-            MemberCommand::Bootstrap {
-                nodes: vec![(1, addresses())],
-            },
-            b"\x1b\0\x01\x01\x01z\x03a:1\x03p:2",
-        ),
-        (
-            MemberCommand::Join {
-                disk: 7,
-                addresses: addresses(),
-            },
-            b"\x1b\x01\x07\x01z\x03a:1\x03p:2",
-        ),
-        (
-            MemberCommand::Move {
-                node: 4,
-                addresses: addresses(),
-            },
-            b"\x1b\x02\x04\x01z\x03a:1\x03p:2",
-        ),
+        (MemberCommand::Bootstrap { nodes: vec![(1, addresses())] }, b"\x1b\0\x01\x01\x01z\x03a:1\x03p:2"),
+        (MemberCommand::Join { disk: 7, addresses: addresses() }, b"\x1b\x01\x07\x01z\x03a:1\x03p:2"),
+        (MemberCommand::Move { node: 4, addresses: addresses() }, b"\x1b\x02\x04\x01z\x03a:1\x03p:2"),
         (
             MemberCommand::Change {
                 revision: 5,

@@ -6,9 +6,7 @@ use std::sync::Arc;
 use zonemq_queue::ids::{SubscriptionId, TopicKey};
 use zonemq_queue::message::SequenceNumber;
 use zonemq_queue::testing;
-use zonemq_queue::topics::command::{
-    Part, Publication, SubscriptionChange, SubscriptionsOf, TopicCommand, TopicError,
-};
+use zonemq_queue::topics::command::{Part, Publication, SubscriptionChange, SubscriptionsOf, TopicCommand, TopicError};
 use zonemq_queue::topics::endpoint::{Endpoint, NewSubscriber, Scheme, Token};
 use zonemq_queue::topics::subscription::{
     DeliveryFormat, Filter, FilterScope, Heading, Subscription, SubscriptionOptions,
@@ -17,11 +15,7 @@ use zonemq_queue::topics::subscription::{
 use super::*;
 
 fn topic() -> TopicKey {
-    TopicKey {
-        account: "0".to_owned(),
-        region: "r".to_owned(),
-        name: "t".to_owned(),
-    }
+    TopicKey { account: "0".to_owned(), region: "r".to_owned(), name: "t".to_owned() }
 }
 
 fn subscription() -> Subscription {
@@ -38,16 +32,10 @@ fn publish() -> Command {
     let Command::SendMessages { mut messages, .. } = batch().requests.remove(0).command else {
         panic!("another command");
     };
-    let message = NewMessage {
-        delay: None,
-        ..messages.remove(0)
-    };
+    let message = NewMessage { delay: None, ..messages.remove(0) };
     Command::Publish {
         topic: Box::new(topic()),
-        messages: vec![Publication {
-            message,
-            part: Part::WithSubject("s".to_owned()),
-        }],
+        messages: vec![Publication { message, part: Part::WithSubject("s".to_owned()) }],
     }
 }
 
@@ -60,66 +48,24 @@ fn subscriber() -> Box<NewSubscriber> {
 fn command_variant_numbers_are_stable() {
     let (topic, id) = (topic(), SubscriptionId(1));
     let commands = [
-        TopicCommand::Create {
-            topic: topic.clone(),
-            attributes: BTreeMap::new(),
-            tags: BTreeMap::new(),
-        },
-        TopicCommand::Delete {
-            topic: topic.clone(),
-        },
-        TopicCommand::List {
-            account: String::new(),
-            region: String::new(),
-            after: None,
-            limit: 1,
-        },
-        TopicCommand::Describe {
-            topic: topic.clone(),
-        },
-        TopicCommand::Subscribe {
-            topic: topic.clone(),
-            queue: queue(),
-            wanted: Box::default(),
-        },
-        TopicCommand::Unsubscribe {
-            topic: topic.clone(),
-            subscription: id,
-        },
-        TopicCommand::ListSubscriptions {
-            of: SubscriptionsOf::Topic(topic.clone()),
-            after: None,
-            limit: 1,
-        },
-        TopicCommand::DescribeSubscription {
-            topic: topic.clone(),
-            subscription: id,
-        },
+        TopicCommand::Create { topic: topic.clone(), attributes: BTreeMap::new(), tags: BTreeMap::new() },
+        TopicCommand::Delete { topic: topic.clone() },
+        TopicCommand::List { account: String::new(), region: String::new(), after: None, limit: 1 },
+        TopicCommand::Describe { topic: topic.clone() },
+        TopicCommand::Subscribe { topic: topic.clone(), queue: queue(), wanted: Box::default() },
+        TopicCommand::Unsubscribe { topic: topic.clone(), subscription: id },
+        TopicCommand::ListSubscriptions { of: SubscriptionsOf::Topic(topic.clone()), after: None, limit: 1 },
+        TopicCommand::DescribeSubscription { topic: topic.clone(), subscription: id },
         TopicCommand::SetSubscription {
             topic: topic.clone(),
             subscription: id,
             change: SubscriptionChange::Filter(None),
         },
-        TopicCommand::SetAttribute {
-            topic: topic.clone(),
-            name: String::new(),
-            value: None,
-        },
-        TopicCommand::Tag {
-            topic: topic.clone(),
-            tags: BTreeMap::new(),
-        },
-        TopicCommand::Untag {
-            topic: topic.clone(),
-            keys: Vec::new(),
-        },
-        TopicCommand::ListTags {
-            topic: topic.clone(),
-        },
-        TopicCommand::SubscribeWith {
-            topic: topic.clone(),
-            subscriber: subscriber(),
-        },
+        TopicCommand::SetAttribute { topic: topic.clone(), name: String::new(), value: None },
+        TopicCommand::Tag { topic: topic.clone(), tags: BTreeMap::new() },
+        TopicCommand::Untag { topic: topic.clone(), keys: Vec::new() },
+        TopicCommand::ListTags { topic: topic.clone() },
+        TopicCommand::SubscribeWith { topic: topic.clone(), subscriber: subscriber() },
         TopicCommand::Confirm { token: Token(1) },
         TopicCommand::AddPermission {
             topic: topic.clone(),
@@ -127,33 +73,19 @@ fn command_variant_numbers_are_stable() {
             accounts: Vec::new(),
             actions: Vec::new(),
         },
-        TopicCommand::RemovePermission {
-            topic: topic.clone(),
-            label: String::new(),
-        },
-        TopicCommand::SetContract {
-            topic: topic.clone(),
-            contract: None,
-        },
+        TopicCommand::RemovePermission { topic: topic.clone(), label: String::new() },
+        TopicCommand::SetContract { topic: topic.clone(), contract: None },
         TopicCommand::SubscribeHttpEndpoint {
             topic: topic.clone(),
             subscriber: subscriber(),
             called_at: String::new(),
         },
-        TopicCommand::ConfirmWith {
-            topic,
-            token: Token(1),
-            authenticated_by: None,
-        },
+        TopicCommand::ConfirmWith { topic, token: Token(1), authenticated_by: None },
     ];
     for (number, command) in commands.into_iter().enumerate() {
         let command = Command::Topic(Box::new(command));
         let bytes = encode(&command);
-        assert_eq!(
-            (usize::from(bytes[0]), usize::from(bytes[1])),
-            (24, number),
-            "{command:?}"
-        );
+        assert_eq!((usize::from(bytes[0]), usize::from(bytes[1])), (24, number), "{command:?}");
     }
     assert_eq!(encode(&publish())[0], 25);
 }
@@ -186,16 +118,9 @@ fn error_variant_numbers_are_stable() {
 
 #[test]
 fn subscription_encoding_is_stable() {
-    let expected = [
-        &[1, b'0', 1, b'r', 1, b'q', 0, 1, 1, 9][..],
-        br#"{"a":[1]}"#,
-        &[1],
-    ];
+    let expected = [&[1, b'0', 1, b'r', 1, b'q', 0, 1, 1, 9][..], br#"{"a":[1]}"#, &[1]];
     assert_eq!(encode(&subscription()), expected.concat());
-    assert_eq!(
-        decode::<Subscription>(&expected.concat()).unwrap(),
-        subscription()
-    );
+    assert_eq!(decode::<Subscription>(&expected.concat()).unwrap(), subscription());
 }
 
 #[test]
@@ -205,13 +130,7 @@ fn notification_metadata_is_encoded_compatibly_with_an_optional_subject() {
     for (heading, expected) in [
         (Heading::Plain, &[0][..]),
         (Heading::Subject(subject.clone()), &[1, 1, b's']),
-        (
-            Heading::Numbered {
-                number,
-                subject: Some(subject),
-            },
-            &[2, 7, 1, 1, b's'],
-        ),
+        (Heading::Numbered { number, subject: Some(subject) }, &[2, 7, 1, 1, b's']),
     ] {
         assert_eq!(encode(&heading), expected);
     }
@@ -243,9 +162,7 @@ fn publish_encoding_is_stable() {
     let (read, logged) = entry::decode_batch(&payload, 9).unwrap();
     assert_eq!(read, published);
     assert_eq!(logged.len(), 1);
-    assert!(entry::is_content(
-        &entry::slice(&payload, logged[0].content).unwrap()
-    ));
+    assert!(entry::is_content(&entry::slice(&payload, logged[0].content).unwrap()));
 }
 
 #[test]
@@ -257,28 +174,15 @@ fn topics_and_deliveries_round_trip_through_snapshots() {
         attributes: BTreeMap::new(),
         tags: BTreeMap::from([("k".to_owned(), "v".to_owned())]),
     };
-    let in_order = TopicKey {
-        name: "t.fifo".to_owned(),
-        ..topic()
-    };
+    let in_order = TopicKey { name: "t.fifo".to_owned(), ..topic() };
     let attributes = [("ContentBasedDeduplication".to_owned(), "true".to_owned())];
-    let create_in_order = TopicCommand::Create {
-        topic: in_order.clone(),
-        attributes: BTreeMap::from(attributes),
-        tags: BTreeMap::new(),
-    };
+    let create_in_order =
+        TopicCommand::Create { topic: in_order.clone(), attributes: BTreeMap::from(attributes), tags: BTreeMap::new() };
     let Command::Publish { messages, .. } = publish() else {
         panic!("another command");
     };
-    let publish_in_order = Command::Publish {
-        topic: Box::new(in_order),
-        messages,
-    };
-    let subscribe = TopicCommand::Subscribe {
-        topic: topic(),
-        queue: queue(),
-        wanted: Box::default(),
-    };
+    let publish_in_order = Command::Publish { topic: Box::new(in_order), messages };
+    let subscribe = TopicCommand::Subscribe { topic: topic(), queue: queue(), wanted: Box::default() };
     let subscribe_server = TopicCommand::SubscribeHttpEndpoint {
         called_at: "http://queues.example".to_owned(),
         topic: topic(),
@@ -289,8 +193,8 @@ fn topics_and_deliveries_round_trip_through_snapshots() {
             delivery_policy: None,
         }),
     };
-    let about_topics = [create, create_in_order, subscribe, subscribe_server]
-        .map(|command| Command::Topic(Box::new(command)));
+    let about_topics =
+        [create, create_in_order, subscribe, subscribe_server].map(|command| Command::Topic(Box::new(command)));
     let commands = [create_queue].into_iter().chain(about_topics);
     for (sequence, command) in (2..).zip(commands.chain([publish(), publish_in_order])) {
         let mut batch = batch();

@@ -45,10 +45,7 @@ impl Format for Codec {
 fn samples() -> Samples<Codec> {
     let mut samples = Samples::default();
     let membership = r#"{"configs": [[1]], "nodes": {"1": {}, "2": {}}}"#;
-    samples.give(
-        "MembershipFields<u64, openraft::node::EmptyNode>",
-        membership,
-    );
+    samples.give("MembershipFields<u64, openraft::node::EmptyNode>", membership);
     samples
 }
 
@@ -124,9 +121,7 @@ fn add_messages(samples: &mut Samples<Codec>, service: Service) {
 
 /// The frame of this kind whose body begins with the number of a service, if a node accepts it.
 async fn accepted_frame(kind: u8, service: u8) -> Option<Frame> {
-    let bytes = [
-        0, 0, 0, 14, kind, 0, 0, 0, 0, 0, 0, 0, 7, service, 0, 0, 0, 3,
-    ];
+    let bytes = [0, 0, 0, 14, kind, 0, 0, 0, 0, 0, 0, 0, 7, service, 0, 0, 0, 3];
     Frame::read_from(&mut bytes.as_slice()).await.ok()
 }
 

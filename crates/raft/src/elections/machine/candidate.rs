@@ -75,10 +75,7 @@ impl Machine {
         }
         if is_injected(Bug::NoPreVote) {
             // openraft's own election is that of the Raft paper: it begins the new term, and then asks for votes.
-            return (
-                Phase::TakingOver,
-                Action::TakeOver(next_vote(view), round_lasts(0)),
-            );
+            return (Phase::TakingOver, Action::TakeOver(next_vote(view), round_lasts(0)));
         }
         (self.heard_before, self.has_longer_log) = (self.last_heard, false);
         let request = VoteRequest::new(next_vote(view), view.last_log);
@@ -147,10 +144,7 @@ impl Machine {
         if self.last_heard > self.heard_before {
             return self.lose(view, Service::PreVote);
         }
-        self.candidacy = Some(Candidacy {
-            request: request.clone(),
-            elected_by: BTreeSet::new(),
-        });
+        self.candidacy = Some(Candidacy { request: request.clone(), elected_by: BTreeSet::new() });
         self.ask(view, Service::Vote, request)
     }
 
@@ -162,10 +156,7 @@ impl Machine {
         if next_vote(view) != vote || self.last_heard >= tally.since {
             return self.lose(view, Service::Vote);
         }
-        self.candidacy = Some(Candidacy {
-            request: tally.request,
-            elected_by: tally.granted,
-        });
+        self.candidacy = Some(Candidacy { request: tally.request, elected_by: tally.granted });
         // Another round before the takeover would revoke the votes.
         let action = Action::TakeOver(vote, MAX_TAKEOVER.get());
         (Phase::TakingOver, action)

@@ -14,8 +14,8 @@ use zonemq_bug_injection::{Bug, are_election_timers_stopped, holds_paper_electio
 
 use super::{Action, Machine, Phase, Time, View};
 use crate::timing::{
-    CANDIDATE_STAGGER, ELECTION_TIMEOUT, IDLE_PAUSE, LEADER_LEASE, MAX_EXTRA_TIMEOUT,
-    MAX_ROUND_TRIP, MAX_SCHEDULING_DELAY, UNREAD_GRACE, extra_timeout, millis, pause_before,
+    CANDIDATE_STAGGER, ELECTION_TIMEOUT, IDLE_PAUSE, LEADER_LEASE, MAX_EXTRA_TIMEOUT, MAX_ROUND_TRIP,
+    MAX_SCHEDULING_DELAY, UNREAD_GRACE, extra_timeout, millis, pause_before,
 };
 use crate::types::NodeId;
 
@@ -109,21 +109,12 @@ impl Machine {
             self.forget_failure();
         }
         self.leader = leader;
-        if leader == Some(view.me) {
-            (Phase::Idle, Action::Idle)
-        } else {
-            (Phase::Starting, Action::AwaitMembership)
-        }
+        if leader == Some(view.me) { (Phase::Idle, Action::Idle) } else { (Phase::Starting, Action::AwaitMembership) }
     }
 
     pub(super) fn watch(&self, view: &View, resumed_at: Time) -> (Phase, Action) {
         let due = self.silent_since().max(resumed_at) + self.timeout();
-        let watch = Watch {
-            began: view.now,
-            due,
-            silent_since: self.silent_since(),
-            resumed_at,
-        };
+        let watch = Watch { began: view.now, due, silent_since: self.silent_since(), resumed_at };
         (Phase::Watching(watch), Action::Watch(due))
     }
 
@@ -172,9 +163,7 @@ impl Machine {
 
     /// The time after the turns of the voters with lower ids, except for the leader and the candidates that were refused.
     fn own_turn(&self, view: &View) -> Time {
-        let is_first = |node: &NodeId| {
-            *node < view.me && Some(*node) != self.leader && !self.refused.contains(node)
-        };
+        let is_first = |node: &NodeId| *node < view.me && Some(*node) != self.leader && !self.refused.contains(node);
         let first = view.other_voters().filter(is_first);
         view.now + first.map(|_| CANDIDATE_STAGGER.get()).sum::<Duration>()
     }
@@ -194,10 +183,7 @@ impl Machine {
 
     pub(super) fn on_caught_up(&self, view: &View) -> (Phase, Action) {
         if are_election_timers_stopped() {
-            (
-                Phase::Deferring,
-                Action::Sleep(view.now + CANDIDATE_STAGGER.get()),
-            )
+            (Phase::Deferring, Action::Sleep(view.now + CANDIDATE_STAGGER.get()))
         } else if self.deferred_until > view.now {
             (Phase::Deferring, Action::Sleep(self.deferred_until))
         } else if self.last_heard != self.heard_before {

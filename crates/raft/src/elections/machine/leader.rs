@@ -77,8 +77,7 @@ impl Machine {
 /// all committed entries. That one can be elected and then bring the others up to date.
 fn can_be_replaced(view: &View, progress: &Progress) -> bool {
     let followers = progress.followers.iter();
-    let mut answering =
-        followers.filter(|(node, age, _)| *node != view.me && *age < QUORUM_LEASE.get());
+    let mut answering = followers.filter(|(node, age, _)| *node != view.me && *age < QUORUM_LEASE.get());
     let members = &view.members;
     members.is_majority(|voter| answering.clone().any(|(node, ..)| *node == voter))
         && answering.any(|(node, _, last)| members.is_voter(*node) && *last >= progress.committed)
@@ -105,11 +104,7 @@ impl Stall {
     ) -> Duration {
         let next = |index: Option<u64>| index.map_or(0, |index| index + 1);
         let is_through = |end: u64| Some(end) <= committed;
-        while self
-            .waiting
-            .front()
-            .is_some_and(|(end, _)| is_through(*end))
-        {
+        while self.waiting.front().is_some_and(|(end, _)| is_through(*end)) {
             self.waiting.pop_front();
         }
         if !self.waiting.is_empty()

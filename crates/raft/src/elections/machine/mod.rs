@@ -186,15 +186,11 @@ impl Machine {
             (Phase::Deferring, Event::Done) => (Phase::Starting, Action::AwaitMembership),
             (Phase::Due, Event::Done) => self.begin_round(view),
             (Phase::Nominated, Event::Done) => self.ask_for_pre_votes(view),
-            (Phase::Asking(tally), Event::Reply(node, reply)) => {
-                self.on_reply(view, tally, node, reply)
-            }
+            (Phase::Asking(tally), Event::Reply(node, reply)) => self.on_reply(view, tally, node, reply),
             (Phase::Asking(tally), Event::Done) => self.concede(view, &tally),
             (Phase::Conceding(service), Event::Done) => self.lose(view, service),
             // Without a pre-vote, this is the whole round, and a random pause follows if it is lost.
-            (Phase::TakingOver, Event::Done)
-                if holds_paper_elections() && view.leader != Some(view.me) =>
-            {
+            (Phase::TakingOver, Event::Done) if holds_paper_elections() && view.leader != Some(view.me) => {
                 self.lose(view, Service::Vote)
             }
             (Phase::TakingOver, Event::Done) => {

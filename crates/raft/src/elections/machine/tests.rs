@@ -85,9 +85,7 @@ impl Cluster {
                 self.create(number(step, "voters").unwrap());
             }
             "set" => self.set(&nodes, step),
-            "cut" => self
-                .cut
-                .extend(links.iter().flat_map(|&(a, b)| [(a, b), (b, a)])),
+            "cut" => self.cut.extend(links.iter().flat_map(|&(a, b)| [(a, b), (b, a)])),
             "heal" => self.cut.clear(),
             "deliver" => self.deliver(|link| links.contains(&link)),
             "drop" => self.in_flight.retain(|it| !links.contains(&(it.0, it.1))),
@@ -176,15 +174,13 @@ impl Cluster {
     /// Returns a node, with a view of this moment.
     fn node(&mut self, id: NodeId) -> &mut Node {
         let leader = self.nodes[&id].view.leader;
-        let is_lost =
-            leader.is_none_or(|leader| self.is(leader, ["killed", "reconnecting", "refusing"]));
+        let is_lost = leader.is_none_or(|leader| self.is(leader, ["killed", "reconnecting", "refusing"]));
         let node = self.nodes.get_mut(&id).unwrap();
         let view = &mut node.view;
         (view.now, view.is_leader_lost) = (START + Duration::from_millis(self.millis), is_lost);
         let has_quorum = |at: &&Time| {
             let is_later = |other| node.answered.get(&other) >= Some(at);
-            view.members
-                .is_majority(|other| other == id || is_later(other))
+            view.members.is_majority(|other| other == id || is_later(other))
         };
         let answered = node.answered.values().filter(has_quorum).max();
         view.quorum_age = answered.map(|at| view.now.saturating_sub(*at));
@@ -241,10 +237,7 @@ impl Cluster {
                 let message = |to| (id, to, asked, Body::Request(service, request.clone()));
                 self.in_flight.extend(others.into_iter().map(message));
                 let term = request.vote.leader_id.term;
-                self.say(
-                    id,
-                    format!("asks for a {service:?} in term {term}, and waits {lasts:?}"),
-                );
+                self.say(id, format!("asks for a {service:?} in term {term}, and waits {lasts:?}"));
             }
             Action::CastVote(vote) => {
                 let (term, other) = (vote.leader_id.term, vote.leader_id.voted_for);
@@ -299,11 +292,7 @@ impl Cluster {
         }
         let is_idle = self.nodes[&id].process == "idle";
         let beats = if is_idle { OWN_HEARTBEAT_ONE_IN } else { 1 };
-        if leader == Some(id)
-            && self
-                .millis
-                .is_multiple_of(beats * millis(HEARTBEAT_INTERVAL.get()))
-        {
+        if leader == Some(id) && self.millis.is_multiple_of(beats * millis(HEARTBEAT_INTERVAL.get())) {
             self.lead(id, is_idle);
         }
     }
@@ -315,10 +304,7 @@ impl Cluster {
         let sends = node.machine.sends_heartbeat(&view);
         for other in view.other_voters().filter(|_| sends) {
             let follower = &self.nodes[&other];
-            if self.reaches(id, other)
-                && follower.disk.follows(&view.vote)
-                && view.vote >= follower.view.vote
-            {
+            if self.reaches(id, other) && follower.disk.follows(&view.vote) && view.vote >= follower.view.vote {
                 let machine = &mut self.node(other).machine;
                 machine.hear_leader(view.now);
                 if is_idle {
@@ -333,8 +319,7 @@ impl Cluster {
         let committed = logs.filter(|last| view.members.is_majority(|node| last_of(node) >= *last));
         self.committed = self.committed.max(committed.max().flatten());
         let answers = self.nodes[&id].answered.iter();
-        let followers =
-            answers.map(|(node, at)| (*node, view.now.saturating_sub(*at), last_of(*node)));
+        let followers = answers.map(|(node, at)| (*node, view.now.saturating_sub(*at), last_of(*node)));
         let progress = Progress {
             last_index: view.last_log.map(|last| last.index),
             committed: self.committed,
@@ -363,13 +348,7 @@ impl Cluster {
         }
     }
 
-    fn on_request(
-        &mut self,
-        from: NodeId,
-        to: NodeId,
-        service: Service,
-        request: VoteRequest,
-    ) -> Option<VoteResponse> {
+    fn on_request(&mut self, from: NodeId, to: NodeId, service: Service, request: VoteRequest) -> Option<VoteResponse> {
         let node = self.node(to);
         let reply = node.disk.votes_for(request.last_log_id).then(|| {
             if service == Service::PreVote {

@@ -62,10 +62,7 @@ impl Ballot {
         let term = response.vote.leader_id.term;
         let why = objection_by_rules(&response, request).unwrap_or(Objection::LaterTerm { term });
         let objection = (!response.vote_granted).then_some(why);
-        Ballot {
-            response,
-            objection,
-        }
+        Ballot { response, objection }
     }
 }
 
@@ -76,10 +73,7 @@ fn objection_by_rules(own: &VoteResponse, request: &VoteRequest) -> Option<Objec
         let is_newer = own.last_log_id > request.last_log_id && !is_injected(Bug::VoteIgnoresLog);
         own.last_log_id
             .filter(|_| is_newer)
-            .map(|last| Objection::NewerLog {
-                last: last.index,
-                last_term: last.leader_id.term,
-            })
+            .map(|last| Objection::NewerLog { last: last.index, last_term: last.leader_id.term })
     } else if term == request.vote.leader_id.term && !own.vote.committed && candidate != NO_NODE {
         Some(Objection::HasVoted { candidate })
     } else {
@@ -89,20 +83,12 @@ fn objection_by_rules(own: &VoteResponse, request: &VoteRequest) -> Option<Objec
 
 /// Replaces Raft's comparison of the logs by the rule that a student has written, if the simulator has installed one.
 /// The rules about terms and single votes come first, and stay.
-fn with_written_rule(
-    by_rules: Option<Objection>,
-    view: &View,
-    request: &VoteRequest,
-) -> Option<Objection> {
-    let (Some(is_up_to_date), None | Some(Objection::NewerLog { .. })) = (vote_rule(), by_rules)
-    else {
+fn with_written_rule(by_rules: Option<Objection>, view: &View, request: &VoteRequest) -> Option<Objection> {
+    let (Some(is_up_to_date), None | Some(Objection::NewerLog { .. })) = (vote_rule(), by_rules) else {
         return by_rules;
     };
     let end = |last: Option<LogId>| {
-        last.map_or_else(LogEnd::default, |last| LogEnd {
-            term: last.leader_id.term,
-            index: last.index,
-        })
+        last.map_or_else(LogEnd::default, |last| LogEnd { term: last.leader_id.term, index: last.index })
     };
     let case = VoteCase {
         voter: view.me,
@@ -127,8 +113,7 @@ impl Machine {
         } else if self.is_led(view) {
             Some(Objection::HearsLeader)
         } else {
-            self.is_rival_of(&request.vote)
-                .then_some(Objection::IsCandidate)
+            self.is_rival_of(&request.vote).then_some(Objection::IsCandidate)
         }
     }
 
@@ -146,18 +131,11 @@ impl Machine {
     fn ballot(&self, view: &View, request: &VoteRequest) -> Ballot {
         let objection = self.objection(view, request);
         let response = VoteResponse::new(view.vote, view.last_log, objection.is_none());
-        Ballot {
-            response,
-            objection,
-        }
+        Ballot { response, objection }
     }
 
     /// Decides on a request for a vote. Returns the request with which openraft stores the vote, or the refusal.
-    pub(in crate::elections) fn vote(
-        &mut self,
-        view: &View,
-        mut request: VoteRequest,
-    ) -> Result<VoteRequest, Ballot> {
+    pub(in crate::elections) fn vote(&mut self, view: &View, mut request: VoteRequest) -> Result<VoteRequest, Ballot> {
         let ballot = self.ballot(view, &request);
         if ballot.objection.is_some() {
             return Err(ballot);

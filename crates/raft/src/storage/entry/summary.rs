@@ -81,30 +81,18 @@ impl EntrySummary {
                 (EntryKind::Membership { voters, sets }, 0)
             }
             EntryPayload::Normal(payload) => {
-                let why = |error: EntryError| EntryKind::Unreadable {
-                    why: error.to_string(),
-                };
+                let why = |error: EntryError| EntryKind::Unreadable { why: error.to_string() };
                 let kind = batch(payload).unwrap_or_else(why);
                 (kind, payload.0.len() as u64)
             }
         };
-        EntrySummary {
-            index: entry.log_id.index,
-            term: entry.log_id.leader_id.term,
-            bytes,
-            kind,
-        }
+        EntrySummary { index: entry.log_id.index, term: entry.log_id.leader_id.term, bytes, kind }
     }
 
     /// Omits message ids, and merges commands with the same name. A merged command keeps its queue or caller only if
     /// all shared it.
     pub fn shorten(&mut self) {
-        let EntryKind::Batch {
-            commands,
-            message_ids,
-            ..
-        } = &mut self.kind
-        else {
+        let EntryKind::Batch { commands, message_ids, .. } = &mut self.kind else {
             return;
         };
         message_ids.clear();
@@ -115,12 +103,8 @@ impl EntrySummary {
             };
             known.count += command.count;
             known.messages += command.messages;
-            known
-                .queue
-                .take_if(|queue| Some(&*queue) != command.queue.as_ref());
-            known
-                .requester
-                .take_if(|by| Some(&*by) != command.requester.as_ref());
+            known.queue.take_if(|queue| Some(&*queue) != command.queue.as_ref());
+            known.requester.take_if(|by| Some(&*by) != command.requester.as_ref());
         }
     }
 
@@ -129,23 +113,11 @@ impl EntrySummary {
         match &self.kind {
             EntryKind::Blank => "new term".to_owned(),
             EntryKind::Membership { sets, .. } => {
-                let listed = |set: &Vec<NodeId>| {
-                    set.iter()
-                        .map(ToString::to_string)
-                        .collect::<Vec<_>>()
-                        .join(",")
-                };
-                format!(
-                    "members {}",
-                    sets.iter().map(listed).collect::<Vec<_>>().join(" ")
-                )
+                let listed = |set: &Vec<NodeId>| set.iter().map(ToString::to_string).collect::<Vec<_>>().join(",");
+                format!("members {}", sets.iter().map(listed).collect::<Vec<_>>().join(" "))
             }
             EntryKind::Batch { commands, .. } => match commands.first() {
-                Some(CommandSummary {
-                    name,
-                    queue: Some(queue),
-                    ..
-                }) => format!("{name} {queue}"),
+                Some(CommandSummary { name, queue: Some(queue), .. }) => format!("{name} {queue}"),
                 Some(command) => command.name.to_owned(),
                 None => "nothing".to_owned(),
             },
@@ -156,11 +128,7 @@ impl EntrySummary {
 
 impl From<&EntrySummary> for EntryCommand {
     fn from(summary: &EntrySummary) -> EntryCommand {
-        EntryCommand {
-            index: summary.index,
-            term: summary.term,
-            command: summary.command().into(),
-        }
+        EntryCommand { index: summary.index, term: summary.term, command: summary.command().into() }
     }
 }
 
@@ -187,11 +155,7 @@ fn batch(payload: &Payload) -> Result<EntryKind, EntryError> {
             }
             CommandHead::SendUnnamed { queue, messages } => {
                 let identities = derived_identities(head.nonce, request);
-                ids.extend(
-                    identities
-                        .map(|identity| identity.id)
-                        .take(left.min(messages.len())),
-                );
+                ids.extend(identities.map(|identity| identity.id).take(left.min(messages.len())));
                 ("SendMessages", Some(&queue.name), messages.len())
             }
             CommandHead::Publish { messages, .. } => {
@@ -200,9 +164,7 @@ fn batch(payload: &Payload) -> Result<EntryKind, EntryError> {
                 ("Publish", None, messages.len())
             }
             CommandHead::Deliver(delivery) => ("Deliver", None, delivery.items.len()),
-            CommandHead::Other(other)
-            | CommandHead::OtherFor(_, other)
-            | CommandHead::Limited(_, other) => {
+            CommandHead::Other(other) | CommandHead::OtherFor(_, other) | CommandHead::Limited(_, other) => {
                 if let CommandHead::OtherFor(requester, _) = command {
                     by = Some(requester);
                 }
@@ -219,13 +181,7 @@ fn batch(payload: &Payload) -> Result<EntryKind, EntryError> {
                 known.count += 1;
                 known.messages += messages;
             }
-            None => commands.push(CommandSummary {
-                name,
-                queue: queue.cloned(),
-                count: 1,
-                messages,
-                requester,
-            }),
+            None => commands.push(CommandSummary { name, queue: queue.cloned(), count: 1, messages, requester }),
         }
     }
     Ok(EntryKind::Batch {
@@ -252,19 +208,12 @@ mod tests {
     use crate::types::LogId;
 
     fn queue() -> QueueKey {
-        QueueKey {
-            account: "0".to_owned(),
-            region: "r".to_owned(),
-            name: "work".to_owned(),
-        }
+        QueueKey { account: "0".to_owned(), region: "r".to_owned(), name: "work".to_owned() }
     }
 
     fn send(messages: usize) -> Command {
         let message = testing::message("body");
-        Command::SendMessages {
-            queue: queue(),
-            messages: vec![message; messages],
-        }
+        Command::SendMessages { queue: queue(), messages: vec![message; messages] }
     }
 
     fn entry_of(commands: Vec<Command>) -> LogEntry {
@@ -279,11 +228,7 @@ mod tests {
                 command,
             }
         });
-        let batch = Batch {
-            stamp: Millis(5),
-            nonce: 1,
-            requests: requests.collect(),
-        };
+        let batch = Batch { stamp: Millis(5), nonce: 1, requests: requests.collect() };
         let mut drawn = 0;
         let draw = || {
             drawn += 1;
@@ -308,24 +253,13 @@ mod tests {
             index: 1,
             term: 1,
             bytes: 0,
-            kind: EntryKind::Batch {
-                stamp_millis: 0,
-                commands,
-                message_ids,
-            },
+            kind: EntryKind::Batch { stamp_millis: 0, commands, message_ids },
         };
         let delete = command("Delete", Some("a"), 1);
-        let all = vec![
-            command("Send", Some("a"), 1),
-            delete.clone(),
-            command("Send", Some("b"), 2),
-        ];
+        let all = vec![command("Send", Some("a"), 1), delete.clone(), command("Send", Some("b"), 2)];
         let mut long = entry(all, vec!["id".to_owned()]);
         long.shorten();
-        assert_eq!(
-            long,
-            entry(vec![command("Send", None, 3), delete], Vec::new())
-        );
+        assert_eq!(long, entry(vec![command("Send", None, 3), delete], Vec::new()));
     }
 
     #[test]
@@ -333,26 +267,13 @@ mod tests {
         let purge = Command::GetQueueUrl { queue: queue() };
         let seen = EntrySummary::of(&entry_of(vec![send(2), purge, send(1)]));
         assert_eq!((seen.index, seen.term), (9, 3));
-        let EntryKind::Batch {
-            commands,
-            message_ids,
-            stamp_millis,
-        } = seen.kind
-        else {
+        let EntryKind::Batch { commands, message_ids, stamp_millis } = seen.kind else {
             panic!("a batch, not {:?}", seen.kind);
         };
         assert_eq!(stamp_millis, 5);
-        let listed: Vec<_> = commands
-            .iter()
-            .map(|one| (one.name, one.queue.as_deref(), one.count, one.messages))
-            .collect();
-        assert_eq!(
-            listed,
-            [
-                ("SendMessages", Some("work"), 2, 3),
-                ("GetQueueUrl", Some("work"), 1, 0),
-            ]
-        );
+        let listed: Vec<_> =
+            commands.iter().map(|one| (one.name, one.queue.as_deref(), one.count, one.messages)).collect();
+        assert_eq!(listed, [("SendMessages", Some("work"), 2, 3), ("GetQueueUrl", Some("work"), 1, 0),]);
         let third = Identity::drawn(3, 0).id.to_string();
         assert_eq!((message_ids.len(), &message_ids[2]), (3, &third));
     }
@@ -370,10 +291,7 @@ mod tests {
             stamp: Millis(5),
             nonce: 1,
             requests: vec![Request {
-                id: RequestId {
-                    session: SessionId(1),
-                    sequence: 2,
-                },
+                id: RequestId { session: SessionId(1), sequence: 2 },
                 finished_below: 0,
                 requester: Some(Box::new(requester)),
                 max_bytes: None,

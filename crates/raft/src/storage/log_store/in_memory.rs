@@ -54,11 +54,7 @@ fn memory_bytes(entry: &LogEntry) -> usize {
 
 impl Log {
     /// The state after recovery: everything is durable, and no entry is in memory.
-    pub(super) fn recovered(
-        vote: Option<Vote>,
-        purged: Option<LogId>,
-        entries: impl Iterator<Item = LogId>,
-    ) -> Log {
+    pub(super) fn recovered(vote: Option<Vote>, purged: Option<LogId>, entries: impl Iterator<Item = LogId>) -> Log {
         let mut log = Log {
             vote,
             purged,
@@ -82,13 +78,8 @@ impl Log {
 
     /// The term of an entry, even if it is only on disk. `None` if the log does not have the entry.
     pub(super) fn term_at(&self, index: u64) -> Option<u64> {
-        let start = self
-            .term_starts
-            .iter()
-            .rfind(|start| start.index <= index)?;
-        (self.first..self.next_index())
-            .contains(&index)
-            .then_some(start.leader_id.term)
+        let start = self.term_starts.iter().rfind(|start| start.index <= index)?;
+        (self.first..self.next_index()).contains(&index).then_some(start.leader_id.term)
     }
 
     pub(super) fn next_index(&self) -> u64 {
@@ -102,9 +93,7 @@ impl Log {
             self.first = entry.log_id.index;
         }
         debug_assert!(
-            self.proposed
-                .back()
-                .is_none_or(|it| *it < entry.log_id.index),
+            self.proposed.back().is_none_or(|it| *it < entry.log_id.index),
             "the proposed entries are in order"
         );
         // The stored vote tells whether this node leads: openraft stores a leader's vote before the first of its
@@ -113,9 +102,7 @@ impl Log {
             self.proposed.push_back(entry.log_id.index);
         }
         debug_assert!(
-            self.tail
-                .back()
-                .is_none_or(|it| it.log_id.index + 1 == entry.log_id.index),
+            self.tail.back().is_none_or(|it| it.log_id.index + 1 == entry.log_id.index),
             "the entries in memory reach to the end of the log"
         );
         self.tail_bytes += memory_bytes(&entry);
@@ -136,10 +123,7 @@ impl Log {
     /// after the last durable entry.
     pub(super) fn became_durable(&mut self, until: u64, truncations: u64) -> u64 {
         if truncations == self.truncations {
-            debug_assert!(
-                until <= self.next_index(),
-                "only a truncation shortens the log"
-            );
+            debug_assert!(until <= self.next_index(), "only a truncation shortens the log");
             self.durable_until = self.durable_until.max(until);
             self.shorten_tail();
         }
@@ -162,11 +146,7 @@ impl Log {
             self.tail_bytes -= memory_bytes(first);
             self.tail.pop_front();
         }
-        debug_assert_eq!(
-            self.tail.is_empty(),
-            self.tail_bytes == 0,
-            "`tail_bytes` counts the entries in memory"
-        );
+        debug_assert_eq!(self.tail.is_empty(), self.tail_bytes == 0, "`tail_bytes` counts the entries in memory");
     }
 
     /// Describes the entries after `last` for a recording, at most [`MAX_DESCRIBED`]. An entry that is only on disk has
@@ -174,11 +154,7 @@ impl Log {
     pub(super) fn commands_after(&self, last: Option<LogId>) -> Vec<EntryCommand> {
         let describe = |index| match self.get(index) {
             Some(entry) => Some(EntryCommand::from(&EntrySummary::of(entry))),
-            None => Some(EntryCommand {
-                index,
-                term: self.term_at(index)?,
-                command: Box::default(),
-            }),
+            None => Some(EntryCommand { index, term: self.term_at(index)?, command: Box::default() }),
         };
         let first = last.map_or(0, |last| last.index + 1).max(self.first);
         let indexes = (first..self.next_index()).take(MAX_DESCRIBED);
@@ -205,9 +181,7 @@ impl Log {
         self.purged = Some(log_id);
         self.first = log_id.index + 1;
         // Keep the start of the term that contains the first remaining entry.
-        let begun = self
-            .term_starts
-            .partition_point(|start| start.index <= self.first);
+        let begun = self.term_starts.partition_point(|start| start.index <= self.first);
         self.term_starts.drain(..begun.saturating_sub(1));
         if self.last.is_none_or(|last| last.index < log_id.index) {
             // A snapshot has replaced the whole log.
@@ -221,16 +195,12 @@ impl Log {
     /// Returns an entry if it is in memory.
     pub(super) fn get(&self, index: u64) -> Option<&LogEntry> {
         let first = self.tail.front()?.log_id.index;
-        self.tail
-            .get(usize::try_from(index.checked_sub(first)?).ok()?)
+        self.tail.get(usize::try_from(index.checked_sub(first)?).ok()?)
     }
 
     /// Reads entries in memory from `from` on, at least one and up to `limit` bytes.
     pub(super) fn read_tail(&self, from: u64, until: u64, limit: usize) -> Vec<LogEntry> {
-        debug_assert!(
-            from >= until || self.get(from).is_some(),
-            "the caller has checked that the entry is in memory"
-        );
+        debug_assert!(from >= until || self.get(from).is_some(), "the caller has checked that the entry is in memory");
         let mut bytes = 0;
         (from..until)
             .map_while(|index| self.get(index))

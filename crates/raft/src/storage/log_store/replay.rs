@@ -112,10 +112,7 @@ mod tests {
             EntryPayload::Normal(encode_batch(batch, identity))
         };
         let payload = match index {
-            0 => EntryPayload::Membership(Membership::new_with_defaults(
-                vec![BTreeSet::from([1])],
-                [],
-            )),
+            0 => EntryPayload::Membership(Membership::new_with_defaults(vec![BTreeSet::from([1])], [])),
             1 => batch(testing::create_queue(queue)),
             _ => {
                 let messages = vec![testing::message(vec![b'x'; 1000])];

@@ -10,15 +10,14 @@ use rustls::client::{ResolvesClientCert, Resumption};
 use rustls::crypto::ring::cipher_suite;
 use rustls::crypto::{CryptoProvider, verify_tls13_signature_with_raw_key};
 use rustls::pki_types::{
-    CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer, ServerName, SubjectPublicKeyInfoDer,
-    UnixTime,
+    CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer, ServerName, SubjectPublicKeyInfoDer, UnixTime,
 };
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
 use rustls::server::{ClientHello, ResolvesServerCert};
 use rustls::sign::CertifiedKey;
 use rustls::{
-    CertificateError, ClientConfig, DigitallySignedStruct, DistinguishedName, Error, OtherError,
-    PeerIncompatible, ServerConfig, SignatureScheme, version,
+    CertificateError, ClientConfig, DigitallySignedStruct, DistinguishedName, Error, OtherError, PeerIncompatible,
+    ServerConfig, SignatureScheme, version,
 };
 use zonemq_keys::{ClusterKey, Purpose};
 
@@ -67,17 +66,11 @@ impl Expected {
     }
 }
 
-#[expect(
-    deprecated,
-    reason = "the library that knows post-quantum keys takes longer to build than all of zonemq"
-)]
+#[expect(deprecated, reason = "the library that knows post-quantum keys takes longer to build than all of zonemq")]
 pub(super) fn cryptography() -> CryptoProvider {
     CryptoProvider {
         // The fastest cipher suites on processors with and without AES instructions.
-        cipher_suites: vec![
-            cipher_suite::TLS13_AES_128_GCM_SHA256,
-            cipher_suite::TLS13_CHACHA20_POLY1305_SHA256,
-        ],
+        cipher_suites: vec![cipher_suite::TLS13_AES_128_GCM_SHA256, cipher_suite::TLS13_CHACHA20_POLY1305_SHA256],
         ..rustls::crypto::ring::default_provider()
     }
 }
@@ -119,8 +112,7 @@ pub(super) fn public_keys(cluster: &[ClusterKey], node: NodeId) -> Result<Public
 
 fn public_key(key: &ClusterKey, node: NodeId) -> Result<Vec<u8>, Error> {
     let seed = key.derive(Purpose::Node(node));
-    let pair = Ed25519KeyPair::from_seed_unchecked(seed.expose())
-        .map_err(|error| Error::General(error.to_string()))?;
+    let pair = Ed25519KeyPair::from_seed_unchecked(seed.expose()).map_err(|error| Error::General(error.to_string()))?;
     Ok([PUBLIC_KEY, pair.public_key().as_ref()].concat())
 }
 
@@ -137,28 +129,15 @@ struct OwnKey {
 }
 
 impl OwnKeys {
-    pub(super) fn new(
-        provider: &CryptoProvider,
-        cluster: &[ClusterKey],
-        node: NodeId,
-    ) -> Result<OwnKeys, Error> {
+    pub(super) fn new(provider: &CryptoProvider, cluster: &[ClusterKey], node: NodeId) -> Result<OwnKeys, Error> {
         let own = |key: &ClusterKey| {
             let seed = key.derive(Purpose::Node(node));
             let private = PrivatePkcs8KeyDer::from([PRIVATE_KEY, seed.expose()].concat());
-            let signer = provider
-                .key_provider
-                .load_private_key(PrivateKeyDer::Pkcs8(private))?;
+            let signer = provider.key_provider.load_private_key(PrivateKeyDer::Pkcs8(private))?;
             let public = CertificateDer::from(public_key(key, node)?);
-            Ok(OwnKey {
-                fingerprint: key.fingerprint(),
-                key: Arc::new(CertifiedKey::new(vec![public], signer)),
-            })
+            Ok(OwnKey { fingerprint: key.fingerprint(), key: Arc::new(CertifiedKey::new(vec![public], signer)) })
         };
-        cluster
-            .iter()
-            .map(own)
-            .collect::<Result<_, _>>()
-            .map(OwnKeys)
+        cluster.iter().map(own).collect::<Result<_, _>>().map(OwnKeys)
     }
 
     /// The server name that a client sends. It lists the fingerprints of its cluster keys: `0123abcd-4567cdef.zonemq`.
@@ -223,18 +202,8 @@ struct Peer {
 }
 
 impl Peer {
-    fn new(
-        provider: &Arc<CryptoProvider>,
-        expected: Expected,
-        members: Expected,
-        own: &OwnKeys,
-    ) -> Peer {
-        Peer {
-            provider: provider.clone(),
-            expected,
-            members,
-            hints: own.hints(),
-        }
+    fn new(provider: &Arc<CryptoProvider>, expected: Expected, members: Expected, own: &OwnKeys) -> Peer {
+        Peer { provider: provider.clone(), expected, members, hints: own.hints() }
     }
 
     fn check(&self, key: &CertificateDer<'_>) -> Result<(), Error> {

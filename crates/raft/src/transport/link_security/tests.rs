@@ -56,10 +56,7 @@ async fn dial(from: &LinkSecurity, to: &LinkSecurity) -> Result<VerifiedIdentity
                 return Ok(proven);
             }
             (Err(here), Err(there)) => {
-                refused = Refused {
-                    here: explained(here).to_string(),
-                    there: there.to_string(),
-                }
+                refused = Refused { here: explained(here).to_string(), there: there.to_string() }
             }
             (Ok(_), Err(error)) => panic!("only the one who was dialled found a fault: {error}"),
             (Err(error), Ok(_)) => panic!("only the one who dialled found a fault: {error}"),
@@ -97,10 +94,7 @@ async fn clients_without_a_valid_key_are_refused_with_advice() {
 #[tokio::test]
 async fn nodes_that_joined_after_startup_can_authenticate() {
     let to = node(2, &[OLD]);
-    assert_eq!(
-        dial(&node(4, &[OLD]), &to).await,
-        Ok(VerifiedIdentity::Node(4))
-    );
+    assert_eq!(dial(&node(4, &[OLD]), &to).await, Ok(VerifiedIdentity::Node(4)));
     let far = node(99, &[OLD]);
     assert!(dial(&far, &to).await.is_err());
     to.admit(99).unwrap();
@@ -111,10 +105,7 @@ async fn nodes_that_joined_after_startup_can_authenticate() {
 async fn a_server_with_the_identity_of_another_node_is_refused_by_its_name() {
     let (from, other) = (node(1, &[OLD]), node(3, &[OLD]));
     let refused = dial(&from, &other).await.unwrap_err();
-    assert!(
-        refused.here.starts_with("n3 answers at its address"),
-        "{refused:?}"
-    );
+    assert!(refused.here.starts_with("n3 answers at its address"), "{refused:?}");
     assert_eq!(refused.there, SecurityError::OtherNodeExpected.to_string());
 }
 

@@ -81,11 +81,7 @@ impl Peers {
     }
 
     /// Reads the round trips that were measured to a peer. `None` if it is unknown.
-    pub fn round_trips<T>(
-        &self,
-        node: NodeId,
-        read: impl FnOnce(&RecentTimes) -> Option<T>,
-    ) -> Option<T> {
+    pub fn round_trips<T>(&self, node: NodeId, read: impl FnOnce(&RecentTimes) -> Option<T>) -> Option<T> {
         let client = self.client(node, Service::Heartbeat).ok()?;
         read(&client.reach.round_trips.times())
     }
@@ -93,9 +89,7 @@ impl Peers {
     /// Begins to measure the round trip of a large message. It does not share a connection with heartbeats.
     pub fn measure_large_round_trip(&self, node: NodeId) {
         if let Ok(client) = self.client(node, Service::Snapshot) {
-            client.send_ping(FrameContent::PaddedPing(Bytes::from_static(
-                &[0; PADDING_BYTES],
-            )));
+            client.send_ping(FrameContent::PaddedPing(Bytes::from_static(&[0; PADDING_BYTES])));
         }
     }
 

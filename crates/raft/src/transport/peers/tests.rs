@@ -17,17 +17,8 @@ fn peers() -> (Peers, mpsc::UnboundedReceiver<DuplexStream>) {
     let peer_report = watch::Sender::default();
     let (identity, reports) = (me.clone(), peer_report.clone());
     let start_client = move |node, class, peer_addresses| {
-        let network = ToTest {
-            accepted: accepted.clone(),
-        };
-        RpcClient::start(
-            network,
-            &identity,
-            node,
-            class,
-            peer_addresses,
-            reports.clone(),
-        )
+        let network = ToTest { accepted: accepted.clone() };
+        RpcClient::start(network, &identity, node, class, peer_addresses, reports.clone())
     };
     let peers = Peers {
         me,
@@ -52,10 +43,7 @@ async fn unknown_nodes_can_be_reached_after_they_have_connected() {
     tokio::spawn(async move { called.call(4, Service::DataStatus, GROUP, question()).await });
     let mut peer = accept(&mut connections).await;
     let asked = next_frame(&mut peer).await.content;
-    assert_eq!(
-        asked,
-        FrameContent::Call(Service::DataStatus, GROUP, question())
-    );
+    assert_eq!(asked, FrameContent::Call(Service::DataStatus, GROUP, question()));
 }
 
 #[tokio::test(start_paused = true)]

@@ -42,9 +42,7 @@ impl Network for ToTest {
     }
     async fn connect(&self, _address: &Address) -> io::Result<DuplexStream> {
         let (ours, theirs) = tokio::io::duplex(1 << 20);
-        self.accepted
-            .send(theirs)
-            .map_err(|_| io::Error::from(io::ErrorKind::ConnectionRefused))?;
+        self.accepted.send(theirs).map_err(|_| io::Error::from(io::ErrorKind::ConnectionRefused))?;
         Ok(ours)
     }
 }
@@ -55,27 +53,14 @@ fn client() -> (RpcClient, mpsc::UnboundedReceiver<DuplexStream>) {
     let (accepted, connections) = mpsc::unbounded_channel();
     let address = SocketAddr::from(([127, 0, 0, 1], 1)).into();
     let me = NodeIdentity::new("test", 1, &[LinkKey::None]).unwrap();
-    let (_, peer) = watch::channel(PeerAddresses {
-        known: vec![address],
-        heard: None,
-    });
+    let (_, peer) = watch::channel(PeerAddresses { known: vec![address], heard: None });
     let network = ToTest { accepted };
-    let client = RpcClient::start(
-        network,
-        &me,
-        2,
-        TrafficClass::Log,
-        peer,
-        watch::Sender::default(),
-    )
-    .unwrap();
+    let client = RpcClient::start(network, &me, 2, TrafficClass::Log, peer, watch::Sender::default()).unwrap();
     (client, connections)
 }
 
 /// Accepts the next connection and answers its greeting.
-pub(crate) async fn accept(
-    connections: &mut mpsc::UnboundedReceiver<DuplexStream>,
-) -> DuplexStream {
+pub(crate) async fn accept(connections: &mut mpsc::UnboundedReceiver<DuplexStream>) -> DuplexStream {
     let mut stream = connections.recv().await.unwrap();
     let greeting = Frame::read_from(&mut stream).await.unwrap();
     let FrameContent::Greeting(greeting) = greeting.content else {
@@ -111,10 +96,7 @@ async fn streams_carry_messages_both_ways_until_both_sides_end() {
     let mut peer = accept(&mut connections).await;
     let rpc_id = next_frame(&mut peer).await.rpc_id;
     let question = next_frame(&mut peer).await;
-    assert_eq!(
-        question.content,
-        FrameContent::Message(Bytes::from_static(b"question"))
-    );
+    assert_eq!(question.content, FrameContent::Message(Bytes::from_static(b"question")));
     assert_eq!(next_frame(&mut peer).await.content, FrameContent::End);
     let answer = Bytes::from_static(b"answer");
     write_frame(&mut peer, rpc_id, FrameContent::Message(answer.clone())).await;

@@ -72,10 +72,7 @@ static MEMBERS: &[Member] = &[
 ];
 
 static TEXTS: Shape = Shape::List(&Shape::Text);
-static TEXTS_BY_NAME: Shape = Shape::Map {
-    key: "Name",
-    value: &Shape::Text,
-};
+static TEXTS_BY_NAME: Shape = Shape::Map { key: "Name", value: &Shape::Text };
 
 /// An entry of any of the three batch operations.
 #[rustfmt::skip] // A table.
@@ -103,11 +100,7 @@ static MESSAGE_ATTRIBUTES: Shape = Shape::Map {
 };
 
 const fn member(parameter: &'static str, name: &'static str, shape: &'static Shape) -> Member {
-    Member {
-        parameter,
-        name,
-        shape,
-    }
+    Member { parameter, name, shape }
 }
 
 /// Whether a parameter whose first segment is `name` belongs to an input.
@@ -128,9 +121,7 @@ pub(super) fn read(operation: OperationName, parameters: Node) -> Result<Value, 
 }
 
 fn find<'m>(members: &'m [Member], name: &str) -> Option<&'m Member> {
-    members
-        .iter()
-        .find(|member| member.parameter == name || member.name == name)
+    members.iter().find(|member| member.parameter == name || member.name == name)
 }
 
 /// Reads the value at `path`, the name of the parameter up to here.
@@ -141,9 +132,7 @@ fn value(shape: &Shape, node: Node, path: &str) -> Result<Value, Error> {
         Shape::List(element) => list(element, node, path).map(Value::Array),
         Shape::Map { key, value } => map(key, value, node, path).map(Value::Object),
         Shape::Structure(members) => match node.text {
-            Some(_) => Err(malformed(format!(
-                "{path} is a structure, which has members and no value of its own."
-            ))),
+            Some(_) => Err(malformed(format!("{path} is a structure, which has members and no value of its own."))),
             None => structure(members, node, path).map(Value::Object),
         },
     }
@@ -151,20 +140,16 @@ fn value(shape: &Shape, node: Node, path: &str) -> Result<Value, Error> {
 
 fn text(node: Node, path: &str) -> Result<String, Error> {
     if !node.children.is_empty() {
-        return Err(malformed(format!(
-            "Start of structure or map found where not expected: {path}."
-        )));
+        return Err(malformed(format!("Start of structure or map found where not expected: {path}.")));
     }
     // A node without children comes from a parameter, so it has a value.
     Ok(node.text.unwrap_or_default())
 }
 
 fn number(text: &str, path: &str) -> Result<Value, Error> {
-    text.parse::<i64>().map(Value::from).map_err(|_| {
-        malformed(format!(
-            "The value of the parameter {path} is not an integer."
-        ))
-    })
+    text.parse::<i64>()
+        .map(Value::from)
+        .map_err(|_| malformed(format!("The value of the parameter {path} is not an integer.")))
 }
 
 fn structure(members: &[Member], node: Node, path: &str) -> Result<Map<String, Value>, Error> {
@@ -205,19 +190,14 @@ fn map(key: &str, of: &Shape, node: Node, path: &str) -> Result<Map<String, Valu
         return match (text.is_empty(), node.children.is_empty()) {
             (true, true) => Ok(read),
             (_, false) => Err(both(path)),
-            (false, true) => Err(malformed(format!(
-                "{path} must have both {key} and {VALUE}."
-            ))),
+            (false, true) => Err(malformed(format!("{path} must have both {key} and {VALUE}."))),
         };
     }
     // A single entry may omit its number.
     let entries = if node.children.contains_key(key) {
         vec![(path.to_owned(), node)]
     } else {
-        numbered(node, path)?
-            .into_iter()
-            .map(|(number, child)| (below(path, number), child))
-            .collect()
+        numbered(node, path)?.into_iter().map(|(number, child)| (below(path, number), child)).collect()
     };
     for (path, mut entry) in entries {
         let mut part = |name: &str| {
@@ -254,15 +234,9 @@ fn without_infix(mut node: Node, infix: &str) -> Node {
 fn numbered(node: Node, path: &str) -> Result<BTreeMap<u32, Node>, Error> {
     let mut elements = BTreeMap::new();
     for (name, child) in node.children {
-        let number = name
-            .parse::<u32>()
-            .ok()
-            .filter(|&number| number > 0 && number.to_string() == name)
-            .ok_or_else(|| {
-                malformed(format!(
-                    "{}: the elements of a list must be numbered from 1.",
-                    below(path, &name)
-                ))
+        let number =
+            name.parse::<u32>().ok().filter(|&number| number > 0 && number.to_string() == name).ok_or_else(|| {
+                malformed(format!("{}: the elements of a list must be numbered from 1.", below(path, &name)))
             })?;
         elements.insert(number, child);
     }
@@ -270,11 +244,7 @@ fn numbered(node: Node, path: &str) -> Result<BTreeMap<u32, Node>, Error> {
 }
 
 fn below(path: &str, name: impl std::fmt::Display) -> String {
-    if path.is_empty() {
-        name.to_string()
-    } else {
-        format!("{path}.{name}")
-    }
+    if path.is_empty() { name.to_string() } else { format!("{path}.{name}") }
 }
 
 fn twice(path: &str) -> Error {

@@ -36,14 +36,10 @@ fn expected_bytes(value: &Value) -> usize {
     const TAG_BYTES: usize = 64;
     TAG_BYTES
         + match value {
-            Value::String(text) => {
-                text.len() + escaped_characters(text.as_bytes()) * ESCAPE_GROWTH_BYTES
-            }
+            Value::String(text) => text.len() + escaped_characters(text.as_bytes()) * ESCAPE_GROWTH_BYTES,
             Value::Array(elements) => elements.iter().map(expected_bytes).sum(),
             Value::Object(members) => {
-                let each = members
-                    .iter()
-                    .map(|(name, it)| name.len() + expected_bytes(it));
+                let each = members.iter().map(|(name, it)| name.len() + expected_bytes(it));
                 each.sum()
             }
             Value::Null | Value::Bool(_) | Value::Number(_) => 0,
@@ -80,9 +76,7 @@ fn with_maps_as_lists(value: Value) -> Value {
                 let value = match (entry_of(&name), value) {
                     (Some((_, key_member)), Value::Object(entries)) => entries
                         .into_iter()
-                        .map(|(key, value)| {
-                            serde_json::json!({ key_member: key, "Value": with_maps_as_lists(value) })
-                        })
+                        .map(|(key, value)| serde_json::json!({ key_member: key, "Value": with_maps_as_lists(value) }))
                         .collect(),
                     (_, value) => with_maps_as_lists(value),
                 };
@@ -132,9 +126,7 @@ fn element_of(operation: OperationName, list: &str) -> &str {
         ("Failed", _) => "BatchResultErrorEntry",
         ("Successful", OperationName::SendMessageBatch) => "SendMessageBatchResultEntry",
         ("Successful", OperationName::DeleteMessageBatch) => "DeleteMessageBatchResultEntry",
-        ("Successful", OperationName::ChangeMessageVisibilityBatch) => {
-            "ChangeMessageVisibilityBatchResultEntry"
-        }
+        ("Successful", OperationName::ChangeMessageVisibilityBatch) => "ChangeMessageVisibilityBatchResultEntry",
         (other, _) => other,
     }
 }
@@ -175,12 +167,7 @@ fn write_members(xml: &mut String, operation: OperationName, members: &Map<Strin
 }
 
 /// Writes a value as an XML element. Null is omitted.
-pub(crate) fn write_value(
-    xml: &mut String,
-    operation: OperationName,
-    element: &str,
-    value: &Value,
-) {
+pub(crate) fn write_value(xml: &mut String, operation: OperationName, element: &str, value: &Value) {
     match value {
         Value::Null => {}
         Value::Bool(truth) => write_text(xml, element, if *truth { "true" } else { "false" }),

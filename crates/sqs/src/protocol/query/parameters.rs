@@ -26,10 +26,7 @@ pub(super) fn malformed(message: impl Into<String>) -> Error {
 
 /// The value of `Action`, the name of the operation.
 pub(super) fn action(parameters: &[u8]) -> Result<Option<Cow<'_, str>>, Error> {
-    pairs(parameters)
-        .find(|(name, _)| *name == b"Action")
-        .map(|(_, value)| decode(value))
-        .transpose()
+    pairs(parameters).find(|(name, _)| *name == b"Action").map(|(_, value)| decode(value)).transpose()
 }
 
 /// Reads the parameters whose first segment is `known`. Others, such as `Version` and signatures, are decoded as
@@ -38,9 +35,7 @@ pub(super) fn read(parameters: &[u8], known: impl Fn(&str) -> bool) -> Result<No
     let (mut root, mut segments) = (Node::default(), 0);
     for (number, (name, value)) in pairs(parameters).enumerate() {
         if number == MAX_PARAMETERS {
-            return Err(malformed(format!(
-                "A request can have at most {MAX_PARAMETERS} parameters."
-            )));
+            return Err(malformed(format!("A request can have at most {MAX_PARAMETERS} parameters.")));
         }
         if name.len() > MAX_NAME_BYTES {
             return Err(malformed("The name of a parameter is too long."));
@@ -66,9 +61,7 @@ pub(crate) fn all(parameters: &[u8]) -> Result<BTreeMap<String, String>, Error> 
     let mut all = BTreeMap::new();
     for (number, (name, value)) in pairs(parameters).enumerate() {
         if number == MAX_PARAMETERS || name.len() > MAX_NAME_BYTES {
-            return Err(malformed(
-                "The request has too many parameters, or one whose name is too long.",
-            ));
+            return Err(malformed("The request has too many parameters, or one whose name is too long."));
         }
         let name = decode(name)?.into_owned();
         if all.contains_key(&name) {
@@ -97,23 +90,18 @@ impl Node {
 
 /// The encoded pairs. A name without `=` has an empty value.
 fn pairs(parameters: &[u8]) -> impl Iterator<Item = (&[u8], &[u8])> {
-    parameters
-        .split(|&byte| byte == b'&')
-        .filter(|pair| !pair.is_empty())
-        .map(|pair| {
-            let end = pair.iter().position(|&byte| byte == b'=');
-            let end = end.unwrap_or(pair.len());
-            (&pair[..end], pair.get(end + 1..).unwrap_or_default())
-        })
+    parameters.split(|&byte| byte == b'&').filter(|pair| !pair.is_empty()).map(|pair| {
+        let end = pair.iter().position(|&byte| byte == b'=');
+        let end = end.unwrap_or(pair.len());
+        (&pair[..end], pair.get(end + 1..).unwrap_or_default())
+    })
 }
 
 /// Decodes `application/x-www-form-urlencoded`.
 fn decode(encoded: &[u8]) -> Result<Cow<'_, str>, Error> {
     let not_text = |_| malformed("A parameter is not valid UTF-8.");
     if !encoded.iter().any(|byte| matches!(byte, b'+' | b'%')) {
-        return std::str::from_utf8(encoded)
-            .map(Cow::Borrowed)
-            .map_err(not_text);
+        return std::str::from_utf8(encoded).map(Cow::Borrowed).map_err(not_text);
     }
     let mut decoded = Vec::with_capacity(encoded.len());
     let mut bytes = encoded.iter().copied();
@@ -127,9 +115,7 @@ fn decode(encoded: &[u8]) -> Result<Cow<'_, str>, Error> {
             other => other,
         });
     }
-    String::from_utf8(decoded)
-        .map(Cow::Owned)
-        .map_err(|error| not_text(error.utf8_error()))
+    String::from_utf8(decoded).map(Cow::Owned).map_err(|error| not_text(error.utf8_error()))
 }
 
 fn digit(byte: u8) -> Option<u8> {
@@ -147,26 +133,14 @@ mod tests {
 
     #[test]
     fn form_decoding_changes_only_plus_signs_and_percent_escapes() {
-        assert_eq!(
-            decode(b"a+b%20c%2Bd%e2%82%AC").expect("text"),
-            "a b c+d\u{20ac}"
-        );
+        assert_eq!(decode(b"a+b%20c%2Bd%e2%82%AC").expect("text"), "a b c+d\u{20ac}");
         assert_eq!(decode(b"").expect("text"), "");
         assert_eq!(decode("\u{20ac}".as_bytes()).expect("text"), "\u{20ac}");
     }
 
     #[test]
     fn invalid_encoding_is_rejected() {
-        for broken in [
-            &b"%"[..],
-            b"%2",
-            b"%zz",
-            b"%+1",
-            b"a%",
-            b"%ff",
-            b"\xff",
-            b"%c3",
-        ] {
+        for broken in [&b"%"[..], b"%2", b"%zz", b"%+1", b"a%", b"%ff", b"\xff", b"%c3"] {
             assert!(decode(broken).is_err(), "{broken:?}");
         }
     }

@@ -42,25 +42,14 @@ fn old_damage_costs_nothing_when_the_marks_are_lost_or_the_file_is_put_back() {
 fn an_old_mark_raises_no_alarm_after_truncations_and_compaction() {
     run(async {
         let all = steps();
-        for (marked, count) in
-            (0..=all.len()).flat_map(|count| (0..count).map(move |it| (it, count)))
-        {
+        for (marked, count) in (0..=all.len()).flat_map(|count| (0..count).map(move |it| (it, count))) {
             let world = FakeWorld::new(1);
             written(&world, &all[..marked]).await;
             written_without_marks(&world, &all[marked..count]).await;
             let (recovered, held) = opened(&world).await.unwrap();
             assert!(recovered.damage.is_empty() && !recovered.has_unknown_loss);
-            assert!(
-                recovered
-                    .groups
-                    .values()
-                    .all(|it| it.lost.is_none() && !it.is_vote_restored)
-            );
-            assert_eq!(
-                held,
-                without_empty(&states(&all[..count]).pop().unwrap()),
-                "{marked} of {count}"
-            );
+            assert!(recovered.groups.values().all(|it| it.lost.is_none() && !it.is_vote_restored));
+            assert_eq!(held, without_empty(&states(&all[..count]).pop().unwrap()), "{marked} of {count}");
         }
     });
 }
@@ -73,9 +62,7 @@ fn a_mark_is_ignored_if_a_release_without_marks_has_overwritten_its_writes() {
             written(&world, &entries(1, 0..2)).await;
             let end = end_of_data(&world, &newest(&world));
             written(&world, &entries(1, 2..5)).await;
-            world
-                .fake_disk()
-                .edit(&newest(&world), |bytes| bytes[end..].fill(0));
+            world.fake_disk().edit(&newest(&world), |bytes| bytes[end..].fill(0));
             written_without_marks(&world, &entries(2, 2..until)).await;
             let (_, held) = opened(&world).await.unwrap();
             assert_eq!(held[&GROUP].entries.len() as u64, until);

@@ -6,10 +6,7 @@ use super::ClusterStatus;
 
 impl ClusterStatus {
     pub(crate) fn clock_advice(&self) -> Option<String> {
-        let lags = self
-            .nodes
-            .iter()
-            .filter_map(|it| Some((it.id, it.queue_time_lag_seconds?)));
+        let lags = self.nodes.iter().filter_map(|it| Some((it.id, it.queue_time_lag_seconds?)));
         let (ahead, lags): (Vec<u64>, Vec<u64>) = lags.unzip();
         let lag = match lags.into_iter().min()? {
             seconds @ ..7_200 => format!("{} min", (seconds + 30) / 60),
@@ -17,10 +14,7 @@ impl ClusterStatus {
         };
         let responding = self.nodes.iter().filter(|it| it.rules.is_some()).count();
         if 2 * ahead.len() <= responding {
-            return Some(format!(
-                "The clock of {} is {lag} ahead of the queue time: set that clock.",
-                names(&ahead)
-            ));
+            return Some(format!("The clock of {} is {lag} ahead of the queue time: set that clock.", names(&ahead)));
         }
         Some(format!(
             "The queue time is {lag} behind the clocks of the nodes, as after the sleep of a virtual machine, so new messages \
@@ -45,10 +39,7 @@ mod tests {
                 rules: Some(16),
                 ..node(id, ReplicaCopy::Whole, 1)
             });
-            let status = ClusterStatus {
-                nodes: nodes.collect(),
-                ..ClusterStatus::default()
-            };
+            let status = ClusterStatus { nodes: nodes.collect(), ..ClusterStatus::default() };
             status.clock_advice().unwrap_or_default()
         };
         assert_eq!(advice(0), "");

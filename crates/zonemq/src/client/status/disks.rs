@@ -40,30 +40,17 @@ mod tests {
     #[test]
     fn advice_names_full_disks_and_whether_sends_are_rejected() {
         let mut status = ClusterStatus {
-            nodes: vec![
-                node(1, ReplicaCopy::Whole, 1),
-                node(2, ReplicaCopy::Whole, 1),
-            ],
+            nodes: vec![node(1, ReplicaCopy::Whole, 1), node(2, ReplicaCopy::Whole, 1)],
             ..ClusterStatus::default()
         };
         status.nodes[0].role = Some(Role::Leader);
         assert_matches!(status.disk_advice()[..], []);
-        status.nodes[1].disk = Some(DiskSpace {
-            free_bytes: 9 << 20,
-            reserve_bytes: 64 << 20,
-            is_full: true,
-        });
+        status.nodes[1].disk = Some(DiskSpace { free_bytes: 9 << 20, reserve_bytes: 64 << 20, is_full: true });
         let message = status.disk_advice().join(" ");
         let named = "The disk of n2 is full: 9 MiB are left, and 64 MiB are reserved";
-        assert!(
-            message.starts_with(named) && message.contains("accepted"),
-            "{message}"
-        );
+        assert!(message.starts_with(named) && message.contains("accepted"), "{message}");
         status.nodes[0].refuses_sends = Some(true);
         let message = status.disk_advice().join(" ");
-        assert!(
-            message.contains("Sends are rejected until there is space"),
-            "{message}"
-        );
+        assert!(message.contains("Sends are rejected until there is space"), "{message}");
     }
 }

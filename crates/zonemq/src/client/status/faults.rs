@@ -19,11 +19,8 @@ pub(crate) async fn active(view: &View, folder: Option<&DataFolder>) -> Vec<Stri
     });
     let lists = lists.collect::<JoinSet<_>>().join_all().await;
     let injected = lists.into_iter().flatten().flat_map(|list| list.faults);
-    let stopped = folder
-        .into_iter()
-        .flat_map(|it| stopped_nodes::read(it).stopped);
-    let all: BTreeMap<u64, String> = (injected.map(|it| (it.number, it.words)))
-        .chain(stopped.map(|it| (it.number, it.words)))
-        .collect();
+    let stopped = folder.into_iter().flat_map(|it| stopped_nodes::read(it).stopped);
+    let all: BTreeMap<u64, String> =
+        (injected.map(|it| (it.number, it.words))).chain(stopped.map(|it| (it.number, it.words))).collect();
     all.into_values().collect()
 }

@@ -12,10 +12,7 @@ impl ClusterStatus {
         let client = view.client.with_timeout(SURVEY_TIMEOUT);
         let add = async |node: &mut NodeStatus| {
             let memory = node.memory.as_mut().filter(|it| it.needs_attention())?;
-            let direct = view
-                .nodes
-                .iter()
-                .find(|it| it.id == node.id && !self.unreachable.contains(&it.id));
+            let direct = view.nodes.iter().find(|it| it.id == node.id && !self.unreachable.contains(&it.id));
             let url = direct.or(view.named())?.url("/admin/overview");
             let status: Status = client.get(&url).await.ok()?.json().ok()?;
             memory.largest_queues = status.memory?.largest_queues;
@@ -27,10 +24,6 @@ impl ClusterStatus {
     }
 
     pub(crate) fn memory_advice(&self) -> Vec<String> {
-        MemoryUse::warnings(
-            self.nodes
-                .iter()
-                .filter_map(|it| Some((it.id, it.memory.as_ref()?))),
-        )
+        MemoryUse::warnings(self.nodes.iter().filter_map(|it| Some((it.id, it.memory.as_ref()?))))
     }
 }

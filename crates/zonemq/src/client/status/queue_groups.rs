@@ -23,29 +23,16 @@ pub(crate) fn state(group: &QueueGroup) -> String {
 
 /// The voters, or the wanted ones if no leader has reported them.
 pub(crate) fn members(group: &QueueGroup) -> Vec<u64> {
-    if group.voters.is_empty() {
-        group.wanted.clone()
-    } else {
-        group.voters.iter().copied().collect()
-    }
+    if group.voters.is_empty() { group.wanted.clone() } else { group.voters.iter().copied().collect() }
 }
 
 pub(crate) fn topology(group: &QueueGroup) -> GroupView {
-    GroupView {
-        group: group.group,
-        leader: group.leader,
-        voters: members(group),
-    }
+    GroupView { group: group.group, leader: group.leader, voters: members(group) }
 }
 
 /// For each group, the latest of what the nodes know.
 pub(super) fn merged(mut all: Vec<QueueGroup>) -> Vec<QueueGroup> {
-    all.sort_by_key(|it| {
-        (
-            it.group,
-            std::cmp::Reverse((it.leader.is_some(), it.term, it.committed_index)),
-        )
-    });
+    all.sort_by_key(|it| (it.group, std::cmp::Reverse((it.leader.is_some(), it.term, it.committed_index))));
     all.dedup_by_key(|it| it.group);
     all
 }
@@ -55,12 +42,7 @@ mod tests {
     use super::*;
 
     fn on(voters: [u64; 3]) -> QueueGroup {
-        QueueGroup {
-            leader: Some(voters[0]),
-            voters: voters.into(),
-            wanted: voters.into(),
-            ..QueueGroup::default()
-        }
+        QueueGroup { leader: Some(voters[0]), voters: voters.into(), wanted: voters.into(), ..QueueGroup::default() }
     }
 
     #[test]
@@ -68,10 +50,7 @@ mod tests {
         let mut group = on([1, 2, 3]);
         assert_eq!(state(&group), "as placed");
         group.leader = Some(2);
-        assert_eq!(
-            state(&group),
-            "n1 will lead unless it is slow, to spread the leaders"
-        );
+        assert_eq!(state(&group), "n1 will lead unless it is slow, to spread the leaders");
         group.wanted = vec![4, 2, 3];
         assert_eq!(state(&group), "moves to n4, to spread the replicas");
     }

@@ -13,21 +13,11 @@ pub(crate) async fn add_queue_names(view: &View, diagnosis: &mut Diagnosis) {
     }
     let asked = async {
         let url = best_node(view).await.ok()?.url("/admin/diagnosis");
-        let response = view
-            .client
-            .with_timeout(SURVEY_TIMEOUT)
-            .get(&url)
-            .await
-            .ok()?;
+        let response = view.client.with_timeout(SURVEY_TIMEOUT).get(&url).await.ok()?;
         response.json::<Diagnosis>().ok()
     };
     let named = asked.await.map_or_default(|it| it.groups);
-    for (group, named) in diagnosis
-        .groups
-        .iter_mut()
-        .zip(named)
-        .filter(|(group, _)| has_queues(group))
-    {
+    for (group, named) in diagnosis.groups.iter_mut().zip(named).filter(|(group, _)| has_queues(group)) {
         group.affected = named.affected.or(group.affected.take());
     }
 }

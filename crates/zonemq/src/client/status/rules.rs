@@ -12,36 +12,19 @@ impl ClusterStatus {
             return None;
         }
         let rules = self.nodes.iter().filter_map(|node| node.rules).max()?;
-        let newest = self
-            .nodes
-            .iter()
-            .filter_map(|node| node.knows_rules)
-            .max()?;
+        let newest = self.nodes.iter().filter_map(|node| node.knows_rules).max()?;
         let (active, next) = (format!("Rules version {rules} is active."), rules + 1);
-        let late = self
-            .nodes
-            .iter()
-            .filter(|node| node.knows_rules < Some(next));
-        let (old, silent): (Vec<&NodeStatus>, Vec<&NodeStatus>) =
-            late.partition(|node| node.role.is_some());
-        let [old, silent] =
-            [old, silent].map(|nodes| nodes.iter().map(|node| node.id).collect::<Vec<_>>());
+        let late = self.nodes.iter().filter(|node| node.knows_rules < Some(next));
+        let (old, silent): (Vec<&NodeStatus>, Vec<&NodeStatus>) = late.partition(|node| node.role.is_some());
+        let [old, silent] = [old, silent].map(|nodes| nodes.iter().map(|node| node.id).collect::<Vec<_>>());
         Some(if newest <= rules {
             active
         } else if !old.is_empty() {
-            format!(
-                "{active} Version {next} is activated after you upgrade {}.",
-                names(&old)
-            )
+            format!("{active} Version {next} is activated after you upgrade {}.", names(&old))
         } else if !silent.is_empty() {
-            format!(
-                "{active} Version {next} also needs a release that supports it on {}.",
-                names(&silent)
-            )
+            format!("{active} Version {next} also needs a release that supports it on {}.", names(&silent))
         } else {
-            format!(
-                "{active} All nodes support version {next}, which is activated as set by --raise-rules."
-            )
+            format!("{active} All nodes support version {next}, which is activated as set by --raise-rules.")
         })
     }
 }
@@ -56,14 +39,10 @@ mod tests {
     #[test]
     fn advice_names_the_nodes_that_block_a_rules_version_upgrade() {
         let message = |knows: [u16; 3]| {
-            let nodes = (1..).zip(knows).map(|(id, knows)| NodeStatus {
-                knows_rules: Some(knows),
-                ..node(id, ReplicaCopy::Whole, 1)
-            });
-            let status = ClusterStatus {
-                nodes: nodes.collect(),
-                ..ClusterStatus::default()
-            };
+            let nodes = (1..)
+                .zip(knows)
+                .map(|(id, knows)| NodeStatus { knows_rules: Some(knows), ..node(id, ReplicaCopy::Whole, 1) });
+            let status = ClusterStatus { nodes: nodes.collect(), ..ClusterStatus::default() };
             status.rules_advice().expect("they answer")
         };
         assert_eq!(message([1, 1, 1]), "Rules version 1 is active.");

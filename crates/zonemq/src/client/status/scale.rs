@@ -18,18 +18,15 @@ pub(crate) fn spreading_rule(spreading: Spreading, is_large: bool) -> &'static s
             "Queues are spread only by `zonemq spread`; `zonemq scale` lets busy ones spread by themselves."
         }
         Spreading::Busy if is_large => "Busy queues are spread by themselves.",
-        Spreading::Busy => {
-            "Busy queues are spread by themselves once there are two nodes in each zone."
-        }
+        Spreading::Busy => "Busy queues are spread by themselves once there are two nodes in each zone.",
         Spreading::All => "All queues that can be spread are spread by themselves.",
     }
 }
 
 /// The advice for a cluster with this many nodes and no queue groups, if it needs any.
 pub(crate) fn unused_nodes(nodes: usize) -> Option<&'static str> {
-    (nodes >= LARGE_NODES).then_some(
-        "Every node stores every message, so more nodes add no capacity. `zonemq scale` changes that.",
-    )
+    (nodes >= LARGE_NODES)
+        .then_some("Every node stores every message, so more nodes add no capacity. `zonemq scale` changes that.")
 }
 
 impl ClusterStatus {
@@ -47,10 +44,7 @@ impl ClusterStatus {
                 first_names(&spread.queue_names, spread.queues as u64)
             )
         });
-        queues
-            .into_iter()
-            .chain(is_news.then(|| rule.to_owned()))
-            .collect()
+        queues.into_iter().chain(is_news.then(|| rule.to_owned())).collect()
     }
 
     /// Only the operator's paths name queues. If this command may not read them, it shows their number.
@@ -72,10 +66,7 @@ impl ClusterStatus {
         if found.unavailable_partitions.is_empty() && found.pending_changes.is_empty() {
             return;
         }
-        let responding = view
-            .nodes
-            .iter()
-            .filter(|node| !found.silent.contains(&node.id));
+        let responding = view.nodes.iter().filter(|node| !found.silent.contains(&node.id));
         let mut asked = JoinSet::new();
         for node in responding {
             let (view, node) = (view.clone(), node.clone());
@@ -98,8 +89,6 @@ impl ClusterStatus {
 
 /// Unlike `/admin/status`, an overview has the names of queues.
 async fn status_with_names(view: &View, node: &ViewedNode) -> Option<Status> {
-    let overview = view
-        .get_text_if_alive(node, "/admin/overview?queues=none")
-        .await;
+    let overview = view.get_text_if_alive(node, "/admin/overview?queues=none").await;
     serde_json::from_str(&overview.ok()?).ok()
 }

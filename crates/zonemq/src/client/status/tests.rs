@@ -32,10 +32,7 @@ fn learner_without_data_is_reported_as_copying_and_needs_no_recovery() {
     };
     for copy in [ReplicaCopy::Empty, ReplicaCopy::Filling] {
         let message = learner(Some(copy)).missing_data();
-        assert_eq!(
-            message.as_deref(),
-            Some("n4 is receiving a copy of all data.")
-        );
+        assert_eq!(message.as_deref(), Some("n4 is receiving a copy of all data."));
     }
     for copy in [None, Some(ReplicaCopy::Whole)] {
         assert_eq!(learner(copy).missing_data(), None, "{copy:?}");
@@ -45,20 +42,11 @@ fn learner_without_data_is_reported_as_copying_and_needs_no_recovery() {
 #[test]
 fn a_node_that_has_just_joined_has_no_vote() {
     let votes = |first: Option<MemberStanding>| {
-        let mut nodes = [
-            node(1, ReplicaCopy::Whole, 1),
-            node(2, ReplicaCopy::Filling, 0),
-        ];
+        let mut nodes = [node(1, ReplicaCopy::Whole, 1), node(2, ReplicaCopy::Filling, 0)];
         let members = [(1, first), (2, None)];
         set_standings(
             &mut nodes,
-            members
-                .map(|(id, standing)| StatusMember {
-                    id,
-                    standing,
-                    ..StatusMember::default()
-                })
-                .into(),
+            members.map(|(id, standing)| StatusMember { id, standing, ..StatusMember::default() }).into(),
         );
         nodes[1].votes()
     };
@@ -69,10 +57,7 @@ fn a_node_that_has_just_joined_has_no_vote() {
 #[test]
 fn status_suggests_bootstrap_if_all_nodes_are_empty() {
     let status = ClusterStatus {
-        nodes: vec![
-            node(1, ReplicaCopy::Empty, 0),
-            node(2, ReplicaCopy::Empty, 0),
-        ],
+        nodes: vec![node(1, ReplicaCopy::Empty, 0), node(2, ReplicaCopy::Empty, 0)],
         ..ClusterStatus::default()
     };
     let [message] = &status.temporary_problems()[..] else {
@@ -84,11 +69,7 @@ fn status_suggests_bootstrap_if_all_nodes_are_empty() {
 #[test]
 fn node_that_is_catching_up_is_reported_as_a_temporary_problem() {
     let status = ClusterStatus {
-        nodes: vec![
-            node(1, ReplicaCopy::Whole, 90),
-            node(2, ReplicaCopy::Whole, 70),
-            node(3, ReplicaCopy::Filling, 5),
-        ],
+        nodes: vec![node(1, ReplicaCopy::Whole, 90), node(2, ReplicaCopy::Whole, 70), node(3, ReplicaCopy::Filling, 5)],
         ..ClusterStatus::default()
     };
     let message = status.temporary_problems();

@@ -24,17 +24,13 @@ impl Account<'_> {
     pub(super) fn lines(&self) -> Vec<String> {
         let (ledger, executed) = (self.ledger, &self.faults.executed);
         if ledger.is_empty() {
-            let why =
-                "the command made no request. It must take its endpoint from AWS_ENDPOINT_URL_SQS";
+            let why = "the command made no request. It must take its endpoint from AWS_ENDPOINT_URL_SQS";
             return vec![format!("Nothing was tested: {why}.")];
         }
         let mut lines = vec!["Faults, from the command's first request:".to_owned()];
         lines.extend(executed.iter().take(MAX_NAMED).map(|step| {
             let (at, met) = (step.at.as_secs_f64(), self.met(std::slice::from_ref(step)));
-            format!(
-                "{at:>7.2} s  {}; requests meanwhile: {met}",
-                step.describe()
-            )
+            format!("{at:>7.2} s  {}; requests meanwhile: {met}", step.describe())
         }));
         match executed.len() {
             0 => lines.push("  none".to_owned()),
@@ -46,9 +42,7 @@ impl Account<'_> {
             warnings.push(format!("the command ended before {count} of the faults"));
         }
         if ledger.left_out > 0 {
-            warnings.push(format!(
-                "only the first {MAX_REQUESTS} requests are in this account"
-            ));
+            warnings.push(format!("only the first {MAX_REQUESTS} requests are in this account"));
         }
         lines.extend(warnings.iter().map(|it| format!("warning: {it}")));
         // The calls of other services have a line of their own.
@@ -62,13 +56,14 @@ impl Account<'_> {
         let failures = ledger.failures.iter();
         lines.extend(failures.map(|(name, it)| describe(name, it, ledger.fates(name))));
         if let count @ 1.. = ledger.abandoned_receives {
-            lines.push(format!(
-                "  Receives on which the command hung up, as it timed out or stopped: {count}"
-            ));
+            lines.push(format!("  Receives on which the command hung up, as it timed out or stopped: {count}"));
         }
-        lines.extend(ledger.service_calls.iter().map(|(service, (calls, hit))| {
-            format!("Calls of {service}: {calls}. Hit by fail-service: {hit}.")
-        }));
+        lines.extend(
+            ledger
+                .service_calls
+                .iter()
+                .map(|(service, (calls, hit))| format!("Calls of {service}: {calls}. Hit by fail-service: {hit}.")),
+        );
         lines.push(format!(
             "Messages delivered: {}. Delivered twice or more: {}. Stored twice by a repeated send: {}.",
             ledger.deliveries().count(),
@@ -124,18 +119,10 @@ impl Account<'_> {
     }
 
     /// Whether this span overlaps a fault of a service, or one of the cluster.
-    fn meets(
-        &self,
-        steps: &[ExecutedStep],
-        is_of_service: bool,
-        (began, ended): (Duration, Duration),
-    ) -> bool {
+    fn meets(&self, steps: &[ExecutedStep], is_of_service: bool, (began, ended): (Duration, Duration)) -> bool {
         let healed = self.faults.scenario.run.seconds;
-        let end =
-            |step: &ExecutedStep| (step.at + step.lasts).min(healed).max(step.at + MIN_EFFECT);
-        let mut injected = steps
-            .iter()
-            .filter(|it| it.done.is_ok() && (it.kind == Kind::FailService) == is_of_service);
+        let end = |step: &ExecutedStep| (step.at + step.lasts).min(healed).max(step.at + MIN_EFFECT);
+        let mut injected = steps.iter().filter(|it| it.done.is_ok() && (it.kind == Kind::FailService) == is_of_service);
         injected.any(|it| it.planned_at <= ended && began <= end(it))
     }
 
@@ -168,14 +155,8 @@ fn describe(operation: &str, failures: &Failures, fates: Fates) -> String {
     let unclear = "bodies that are sent too often to tell";
     let parts = [(given_up, fates.given_up), (unclear, fates.unclear)].into_iter();
     let parts = parts.filter(|(_, count)| *count > 0);
-    let parts: Vec<String> = parts
-        .map(|(words, count)| format!("{words}: {count}"))
-        .collect();
-    let fate = if parts.is_empty() {
-        "all were repeated with success".to_owned()
-    } else {
-        parts.join("; ")
-    };
+    let parts: Vec<String> = parts.map(|(words, count)| format!("{words}: {count}")).collect();
+    let fate = if parts.is_empty() { "all were repeated with success".to_owned() } else { parts.join("; ") };
     let (count, first) = (failures.requests, failures.first.as_secs_f64());
     format!("  {operation}: {count} failed, the first at {first:.2} s; {fate}")
 }

@@ -10,10 +10,8 @@ pub(super) fn operation(request: &Request<Bytes>) -> String {
     let target = request.headers().get("x-amz-target");
     let target = target.and_then(|it| Some(it.to_str().ok()?.rsplit('.').next()?.to_owned()));
     let name = target.or_else(|| of_request(request, "Action").pop());
-    let is_name =
-        |name: &String| name.len() < 64 && name.bytes().all(|it| it.is_ascii_alphabetic());
-    name.filter(is_name)
-        .unwrap_or_else(|| "other requests".to_owned())
+    let is_name = |name: &String| name.len() < 64 && name.bytes().all(|it| it.is_ascii_alphabetic());
+    name.filter(is_name).unwrap_or_else(|| "other requests".to_owned())
 }
 
 /// The values of a parameter of a request, or of the entries of its batch.
@@ -27,9 +25,7 @@ pub(super) fn of_request(request: &Request<Bytes>, name: &str) -> Vec<String> {
     let pairs = pairs.filter_map(|pair| pair.split_once('='));
     let named = pairs.filter(|(key, _)| key.rsplit('.').next() == Some(name));
     let decoded = |text: String| percent_decode_str(&text).decode_utf8_lossy().into_owned();
-    named
-        .map(|(_, value)| decoded(value.replace('+', " ")))
-        .collect()
+    named.map(|(_, value)| decoded(value.replace('+', " "))).collect()
 }
 
 /// The value of an attribute that a request gives to its queue.
@@ -46,20 +42,14 @@ pub(super) fn attribute(request: &Request<Bytes>, name: &str) -> Option<String> 
 pub(super) fn queue(request: &Request<Bytes>) -> String {
     let url = of_request(request, "QueueUrl").pop();
     let url = url.as_deref().unwrap_or(request.uri().path());
-    let name = url
-        .trim_end_matches('/')
-        .rsplit('/')
-        .next()
-        .unwrap_or_default();
+    let name = url.trim_end_matches('/').rsplit('/').next().unwrap_or_default();
     // No name is longer.
     name.chars().take(80).collect()
 }
 
 /// The bodies that a request sends or publishes.
 pub(super) fn bodies(request: &Request<Bytes>) -> Vec<String> {
-    ["MessageBody", "Message"]
-        .map(|name| of_request(request, name))
-        .concat()
+    ["MessageBody", "Message"].map(|name| of_request(request, name)).concat()
 }
 
 /// The values of a field of the messages in a response.
@@ -76,10 +66,7 @@ pub(super) fn of_entries(response: &[u8], list: &str, name: &str) -> Vec<String>
     let document = roxmltree::Document::parse(text);
     let elements = document.iter().flat_map(roxmltree::Document::descendants);
     let named = elements.filter(|it| it.tag_name().name() == name);
-    named
-        .filter_map(|it| it.text())
-        .map(str::to_owned)
-        .collect()
+    named.filter_map(|it| it.text()).map(str::to_owned).collect()
 }
 
 fn of_json(json: &Value, list: &str, name: &str) -> Vec<String> {

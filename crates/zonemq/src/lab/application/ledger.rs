@@ -112,10 +112,8 @@ impl Ledger {
             }
             None if operation == RECEIVE => self.abandoned_receives += 1,
             _ => {
-                let failures = self.failures.entry(operation).or_insert_with(|| Failures {
-                    first: ended,
-                    ..Failures::default()
-                });
+                let failures =
+                    self.failures.entry(operation).or_insert_with(|| Failures { first: ended, ..Failures::default() });
                 failures.requests += 1;
                 for subject in subjects {
                     failures.subjects.insert(subject);
@@ -142,10 +140,7 @@ impl Ledger {
 
     fn note_deliveries(&mut self, request: &Request<Bytes>, response: &[u8]) {
         // A dead letter keeps its id in another queue.
-        let queue = hash((
-            request.uri().path(),
-            fields::of_request(request, "QueueUrl"),
-        ));
+        let queue = hash((request.uri().path(), fields::of_request(request, "QueueUrl")));
         let [ids, bodies] = ["MessageId", "Body"].map(|name| fields::of_messages(response, name));
         for (id, body) in ids.into_iter().zip(bodies) {
             let body = hash(fields::without_envelope(body));
@@ -158,11 +153,7 @@ impl Ledger {
     pub(super) fn fates(&self, operation: &str) -> Fates {
         let subjects = self.failures.get(operation).map(|it| &it.subjects);
         let mut fates = Fates::default();
-        for calls in subjects
-            .into_iter()
-            .flatten()
-            .filter_map(|it| self.calls.get(it))
-        {
+        for calls in subjects.into_iter().flatten().filter_map(|it| self.calls.get(it)) {
             let last = calls.open.values().max();
             fates.given_up += usize::from(last == Some(&calls.successes));
             let is_common = is_send(operation) && calls.successes > 1;
@@ -180,12 +171,8 @@ impl Ledger {
     pub(super) fn stored_twice(&self) -> usize {
         let surplus = self.deliveries.iter().filter_map(|((_, body), copies)| {
             let calls = self.calls.get(body)?;
-            let is_repeated =
-                calls.repeated > 0 || (calls.successes == 1 && !calls.open.is_empty());
-            copies
-                .len()
-                .checked_sub(calls.successes)
-                .filter(|_| is_repeated)
+            let is_repeated = calls.repeated > 0 || (calls.successes == 1 && !calls.open.is_empty());
+            copies.len().checked_sub(calls.successes).filter(|_| is_repeated)
         });
         surplus.sum()
     }
@@ -245,13 +232,7 @@ mod tests {
         let publish = "Action=Publish&Message=p";
         let message = |id, body| format!("<M><MessageId>{id}</MessageId><Body>{body}</Body></M>");
         let envelope = r#"{"TopicArn": "t", "Message": "p"}"#;
-        let messages = [
-            (1, "a b"),
-            (2, "a b"),
-            (2, "a b"),
-            (3, envelope),
-            (4, envelope),
-        ];
+        let messages = [(1, "a b"), (2, "a b"), (2, "a b"), (3, envelope), (4, envelope)];
         let messages = messages.map(|(id, body)| message(id, body)).concat();
         let ledger = ledger(&[
             (SEND, 1, 200, ""),
@@ -259,18 +240,8 @@ mod tests {
             (SEND, 2, 200, ""),
             (publish, 3, 503, ""),
             (publish, 3, 200, ""),
-            (
-                "Action=ReceiveMessage&QueueUrl=q",
-                4,
-                200,
-                &format!("<R>{messages}</R>"),
-            ),
-            (
-                "Action=ReceiveMessage&QueueUrl=dead",
-                5,
-                200,
-                &message(1, "a b"),
-            ),
+            ("Action=ReceiveMessage&QueueUrl=q", 4, 200, &format!("<R>{messages}</R>")),
+            ("Action=ReceiveMessage&QueueUrl=dead", 5, 200, &message(1, "a b")),
         ]);
         assert_eq!(ledger.stored_twice(), 1);
         assert_eq!(ledger.deliveries().filter(|times| *times > 1).count(), 1);

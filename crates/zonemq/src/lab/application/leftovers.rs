@@ -52,10 +52,7 @@ impl QueueCount {
 }
 
 /// Undoes all faults, and counts the messages in the queues. With the scenario's `clock`, it also lists them.
-pub(super) async fn of(
-    test_cluster: &TestCluster,
-    clock: Option<&Recorder>,
-) -> Result<Vec<QueueCount>, Failure> {
+pub(super) async fn of(test_cluster: &TestCluster, clock: Option<&Recorder>) -> Result<Vec<QueueCount>, Failure> {
     #[derive(Deserialize)]
     struct Page {
         queues: Vec<QueueCount>,
@@ -70,26 +67,11 @@ pub(super) async fn of(
     let Some(clock) = clock else {
         return Ok(queues);
     };
-    let sources: Vec<String> = queues
-        .iter()
-        .flat_map(|it| it.dead_letter_sources.clone())
-        .collect();
+    let sources: Vec<String> = queues.iter().flat_map(|it| it.dead_letter_sources.clone()).collect();
     for queue in queues.iter_mut().filter(|it| sources.contains(&it.name)) {
-        let form = format!(
-            "Action=GetQueueAttributes&AttributeName.1=VisibilityTimeout&QueueUrl={}",
-            queue.name
-        );
-        let response = view
-            .client
-            .call(
-                &node.url("/"),
-                ("sqs", &test_cluster.cluster.service.region),
-                form,
-            )
-            .await?;
-        let seconds = fields::of_messages(response.text.as_bytes(), "Value")
-            .pop()
-            .and_then(|it| it.parse().ok());
+        let form = format!("Action=GetQueueAttributes&AttributeName.1=VisibilityTimeout&QueueUrl={}", queue.name);
+        let response = view.client.call(&node.url("/"), ("sqs", &test_cluster.cluster.service.region), form).await?;
+        let seconds = fields::of_messages(response.text.as_bytes(), "Value").pop().and_then(|it| it.parse().ok());
         queue.visibility_timeout = seconds.map(|it| micros(Duration::from_secs(it)));
     }
     for queue in queues.iter_mut().filter(|it| it.messages() > 0) {
@@ -101,16 +83,11 @@ pub(super) async fn of(
                 break;
             };
             let (now, page): (_, Peeked) = (micros(clock.elapsed()), serde_json::from_str(&page)?);
-            queue.found.extend(page.messages.into_iter().map(|it| {
-                Leftover {
-                    sent: now.saturating_sub(
-                        page.now_millis
-                            .saturating_sub(it.message.sent_at_millis)
-                            .saturating_mul(1_000),
-                    ),
-                    id: it.message.id,
-                    dead_letter_source: it.message.dead_letter_source,
-                }
+            queue.found.extend(page.messages.into_iter().map(|it| Leftover {
+                sent:
+                    now.saturating_sub(page.now_millis.saturating_sub(it.message.sent_at_millis).saturating_mul(1_000)),
+                id: it.message.id,
+                dead_letter_source: it.message.dead_letter_source,
             }));
             match page.last.filter(|_| page.more) {
                 Some(last) => after = format!("&after={last}"),

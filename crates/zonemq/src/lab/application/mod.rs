@@ -75,14 +75,9 @@ fn scenario(name: &str, has_other_services: bool) -> Result<Scenario, Failure> {
     for setting in scenario.ignored_settings() {
         print_error!("warning: {name}: {setting}");
     }
-    let load = Load {
-        deadline_millis: scenario.workload.deadline_millis,
-        ..Load::default()
-    };
+    let load = Load { deadline_millis: scenario.workload.deadline_millis, ..Load::default() };
     if !run::is_bundled(name) && scenario.workload != load {
-        print_error!(
-            "warning: the workload of {name} is ignored, because the command takes the place of its clients"
-        );
+        print_error!("warning: the workload of {name} is ignored, because the command takes the place of its clients");
     }
     scenario.workload = load;
     if let Some(kind) = scenario.kinds().into_iter().find(|it| it.hits_workers()) {
@@ -93,30 +88,21 @@ fn scenario(name: &str, has_other_services: bool) -> Result<Scenario, Failure> {
     check_expectations(&scenario).map_err(Failure::usage)?;
     scenario.check_times().map_err(Failure::usage)?;
     let mut of_cluster = scenario.clone();
-    for fault in of_cluster
-        .fault
-        .extract_if(.., |it| it.kind == Kind::FailService)
-    {
+    for fault in of_cluster.fault.extract_if(.., |it| it.kind == Kind::FailService) {
         check_service(&fault.target, has_other_services).map_err(Failure::Usage)?;
     }
     run::check_possible(&of_cluster, Engine::Real).map_err(|failure| {
-        Failure::Usage(format!(
-            "{failure}. A command needs real processes: `zonemq run` lists the scenarios for them"
-        ))
+        Failure::Usage(format!("{failure}. A command needs real processes: `zonemq run` lists the scenarios for them"))
     })?;
     Ok(scenario)
 }
 
 fn check_service(target: &Links, has_other_services: bool) -> Result<(), String> {
     let Links::Of(Target::Service(service)) = target else {
-        return Err(format!(
-            "the target of fail-service is a service, such as dynamodb, and not {target}"
-        ));
+        return Err(format!("the target of fail-service is a service, such as dynamodb, and not {target}"));
     };
     zonemq_faults::check_service(service, 1.0).map_err(|why| why.to_string())?;
-    has_other_services
-        .then_some(())
-        .ok_or_else(|| FaultError::NoOtherServices.to_string())
+    has_other_services.then_some(()).ok_or_else(|| FaultError::NoOtherServices.to_string())
 }
 
 /// Whether a request is one of `MiniStack` for a stack or an alarm. Its events are requests of the application.
@@ -143,10 +129,7 @@ async fn play(
     let nodes = &test_cluster.cluster.nodes;
     let observer = is_measured.then(|| Observer::begin(&test_cluster.folder, nodes, &recorder));
     let mut note = |traffic: Traffic| match traffic {
-        Traffic::OtherService(ServiceCall {
-            service,
-            has_failed,
-        }) => {
+        Traffic::OtherService(ServiceCall { service, has_failed }) => {
             // Calls of other services are mostly those of a deployment, which should not use up the scenario.
             let target = Links::Of(Target::Service(service.clone()));
             if scenario.fault.iter().any(|it| it.target == target) {
@@ -157,14 +140,12 @@ async fn play(
         }
         // Triggers poll from the start, whatever the command does.
         Traffic::Began { user_agent } => {
-            let is_first =
-                first_request.borrow().is_none() && !is_for_settings(user_agent.as_ref());
+            let is_first = first_request.borrow().is_none() && !is_for_settings(user_agent.as_ref());
             if is_first && user_agent.is_none_or(|it| it != TRIGGER) {
                 first_request.send_replace(Some(Instant::now()));
             }
         }
-        Traffic::Ended(exchange) if is_for_settings(exchange.request.headers().get(USER_AGENT)) => {
-        }
+        Traffic::Ended(exchange) if is_for_settings(exchange.request.headers().get(USER_AGENT)) => {}
         Traffic::Ended(exchange) => {
             let Some(origin) = *first_request.borrow() else {
                 return;
@@ -182,12 +163,7 @@ async fn play(
         }
     };
     let injecting = async {
-        if first_request
-            .subscribe()
-            .wait_for(Option::is_some)
-            .await
-            .is_ok()
-        {
+        if first_request.subscribe().wait_for(Option::is_some).await.is_ok() {
             faults.run(&recorder, |_| {}).await;
             // If this fails, so does the attempt after the command.
             let _ = fault::heal_quietly(&test_cluster.data).await;
@@ -206,11 +182,7 @@ async fn play(
         left = leftovers::of(test_cluster, is_measured.then_some(&recorder)) => left.map_err(|failure| failure.to_string()),
         () = runner.stop.received() => Err("the command was interrupted".to_owned()),
     };
-    let account = Account {
-        faults: &faults,
-        ledger: &ledger,
-        left,
-    };
+    let account = Account { faults: &faults, ledger: &ledger, left };
     print_line!("\n{}", account.lines().join("\n"));
     let Some(watched) = watched else {
         return Ok(code);
@@ -219,13 +191,7 @@ async fn play(
         Some(_) => messages::recorded(nodes, &recorder).await,
         None => Ok(Vec::new()),
     };
-    let timeline = results::timeline(
-        args,
-        test_cluster,
-        &account,
-        requests,
-        (took, watched, rpcs),
-    );
+    let timeline = results::timeline(args, test_cluster, &account, requests, (took, watched, rpcs));
     let judged = results::publish(args, &timeline, &faults.executed)?;
     Ok(code.map(|own| if own == 0 { judged } else { own }))
 }

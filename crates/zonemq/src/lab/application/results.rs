@@ -42,10 +42,7 @@ pub(super) fn timeline(
         rpcs,
         took,
     };
-    let title = format!(
-        "Your command under {}",
-        args.scenario.as_deref().unwrap_or_default()
-    );
+    let title = format!("Your command under {}", args.scenario.as_deref().unwrap_or_default());
     let mut timeline = report::timeline(title, scenario, test_cluster, ended, &faults.executed);
     let times = [1_000 * scenario.workload.deadline_millis, micros(took)];
     let figures = &mut timeline.measurements;
@@ -54,22 +51,15 @@ pub(super) fn timeline(
     timeline.warnings.extend(faults.hits.warnings());
     let names = timeline.measurements.queue_names();
     let expected = scenario.expect.keys().filter_map(|key| Part::split(key).0);
-    let absent: BTreeSet<&str> = expected
-        .map(|Part(_, name)| name)
-        .filter(|it| !names.contains(it))
-        .collect();
+    let absent: BTreeSet<&str> = expected.map(|Part(_, name)| name).filter(|it| !names.contains(it)).collect();
     let absent = absent.into_iter().map(|name| {
-        format!(
-            "[expect] names {}, but only these queues have figures: {}",
-            name.escape_debug(),
-            names.join(", ")
-        )
+        format!("[expect] names {}, but only these queues have figures: {}", name.escape_debug(), names.join(", "))
     });
     timeline.warnings.extend(absent);
     if requests.is_incomplete {
-        timeline.warnings.push(format!(
-            "only the first {MAX_MEASURED} requests were measured, so no expectation is met"
-        ));
+        timeline
+            .warnings
+            .push(format!("only the first {MAX_MEASURED} requests were measured, so no expectation is met"));
         let unmeasured = |it: &Expectation| Expectation::unmeasured(&it.figure, it.min, it.max);
         timeline.expectations = timeline.expectations.iter().map(unmeasured).collect();
     } else if !unknown.is_empty() {
@@ -82,11 +72,7 @@ pub(super) fn timeline(
 }
 
 /// Prints the results, and writes their files. Returns the exit code for a command that has succeeded.
-pub(super) fn publish(
-    args: &WithArgs,
-    timeline: &Timeline,
-    faults: &[ExecutedStep],
-) -> Result<u8, Failure> {
+pub(super) fn publish(args: &WithArgs, timeline: &Timeline, faults: &[ExecutedStep]) -> Result<u8, Failure> {
     print_line!("\n{}", timeline.lines().join("\n"));
     for expectation in &timeline.expectations {
         print_line!("{}", expectation.line());
@@ -97,13 +83,8 @@ pub(super) fn publish(
     }
     if let Some(path) = &args.json {
         let name = args.scenario.as_deref().unwrap_or_default();
-        let run = (
-            name,
-            args.seed.unwrap_or(DEFAULT_SEED),
-            args.report.as_deref(),
-        );
-        let json = results::json(run, timeline, faults)
-            .context("the results cannot be written as JSON")?;
+        let run = (name, args.seed.unwrap_or(DEFAULT_SEED), args.report.as_deref());
+        let json = results::json(run, timeline, faults).context("the results cannot be written as JSON")?;
         report_file::write(path, &(json + "\n"))?;
     }
     if timeline.expectations.is_empty() {

@@ -83,18 +83,10 @@ impl Requests {
             self.is_incomplete = true;
             return;
         }
-        let (request, from, to) = (
-            &exchange.request,
-            micros(began),
-            micros(began + exchange.took),
-        );
+        let (request, from, to) = (&exchange.request, micros(began), micros(began + exchange.took));
         let (end, told, response) = match &exchange.response {
-            Some((status, body)) if status.is_success() => {
-                (CallEnd::Ok, status.to_string(), &body[..])
-            }
-            Some((status, _)) if status.is_client_error() => {
-                (CallEnd::Failed, status.to_string(), &[][..])
-            }
+            Some((status, body)) if status.is_success() => (CallEnd::Ok, status.to_string(), &body[..]),
+            Some((status, _)) if status.is_client_error() => (CallEnd::Failed, status.to_string(), &[][..]),
             Some((status, _)) => (CallEnd::Unknown, status.to_string(), &[][..]),
             None => (CallEnd::Unknown, "the command hung up".to_owned(), &[][..]),
         };
@@ -122,18 +114,14 @@ impl Requests {
                 }
             }
             let ids = fields::of_entries(response, "Successful", "MessageId").into_iter();
-            steps.extend(
-                ids.filter(|_| !is_publish)
-                    .map(|id| Step::Stored { id: hash(id), sent }),
-            );
+            steps.extend(ids.filter(|_| !is_publish).map(|id| Step::Stored { id: hash(id), sent }));
         } else {
             steps = steps_of(&operation, request, end, response);
         }
         if !steps.is_empty() && created.is_none() {
             self.names.insert(queue, name.clone());
         }
-        self.steps
-            .extend(steps.into_iter().map(|step| (to, queue, step)));
+        self.steps.extend(steps.into_iter().map(|step| (to, queue, step)));
         self.calls.push(Call {
             number,
             client: "command".to_owned(),
@@ -157,8 +145,7 @@ impl Requests {
     ) -> Vec<String> {
         figures.add_due_sends(&[self.due_sends(deadline)], deadline);
         let queues = left.unwrap_or_default().iter();
-        let (dead, live): (Vec<_>, Vec<_>) =
-            queues.partition(|it| !it.dead_letter_sources.is_empty());
+        let (dead, live): (Vec<_>, Vec<_>) = queues.partition(|it| !it.dead_letter_sources.is_empty());
         let mut logs = self.message_logs(&dead, &live);
         for message in dead.iter().flat_map(|it| &it.found) {
             if let Some(source) = &message.dead_letter_source
@@ -174,18 +161,11 @@ impl Requests {
             }
         }
         for (name, log) in &mut logs {
-            let count: usize = live
-                .iter()
-                .filter(|it| it.name == *name)
-                .map(|it| it.messages())
-                .sum();
+            let count: usize = live.iter().filter(|it| it.name == *name).map(|it| it.messages()).sum();
             log.is_incomplete |= left.is_none() || log.queued() != count;
         }
         figures.add_queues(&logs, end);
-        logs.into_iter()
-            .filter(|(_, log)| log.is_incomplete)
-            .map(|(name, _)| name)
-            .collect()
+        logs.into_iter().filter(|(_, log)| log.is_incomplete).map(|(name, _)| name).collect()
     }
 
     /// All sends, and those that the command would have begun at its usual pace while it waited for a late one.
@@ -193,28 +173,18 @@ impl Requests {
         let mut sends: Vec<SendCall> = self.sends.values().copied().collect();
         sends.sort_by_key(|it| it.began);
         let next = sends.iter().skip(1).map(|it| it.began).chain([u64::MAX]);
-        let waits = sends
-            .iter()
-            .zip(next)
-            .map(|(it, next)| it.ended.min(next).saturating_sub(it.began));
+        let waits = sends.iter().zip(next).map(|(it, next)| it.ended.min(next).saturating_sub(it.began));
         let stalls: Vec<u64> = waits.map(|it| if it > deadline { it } else { 0 }).collect();
-        let length = sends
-            .last()
-            .zip(sends.first())
-            .map_or(0, |(last, first)| last.ended - first.began);
+        let length = sends.last().zip(sends.first()).map_or(0, |(last, first)| last.ended - first.began);
         let busy = length.saturating_sub(stalls.iter().sum());
         let pace = (busy / sends.len().max(1) as u64).max(MIN_PACE);
-        let mut due = DueSends {
-            zone: ZONE.to_owned(),
-            ..DueSends::default()
-        };
+        let mut due = DueSends { zone: ZONE.to_owned(), ..DueSends::default() };
         for (send, stall) in sends.iter().zip(stalls) {
             // Only those that would have been late, so that no guess counts as a success.
             let count = (stall.saturating_sub(deadline) / pace).clamp(1, MAX_MEASURED as u64);
             if send.is_acknowledged {
                 let took = send.ended - send.began;
-                due.latencies
-                    .extend((0..count).map(|number| took - number * pace));
+                due.latencies.extend((0..count).map(|number| took - number * pace));
             } else {
                 due.unacknowledged += count;
             }
@@ -233,22 +203,10 @@ impl Requests {
         let mut missing = BTreeMap::<u64, usize>::new();
         for ((queue, body), ids) in copies {
             let calls = self.bodies.get(&body).into_iter().flatten();
-            *missing.entry(queue).or_default() += calls
-                .collect::<BTreeSet<_>>()
-                .len()
-                .saturating_sub(ids.len());
+            *missing.entry(queue).or_default() += calls.collect::<BTreeSet<_>>().len().saturating_sub(ids.len());
         }
-        let left = |queue| {
-            live.iter()
-                .filter(|it| hash(&it.name) == queue)
-                .map(|it| it.messages())
-                .sum::<usize>()
-        };
-        missing
-            .into_iter()
-            .filter(|(queue, count)| *count > left(*queue))
-            .map(|(queue, _)| queue)
-            .collect()
+        let left = |queue| live.iter().filter(|it| hash(&it.name) == queue).map(|it| it.messages()).sum::<usize>();
+        missing.into_iter().filter(|(queue, count)| *count > left(*queue)).map(|(queue, _)| queue).collect()
     }
 
     /// The queues that have delivered a message of another queue. A dead letter keeps its id, so these are dead-letter
@@ -256,26 +214,18 @@ impl Requests {
     fn queues_with_moved_messages(&self) -> BTreeSet<u64> {
         let mut homes = BTreeMap::new();
         let moved = self.steps.iter().filter(|(_, queue, step)| match step {
-            Step::Stored { id, .. } | Step::Delivered { id, .. } => {
-                homes.entry(*id).or_insert(*queue) != queue
-            }
+            Step::Stored { id, .. } | Step::Delivered { id, .. } => homes.entry(*id).or_insert(*queue) != queue,
             _ => false,
         });
         moved.map(|(_, queue, _)| *queue).collect()
     }
 
     /// The log of each queue that is not for dead letters, by its name.
-    fn message_logs(
-        &self,
-        dead_letter_queues: &[&QueueCount],
-        live: &[&QueueCount],
-    ) -> BTreeMap<String, MessageLog> {
+    fn message_logs(&self, dead_letter_queues: &[&QueueCount], live: &[&QueueCount]) -> BTreeMap<String, MessageLog> {
         let mut for_dead_letters = self.queues_with_moved_messages();
         for_dead_letters.extend(dead_letter_queues.iter().map(|it| hash(&it.name)));
         let is_for_dead_letters = |queue| for_dead_letters.contains(&queue);
-        let timeouts = live
-            .iter()
-            .filter_map(|it| Some((hash(&it.name), it.visibility_timeout?)));
+        let timeouts = live.iter().filter_map(|it| Some((hash(&it.name), it.visibility_timeout?)));
         let mut timeouts: BTreeMap<u64, u64> = timeouts.collect();
         let mut logs = BTreeMap::<u64, MessageLog>::new();
         let (mut homes, mut copies) = (BTreeMap::new(), BTreeMap::<_, usize>::new());
@@ -312,9 +262,7 @@ impl Requests {
                     if !log.knows(id) {
                         // Equal bodies are taken to arrive in the order of their calls.
                         let (calls, earlier) = (
-                            self.bodies
-                                .get(&body)
-                                .filter(|it| it.len() == 1 || !unclear.contains(&queue)),
+                            self.bodies.get(&body).filter(|it| it.len() == 1 || !unclear.contains(&queue)),
                             copies.entry((queue, body)).or_default(),
                         );
                         let call = calls.and_then(|it| it.get(*earlier).or(it.last()));
@@ -330,15 +278,13 @@ impl Requests {
                     log.hidden(handle, at + timeout);
                 }
                 Step::Hidden { handle, timeout } => {
-                    logs.entry(queue)
-                        .and_modify(|log| log.hidden(handle, at + timeout));
+                    logs.entry(queue).and_modify(|log| log.hidden(handle, at + timeout));
                 }
                 Step::Configured { timeout } => {
                     timeouts.insert(queue, timeout);
                 }
                 Step::Deleted { handle, deletion } => {
-                    logs.entry(queue)
-                        .and_modify(|log| log.deleted(handle, deletion, at));
+                    logs.entry(queue).and_modify(|log| log.deleted(handle, deletion, at));
                 }
                 Step::Redriven => redriven_at = Some(at),
                 Step::Stored { .. } => {}
@@ -352,16 +298,8 @@ impl Requests {
 /// What a request that is no send, and its response, say about messages.
 fn steps_of(operation: &str, request: &Request<Bytes>, end: CallEnd, response: &[u8]) -> Vec<Step> {
     let from_seconds = |text: String| Some(u64::from(text.parse::<u32>().ok()?) * 1_000_000);
-    let handles = || {
-        fields::of_request(request, "ReceiptHandle")
-            .into_iter()
-            .map(hash)
-    };
-    let timeouts = || {
-        fields::of_request(request, "VisibilityTimeout")
-            .into_iter()
-            .filter_map(from_seconds)
-    };
+    let handles = || fields::of_request(request, "ReceiptHandle").into_iter().map(hash);
+    let timeouts = || fields::of_request(request, "VisibilityTimeout").into_iter().filter_map(from_seconds);
     match operation {
         "ReceiveMessage" => {
             let [ids, handles, bodies] =
@@ -372,30 +310,22 @@ fn steps_of(operation: &str, request: &Request<Bytes>, end: CallEnd, response: &
                 let (id, handle) = (hash(id), hash(handle));
                 let body = hash(fields::without_envelope(body));
                 let hidden = timeout.map(|timeout| Step::Hidden { handle, timeout });
-                [Step::Delivered { id, handle, body }]
-                    .into_iter()
-                    .chain(hidden)
+                [Step::Delivered { id, handle, body }].into_iter().chain(hidden)
             });
             steps.collect()
         }
         "DeleteMessage" | "DeleteMessageBatch" => {
             let deletion = match end {
-                CallEnd::Ok if fields::of_entries(response, "Failed", "Code").is_empty() => {
-                    Deletion::Accepted
-                }
+                CallEnd::Ok if fields::of_entries(response, "Failed", "Code").is_empty() => Deletion::Accepted,
                 // The messages of a batch that were not deleted turn up again.
                 CallEnd::Ok | CallEnd::Unknown => Deletion::Unknown,
                 CallEnd::Failed => Deletion::Refused,
             };
-            handles()
-                .map(|handle| Step::Deleted { handle, deletion })
-                .collect()
+            handles().map(|handle| Step::Deleted { handle, deletion }).collect()
         }
         "ChangeMessageVisibility" | "ChangeMessageVisibilityBatch" if end == CallEnd::Ok => {
             let changes = handles().zip(timeouts());
-            changes
-                .map(|(handle, timeout)| Step::Hidden { handle, timeout })
-                .collect()
+            changes.map(|(handle, timeout)| Step::Hidden { handle, timeout }).collect()
         }
         "StartMessageMoveTask" if end == CallEnd::Ok => vec![Step::Redriven],
         "CreateQueue" | "SetQueueAttributes" if end == CallEnd::Ok => {

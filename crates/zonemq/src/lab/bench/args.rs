@@ -71,21 +71,10 @@ pub(crate) struct BenchArgs {
     /// always signed
     #[arg(long)]
     sign: bool,
-    #[arg(
-        long,
-        hide = true,
-        env = "AWS_SECRET_ACCESS_KEY",
-        default_value = "",
-        hide_env = true
-    )]
+    #[arg(long, hide = true, env = "AWS_SECRET_ACCESS_KEY", default_value = "", hide_env = true)]
     secret_key: String,
     /// Access key id in the requests
-    #[arg(
-        long,
-        env = "AWS_ACCESS_KEY_ID",
-        default_value = "zonemq",
-        hide_env = true
-    )]
+    #[arg(long, env = "AWS_ACCESS_KEY_ID", default_value = "zonemq", hide_env = true)]
     access_key: String,
     /// Region in the requests
     #[arg(long, env = "AWS_REGION", default_value = "us-east-1", hide_env = true)]
@@ -132,21 +121,13 @@ impl BenchArgs {
             workload: match self.workload {
                 WorkloadArg::Send => Workload::Send,
                 WorkloadArg::Receive => Workload::Receive { fill: self.fill },
-                WorkloadArg::Mixed => Workload::Mixed {
-                    standing: self.standing,
-                },
+                WorkloadArg::Mixed => Workload::Mixed { standing: self.standing },
                 WorkloadArg::Wait => Workload::Wait,
                 WorkloadArg::Publish => Workload::Publish,
             },
             clients: self.clients,
             queues: self.queues,
-            kind: if self.fifo {
-                QueueKind::Fifo {
-                    groups: self.groups,
-                }
-            } else {
-                QueueKind::Standard
-            },
+            kind: if self.fifo { QueueKind::Fifo { groups: self.groups } } else { QueueKind::Standard },
             body_bytes: self.body,
             batch: self.batch,
             receive_up_to: self.receive_up_to.unwrap_or(self.batch),

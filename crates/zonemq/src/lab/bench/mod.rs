@@ -23,21 +23,13 @@ pub(crate) async fn run(args: BenchArgs) -> Result<(), Failure> {
     if let Some(file) = &args.plot {
         report_file::check_output(file, &args.tls.ca)?;
     }
-    let (local, credentials) = if args.endpoints.is_empty() {
-        living_nodes(&args)?
-    } else {
-        (Vec::new(), None)
-    };
+    let (local, credentials) = if args.endpoints.is_empty() { living_nodes(&args)? } else { (Vec::new(), None) };
     // A unique name, so that parallel runs do not share queues.
     let run = format!("{:08x}", RealWorld::new().random().next_u64() >> 32);
     let mut options = args.options(local, run);
     options.trust = http::trust(&options.endpoints, args.tls.ca.as_deref())?;
     if let Some(Credentials { key, region, .. }) = credentials {
-        options.credentials = zonemq_bench::Credentials {
-            access_key: key.id,
-            secret: Some(key.secret),
-            region,
-        };
+        options.credentials = zonemq_bench::Credentials { access_key: key.id, secret: Some(key.secret), region };
     }
     let mut stop = StopSignal::catch().context("cannot handle signals")?;
     let mut display = Display::new(options.duration);

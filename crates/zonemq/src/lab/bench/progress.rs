@@ -30,14 +30,7 @@ impl Display {
                 let message = format!("{shown_done} of {shown_of} messages");
                 self.draw("filling", done, of, message);
             }
-            Progress::Running {
-                elapsed,
-                messages,
-                messages_per_second,
-                p50_ms,
-                p99_ms,
-                errors,
-            } => {
+            Progress::Running { elapsed, messages, messages_per_second, p50_ms, p99_ms, errors } => {
                 let message = format!(
                     "{:.1} s  {messages_per_second:.0} messages/s  p50 {p50_ms:.2} ms  p99 \
                      {p99_ms:.2} ms  {} messages  {} errors",

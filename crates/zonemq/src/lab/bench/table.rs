@@ -59,14 +59,8 @@ fn write(out: &mut String, results: &Results) -> std::fmt::Result {
         results.error_count()
     )?;
     if let Some(rate) = results.rate {
-        writeln!(
-            out,
-            "Latencies count from the planned times of {rate} messages/s."
-        )?;
-        let sent = results
-            .send
-            .as_ref()
-            .map_or(0.0, |it| it.messages_per_second);
+        writeln!(out, "Latencies count from the planned times of {rate} messages/s.")?;
+        let sent = results.send.as_ref().map_or(0.0, |it| it.messages_per_second);
         if sent.min(results.messages_per_second) < 0.95 * f64::from(rate) {
             writeln!(
                 out,
@@ -94,14 +88,7 @@ fn write(out: &mut String, results: &Results) -> std::fmt::Result {
 }
 
 fn latencies(latency: &Latency) -> impl Iterator<Item = String> {
-    let Latency {
-        p50_ms,
-        p90_ms,
-        p99_ms,
-        p99_9_ms,
-        max_ms,
-        ..
-    } = latency;
+    let Latency { p50_ms, p90_ms, p99_ms, p99_9_ms, max_ms, .. } = latency;
     let shown = [p50_ms, p90_ms, p99_ms, p99_9_ms, max_ms];
     shown.map(|value| format!("{value:.2}")).into_iter()
 }

@@ -39,18 +39,14 @@ pub(super) async fn show(cluster: &ClusterArgs, json: bool) -> Result<(), Failur
     let stopped = target.stopped().into_iter();
     let stopped = stopped.map(|stopped| Line {
         number: stopped.number,
-        left_millis: stopped_nodes::left(&stopped)
-            .map(|left| u64::try_from(left.as_millis()).unwrap_or(u64::MAX)),
+        left_millis: stopped_nodes::left(&stopped).map(|left| u64::try_from(left.as_millis()).unwrap_or(u64::MAX)),
         fault: stopped.words,
         nodes: stopped.nodes,
     });
     let mut faults: Vec<Line> = injected.chain(stopped).collect();
     faults.sort_by_key(|line| line.number);
     if json {
-        print_line!(
-            "{}",
-            serde_json::to_string_pretty(&FaultsOutput { faults })?
-        );
+        print_line!("{}", serde_json::to_string_pretty(&FaultsOutput { faults })?);
     } else if faults.is_empty() {
         print_line!("No fault is active.");
     } else {
@@ -69,8 +65,7 @@ fn table(faults: &[Line]) -> Table {
             line.number.to_string(),
             line.fault.clone(),
             names(&line.nodes),
-            line.left_millis
-                .map_or_else(|| "until undone".to_owned(), left),
+            line.left_millis.map_or_else(|| "until undone".to_owned(), left),
         ]);
     }
     table

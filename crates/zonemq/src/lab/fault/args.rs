@@ -329,11 +329,7 @@ mod tests {
             (Kind::SlowLink, slow, "Slow"),
             (Kind::DiskFull, "n1", "DiskFull"),
             (Kind::SlowDisk, "n1 --fsync 5ms", "SlowDisk"),
-            (
-                Kind::ThrottledDisk,
-                "n1 --bytes-per-second 5",
-                "ThrottledDisk",
-            ),
+            (Kind::ThrottledDisk, "n1 --bytes-per-second 5", "ThrottledDisk"),
         ] {
             for name in kind.names() {
                 let parsed = FaultArgs::parse_words(&format!("{name} {arguments} --for 1s"));

@@ -57,9 +57,7 @@ pub(super) async fn undo(number: u64, flags: &ChangeFlags) -> Result<(), Failure
     } else {
         let state = target.state().await?;
         let active = state.active.get(&number).ok_or_else(|| {
-            Failure::Usage(format!(
-                "no fault {number} is active; `zonemq fault status` lists those that are"
-            ))
+            Failure::Usage(format!("no fault {number} is active; `zonemq fault status` lists those that are"))
         })?;
         if !flags.dry_run {
             deaf = target.undo(number, &state.running()?).await?;
@@ -68,21 +66,11 @@ pub(super) async fn undo(number: u64, flags: &ChangeFlags) -> Result<(), Failure
     };
     if !deaf.is_empty() {
         let (deaf, undo) = (names(&deaf), format!("zonemq fault undo {number}"));
-        return Err(anyhow!(
-            "{deaf} did not respond, and still has the fault {words}: run `{undo}` again"
-        )
-        .into());
+        return Err(anyhow!("{deaf} did not respond, and still has the fault {words}: run `{undo}` again").into());
     }
-    let verb = if flags.dry_run {
-        "Would undo"
-    } else {
-        "Undone"
-    };
+    let verb = if flags.dry_run { "Would undo" } else { "Undone" };
     if flags.json {
-        print_line!(
-            "{}",
-            serde_json::json!({ "number": number, "fault": words })
-        );
+        print_line!("{}", serde_json::json!({ "number": number, "fault": words }));
     } else {
         print_line!("{verb}: {words}.");
     }
@@ -156,8 +144,7 @@ async fn heal_cluster(target: &TargetCluster) -> Result<Healed, Failure> {
         }
         stopped_nodes::change(folder, |record| record.stopped.clear()).await?;
         // In parallel: a node that is slow to start may need the running ones without their faults.
-        let (restarted, undone) =
-            tokio::join!(processes.start_dead(nodes, &[]), undo_all_faults(target));
+        let (restarted, undone) = tokio::join!(processes.start_dead(nodes, &[]), undo_all_faults(target));
         undone?;
         restarted?
     } else {
@@ -172,12 +159,7 @@ async fn heal_cluster(target: &TargetCluster) -> Result<Healed, Failure> {
     {
         print_error!("the router of the regional address did not start: {error:#}");
     }
-    Ok(Healed {
-        restarted,
-        leader,
-        term,
-        took_millis: u64::try_from(began.elapsed().as_millis()).unwrap_or(u64::MAX),
-    })
+    Ok(Healed { restarted, leader, term, took_millis: u64::try_from(began.elapsed().as_millis()).unwrap_or(u64::MAX) })
 }
 
 /// Undoes all faults on the running nodes, until each has responded.
@@ -191,11 +173,7 @@ async fn undo_all_faults(target: &TargetCluster) -> Result<(), Failure> {
             return Ok(());
         }
         if Instant::now() > deadline {
-            return Err(anyhow!(
-                "{} did not respond, and may still have faults",
-                names(&left)
-            )
-            .into());
+            return Err(anyhow!("{} did not respond, and may still have faults", names(&left)).into());
         }
         tokio::time::sleep(RETRY_PAUSE).await;
     }
@@ -224,10 +202,8 @@ async fn wait_until_recovered(target: &TargetCluster) -> Result<(u64, u64), Fail
 /// up to date as well.
 fn recovered_leader(status: &ClusterStatus) -> Option<(u64, u64)> {
     let leader = status.leading()?;
-    let all_follow = status
-        .nodes
-        .iter()
-        .all(|node| node.term == leader.term && node.applied_index >= leader.committed_index);
+    let all_follow =
+        status.nodes.iter().all(|node| node.term == leader.term && node.applied_index >= leader.committed_index);
     let mut groups = status.queue_groups.iter();
     let are_current = groups.all(|group| group.leader.is_some() && group.behind.is_empty());
     (all_follow && are_current).then_some((leader.id, leader.term?))

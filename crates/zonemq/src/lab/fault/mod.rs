@@ -49,49 +49,29 @@ pub(crate) async fn run(args: FaultArgs) -> Result<(), Failure> {
     match args.command {
         FaultCommand::Status { json, cluster } => active::show(&cluster, json).await,
         FaultCommand::Heal { flags } => heal::heal(&flags).await,
-        FaultCommand::Undo {
-            number,
-            when_due,
-            flags,
-        } => {
+        FaultCommand::Undo { number, when_due, flags } => {
             if when_due {
                 heal::undo_when_due(number, &flags).await
             } else {
                 heal::undo(number, &flags).await
             }
         }
-        FaultCommand::Inject(InjectArgs {
-            mut fault,
-            mut options,
-        }) => {
+        FaultCommand::Inject(InjectArgs { mut fault, mut options }) => {
             let expected = match &mut fault {
                 Injection::Chaos { behaviour, name } => {
                     // `--queue` names the target here, and not a group.
                     *name = name.take().or(options.group.queue.take());
                     Some(behaviour.description())
                 }
-                Injection::FailService { .. } => {
-                    Some("These calls get a server error, which SDKs retry")
-                }
+                Injection::FailService { .. } => Some("These calls get a server error, which SDKs retry"),
                 _ => None,
             };
             // The cluster itself does not change then, so there is nothing to watch.
             options.flags.no_watch |= expected.is_some();
             let plan = |members: &Members| plan(&fault, members);
-            change(
-                plan,
-                options.group.queue,
-                options.lasts,
-                expected,
-                &options.flags,
-            )
-            .await
+            change(plan, options.group.queue, options.lasts, expected, &options.flags).await
         }
-        FaultCommand::Restart {
-            target,
-            group,
-            flags,
-        } => {
+        FaultCommand::Restart { target, group, flags } => {
             let plan = |members: &Members| on_nodes("restart", &target, members, Action::Restart);
             change(plan, group.queue, None, None, &flags).await
         }
@@ -142,10 +122,7 @@ pub(crate) struct Workarounds {
 }
 
 impl Workarounds {
-    const ALL: Workarounds = Workarounds {
-        leave_slow_zones: true,
-        take_detours: true,
-    };
+    const ALL: Workarounds = Workarounds { leave_slow_zones: true, take_detours: true };
 }
 
 /// Injects a fault without output. `cut` applies if it cuts links.
@@ -162,11 +139,7 @@ pub(crate) async fn inject(
         plan.action.drop_held_packets();
     }
     let outcome = act(&target, &before, &plan, lasts, workarounds).await?;
-    Ok(InjectedFault {
-        number: outcome.number,
-        nodes: plan.action.nodes(),
-        description: plan.description,
-    })
+    Ok(InjectedFault { number: outcome.number, nodes: plan.action.nodes(), description: plan.description })
 }
 
 /// Descriptions of all active faults.
@@ -214,14 +187,8 @@ async fn change(
         let regional = describe_regional(&prediction, &after);
         prediction.says.push(regional);
     }
-    let groups: Vec<_> = before
-        .queue_groups
-        .iter()
-        .map(queue_groups::topology)
-        .collect();
-    prediction
-        .says
-        .extend(describe_groups(&after, restarted, &groups, before.group));
+    let groups: Vec<_> = before.queue_groups.iter().map(queue_groups::topology).collect();
+    prediction.says.extend(describe_groups(&after, restarted, &groups, before.group));
     if let Some(sentence) = expected {
         prediction.says = vec![format!("{sentence}.")];
     }
@@ -231,15 +198,11 @@ async fn change(
     let (done, observation) = if flags.dry_run {
         (Outcome::default(), None)
     } else if flags.no_watch {
-        (
-            act(&target, &before, &plan, lasts, Workarounds::ALL).await?,
-            None,
-        )
+        (act(&target, &before, &plan, lasts, Workarounds::ALL).await?, None)
     } else {
         let watch = Watch::begin(&target, before.group)?;
         let injection = act(&target, &before, &plan, lasts, Workarounds::ALL);
-        let watched =
-            watch.watch_during(&before, &after, &prediction.leadership, duration, injection);
+        let watched = watch.watch_during(&before, &after, &prediction.leadership, duration, injection);
         let (done, observation) = watched.await?;
         (done, Some(observation))
     };
@@ -318,10 +281,7 @@ async fn act(
             let mut unreached = target.inject(&fault, &running).await?;
             unreached.extend(before.topology.ids().filter(|id| !running.contains(id)));
             unreached.sort_unstable();
-            Ok(Outcome {
-                number: Some(number),
-                unreached,
-            })
+            Ok(Outcome { number: Some(number), unreached })
         }
         Action::Pause(ids) => stop(target, before, plan, lasts, StopKind::Paused, ids).await,
         Action::Kill(ids) => stop(target, before, plan, lasts, StopKind::Killed, ids).await,
@@ -375,8 +335,5 @@ async fn stop(
     if until.is_some() {
         processes.undo_when_expired(number)?;
     }
-    Ok(Outcome {
-        number: Some(number),
-        unreached: Vec::new(),
-    })
+    Ok(Outcome { number: Some(number), unreached: Vec::new() })
 }

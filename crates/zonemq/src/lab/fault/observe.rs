@@ -48,11 +48,7 @@ fn led_term(status: &Status, node: u64, group: u32) -> Option<u64> {
         let leads = status.role == Role::Leader && status.hears_majority != Some(false);
         return leads.then_some(status.term);
     }
-    let group = &status
-        .queue_groups
-        .iter()
-        .find(|it| it.report.group == group)?
-        .report;
+    let group = &status.queue_groups.iter().find(|it| it.report.group == group)?.report;
     (group.leader == Some(node)).then_some(group.term)
 }
 
@@ -85,11 +81,7 @@ impl Watch {
                 }
             });
         }
-        Ok(Watch {
-            answers,
-            began: Instant::now(),
-            _asking: asking,
-        })
+        Ok(Watch { answers, began: Instant::now(), _asking: asking })
     }
 
     /// The current leader: the one in the latest term that reaches a majority. Some nodes cannot lead during the fault.
@@ -98,8 +90,7 @@ impl Watch {
         let leads = answers
             .iter()
             .filter(|(id, (asked, _))| {
-                asked.elapsed() < MAX_RESPONSE_AGE
-                    && during.is_none_or(|topology| topology.can_lead(**id))
+                asked.elapsed() < MAX_RESPONSE_AGE && during.is_none_or(|topology| topology.can_lead(**id))
             })
             .filter_map(|(id, (_, term))| Some(((*term)?, *id)));
         let (term, leader) = leads.max().unzip();
@@ -120,10 +111,7 @@ impl Watch {
         let mut done = None;
         let mut injected_at = None;
         let mut leaderless = Duration::ZERO;
-        let first = Leader {
-            leader: before.topology.leader,
-            term: before.term,
-        };
+        let first = Leader { leader: before.topology.leader, term: before.term };
         let mut current = first;
         let mut since = self.began;
         let mut last_poll = self.began;
@@ -136,9 +124,8 @@ impl Watch {
                 }
                 () = tokio::time::sleep(POLL_INTERVAL) => {}
             }
-            let is_over = injected_at.is_some_and(|injected_at: Instant| {
-                lasts.is_some_and(|lasts| injected_at.elapsed() > lasts)
-            });
+            let is_over = injected_at
+                .is_some_and(|injected_at: Instant| lasts.is_some_and(|lasts| injected_at.elapsed() > lasts));
             let led = self.current_leader((!is_over).then_some(after));
             let polled = Instant::now();
             if current.leader.is_none() {
@@ -154,7 +141,8 @@ impl Watch {
             };
             let steady = polled - since.max(injected_at);
             // A leader notices its full disk after a moment, and hands leadership over.
-            let must_step_down = |leader: u64| matches!(expected, Leadership::Changes { candidates } if !candidates.contains(&leader));
+            let must_step_down =
+                |leader: u64| matches!(expected, Leadership::Changes { candidates } if !candidates.contains(&leader));
             let is_clear = match current.leader {
                 Some(leader) => steady > SETTLED && (is_over || !must_step_down(leader)),
                 None => steady > NO_LEADER_TIMEOUT && *expected == Leadership::Nobody,
@@ -164,8 +152,7 @@ impl Watch {
             }
         }
         let is_brief = lasts.is_some_and(|lasts| self.began.elapsed() > lasts);
-        let ended_early =
-            is_brief && current == first && matches!(expected, Leadership::Changes { .. });
+        let ended_early = is_brief && current == first && matches!(expected, Leadership::Changes { .. });
         let millis = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
         let observation = Observation {
             before: first,
@@ -177,9 +164,7 @@ impl Watch {
                 || match expected {
                     Leadership::Stays { leader } => current.leader == Some(*leader),
                     Leadership::MayChange { candidates } | Leadership::Changes { candidates } => {
-                        current
-                            .leader
-                            .is_some_and(|leader| candidates.contains(&leader))
+                        current.leader.is_some_and(|leader| candidates.contains(&leader))
                     }
                     Leadership::Nobody => current.leader.is_none(),
                 },

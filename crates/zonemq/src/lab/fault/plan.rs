@@ -43,9 +43,7 @@ impl Action {
             Action::Inject(effects) => before.with_effects(effects),
             Action::Pause(nodes) => before.with_state(nodes, ProcessState::Paused),
             Action::Kill(nodes) => before.with_state(nodes, ProcessState::Down),
-            Action::Resume(nodes) | Action::Restart(nodes) => {
-                before.with_state(nodes, ProcessState::Running)
-            }
+            Action::Resume(nodes) | Action::Restart(nodes) => before.with_state(nodes, ProcessState::Running),
         }
     }
 
@@ -53,10 +51,9 @@ impl Action {
     pub(super) fn nodes(&self) -> Vec<u64> {
         let mut nodes = match self {
             Action::Inject(effects) => effects.iter().flat_map(nodes_of_effect).collect(),
-            Action::Pause(nodes)
-            | Action::Kill(nodes)
-            | Action::Resume(nodes)
-            | Action::Restart(nodes) => nodes.clone(),
+            Action::Pause(nodes) | Action::Kill(nodes) | Action::Resume(nodes) | Action::Restart(nodes) => {
+                nodes.clone()
+            }
         };
         nodes.sort_unstable();
         nodes.dedup();
@@ -99,10 +96,7 @@ fn nodes_of_effect(effect: &Effect) -> Vec<u64> {
 /// the same word whichever name of the fault was used.
 pub(super) fn plan(fault: &Injection, members: &Members) -> Result<Plan, Failure> {
     let on_links = |verb: &str, links: &Links, rule: LinkRule| -> Result<Plan, Failure> {
-        Ok(Plan {
-            description: format!("{verb} {links}"),
-            action: on(&links.resolve(members)?, rule),
-        })
+        Ok(Plan { description: format!("{verb} {links}"), action: on(&links.resolve(members)?, rule) })
     };
     let on_each = |verb: &str, target: &Target, effect: &dyn Fn(u64) -> Effect| {
         let inject = |nodes: Vec<u64>| Action::Inject(nodes.into_iter().map(effect).collect());
@@ -120,23 +114,14 @@ pub(super) fn plan(fault: &Injection, members: &Members) -> Result<Plan, Failure
         Injection::Partition { sides } => {
             let text = sides.join("|");
             let sides: Sides = text.parse().map_err(Failure::Usage)?;
-            Ok(Plan {
-                description: format!("partition {text}"),
-                action: between_sides(&sides.resolve(members)?),
-            })
+            Ok(Plan { description: format!("partition {text}"), action: between_sides(&sides.resolve(members)?) })
         }
-        Injection::Isolate {
-            target: Links::Of(target),
-        } => isolate(target, members),
+        Injection::Isolate { target: Links::Of(target) } => isolate(target, members),
         Injection::Isolate { target: links } | Injection::Cut { links } => {
             on_links("cut", links, LinkRule::passing(Passage::Held))
         }
-        Injection::HalfOpen { links } => {
-            on_links("half-open", links, LinkRule::passing(Passage::Swallowed))
-        }
-        Injection::Refuse { links } => {
-            on_links("refuse", links, LinkRule::passing(Passage::Refused))
-        }
+        Injection::HalfOpen { links } => on_links("half-open", links, LinkRule::passing(Passage::Swallowed)),
+        Injection::Refuse { links } => on_links("refuse", links, LinkRule::passing(Passage::Refused)),
         Injection::Slow { links, slowdown } => {
             Ok(on_links("slow", links, slow(*slowdown))?.with_detail(&described(*slowdown)))
         }
@@ -144,10 +129,7 @@ pub(super) fn plan(fault: &Injection, members: &Members) -> Result<Plan, Failure
             disk.fsync_millis = millis(*fsync);
             Ok(on_disks("slow-disk", target, disk)?.with_detail(&format!(" by {fsync}")))
         }
-        Injection::ThrottledDisk {
-            target,
-            bytes_per_second,
-        } => {
+        Injection::ThrottledDisk { target, bytes_per_second } => {
             disk.bytes_per_second = Some(*bytes_per_second);
             let detail = format!(" to {bytes_per_second} bytes/s");
             Ok(on_disks("throttle-disk", target, disk)?.with_detail(&detail))
@@ -156,28 +138,15 @@ pub(super) fn plan(fault: &Injection, members: &Members) -> Result<Plan, Failure
             disk.is_full = true;
             on_disks("full-disk", target, disk)
         }
-        Injection::CutClients { target } => {
-            on_clients("clients-only", target, Passage::Held, Passage::Held)
-        }
-        Injection::LoseResponses { target } => {
-            on_clients("lose-responses", target, Passage::Open, Passage::Swallowed)
-        }
+        Injection::CutClients { target } => on_clients("clients-only", target, Passage::Held, Passage::Held),
+        Injection::LoseResponses { target } => on_clients("lose-responses", target, Passage::Open, Passage::Swallowed),
         Injection::FailService { service, share } => Ok(Plan {
-            description: format!(
-                "fail-service {service}, {}% of the calls",
-                (share * 1e4).round() / 100.0
-            ),
-            action: Action::Inject(vec![Effect::Service {
-                service: service.clone(),
-                share: *share,
-            }]),
+            description: format!("fail-service {service}, {}% of the calls", (share * 1e4).round() / 100.0),
+            action: Action::Inject(vec![Effect::Service { service: service.clone(), share: *share }]),
         }),
         Injection::Chaos { behaviour, name } => {
             let (description, effects) = chaos::fault(*behaviour, name.as_deref());
-            Ok(Plan {
-                description,
-                action: Action::Inject(effects),
-            })
+            Ok(Plan { description, action: Action::Inject(effects) })
         }
     }
 }
@@ -196,10 +165,7 @@ pub(super) fn on_nodes(
     } else {
         format!("{verb} {target} ({})", names(&nodes))
     };
-    Ok(Plan {
-        description,
-        action: action(nodes),
-    })
+    Ok(Plan { description, action: action(nodes) })
 }
 
 fn isolate(target: &Target, members: &Members) -> Result<Plan, Failure> {
@@ -210,18 +176,13 @@ fn isolate(target: &Target, members: &Members) -> Result<Plan, Failure> {
             "{target} is the whole cluster: there is no other node to disconnect it from"
         )));
     }
-    on_nodes("isolate", target, members, |inside| {
-        between_sides(&[inside, outside])
-    })
+    on_nodes("isolate", target, members, |inside| between_sides(&[inside, outside]))
 }
 
 /// The cluster in the form that targets are resolved in.
 pub(super) fn members(topology: &ClusterView) -> Members {
-    let nodes = topology.nodes.iter().map(|node| Member {
-        id: node.id,
-        zone: node.zone.clone(),
-        runs: topology.runs(node.id),
-    });
+    let nodes =
+        topology.nodes.iter().map(|node| Member { id: node.id, zone: node.zone.clone(), runs: topology.runs(node.id) });
     let without_vote = topology.nodes.iter().filter(|node| !node.votes);
     Members {
         nodes: nodes.collect(),
@@ -231,11 +192,7 @@ pub(super) fn members(topology: &ClusterView) -> Members {
 }
 
 fn on<'a>(links: impl IntoIterator<Item = &'a (u64, u64)>, rule: LinkRule) -> Action {
-    let effect = |(from, to): &(u64, u64)| Effect::Link {
-        from: *from,
-        to: *to,
-        rule,
-    };
+    let effect = |(from, to): &(u64, u64)| Effect::Link { from: *from, to: *to, rule };
     Action::Inject(links.into_iter().map(effect).collect())
 }
 
@@ -244,10 +201,7 @@ fn between_sides(sides: &[Vec<u64>]) -> Action {
     for (number, side) in sides.iter().enumerate() {
         let others = sides.iter().enumerate();
         for (_, other) in others.filter(|(other, _)| *other != number) {
-            links.extend(
-                side.iter()
-                    .flat_map(|from| other.iter().map(|to| (*from, *to))),
-            );
+            links.extend(side.iter().flat_map(|from| other.iter().map(|to| (*from, *to))));
         }
     }
     on(&links, LinkRule::passing(Passage::Held))
@@ -271,12 +225,8 @@ fn described(slowdown: Slowdown) -> String {
     let parts = [
         slowdown.latency.map(|time| format!(" by {time}")),
         slowdown.jitter.map(|time| format!(" jitter {time}")),
-        slowdown
-            .loss
-            .map(|share| format!(" loss {}%", share * 100.0)),
-        slowdown
-            .bytes_per_second
-            .map(|rate| format!(" at {rate} bytes/s")),
+        slowdown.loss.map(|share| format!(" loss {}%", share * 100.0)),
+        slowdown.bytes_per_second.map(|rate| format!(" at {rate} bytes/s")),
     ];
     parts.into_iter().flatten().collect()
 }

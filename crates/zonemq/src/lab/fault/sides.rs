@@ -28,9 +28,7 @@ impl Sides {
             let Side::Of(target) = side else { continue };
             let nodes = target.resolve(members)?;
             if let Some(twice) = nodes.iter().find(|id| !taken.insert(**id)) {
-                return Err(Failure::Usage(format!(
-                    "n{twice} is in two groups of {self}"
-                )));
+                return Err(Failure::Usage(format!("n{twice} is in two groups of {self}")));
             }
             sides.push(nodes);
         }

@@ -112,9 +112,7 @@ impl TargetCluster {
     /// While this value exists, no other command on this machine injects or undoes faults in this cluster.
     pub(super) async fn lock_for_change(&self) -> anyhow::Result<Option<Held>> {
         match self {
-            Self::Local(processes) => stopped_nodes::lock_for_change(&processes.folder)
-                .await
-                .map(Some),
+            Self::Local(processes) => stopped_nodes::lock_for_change(&processes.folder).await.map(Some),
             Self::Remote(_) => Ok(None),
         }
     }
@@ -155,10 +153,8 @@ impl TargetCluster {
             match list {
                 Ok(faults) => {
                     for fault in faults {
-                        let known = active.entry(fault.number).or_insert_with(|| ActiveFault {
-                            fault,
-                            nodes: Vec::new(),
-                        });
+                        let known =
+                            active.entry(fault.number).or_insert_with(|| ActiveFault { fault, nodes: Vec::new() });
                         known.nodes.push(id);
                     }
                 }
@@ -178,15 +174,8 @@ impl TargetCluster {
             votes: node.votes(),
             has_old_log: false,
         });
-        let mut topology = ClusterView {
-            nodes: nodes.collect(),
-            leader,
-            effects: effects(&active),
-        };
-        let logs = status
-            .nodes
-            .iter()
-            .filter_map(|it| Some((it.id, it.last_log_index?, it.committed_index?)));
+        let mut topology = ClusterView { nodes: nodes.collect(), leader, effects: effects(&active) };
+        let logs = status.nodes.iter().filter_map(|it| Some((it.id, it.last_log_index?, it.committed_index?)));
         topology.note_logs(&logs.collect::<Vec<_>>());
 
         Ok(ClusterState {
@@ -208,10 +197,7 @@ impl TargetCluster {
             Ok(listed.faults)
         };
         let responses = self.on_each_node(&ids, Method::GET, FAULTS, "").await?;
-        let mut lists: Vec<_> = responses
-            .into_iter()
-            .map(|(id, response)| (id, response.and_then(faults)))
-            .collect();
+        let mut lists: Vec<_> = responses.into_iter().map(|(id, response)| (id, response.and_then(faults))).collect();
         lists.sort_by_key(|(id, _)| *id);
         Ok(lists)
     }
@@ -230,9 +216,7 @@ impl TargetCluster {
         let done = self.on_each_node(ids, Method::POST, FAULTS, &json).await?;
         if let Some((id, sentence)) = done.iter().find_map(|(id, done)| match done {
             Err(NotApplied::Refused(sentence)) => Some((*id, sentence.clone())),
-            Err(NotApplied::Unsupported) => {
-                Some((*id, "its release does not support faults".to_owned()))
-            }
+            Err(NotApplied::Unsupported) => Some((*id, "its release does not support faults".to_owned())),
             _ => None,
         }) {
             self.undo(fault.number, ids).await?;
@@ -244,16 +228,12 @@ impl TargetCluster {
     /// Undoes a fault on these nodes. Returns those that did not respond.
     pub(super) async fn undo(&self, number: u64, ids: &[u64]) -> anyhow::Result<Vec<u64>> {
         let path = format!("{FAULTS}/{number}");
-        Ok(without_response(
-            &self.on_each_node(ids, Method::DELETE, &path, "").await?,
-        ))
+        Ok(without_response(&self.on_each_node(ids, Method::DELETE, &path, "").await?))
     }
 
     /// Undoes all faults on these nodes. Returns those that did not respond.
     pub(super) async fn undo_all(&self, ids: &[u64]) -> anyhow::Result<Vec<u64>> {
-        Ok(without_response(
-            &self.on_each_node(ids, Method::DELETE, FAULTS, "").await?,
-        ))
+        Ok(without_response(&self.on_each_node(ids, Method::DELETE, FAULTS, "").await?))
     }
 
     async fn on_each_node(
@@ -267,12 +247,7 @@ impl TargetCluster {
         let view = self.view()?;
         for node in view.nodes {
             if ids.contains(&node.id) {
-                let request = accepted(
-                    view.client.clone(),
-                    method.clone(),
-                    node.url(path),
-                    json.to_owned(),
-                );
+                let request = accepted(view.client.clone(), method.clone(), node.url(path), json.to_owned());
                 asking.spawn(async move { (node.id, request.await) });
             }
         }
@@ -283,23 +258,15 @@ impl TargetCluster {
     pub(super) async fn catch_up(&self, away: &[u64]) -> Result<(), Failure> {
         if !self.processes()?.wait_for_answers(away).await {
             let away = names(away);
-            return Err(anyhow!(
-                "{away} was resumed, but does not respond: `zonemq fault status` shows its faults"
-            )
-            .into());
+            return Err(
+                anyhow!("{away} was resumed, but does not respond: `zonemq fault status` shows its faults").into()
+            );
         }
         let state = self.state().await?;
         let present = |id: &u64| !away.contains(id);
-        let somebody_was_there = state
-            .topology
-            .ids()
-            .any(|id| present(&id) && state.topology.runs(id));
+        let somebody_was_there = state.topology.ids().any(|id| present(&id) && state.topology.runs(id));
         for (number, active) in &state.active {
-            let lack: Vec<u64> = away
-                .iter()
-                .copied()
-                .filter(|id| !active.nodes.contains(id))
-                .collect();
+            let lack: Vec<u64> = away.iter().copied().filter(|id| !active.nodes.contains(id)).collect();
             if active.nodes.iter().any(present) {
                 if !lack.is_empty() {
                     self.inject(&active.fault, &lack).await?;
@@ -336,10 +303,7 @@ impl ClusterState {
         let topology = &self.topology;
         let running: Vec<u64> = topology.ids().filter(|id| topology.runs(*id)).collect();
         if running.is_empty() {
-            return Err(anyhow!(
-                "no node responds; `zonemq fault heal` resumes and restarts all nodes"
-            )
-            .into());
+            return Err(anyhow!("no node responds; `zonemq fault heal` resumes and restarts all nodes").into());
         }
         Ok(running)
     }
@@ -357,9 +321,7 @@ impl ClusterState {
 
 pub(super) fn effects(active: &BTreeMap<u64, ActiveFault>) -> Vec<Effect> {
     let faults = active.values();
-    faults
-        .flat_map(|active| active.fault.effects.clone())
-        .collect()
+    faults.flat_map(|active| active.fault.effects.clone()).collect()
 }
 
 /// The reason for which a node did not apply a request.
@@ -374,25 +336,16 @@ enum NotApplied {
 }
 
 fn without_response(done: &[(u64, Result<Response, NotApplied>)]) -> Vec<u64> {
-    let silent = done
-        .iter()
-        .filter(|(_, done)| matches!(done, Err(NotApplied::NoAnswer)));
+    let silent = done.iter().filter(|(_, done)| matches!(done, Err(NotApplied::NoAnswer)));
     silent.map(|(id, _)| *id).collect()
 }
 
-async fn accepted(
-    client: Client,
-    method: Method,
-    url: String,
-    json: String,
-) -> Result<Response, NotApplied> {
+async fn accepted(client: Client, method: Method, url: String, json: String) -> Result<Response, NotApplied> {
     match client.send(method, &url, json).await {
         Ok(response) if response.status.is_success() => Ok(response),
         Ok(response) if response.status == StatusCode::NOT_FOUND => Err(NotApplied::Unsupported),
         Ok(response) => Err(NotApplied::Refused(response.message())),
-        Err(error) if error.is::<UntrustedCertificate>() => {
-            Err(NotApplied::Refused(error.to_string()))
-        }
+        Err(error) if error.is::<UntrustedCertificate>() => Err(NotApplied::Refused(error.to_string())),
         Err(_) => Err(NotApplied::NoAnswer),
     }
 }

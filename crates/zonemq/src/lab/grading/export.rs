@@ -24,9 +24,7 @@ pub(super) fn read(path: &Path) -> io::Result<String> {
     let bytes = text_file::bytes(path, text_file::MAX_BYTES)?;
     text_file::decode(&bytes).or_else(|error| match bytes[..] {
         [0xfe | 0xff, ..] | [0xef, 0xbb, 0xbf, ..] => Err(error),
-        _ if bytes.contains(&0) => Err(io::Error::other(
-            "it is no text: if it is a workbook, save it as CSV",
-        )),
+        _ if bytes.contains(&0) => Err(io::Error::other("it is no text: if it is a workbook, save it as CSV")),
         _ => {
             print_error!(
                 "note: {} is not UTF-8, and is read as Windows-1252: if names look wrong, save it as UTF-8",
@@ -43,9 +41,7 @@ pub(super) fn answers(text: &str) -> (Vec<(usize, String)>, Vec<Answer>) {
     // Excel's way to declare the delimiter.
     let declared = first_line.replace('"', "").to_ascii_lowercase();
     let mut rows = match declared.strip_prefix("sep=").map(str::as_bytes) {
-        Some([delimiter @ (b',' | b';' | b'\t' | b'|'), padding @ ..])
-            if padding.iter().all(|it| it == delimiter) =>
-        {
+        Some([delimiter @ (b',' | b';' | b'\t' | b'|'), padding @ ..]) if padding.iter().all(|it| it == delimiter) => {
             rows(&text[first_line.len()..], *delimiter, 1, true)
         }
         _ => best_rows(text, 1),
@@ -62,10 +58,7 @@ pub(super) fn answers(text: &str) -> (Vec<(usize, String)>, Vec<Answer>) {
     }
     let (headings, students) = rows.split_at(headings(&rows));
     let headings = headings.iter().map(|row| (row.line, row.answer().name));
-    (
-        headings.collect(),
-        students.iter().map(Row::answer).collect(),
-    )
+    (headings.collect(), students.iter().map(Row::answer).collect())
 }
 
 struct Row<'t> {
@@ -86,10 +79,7 @@ fn best_rows(text: &str, first_line: usize) -> Vec<Row<'_>> {
     let readings = readings.map(|delimiter| rows(text, delimiter, first_line, true));
     let best = readings.max_by_key(|rows| {
         let count = |is_so: fn(&Row<'_>) -> bool| rows.iter().filter(|it| is_so(it)).count();
-        (
-            rows.iter().filter(|it| it.has_link_cell()).count(),
-            count(|row| row.cells.len() > 1),
-        )
+        (rows.iter().filter(|it| it.has_link_cell()).count(), count(|row| row.cells.len() > 1))
     });
     best.unwrap_or_default()
 }
@@ -110,17 +100,12 @@ fn rows(text: &str, delimiter: u8, mut line: usize, has_quotes: bool) -> Vec<Row
         let next_line = line + with_blank_lines.matches('\n').count();
         line = next_line - source.matches('\n').count();
         // A stray quote in a typed list must not swallow the students below it.
-        let is_unclosed = |cell: &str| {
-            cell.contains('\n') && !source.contains(&format!("\"{}\"", cell.replace('"', "\"\"")))
-        };
+        let is_unclosed =
+            |cell: &str| cell.contains('\n') && !source.contains(&format!("\"{}\"", cell.replace('"', "\"\"")));
         if has_quotes && record.iter().any(is_unclosed) {
             found.extend(rows(source, delimiter, line, false));
         } else if !source.chars().all(is_separator) {
-            found.push(Row {
-                line,
-                source,
-                cells: record.iter().map(Cell::of).collect(),
-            });
+            found.push(Row { line, source, cells: record.iter().map(Cell::of).collect() });
         }
         (start, line) = (end, next_line);
     }
@@ -139,11 +124,7 @@ fn headings(rows: &[Row<'_>]) -> usize {
         let texts = || row.cells.iter().map(|cell| cell.text.to_lowercase());
         let title = column.and_then(|column| texts().nth(column));
         (
-            texts()
-                .take(width)
-                .skip(1)
-                .filter(|it| !it.is_empty())
-                .count(),
+            texts().take(width).skip(1).filter(|it| !it.is_empty()).count(),
             texts().any(|it| it == "link" || it == "url"),
             // Not the date of the export.
             title.is_some_and(|it| it.contains(char::is_alphabetic)),
@@ -201,10 +182,7 @@ impl Cell {
         texts.push(rest);
         let parts = texts.iter().flat_map(|it| it.split(['\r', '\n']));
         let parts: Vec<_> = parts.map(str::trim).filter(|it| !it.is_empty()).collect();
-        Cell {
-            text: parts.join(" "),
-            links,
-        }
+        Cell { text: parts.join(" "), links }
     }
 }
 
@@ -224,15 +202,11 @@ fn split_at_link(text: &str) -> Option<(&str, &str, &str)> {
         // Dots that are not the end of a sentence show that the link was shortened or damaged.
         let is_end = |(at, next): &(usize, char)| match next {
             '.' => {
-                !word[..*at].ends_with('.')
-                    && !word[at + 1..].starts_with(|it: char| it == '.' || it.is_alphanumeric())
+                !word[..*at].ends_with('.') && !word[at + 1..].starts_with(|it: char| it == '.' || it.is_alphanumeric())
             }
             _ => AFTER_LINK.contains(*next),
         };
-        let end = word
-            .char_indices()
-            .skip_while(|it| it.0 < hash)
-            .find(is_end);
+        let end = word.char_indices().skip_while(|it| it.0 < hash).find(is_end);
         let end = end.map_or(word.len(), |(at, _)| at);
         let link = &word[start..end];
         script_in_link(link).map(|_| (&text[..at + start], link, &text[at + end..]))

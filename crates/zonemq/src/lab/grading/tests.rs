@@ -25,21 +25,13 @@ fn read(bytes: &[u8]) -> io::Result<String> {
 #[test]
 fn sheet_gives_the_same_answers_however_it_is_saved() {
     let sheet = [
-        [
-            "Time",
-            "Link from https://example.org/\nsandbox.html",
-            "Name",
-        ],
+        ["Time", "Link from https://example.org/\nsandbox.html", "Name"],
         ["8:59", "", "group 0"],
         ["9:00", "@A", "group 1, \"late\"; very"],
         ["", "", ""],
         ["9:01", "@A\r\n@B", "group\n2"],
     ];
-    let expected = [
-        "8:59, group 0: ",
-        "9:00, group 1, \"late\"; very: @A",
-        "9:01, group 2: @A @B",
-    ];
+    let expected = ["8:59, group 0: ", "9:00, group 1, \"late\"; very: @A", "9:01, group 2: @A @B"];
     for delimiter in [',', ';', '\t'] {
         for style in [csv::QuoteStyle::Necessary, csv::QuoteStyle::Always] {
             for end in [csv::Terminator::CRLF, csv::Terminator::Any(b'\n')] {
@@ -53,12 +45,7 @@ fn sheet_gives_the_same_answers_however_it_is_saved() {
                 }
                 let saved = String::from_utf8(writer.into_inner().expect("written"));
                 let saved = saved.expect("UTF-8");
-                for above in [
-                    "",
-                    "sep=|\r\n",
-                    "\"sep=|\"\nWeek 3\n\n",
-                    "Week 3||\nSaved|4/1|\n",
-                ] {
+                for above in ["", "sep=|\r\n", "\"sep=|\"\nWeek 3\n\n", "Week 3||\nSaved|4/1|\n"] {
                     let text = above.replace('|', &delimiter.to_string()) + &saved;
                     assert_eq!(listed(&text), expected, "{text}");
                 }
@@ -81,16 +68,7 @@ fn names_are_the_same_in_each_encoding_and_a_workbook_is_refused() {
 
 #[test]
 fn punctuation_around_a_link_belongs_neither_to_it_nor_to_the_name() {
-    for link in [
-        "<@A>",
-        "@A.",
-        "(@A).",
-        "[@A](@A)",
-        "'@A'",
-        "“@A”",
-        "@A!",
-        "\u{a0}@A\u{a0}",
-    ] {
+    for link in ["<@A>", "@A.", "(@A).", "[@A](@A)", "'@A'", "“@A”", "@A!", "\u{a0}@A\u{a0}"] {
         for row in ["group 1,@", "group 1 @", "@ group 1", "@;group 1"] {
             let row = row.replace('@', link);
             assert_eq!(listed(&row), ["group 1: @A"], "{row}");
@@ -103,14 +81,8 @@ fn punctuation_around_a_link_belongs_neither_to_it_nor_to_the_name() {
 
 #[test]
 fn typed_list_may_have_another_delimiter_in_each_line() {
-    let text =
-        "group 1,@A\r\n\"9:00\";\"2, \"\"very\"\" late\";\"@A\";\n,,\n@A\ngroup 4\t/etc/passwd\n";
-    let expected = [
-        "group 1: @A",
-        "9:00, 2, \"very\" late: @A",
-        "line 4: @A",
-        "group 4\t/etc/passwd: ",
-    ];
+    let text = "group 1,@A\r\n\"9:00\";\"2, \"\"very\"\" late\";\"@A\";\n,,\n@A\ngroup 4\t/etc/passwd\n";
+    let expected = ["group 1: @A", "9:00, 2, \"very\" late: @A", "line 4: @A", "group 4\t/etc/passwd: "];
     assert_eq!(listed(text), expected);
 }
 
@@ -125,18 +97,9 @@ fn stray_quotes_hide_no_student() {
 fn student_without_a_valid_link_is_no_header() {
     let damaged = "group 1, https://example.org/#scr: ";
     assert_eq!(listed("group 1,https://example.org/#scr"), [damaged]);
-    assert_eq!(
-        listed("Name,Link\ngroup 1,https://example.org/#scr"),
-        [damaged]
-    );
-    assert_eq!(
-        listed("Name,Answer\ngroup 1,no link\ngroup 2,@A"),
-        ["group 1, no link: ", "group 2: @A"]
-    );
-    for above in [
-        ",Your answer\ngroup 1,sorry ill",
-        "Name,Answer\ngroup 1,sorry,ill",
-    ] {
+    assert_eq!(listed("Name,Link\ngroup 1,https://example.org/#scr"), [damaged]);
+    assert_eq!(listed("Name,Answer\ngroup 1,no link\ngroup 2,@A"), ["group 1, no link: ", "group 2: @A"]);
+    for above in [",Your answer\ngroup 1,sorry ill", "Name,Answer\ngroup 1,sorry,ill"] {
         assert_eq!(listed(&format!("{above}\ngroup 2,@A")).len(), 2, "{above}");
     }
     assert_eq!(listed("Course,Queues\nName,Link\none,@A"), ["one: @A"]);

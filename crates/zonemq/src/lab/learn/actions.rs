@@ -27,12 +27,7 @@ pub(super) fn commands(act: &Action, runner: &LessonRunner) -> Vec<String> {
         let endpoint = api.map(|api| format!(" --endpoint-url http://{api}"));
         format!("aws{} sqs", endpoint.unwrap_or_default())
     };
-    for Message {
-        queue,
-        body,
-        through,
-    } in act.messages()
-    {
+    for Message { queue, body, through } in act.messages() {
         let order = match queue {
             Queue::Standard => String::new(),
             Queue::Fifo => format!(
@@ -54,11 +49,7 @@ pub(super) fn commands(act: &Action, runner: &LessonRunner) -> Vec<String> {
             commands.push(format!("zonemq member replace n{node}{data}"));
         }
         Action::Receive(how) => {
-            let most = if matches!(how, Receive::All { .. }) {
-                10
-            } else {
-                1
-            };
+            let most = if matches!(how, Receive::All { .. }) { 10 } else { 1 };
             let url = names.url(how.queue().name());
             commands.push(format!(
                 "{} receive-message --queue-url {url} --max-number-of-messages {most}",
@@ -67,10 +58,7 @@ pub(super) fn commands(act: &Action, runner: &LessonRunner) -> Vec<String> {
         }
         Action::Delete { queue, .. } => {
             let url = names.url(queue.name());
-            commands.push(format!(
-                "{} delete-message --queue-url {url} --receipt-handle ...",
-                aws(EntryNode::Other)
-            ));
+            commands.push(format!("{} delete-message --queue-url {url} --receipt-handle ...", aws(EntryNode::Other)));
         }
         _ => {}
     }
@@ -106,14 +94,7 @@ pub(super) async fn perform(act: &Action, runner: &mut LessonRunner) -> Result<(
             }
             FaultCommand::Undo { number, .. } => fault::undo_quietly(number, &runner.data).await?,
             FaultCommand::Inject(args) => {
-                let injected = fault::inject(
-                    &args.fault,
-                    None,
-                    Cut::Hold,
-                    runner.workarounds,
-                    &runner.data,
-                )
-                .await?;
+                let injected = fault::inject(&args.fault, None, Cut::Hold, runner.workarounds, &runner.data).await?;
                 if runner.first_fault.is_none() {
                     runner.first_fault = injected.number;
                     runner.notes.behind = injected.nodes.first().copied();

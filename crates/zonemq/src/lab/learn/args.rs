@@ -43,11 +43,7 @@ impl TypedValueParser for LessonName {
         arg: Option<&clap::Arg>,
         value: &OsStr,
     ) -> Result<String, clap::Error> {
-        let is_file = |name: &&str| {
-            Path::new(name)
-                .extension()
-                .is_some_and(|end| end.eq_ignore_ascii_case("toml"))
-        };
+        let is_file = |name: &&str| Path::new(name).extension().is_some_and(|end| end.eq_ignore_ascii_case("toml"));
         match value.to_str().filter(is_file) {
             Some(file) => Ok(file.to_owned()),
             None => PossibleValuesParser::new(bundled()).parse_ref(command, arg, value),

@@ -18,11 +18,7 @@ pub(super) async fn write(path: &Path, names: &[String]) -> Result<(), Failure> 
         let example = "as in `zonemq learn LESSON --lecture lecture.html`";
         Failure::Usage(format!("{refusal}, {example}"))
     })?;
-    let page = if names.is_empty() {
-        zonemq_console::lecture_page()
-    } else {
-        page_of(names).await?
-    };
+    let page = if names.is_empty() { zonemq_console::lecture_page() } else { page_of(names).await? };
     report_file::write(path, &page)?;
     print_line!("Open {} in a browser. It needs no network.", path.display());
     Ok(())
@@ -42,32 +38,24 @@ async fn page_of(names: &[String]) -> Result<String, Failure> {
         let own = &script.lesson.name;
         for (key, json) in [(own.clone(), steps), (format!("{own}-without"), without)] {
             if recorded.insert(key, json).is_some() {
-                return Err(Failure::Usage(format!(
-                    "the name of {name} clashes with another lesson: rename its file"
-                )));
+                return Err(Failure::Usage(format!("the name of {name} clashes with another lesson: rename its file")));
             }
         }
         lessons.push(script.lesson);
     }
-    Ok(zonemq_console::lecture_of(&Course::of(lessons), |name| {
-        recorded.get(name).cloned().flatten()
-    }))
+    Ok(zonemq_console::lecture_of(&Course::of(lessons), |name| recorded.get(name).cloned().flatten()))
 }
 
 /// The steps of a lesson and the story of its contrast, as JSON. Fails if it does not show what it says.
 async fn record(file: &str, script: &Script) -> Result<(Option<String>, Option<String>), Failure> {
     let wrong = |problem: String| Failure::Usage(format!("{file}: {problem}"));
-    let read = |json: &str| {
-        serde_json::from_str::<Story<Value>>(json).context("the simulator is of another release")
-    };
+    let read = |json: &str| serde_json::from_str::<Story<Value>>(json).context("the simulator is of another release");
     if script.lesson.steps.is_empty() {
         return Err(wrong("a lesson needs at least one [[step]]".to_owned()));
     }
     let story = read(&script.record(None).await?)?;
     if let Some((number, seen)) = story.first_miss() {
-        return Err(wrong(format!(
-            "step {number} does not have the result of its `expect`: {seen}"
-        )));
+        return Err(wrong(format!("step {number} does not have the result of its `expect`: {seen}")));
     }
     let mut without = None;
     if let Some(contrast) = &script.lesson.contrast {

@@ -61,9 +61,7 @@ pub(crate) async fn run(args: LearnArgs) -> Result<(), Failure> {
         }
         [name] => name,
         _ => {
-            return Err(Failure::usage(
-                "name one lesson, or write several to a file with --lecture",
-            ));
+            return Err(Failure::usage("name one lesson, or write several to a file with --lecture"));
         }
     };
     let lesson = &Script::read(name)?.lesson;
@@ -74,15 +72,11 @@ pub(crate) async fn run(args: LearnArgs) -> Result<(), Failure> {
         )));
     }
     let mode = if args.demo {
-        Mode::Demo {
-            is_watched: io::stdout().is_terminal(),
-        }
+        Mode::Demo { is_watched: io::stdout().is_terminal() }
     } else if io::stdin().is_terminal() {
         Mode::Learner(typed_lines())
     } else {
-        return Err(Failure::usage(
-            "a lesson needs a terminal: use --demo to run it without one",
-        ));
+        return Err(Failure::usage("a lesson needs a terminal: use --demo to run it without one"));
     };
     let mut stop = StopSignal::catch().context("cannot handle signals")?;
     let mut runner = LessonRunner::enter(&args.data, lesson).await?;
@@ -101,12 +95,7 @@ fn list(data_option: &str) {
         if let Some(heading) = course.heading_before(lesson) {
             print_line!("{heading}\n");
         }
-        print_line!(
-            "{}: {}\n{}\n",
-            lesson.name,
-            lesson.title,
-            labelled("", &lesson.goal)
-        );
+        print_line!("{}: {}\n{}\n", lesson.name, lesson.title, labelled("", &lesson.goal));
     }
     let first = course.lessons.iter().find(|lesson| !lesson.is_simulated);
     print_line!(
@@ -116,11 +105,7 @@ fn list(data_option: &str) {
     );
 }
 
-async fn run_lesson(
-    lesson: &Lesson,
-    mut mode: Mode,
-    runner: &mut LessonRunner,
-) -> Result<(), Failure> {
+async fn run_lesson(lesson: &Lesson, mut mode: Mode, runner: &mut LessonRunner) -> Result<(), Failure> {
     print_line!("{}\n{}\n", lesson.title, labelled("Goal:", &lesson.goal));
     if let Some(source) = &lesson.source {
         print_line!("{}\n", labelled("Source:", source));
@@ -132,10 +117,7 @@ async fn run_lesson(
     let mut undefined = course.glossary.to_vec();
     let mut define = |text: &str| {
         for new in undefined.extract_if(.., |definition| definition.is_used_in(text)) {
-            print_line!(
-                "{}",
-                labelled("", &format!("({}: {})", new.term, new.means))
-            );
+            print_line!("{}", labelled("", &format!("({}: {})", new.term, new.means)));
         }
     };
     for (number, step) in lesson.steps.iter().enumerate() {
@@ -145,10 +127,7 @@ async fn run_lesson(
         define(&format!("{} {}", step.title, step.says));
         if let Some(question) = lesson.question(number + 1) {
             let answers = question.answers.join(" / ");
-            print_line!(
-                "{}",
-                labelled("Guess:", &format!("{} {answers}", question.asks))
-            );
+            print_line!("{}", labelled("Guess:", &format!("{} {answers}", question.asks)));
         }
         mode.pause_to_read(&step.says).await;
         actions::prepare(&step.act, runner).await?;
@@ -174,11 +153,7 @@ async fn run_lesson(
     let mut following = course.lessons.iter();
     following.find(|known| known.name == lesson.name);
     if let Some(next) = following.find(|lesson| !lesson.is_simulated) {
-        print_line!(
-            "Next: `zonemq learn {}{}`.",
-            next.name,
-            runner.data.as_option()
-        );
+        print_line!("Next: `zonemq learn {}{}`.", next.name, runner.data.as_option());
     }
     Ok(())
 }
@@ -194,10 +169,7 @@ async fn is_done(step: &Step, mode: &mut Mode, runner: &mut LessonRunner) -> Res
     let (Ok(message) | Err(message)) = &seen;
     print_line!("{}", labelled("Seen:", message));
     if seen.is_err() && is_ours {
-        return Err(anyhow!(
-            "the lesson expected something else, and ends here; all faults are undone"
-        )
-        .into());
+        return Err(anyhow!("the lesson expected something else, and ends here; all faults are undone").into());
     }
     Ok(seen.is_ok())
 }
@@ -234,9 +206,7 @@ impl Mode {
         };
         let is_for_anybody = actions::works_elsewhere(&step.act);
         let mut question = if is_for_anybody {
-            format!(
-                "Press Enter to run it; or run it in another terminal, and then type `{DONE}` here: "
-            )
+            format!("Press Enter to run it; or run it in another terminal, and then type `{DONE}` here: ")
         } else {
             "Press Enter to run it: ".to_owned()
         };
@@ -247,8 +217,7 @@ impl Mode {
             match line.trim() {
                 "" => return Ok(true),
                 DONE if is_for_anybody => return Ok(false),
-                _ => "Press Enter to continue, or Ctrl-C to end the lesson: "
-                    .clone_into(&mut question),
+                _ => "Press Enter to continue, or Ctrl-C to end the lesson: ".clone_into(&mut question),
             }
         }
     }
@@ -261,18 +230,11 @@ mod tests {
 
     #[test]
     fn every_lesson_fault_is_a_valid_command_and_is_healed() {
-        for lesson in Course::bundled()
-            .lessons
-            .iter()
-            .filter(|lesson| !lesson.is_simulated)
-        {
+        for lesson in Course::bundled().lessons.iter().filter(|lesson| !lesson.is_simulated) {
             let steps = lesson.steps.iter();
-            let words: Vec<String> = steps
-                .flat_map(|step| actions::fault_commands(&step.act, None))
-                .collect();
+            let words: Vec<String> = steps.flat_map(|step| actions::fault_commands(&step.act, None)).collect();
             for words in &words {
-                FaultArgs::parse_words(words)
-                    .unwrap_or_else(|failure| panic!("{words}: {failure}"));
+                FaultArgs::parse_words(words).unwrap_or_else(|failure| panic!("{words}: {failure}"));
             }
             assert!(words.last().is_none_or(|last| *last == "heal"), "{words:?}");
         }

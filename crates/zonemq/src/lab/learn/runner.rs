@@ -52,17 +52,12 @@ impl LessonRunner {
             cluster,
             notes: Notes::of(lesson),
             first_fault: None,
-            workarounds: Workarounds {
-                leave_slow_zones: false,
-                take_detours: lesson.takes_detours,
-            },
+            workarounds: Workarounds { leave_slow_zones: false, take_detours: lesson.takes_detours },
         };
         runner.check(lesson).await?;
         runner.notes.note_leader(&runner.views().await?);
         let contacts = runner.contacts().await?;
-        let created = runner
-            .client
-            .create_queues(&lesson.queues, contacts.former.1);
+        let created = runner.client.create_queues(&lesson.queues, contacts.former.1);
         created.await.context("the queues cannot be created")?;
         Ok(runner)
     }
@@ -71,9 +66,7 @@ impl LessonRunner {
     async fn check(&self, lesson: &Lesson) -> Result<(), Failure> {
         let count = self.cluster.nodes.len();
         if count < LEAST_NODES {
-            return Err(Failure::Usage(format!(
-                "a lesson needs {LEAST_NODES} nodes, and this cluster has {count}"
-            )));
+            return Err(Failure::Usage(format!("a lesson needs {LEAST_NODES} nodes, and this cluster has {count}")));
         }
         let status = self.status().await?;
         if !status.queue_groups.is_empty() {
@@ -81,9 +74,7 @@ impl LessonRunner {
                 "lessons show one Raft group, and this cluster has queue groups: start another one with --data",
             ));
         }
-        if status.nodes.iter().any(|node| node.role.is_none())
-            || !fault::active(&self.data).await?.is_empty()
-        {
+        if status.nodes.iter().any(|node| node.role.is_none()) || !fault::active(&self.data).await?.is_empty() {
             return Err(Failure::usage(
                 "a lesson needs a cluster without faults, in which all nodes run: `zonemq status` and `zonemq \
                  fault status` show its state, `zonemq up` starts it, and `zonemq fault heal` repairs it",
@@ -102,10 +93,7 @@ impl LessonRunner {
     }
 
     async fn status(&self) -> anyhow::Result<ClusterStatus> {
-        let cluster = Cluster {
-            nodes: self.nodes(),
-            ..self.cluster.clone()
-        };
+        let cluster = Cluster { nodes: self.nodes(), ..self.cluster.clone() };
         status::collect(&self.folder, &cluster).await
     }
 
@@ -164,10 +152,7 @@ impl LessonRunner {
     /// The nodes to send requests to.
     pub(super) async fn contacts(&self) -> anyhow::Result<Contacts> {
         let (nodes, views) = (self.nodes(), self.views().await?);
-        ensure!(
-            views.iter().any(|node| !node.role.is_empty()),
-            "no node responds"
-        );
+        ensure!(views.iter().any(|node| !node.role.is_empty()), "no node responds");
         let address = |id| Some(nodes.iter().find(|node| node.id == id)?.api);
         Contacts::choose(self.notes.former, &views, address).context("no node has an address")
     }

@@ -72,9 +72,7 @@ impl PlantArgs {
     /// Fails if there is a bug, and the engine cannot inject it.
     pub(crate) fn check(&self, engine: Engine) -> Result<(), Failure> {
         if self.plant.is_some() && engine == Engine::Real {
-            return Err(Failure::usage(
-                "the real server contains no bugs to inject: add --engine sim",
-            ));
+            return Err(Failure::usage("the real server contains no bugs to inject: add --engine sim"));
         }
         Ok(())
     }
@@ -82,13 +80,7 @@ impl PlantArgs {
 
 impl RunArgs {
     /// Options for a run on a temporary cluster that prints no progress.
-    pub(crate) fn quiet(
-        scenario: &Path,
-        engine: Engine,
-        seed: u64,
-        report: PathBuf,
-        bug: &PlantArgs,
-    ) -> RunArgs {
+    pub(crate) fn quiet(scenario: &Path, engine: Engine, seed: u64, report: PathBuf, bug: &PlantArgs) -> RunArgs {
         RunArgs {
             scenario: Some(scenario.display().to_string()),
             engine,

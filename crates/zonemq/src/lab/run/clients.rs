@@ -10,9 +10,7 @@ use tokio::task::JoinSet;
 use zonemq_faults::{FaultRules, LinkRule};
 use zonemq_node::RegionalRouter;
 use zonemq_scenario::{Load, Network, Scenario, plan};
-use zonemq_workload::{
-    CallError, Client, ClientConfig, ClientPool, Names, Nodes, Recorder, Seeded,
-};
+use zonemq_workload::{CallError, Client, ClientConfig, ClientPool, Names, Nodes, Recorder, Seeded};
 use zonemq_world::faulty::{FaultHooks, FaultyWorld, SharedFaultRules};
 use zonemq_world::real::{RealWorld, Tcp};
 use zonemq_world::{AnyWorld, World};
@@ -46,16 +44,10 @@ impl Clients {
         names: &Names,
         recorder: Recorder,
     ) -> Result<Clients, Failure> {
-        let TestCluster {
-            cluster, folder, ..
-        } = test_cluster;
+        let TestCluster { cluster, folder, .. } = test_cluster;
         let credentials = cluster.credentials(folder)?;
-        let (load, faults) = (
-            &scenario.workload,
-            plan(scenario, &mut Seeded::for_plan(seed)),
-        );
-        let pool =
-            ClientPool::waiting(load, recorder).with_jobs(seed, scenario.run.seconds, &faults);
+        let (load, faults) = (&scenario.workload, plan(scenario, &mut Seeded::for_plan(seed)));
+        let pool = ClientPool::waiting(load, recorder).with_jobs(seed, scenario.run.seconds, &faults);
         let nodes: Vec<SocketAddr> = cluster.nodes.iter().map(|node| node.api).collect();
         let nodes = Nodes::from(nodes);
         let mut routers = BTreeMap::<String, RegionalRouter>::new();
@@ -73,8 +65,7 @@ impl Clients {
                     Entry::Occupied(running) => running.into_mut(),
                     Entry::Vacant(missing) => {
                         let place = (AnyWorld::new(world.clone()), 0);
-                        missing
-                            .insert(router::start_here(folder, cluster, place, true, None).await?)
+                        missing.insert(router::start_here(folder, cluster, place, true, None).await?)
                     }
                 };
                 let port = router.address().port();
@@ -95,12 +86,7 @@ impl Clients {
             };
             working.spawn(pool.worker(workload, config).in_zone(&home.zone).run(role));
         }
-        Ok(Clients {
-            pool,
-            zones,
-            working,
-            _routers: routers,
-        })
+        Ok(Clients { pool, zones, working, _routers: routers })
     }
 
     /// Lets receivers drain the queues. Returns whether they finished in time.
@@ -108,9 +94,7 @@ impl Clients {
         let quiet = self.pool.quiet_time();
         self.pool.begin_drain(quiet);
         let all = async { while self.working.join_next().await.is_some() {} };
-        let in_time = tokio::time::timeout(self.pool.drain_limit(quiet), all)
-            .await
-            .is_ok();
+        let in_time = tokio::time::timeout(self.pool.drain_limit(quiet), all).await.is_ok();
         if in_time {
             self.pool.note_drained();
         }
@@ -139,33 +123,21 @@ fn world_in(zone: &str, network: &Network, cluster: &Cluster) -> FaultyWorld<Rea
 }
 
 /// Deletes the topics and queues of the scenario, as far as that is possible.
-pub(super) async fn remove_queues(
-    load: &Load,
-    test_cluster: &TestCluster,
-    names: &Names,
-) -> Result<(), Failure> {
-    let TestCluster {
-        cluster, folder, ..
-    } = test_cluster;
+pub(super) async fn remove_queues(load: &Load, test_cluster: &TestCluster, names: &Names) -> Result<(), Failure> {
+    let TestCluster { cluster, folder, .. } = test_cluster;
     let nodes: Vec<SocketAddr> = cluster.nodes.iter().map(|node| node.api).collect();
     let credentials = cluster.credentials(folder)?;
     let mut client = Client::new(RealWorld::new().network().clone(), nodes, 0, credentials);
     for topic in load.workloads.iter().filter_map(|it| load.topic_of(*it)) {
         let form = format!("Action=DeleteTopic&TopicArn={}", names.topic_arn(topic));
         if let Err(error) = client.ask_topics(&form, REMOVE_TIMEOUT).await {
-            print_error!(
-                "the topic {} could not be deleted: {error}",
-                names.name(topic)
-            );
+            print_error!("the topic {} could not be deleted: {error}", names.name(topic));
         }
     }
     for (queue, _) in load.workloads.iter().flat_map(|it| load.queues_of(*it)) {
         let url = json!({ "QueueUrl": names.url(&queue) });
         if let Err(error) = remove_queue(&mut client, &url).await {
-            print_error!(
-                "the queue {} could not be deleted: {error}",
-                names.name(&queue)
-            );
+            print_error!("the queue {} could not be deleted: {error}", names.name(&queue));
         }
     }
     Ok(())

@@ -91,9 +91,7 @@ impl<'d> FaultDriver<'d> {
             let why = if planned.lasts.is_zero() && kind.needs_duration() {
                 Some(NO_DURATION)
             } else {
-                steps
-                    .is_empty()
-                    .then_some("the cluster is too small for it")
+                steps.is_empty().then_some("the cluster is too small for it")
             };
             if let Some(why) = why.filter(|_| planned.at < scenario.run.seconds) {
                 hits.miss(number, &kind.to_string(), why);
@@ -109,52 +107,31 @@ impl<'d> FaultDriver<'d> {
         }
         schedule.retain(|scheduled| scheduled.at < scenario.run.seconds);
         schedule.sort_by_key(|scheduled| scheduled.at);
-        let driver = FaultDriver {
-            scenario,
-            test_cluster,
-            schedule,
-            executed: Vec::new(),
-            hits,
-        };
+        let driver = FaultDriver { scenario, test_cluster, schedule, executed: Vec::new(), hits };
         for command in steps::distances(&scenario.network, &test_cluster.places().zones) {
             driver.inject(&command, None).await?;
         }
         Ok(driver)
     }
 
-    async fn inject(
-        &self,
-        command: &Injection,
-        lasts: Option<DurationArg>,
-    ) -> Result<InjectedFault, Failure> {
+    async fn inject(&self, command: &Injection, lasts: Option<DurationArg>) -> Result<InjectedFault, Failure> {
         let cut = self.scenario.network.cut.unwrap_or_default();
         let size = self.scenario.cluster;
-        let workarounds = Workarounds {
-            leave_slow_zones: size.leaves_slow_zones,
-            take_detours: size.takes_detours,
-        };
+        let workarounds = Workarounds { leave_slow_zones: size.leaves_slow_zones, take_detours: size.takes_detours };
         fault::inject(command, lasts, cut, workarounds, &self.test_cluster.data).await
     }
 
     /// Executes each command at its time on the recorder's clock, and calls `announce` for it. Returns at the end of the
     /// scenario.
-    pub(in crate::lab) async fn run(
-        &mut self,
-        recorder: &Recorder,
-        announce: impl Fn(&ExecutedStep),
-    ) {
+    pub(in crate::lab) async fn run(&mut self, recorder: &Recorder, announce: impl Fn(&ExecutedStep)) {
         for step @ ScheduledStep { number, kind, .. } in &self.schedule {
             sleep(step.at.saturating_sub(recorder.elapsed())).await;
             // This is no error: without a leader, `kill leader` has no target.
             let done = match &step.action {
-                Action::Inject(command) => {
-                    self.inject(command, Some(DurationArg(step.lasts))).await
+                Action::Inject(command) => self.inject(command, Some(DurationArg(step.lasts))).await,
+                Action::Announce(description) => {
+                    Ok(InjectedFault { number: None, description: description.clone(), nodes: Vec::new() })
                 }
-                Action::Announce(description) => Ok(InjectedFault {
-                    number: None,
-                    description: description.clone(),
-                    nodes: Vec::new(),
-                }),
             };
             let done = done.map_err(|it| it.to_string());
             match &done {

@@ -13,17 +13,9 @@ use crate::local::cluster::LocalNode;
 const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Asks the nodes for all messages of the last minute. Times are those of the run, and nodes are indexes of `nodes`.
-pub(in crate::lab) async fn recorded(
-    nodes: &[LocalNode],
-    recorder: &Recorder,
-) -> anyhow::Result<Vec<Rpc>> {
+pub(in crate::lab) async fn recorded(nodes: &[LocalNode], recorder: &Recorder) -> anyhow::Result<Vec<Rpc>> {
     let asked = nodes.first().context("there is no node")?;
-    let groups = Client::default()
-        .with_timeout(TIMEOUT)
-        .status(asked.api)
-        .await?
-        .queue_groups
-        .len();
+    let groups = Client::default().with_timeout(TIMEOUT).status(asked.api).await?.queue_groups.len();
     let mut all = Vec::new();
     for group in 0..=groups {
         all.extend(of_group(asked, group, nodes, recorder).await?);
@@ -39,16 +31,11 @@ async fn of_group(
     recorder: &Recorder,
 ) -> anyhow::Result<Vec<Rpc>> {
     let now = micros(recorder.elapsed());
-    let (client, url) = (
-        Client::default().with_timeout(TIMEOUT),
-        http::url(asked.api, &format!("/console/recording?group={group}")),
-    );
+    let (client, url) =
+        (Client::default().with_timeout(TIMEOUT), http::url(asked.api, &format!("/console/recording?group={group}")));
     let recording: Recording = client.get(&url).await?.json()?;
-    let indexes: Vec<Option<usize>> = recording
-        .nodes
-        .iter()
-        .map(|node| nodes.iter().position(|known| known.name() == node.name))
-        .collect();
+    let indexes: Vec<Option<usize>> =
+        recording.nodes.iter().map(|node| nodes.iter().position(|known| known.name() == node.name)).collect();
     // The recording ends when it was asked for, and may begin before the run.
     let time = |at: u64| (at + now).checked_sub(recording.end);
     let rpcs = recording.rpcs.into_iter().filter_map(|rpc| {
@@ -57,11 +44,7 @@ async fn of_group(
             to: indexes[rpc.to]?,
             sent: time(rpc.sent)?,
             received: rpc.received.and_then(time),
-            words: if group == 0 {
-                rpc.words
-            } else {
-                format!("queue group {group}: {}", rpc.words)
-            },
+            words: if group == 0 { rpc.words } else { format!("queue group {group}: {}", rpc.words) },
             // A report shows only the words.
             says: None,
             answers: None,

@@ -37,8 +37,7 @@ use zonemq_history::judge;
 use zonemq_report::{Timeline, Verdict, Violation};
 use zonemq_scenario::{BUNDLED, ClientAddress, FOR_USERS, Scenario};
 use zonemq_workload::{
-    NOT_SET_UP, Names, Recorder, SET_UP_TIMEOUT, Seeded, Stopwatch, calls, expectations,
-    unmeasurable, verdict,
+    NOT_SET_UP, Names, Recorder, SET_UP_TIMEOUT, Seeded, Stopwatch, calls, expectations, unmeasurable, verdict,
 };
 use zonemq_world::{Random, World, real::RealWorld};
 
@@ -109,8 +108,7 @@ fn interrupted() -> Failure {
 
 /// Reads a scenario by its name or from a file, and returns it with its text.
 pub(crate) fn load(name: &str) -> Result<(String, Scenario), Failure> {
-    let text = zonemq_scenario::source(name, |file| text_file::read(Path::new(file)))
-        .map_err(Failure::usage)?;
+    let text = zonemq_scenario::source(name, |file| text_file::read(Path::new(file))).map_err(Failure::usage)?;
     let scenario = zonemq_scenario::parse(name, &text).map_err(Failure::usage)?;
     if text.parse::<toml::Table>().is_ok_and(|it| it.is_empty()) {
         print_error!(
@@ -148,9 +146,7 @@ fn list() -> ExitCode {
     FOR_USERS.into_iter().for_each(print_entry);
     heading("\nThe tests of zonemq itself:");
     let names = BUNDLED.iter().map(|(name, _)| *name);
-    names
-        .filter(|it| !FOR_USERS.contains(it))
-        .for_each(print_entry);
+    names.filter(|it| !FOR_USERS.contains(it)).for_each(print_entry);
     ExitCode::SUCCESS
 }
 
@@ -166,10 +162,7 @@ fn print_entry(name: &str) {
     print_line!("{name}{engine}\n{}", labelled("", first.trim()));
 }
 
-async fn on_processes(
-    args: &RunArgs,
-    stop: &mut StopSignal,
-) -> Result<(Timeline, Vec<ExecutedStep>), Failure> {
+async fn on_processes(args: &RunArgs, stop: &mut StopSignal) -> Result<(Timeline, Vec<ExecutedStep>), Failure> {
     let scenario = scenario(args)?;
     supported::check(&scenario)?;
     check_writable(args.report.iter().chain(&args.history))?;
@@ -179,13 +172,7 @@ async fn on_processes(
         test_cluster
     } else {
         supported::check_targets(&scenario, &scenario.cluster.places())?;
-        TestCluster::build(
-            scenario.cluster,
-            args.queue_groups.or(scenario.cluster.queue_groups),
-            &[],
-            stop,
-        )
-        .await?
+        TestCluster::build(scenario.cluster, args.queue_groups.or(scenario.cluster.queue_groups), &[], stop).await?
     };
     let seed = args.seed();
     let names = names(&test_cluster);
@@ -211,9 +198,7 @@ async fn on_processes(
 pub(super) fn check_writable<'p>(files: impl Iterator<Item = &'p PathBuf>) -> Result<(), Failure> {
     for file in files {
         let opened = OpenOptions::new().append(true).create(true).open(file);
-        opened.map_err(|error| {
-            Failure::Usage(format!("{} cannot be written: {error}", file.display()))
-        })?;
+        opened.map_err(|error| Failure::Usage(format!("{} cannot be written: {error}", file.display())))?;
     }
     Ok(())
 }
@@ -227,13 +212,10 @@ fn scenario(args: &RunArgs) -> Result<Scenario, Failure> {
         )));
     }
     let (_, mut scenario) = load(args.name())?;
-    scenario
-        .cluster
-        .draw_switches(&mut Seeded::new(args.seed(), "switches"));
+    scenario.cluster.draw_switches(&mut Seeded::new(args.seed(), "switches"));
     if let Some(seconds) = args.seconds() {
         let wanted = Duration::try_from_secs_f64(seconds);
-        scenario.run.seconds =
-            wanted.map_err(|error| Failure::Usage(format!("--seconds {seconds}: {error}")))?;
+        scenario.run.seconds = wanted.map_err(|error| Failure::Usage(format!("--seconds {seconds}: {error}")))?;
     }
     supported::check_times(&scenario)?;
     Ok(scenario)
@@ -265,9 +247,7 @@ async fn play(
     clients.pool.begin(started.elapsed());
     let (many, of) = (clients.zones.len(), nodes.len());
     announce(&format!("{many} clients are working on {of} nodes"));
-    faults
-        .run(&recorder, |step| announce(&step.describe()))
-        .await;
+    faults.run(&recorder, |step| announce(&step.describe())).await;
 
     let mut violations = crashed_nodes(test_cluster)?;
     match fault::heal_quietly(&test_cluster.data).await {
@@ -281,16 +261,13 @@ async fn play(
     }
     let rpcs = messages::recorded(nodes, &recorder).await;
     if let Some(file) = &args.history {
-        let lines = zonemq_history::write(&recorder.events())
-            .context("an event cannot be written as JSON")?;
+        let lines = zonemq_history::write(&recorder.events()).context("an event cannot be written as JSON")?;
         report_file::write(file, &lines)?;
     }
     let history = recorder.history().context("the history is out of order")?;
     let (verdict, summary, lost) = verdict(judge(&history), violations);
     let verdict = match faults.hits.why_untested() {
-        Some(reason) if verdict == Verdict::Pass && scenario.has_faults() => {
-            Verdict::untested(reason)
-        }
+        Some(reason) if verdict == Verdict::Pass && scenario.has_faults() => Verdict::untested(reason),
         _ => verdict,
     };
     let events = recorder.events();
@@ -299,10 +276,7 @@ async fn play(
         summary,
         lost: Some(lost),
         calls: calls(&events, &clients.zones),
-        healed: events
-            .iter()
-            .find(|it| it.kind == EventKind::Healed)
-            .map(|it| it.at),
+        healed: events.iter().find(|it| it.kind == EventKind::Healed).map(|it| it.at),
         // Senders go on while the faults are undone, which can take seconds and is not part of the experiment.
         measured: scenario.run.seconds,
         seen: observer.end(),
@@ -350,9 +324,5 @@ fn crashed_nodes(test_cluster: &TestCluster) -> anyhow::Result<Vec<Violation>> {
 }
 
 fn liveness(story: String) -> Violation {
-    Violation {
-        promise: "liveness".to_owned(),
-        story,
-        ..Violation::default()
-    }
+    Violation { promise: "liveness".to_owned(), story, ..Violation::default() }
 }

@@ -41,11 +41,7 @@ pub(in crate::lab) struct Observer {
 }
 
 impl Observer {
-    pub(in crate::lab) fn begin(
-        folder: &DataFolder,
-        nodes: &[LocalNode],
-        recorder: &Recorder,
-    ) -> Observer {
+    pub(in crate::lab) fn begin(folder: &DataFolder, nodes: &[LocalNode], recorder: &Recorder) -> Observer {
         let observations: Arc<Mutex<Observations>> = Arc::default();
         let mut asking = JoinSet::new();
         for (index, node) in nodes.iter().enumerate() {
@@ -59,10 +55,7 @@ impl Observer {
             };
             asking.spawn(poller.poll());
         }
-        Observer {
-            observations,
-            _asking: asking,
-        }
+        Observer { observations, _asking: asking }
     }
 
     /// Stops the observer, and returns its data.
@@ -93,14 +86,10 @@ impl Poller {
             let at = micros(self.recorder.elapsed());
             let status = client.status(self.node.api).await;
             let replicas = status.iter().flat_map(|it| it.replicas.iter().flatten());
-            let led = replicas
-                .filter(|it| it.group > 0 && it.leader == Some(self.node.id))
-                .map(|it| (it.group, it.term));
+            let led =
+                replicas.filter(|it| it.group > 0 && it.leader == Some(self.node.id)).map(|it| (it.group, it.term));
             let now = micros(self.recorder.elapsed());
-            self.observations
-                .lock()
-                .group_leaders
-                .note(now, self.index, &led.collect());
+            self.observations.lock().group_leaders.note(now, self.index, &led.collect());
             match status {
                 Ok(status) => self.note(at, &status),
                 Err(_) if self.is_gone() => {
@@ -146,12 +135,7 @@ impl Poller {
     fn is_now(&mut self, at: u64, role: Role, term: u64) {
         if self.last != Some((role, term)) {
             self.last = Some((role, term));
-            self.observations.lock().roles.push(RoleChange {
-                at,
-                node: self.index,
-                role,
-                term,
-            });
+            self.observations.lock().roles.push(RoleChange { at, node: self.index, role, term });
         }
     }
 }

@@ -54,36 +54,21 @@ pub(in crate::lab) fn timeline(
     let in_time = calls.partition_point(|call| call.from < micros(ended.measured));
 
     if ended.seen.left_out > 0 {
-        left_out.push(format!(
-            "{} positions of logs, the last ones",
-            ended.seen.left_out
-        ));
+        left_out.push(format!("{} positions of logs, the last ones", ended.seen.left_out));
     }
     let end = micros(ended.took);
     let nodes = test_cluster.cluster.nodes.iter();
     let ids: Vec<u64> = nodes.clone().map(|node| node.id).collect();
-    let shown = all
-        .iter()
-        .filter_map(|step| shown(step, &ids, &ended.seen.progress, healed.unwrap_or(end)));
+    let shown = all.iter().filter_map(|step| shown(step, &ids, &ended.seen.progress, healed.unwrap_or(end)));
     let (faults, delays): (Vec<Fault>, Vec<Delay>) = shown.unzip();
     let mut measurements = Measurements::of(&calls[..in_time], &ended.seen.roles, &faults);
     if calls.len() > MAX_CALLS {
-        left_out.push(format!(
-            "{} calls of clients, the last ones",
-            calls.len() - MAX_CALLS
-        ));
+        left_out.push(format!("{} calls of clients, the last ones", calls.len() - MAX_CALLS));
         calls.truncate(MAX_CALLS);
     }
     measurements.lost = ended.lost;
-    measurements.fault_delay = delays
-        .iter()
-        .map(|it| it.start.max(it.end))
-        .max()
-        .unwrap_or(0);
-    let warnings = faults
-        .iter()
-        .zip(delays)
-        .filter_map(|(fault, delay)| delay.warning(fault));
+    measurements.fault_delay = delays.iter().map(|it| it.start.max(it.end)).max().unwrap_or(0);
+    let warnings = faults.iter().zip(delays).filter_map(|(fault, delay)| delay.warning(fault));
     let (warnings, group_leaders) = (warnings.collect(), ended.seen.group_leaders.into_changes());
     let mut timeline = Timeline {
         scenario: title,
@@ -93,12 +78,7 @@ pub(in crate::lab) fn timeline(
         summary: ended.summary,
         end,
         healed,
-        nodes: nodes
-            .map(|node| Node {
-                name: node.name(),
-                zone: node.zone.clone(),
-            })
-            .collect(),
+        nodes: nodes.map(|node| Node { name: node.name(), zone: node.zone.clone() }).collect(),
         roles: ended.seen.roles,
         group_leaders,
         warnings,
@@ -125,56 +105,26 @@ struct Delay {
 
 impl Delay {
     fn warning(self, fault: &Fault) -> Option<String> {
-        let parts = [
-            (self.start, "began", "late"),
-            (self.end, "lasted", "longer than planned"),
-        ];
-        let parts = parts
-            .iter()
-            .filter(|(delay, ..)| *delay > TOLERATED_DELAY_MICROS);
+        let parts = [(self.start, "began", "late"), (self.end, "lasted", "longer than planned")];
+        let parts = parts.iter().filter(|(delay, ..)| *delay > TOLERATED_DELAY_MICROS);
         let parts: Vec<String> = parts
-            .map(|(delay, verb, how)| {
-                format!(
-                    "{verb} {:.1} s {how}",
-                    Duration::from_micros(*delay).as_secs_f64()
-                )
-            })
+            .map(|(delay, verb, how)| format!("{verb} {:.1} s {how}", Duration::from_micros(*delay).as_secs_f64()))
             .collect();
         let number = fault.number?;
-        (!parts.is_empty()).then(|| {
-            format!(
-                "[{number}] {} {}. The charts show the real times.",
-                fault.kind,
-                parts.join(" and ")
-            )
-        })
+        (!parts.is_empty())
+            .then(|| format!("[{number}] {} {}. The charts show the real times.", fault.kind, parts.join(" and ")))
     }
 }
 
 /// An executed command as the time span in which it really had an effect.
-fn shown(
-    step: &ExecutedStep,
-    ids: &[u64],
-    responses: &[Progress],
-    healed: u64,
-) -> Option<(Fault, Delay)> {
+fn shown(step: &ExecutedStep, ids: &[u64], responses: &[Progress], healed: u64) -> Option<(Fault, Delay)> {
     let set = step.done.as_ref().ok()?;
-    let nodes: Vec<usize> = set
-        .nodes
-        .iter()
-        .filter_map(|id| ids.iter().position(|known| known == id))
-        .collect();
+    let nodes: Vec<usize> = set.nodes.iter().filter_map(|id| ids.iter().position(|known| known == id)).collect();
     let due = micros(step.at + step.lasts);
-    let stops_process = matches!(
-        step.kind,
-        Kind::Kill | Kind::Pause | Kind::RestartStorm | Kind::RollingRestart
-    );
+    let stops_process = matches!(step.kind, Kind::Kill | Kind::Pause | Kind::RestartStorm | Kind::RollingRestart);
     let stopped = if stops_process { &nodes[..] } else { &[] };
     let to = all_respond_after(due, stopped, responses).min(healed);
-    let delay = Delay {
-        start: micros(step.at.saturating_sub(step.planned_at)),
-        end: to.saturating_sub(due),
-    };
+    let delay = Delay { start: micros(step.at.saturating_sub(step.planned_at)), end: to.saturating_sub(due) };
     let fault = Fault {
         number: Some(step.number),
         kind: step.kind.to_string(),
@@ -189,9 +139,7 @@ fn shown(
 /// The time, not before `due`, by which all of these nodes are known to have responded again.
 fn all_respond_after(due: u64, nodes: &[usize], responses: &[Progress]) -> u64 {
     let later = &responses[responses.partition_point(|it| it.at < due)..];
-    let first = nodes
-        .iter()
-        .filter_map(|node| later.iter().find(|it| it.node == *node));
+    let first = nodes.iter().filter_map(|node| later.iter().find(|it| it.node == *node));
     first.map(|it| it.at).max().unwrap_or(due)
 }
 
@@ -219,35 +167,14 @@ mod tests {
             node,
             ..Progress::default()
         });
-        assert_eq!(
-            all_respond_after(8_000_000, &[0, 1], &responses),
-            11_000_000
-        );
+        assert_eq!(all_respond_after(8_000_000, &[0, 1], &responses), 11_000_000);
         assert_eq!(all_respond_after(8_000_000, &[], &responses), 8_000_000);
 
-        let fault = Fault {
-            number: Some(1),
-            kind: "kill".to_owned(),
-            ..Fault::default()
-        };
+        let fault = Fault { number: Some(1), kind: "kill".to_owned(), ..Fault::default() };
+        assert_eq!(Delay { start: 40_000, end: 300_000 }.warning(&fault), None);
         assert_eq!(
-            Delay {
-                start: 40_000,
-                end: 300_000
-            }
-            .warning(&fault),
-            None
-        );
-        assert_eq!(
-            Delay {
-                start: 4_180_000,
-                end: 3_000_000
-            }
-            .warning(&fault)
-            .as_deref(),
-            Some(
-                "[1] kill began 4.2 s late and lasted 3.0 s longer than planned. The charts show the real times."
-            )
+            Delay { start: 4_180_000, end: 3_000_000 }.warning(&fault).as_deref(),
+            Some("[1] kill began 4.2 s late and lasted 3.0 s longer than planned. The charts show the real times.")
         );
     }
 }

@@ -48,11 +48,7 @@ pub(super) fn happened(at: Duration, what: &str) {
 }
 
 /// Prints the verdict and the figures. Returns the exit code.
-pub(super) fn print_results(
-    args: &RunArgs,
-    timeline: &Timeline,
-    all: &[ExecutedStep],
-) -> anyhow::Result<ExitCode> {
+pub(super) fn print_results(args: &RunArgs, timeline: &Timeline, all: &[ExecutedStep]) -> anyhow::Result<ExitCode> {
     if args.json {
         let run = (args.name(), args.seed(), args.report.as_deref());
         print_line!("{}", json(run, timeline, all)?);

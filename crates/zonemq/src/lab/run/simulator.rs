@@ -50,9 +50,7 @@ pub(super) async fn run_captured(args: &RunArgs) -> Result<(Timeline, String), F
 
 fn command(args: &RunArgs, report: Option<&Path>) -> Result<Command, Failure> {
     if args.data.is_some() {
-        return Err(Failure::usage(
-            "the simulator cannot use the cluster of --data: omit one of the two options",
-        ));
+        return Err(Failure::usage("the simulator cannot use the cluster of --data: omit one of the two options"));
     }
     let mut command = simulator::command("run")?;
     command.arg(args.name());

@@ -24,25 +24,17 @@ pub(super) struct Step {
 }
 
 /// The commands for one fault. Random targets are chosen here; the leader is determined when the command runs.
-pub(super) fn steps(
-    planned: &Planned,
-    members: &[Member],
-    rng: &mut impl RandomSource,
-) -> Vec<Step> {
+pub(super) fn steps(planned: &Planned, members: &[Member], rng: &mut impl RandomSource) -> Vec<Step> {
     let fault = &planned.fault;
     let lasts = planned.lasts.max(MIN_DURATION);
     let links = resolve_random_links(&fault.target, members, rng);
-    let step = |after: Duration, lasts: Duration, command: Injection| Step {
-        at: planned.at + after,
-        lasts,
-        command,
-    };
+    let step = |after: Duration, lasts: Duration, command: Injection| Step { at: planned.at + after, lasts, command };
     let kill = |target| Injection::Kill { target };
     let pause = millis(fault.amount).max(MIN_RESTART_INTERVAL);
     match fault.kind {
-        Kind::RestartStorm => start_times(lasts, pause)
-            .map(|after| step(after, MIN_DURATION, kill(links.nodes())))
-            .collect(),
+        Kind::RestartStorm => {
+            start_times(lasts, pause).map(|after| step(after, MIN_DURATION, kill(links.nodes()))).collect()
+        }
         Kind::RollingRestart => start_times(lasts, pause)
             .zip(members)
             .map(|(after, member)| step(after, pause, kill(Target::Node(member.id))))
@@ -58,24 +50,13 @@ pub(super) fn steps(
 /// The commands that put the distances of the scenario between the zones, until all faults are undone.
 pub(super) fn distances(network: &Network, zones: &BTreeSet<String>) -> Vec<Injection> {
     let time = |millis: u64| (millis > 0).then(|| DurationArg(Duration::from_millis(millis)));
-    let pairs = zones.iter().flat_map(|one| {
-        zones
-            .iter()
-            .filter(move |other| one < *other)
-            .map(move |other| (one, other))
-    });
+    let pairs =
+        zones.iter().flat_map(|one| zones.iter().filter(move |other| one < *other).map(move |other| (one, other)));
     let commands = pairs.filter_map(|(one, other)| {
-        let (latency, jitter) = (
-            time(network.latency_millis(one, other)),
-            time(network.jitter_millis),
-        );
+        let (latency, jitter) = (time(network.latency_millis(one, other)), time(network.jitter_millis));
         (latency.is_some() || jitter.is_some()).then(|| Injection::Slow {
             links: Links::BothWays(Target::Zone(one.clone()), Target::Zone(other.clone())),
-            slowdown: Slowdown {
-                latency,
-                jitter,
-                ..Slowdown::default()
-            },
+            slowdown: Slowdown { latency, jitter, ..Slowdown::default() },
         })
     });
     commands.collect()
@@ -85,10 +66,7 @@ pub(super) fn distances(network: &Network, zones: &BTreeSet<String>) -> Vec<Inje
 fn targeted_commands(kind: Kind, amount: f64, links: Links) -> Vec<Injection> {
     let target = links.nodes();
     let time = |amount| DurationArg(millis(amount).max(MIN_DURATION));
-    let slow_disk = |target| Injection::SlowDisk {
-        target,
-        fsync: time(amount),
-    };
+    let slow_disk = |target| Injection::SlowDisk { target, fsync: time(amount) };
     let slow = |links| {
         let mut slowdown = Slowdown::default();
         match kind {
@@ -101,24 +79,16 @@ fn targeted_commands(kind: Kind, amount: f64, links: Links) -> Vec<Injection> {
         }
         Injection::Slow { links, slowdown }
     };
-    let one_way = |from, to| Injection::Cut {
-        links: Links::OneWay(from, to),
-    };
+    let one_way = |from, to| Injection::Cut { links: Links::OneWay(from, to) };
     match kind {
         Kind::FailService => match target {
-            Target::Service(service) => vec![Injection::FailService {
-                service,
-                share: amount,
-            }],
+            Target::Service(service) => vec![Injection::FailService { service, share: amount }],
             _ => Vec::new(),
         },
         Kind::Kill => vec![Injection::Kill { target }],
         Kind::Pause => vec![Injection::Pause { target }],
         Kind::Isolate => vec![Injection::Isolate { target: links }],
-        Kind::IsolateFromAll => vec![
-            Injection::Isolate { target: links },
-            Injection::CutClients { target },
-        ],
+        Kind::IsolateFromAll => vec![Injection::Isolate { target: links }, Injection::CutClients { target }],
         Kind::CutInbound => vec![one_way(Target::All, target)],
         Kind::CutOutbound => vec![one_way(target, Target::All)],
         Kind::CutClients => vec![Injection::CutClients { target }],
@@ -127,10 +97,7 @@ fn targeted_commands(kind: Kind, amount: f64, links: Links) -> Vec<Injection> {
         Kind::Delay | Kind::Jitter | Kind::Loss | Kind::SlowLink => vec![slow(links)],
         Kind::SlowNode => vec![slow(links), slow_disk(target)],
         Kind::SlowDisk => vec![slow_disk(target)],
-        Kind::ThrottledDisk => vec![Injection::ThrottledDisk {
-            target,
-            bytes_per_second: rate(amount),
-        }],
+        Kind::ThrottledDisk => vec![Injection::ThrottledDisk { target, bytes_per_second: rate(amount) }],
         Kind::DiskFull => vec![Injection::DiskFull { target }],
         // Restarts have their own times, `partition_commands` handles faults of the whole cluster, and all others need
         // the simulator.
@@ -139,35 +106,25 @@ fn targeted_commands(kind: Kind, amount: f64, links: Links) -> Vec<Injection> {
 }
 
 /// The commands of faults that split the cluster, whatever their target.
-fn partition_commands(
-    kind: Kind,
-    members: &[Member],
-    rng: &mut impl RandomSource,
-) -> Vec<Injection> {
+fn partition_commands(kind: Kind, members: &[Member], rng: &mut impl RandomSource) -> Vec<Injection> {
     let nodes = match kind {
         Kind::Halves | Kind::Bridge | Kind::Ring => shuffled(members, rng),
         _ => members.iter().map(|member| member.id).collect(),
     };
     let command = |groups: Vec<Vec<u64>>| {
         let groups = groups.iter().filter(|group| !group.is_empty());
-        let groups: Vec<Target> = groups
-            .map(|ids| Target::List(ids.iter().copied().map(Target::Node).collect()))
-            .collect();
+        let groups: Vec<Target> =
+            groups.map(|ids| Target::List(ids.iter().copied().map(Target::Node).collect())).collect();
         match &groups[..] {
             // The cluster is too small for the fault.
             [] | [_] => None,
-            [one, other] if kind == Kind::Ring => Some(Injection::Cut {
-                links: Links::BothWays(one.clone(), other.clone()),
-            }),
-            _ => Some(Injection::Partition {
-                sides: groups.iter().map(Target::to_string).collect(),
-            }),
+            [one, other] if kind == Kind::Ring => {
+                Some(Injection::Cut { links: Links::BothWays(one.clone(), other.clone()) })
+            }
+            _ => Some(Injection::Partition { sides: groups.iter().map(Target::to_string).collect() }),
         }
     };
-    kind.partitions(&nodes)
-        .into_iter()
-        .filter_map(command)
-        .collect()
+    kind.partitions(&nodes).into_iter().filter_map(command).collect()
 }
 
 /// Replaces random targets with nodes that follow from the seed. The leader is determined when the command runs.
@@ -186,9 +143,7 @@ fn resolve_random(target: &Target, members: &[Member], rng: &mut impl RandomSour
         Target::Any => any().map_or(Target::All, |member| Target::Node(member.id)),
         Target::AnyZone => any().map_or(Target::All, |member| Target::Zone(member.zone.clone())),
         Target::List(targets) => {
-            let targets = targets
-                .iter()
-                .map(|target| resolve_random(target, members, rng));
+            let targets = targets.iter().map(|target| resolve_random(target, members, rng));
             Target::List(targets.collect())
         }
         Target::Node(_)
@@ -205,9 +160,7 @@ fn resolve_random(target: &Target, members: &[Member], rng: &mut impl RandomSour
 }
 
 fn random_member<'m>(members: &'m [Member], rng: &mut impl RandomSource) -> Option<&'m Member> {
-    let count = u32::try_from(members.len())
-        .ok()
-        .filter(|count| *count > 0)?;
+    let count = u32::try_from(members.len()).ok().filter(|count| *count > 0)?;
     members.get(rng.below(count) as usize)
 }
 
@@ -222,16 +175,10 @@ fn shuffled(members: &[Member], rng: &mut impl RandomSource) -> Vec<u64> {
 
 /// The times from the start to the end at this interval.
 fn start_times(lasts: Duration, pause: Duration) -> impl Iterator<Item = Duration> {
-    (0_u32..)
-        .map(move |number| pause * number)
-        .take_while(move |after| *after < lasts)
+    (0_u32..).map(move |number| pause * number).take_while(move |after| *after < lasts)
 }
 
-#[expect(
-    clippy::cast_possible_truncation,
-    clippy::cast_sign_loss,
-    reason = "scenarios allow rates from 1 to 10^12"
-)]
+#[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "scenarios allow rates from 1 to 10^12")]
 fn rate(amount: f64) -> NonZero<u64> {
     NonZero::new(amount as u64).unwrap_or(NonZero::<u64>::MIN)
 }

@@ -22,9 +22,7 @@ pub(crate) fn check_possible(scenario: &Scenario, engine: Engine) -> Result<(), 
 /// Fails if the run takes no time, a fault begins after its end, or an expectation is invalid.
 pub(super) fn check_times(scenario: &Scenario) -> Result<(), Failure> {
     if scenario.run.seconds.is_zero() {
-        return Err(Failure::usage(
-            "a run of 0 seconds has nothing to judge: use a longer run",
-        ));
+        return Err(Failure::usage("a run of 0 seconds has nothing to judge: use a longer run"));
     }
     check_expectations(scenario).map_err(Failure::usage)?;
     scenario.check_times().map_err(Failure::usage)
@@ -43,14 +41,10 @@ pub(super) fn check(scenario: &Scenario) -> Result<(), Failure> {
         )));
     }
     if scenario.workload.drawn {
-        return Err(Failure::usage(
-            "only the simulator draws applications: use --engine sim",
-        ));
+        return Err(Failure::usage("only the simulator draws applications: use --engine sim"));
     }
     if scenario.run.upgrade_from.is_some() {
-        return Err(Failure::usage(
-            "only the simulator upgrades nodes: use --engine sim",
-        ));
+        return Err(Failure::usage("only the simulator upgrades nodes: use --engine sim"));
     }
     let tables = [
         ("store", scenario.store != Store::default()),
@@ -102,17 +96,11 @@ mod tests {
         let fault = |kind| format!("[[fault]]\nkind = \"{kind}\"\ntarget = \"n1\"\nat = 1.0");
         assert_eq!(checked(&fault("kill")), Ok(()));
         let message = checked(&fault("bit-flip")).unwrap_err();
-        assert!(
-            message.contains("cannot have the faults bit-flip"),
-            "{message}"
-        );
+        assert!(message.contains("cannot have the faults bit-flip"), "{message}");
         assert!(message.contains("--engine sim"), "{message}");
         let random = "[random]\npause_millis = [1, 2]\nlasts_millis = [1, 2]\n";
         let message = checked(random).unwrap_err();
-        assert!(
-            message.contains("power-loss") && message.contains("clock-drift"),
-            "{message}"
-        );
+        assert!(message.contains("power-loss") && message.contains("clock-drift"), "{message}");
         let some = format!("{random}[random.weights]\nkill = 1\nclock-jump = 0\n");
         assert_eq!(checked(&some), Ok(()));
     }

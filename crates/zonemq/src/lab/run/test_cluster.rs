@@ -32,18 +32,12 @@ impl TestCluster {
         stop: &mut StopSignal,
     ) -> Result<TestCluster, Failure> {
         let groups = queue_groups.map(|count| format!("--queue-groups={count}"));
-        let spreading = (groups.is_some() && size.spreads_busy_queues)
-            .then(|| "--spread-queues=busy".to_owned());
+        let spreading = (groups.is_some() && size.spreads_busy_queues).then(|| "--spread-queues=busy".to_owned());
         let arguments = arguments(size).into_iter().chain(groups).chain(spreading);
         let arguments = arguments.map(OsString::from).chain(more.iter().cloned());
         let (own, cluster) = TemporaryCluster::start(arguments, stop).await?;
         let data = own.data().to_owned();
-        Ok(TestCluster {
-            folder: DataFolder::at(&data)?,
-            data: DataArgs { data },
-            cluster,
-            own: Some(own),
-        })
+        Ok(TestCluster { folder: DataFolder::at(&data)?, data: DataArgs { data }, cluster, own: Some(own) })
     }
 
     /// Uses a running cluster.
@@ -55,14 +49,7 @@ impl TestCluster {
                 folder.path().display()
             )));
         }
-        Ok(TestCluster {
-            data: DataArgs {
-                data: data.to_owned(),
-            },
-            folder,
-            cluster,
-            own: None,
-        })
+        Ok(TestCluster { data: DataArgs { data: data.to_owned() }, folder, cluster, own: None })
     }
 
     /// Whether the cluster exists only for this run.
@@ -72,11 +59,7 @@ impl TestCluster {
 
     pub(in crate::lab) fn members(&self) -> Vec<Member> {
         let nodes = self.cluster.nodes.iter();
-        let member = nodes.map(|node| Member {
-            id: node.id,
-            zone: node.zone.clone(),
-            runs: true,
-        });
+        let member = nodes.map(|node| Member { id: node.id, zone: node.zone.clone(), runs: true });
         member.collect()
     }
 
@@ -112,10 +95,8 @@ impl TestCluster {
 
 /// The options of `zonemq up` for the cluster of a scenario.
 fn arguments(size: Size) -> [String; 9] {
-    let zones: Vec<String> = (b'a'..=b'z')
-        .take(size.zones.into())
-        .map(|letter| char::from(letter).to_string())
-        .collect();
+    let zones: Vec<String> =
+        (b'a'..=b'z').take(size.zones.into()).map(|letter| char::from(letter).to_string()).collect();
     let switch = |is_on| if is_on { "on" } else { "off" };
     [
         format!("--leave-slow-zones={}", switch(size.leaves_slow_zones)),

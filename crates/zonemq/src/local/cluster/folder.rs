@@ -29,8 +29,7 @@ impl DataFolder {
     /// The folder at this path, which may not exist.
     pub(crate) fn at(path: &Path) -> Result<DataFolder, Failure> {
         // Absolute, so that nodes find it from any working directory.
-        let path = std::path::absolute(path)
-            .with_context(|| format!("{} is not a valid path", path.display()))?;
+        let path = std::path::absolute(path).with_context(|| format!("{} is not a valid path", path.display()))?;
         Ok(DataFolder { path })
     }
 
@@ -57,18 +56,10 @@ impl DataFolder {
     pub(crate) fn prepare(&self) -> Result<(), Failure> {
         let shown = self.path.display();
         if self.path.exists() && !self.cluster_file().exists() {
-            let mut entries =
-                fs::read_dir(&self.path).with_context(|| format!("{shown} cannot be read"))?;
-            let paths = [
-                self.up_lock(),
-                self.path.join(".gitignore"),
-                self.path.join(LOST_AND_FOUND),
-            ];
-            let ours = |entry: &io::Result<fs::DirEntry>| {
-                entry
-                    .as_ref()
-                    .is_ok_and(|entry| paths.contains(&entry.path()))
-            };
+            let mut entries = fs::read_dir(&self.path).with_context(|| format!("{shown} cannot be read"))?;
+            let paths = [self.up_lock(), self.path.join(".gitignore"), self.path.join(LOST_AND_FOUND)];
+            let ours =
+                |entry: &io::Result<fs::DirEntry>| entry.as_ref().is_ok_and(|entry| paths.contains(&entry.path()));
             if entries.any(|entry| !ours(&entry)) {
                 return Err(Failure::Usage(format!(
                     "{shown} is not empty, and is not the data folder of a cluster: choose another folder with \
@@ -96,8 +87,7 @@ impl DataFolder {
         let of_nodes = cluster.nodes.iter().map(|node| self.node_folder(node));
         for folder in of_nodes.chain([self.script_tools(), self.ministack_folder()]) {
             if folder.exists() {
-                fs::remove_dir_all(&folder)
-                    .with_context(|| format!("{} cannot be removed", folder.display()))?;
+                fs::remove_dir_all(&folder).with_context(|| format!("{} cannot be removed", folder.display()))?;
             }
         }
         let beside_them = [
@@ -117,8 +107,7 @@ impl DataFolder {
         ];
         for file in beside_them {
             if file.exists() {
-                fs::remove_file(&file)
-                    .with_context(|| format!("{} cannot be removed", file.display()))?;
+                fs::remove_file(&file).with_context(|| format!("{} cannot be removed", file.display()))?;
             }
         }
         fs::remove_file(self.cluster_file())

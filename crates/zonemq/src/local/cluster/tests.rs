@@ -34,11 +34,7 @@ fn refusal<T: std::fmt::Debug>(result: Result<T, Failure>) -> String {
 #[test]
 fn first_nodes_are_in_different_zones_on_consecutive_ports() {
     let cluster = plan("--zones a,b --nodes-per-zone 2 --port 9324").expect("a plan");
-    let layout: Vec<String> = cluster
-        .nodes
-        .iter()
-        .map(|node| node.member().to_string())
-        .collect();
+    let layout: Vec<String> = cluster.nodes.iter().map(|node| node.member().to_string()).collect();
     assert_eq!(
         layout,
         [
@@ -52,12 +48,7 @@ fn first_nodes_are_in_different_zones_on_consecutive_ports() {
 
 #[test]
 fn invalid_cluster_layout_is_rejected() {
-    for line in [
-        "--zones a,a",
-        "--nodes-per-zone 0",
-        "--nodes-per-zone 4",
-        "--port 65500",
-    ] {
+    for line in ["--zones a,a", "--nodes-per-zone 0", "--nodes-per-zone 4", "--port 65500"] {
         refusal(plan(line));
     }
 }
@@ -67,17 +58,8 @@ fn existing_cluster_keeps_its_layout_and_rejects_another() {
     let home = tempfile::tempdir().expect("a folder");
     let folder = DataFolder::at(home.path()).expect("a path");
     let cluster = plan("--port 9500").expect("a plan");
-    for line in [
-        "",
-        "--zones a,b,c",
-        "--nodes-per-zone 1",
-        "--port 9500",
-        "--port 0",
-        "--port 9324",
-    ] {
-        cluster
-            .agrees_with(&options(line).shape, &folder)
-            .expect(line);
+    for line in ["", "--zones a,b,c", "--nodes-per-zone 1", "--port 9500", "--port 0", "--port 9324"] {
+        cluster.agrees_with(&options(line).shape, &folder).expect(line);
     }
     for line in ["--zones a,b", "--zones a,b,d", "--nodes-per-zone 2"] {
         refusal(cluster.agrees_with(&options(line).shape, &folder));
@@ -88,14 +70,8 @@ fn existing_cluster_keeps_its_layout_and_rejects_another() {
 fn changing_the_port_of_a_local_cluster_updates_all_its_nodes() {
     let cluster = plan("--port 9500").expect("a plan");
     let moved = cluster.clone().on_port(Some(9600)).expect("room");
-    let ports = moved
-        .nodes
-        .iter()
-        .map(|node| (node.api.port(), node.peer.port()));
-    assert_eq!(
-        ports.collect::<Vec<_>>(),
-        [(9600, 9700), (9601, 9701), (9602, 9702)]
-    );
+    let ports = moved.nodes.iter().map(|node| (node.api.port(), node.peer.port()));
+    assert_eq!(ports.collect::<Vec<_>>(), [(9600, 9700), (9601, 9701), (9602, 9702)]);
     for same in [None, Some(0)] {
         assert_eq!(cluster.clone().on_port(same).expect("as it is"), cluster);
     }
@@ -121,9 +97,7 @@ fn folder_with_unrelated_files_is_neither_used_nor_cleared() {
     folder.clear().expect("nothing to do");
     assert!(theirs.exists());
 
-    folder
-        .save(&plan("--port 0").expect("a plan"))
-        .expect("written");
+    folder.save(&plan("--port 0").expect("a plan")).expect("written");
     fs::create_dir(home.path().join("n1")).expect("made");
     folder.clear().expect("cleared");
     assert!(theirs.exists(), "what we did not make stays");

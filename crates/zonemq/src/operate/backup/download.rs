@@ -50,29 +50,18 @@ pub(super) async fn run(file: &Path, cluster: &ClusterArgs) -> Result<(), Failur
              a stopped node"
         )));
     } else if file.symlink_metadata().is_ok() {
-        return Err(Failure::Usage(format!(
-            "{shown} exists: choose a new name for each backup"
-        )));
+        return Err(Failure::Usage(format!("{shown} exists: choose a new name for each backup")));
     }
     let view = View::of(cluster).await?;
-    let folder = file
-        .parent()
-        .filter(|it| !it.as_os_str().is_empty())
-        .unwrap_or(Path::new("."));
+    let folder = file.parent().filter(|it| !it.as_os_str().is_empty()).unwrap_or(Path::new("."));
     let mut stop = StopSignal::catch().context("cannot handle signals")?;
-    let partial = tempfile::Builder::new()
-        .prefix(".zonemq-")
-        .suffix(".partial")
-        .tempfile_in(folder);
-    let mut partial =
-        partial.map_err(|error| Failure::Usage(format!("{shown} cannot be created: {error}")))?;
+    let partial = tempfile::Builder::new().prefix(".zonemq-").suffix(".partial").tempfile_in(folder);
+    let mut partial = partial.map_err(|error| Failure::Usage(format!("{shown} cannot be created: {error}")))?;
     let summary = tokio::select! {
         summary = from_any_node(&view, partial.as_file_mut(), file) => summary?,
         () = stop.received() => return Err(anyhow!("the backup was interrupted, and no file was written").into()),
     };
-    let named = partial
-        .persist_noclobber(file)
-        .map_err(|failed| failed.error);
+    let named = partial.persist_noclobber(file).map_err(|failed| failed.error);
     let durable = named.and_then(|_| RealWorld::new().disk().sync_folder(folder));
     durable.with_context(|| format!("{shown} cannot be written"))?;
     print_line!("{shown}: {}", describe(&summary));
@@ -86,10 +75,7 @@ pub(super) async fn run(file: &Path, cluster: &ClusterArgs) -> Result<(), Failur
 pub(super) fn describe(summary: &BackupSummary) -> String {
     let header = &summary.header;
     let (messages, bytes) = (HumanCount(header.messages), HumanBytes(summary.bytes));
-    format!(
-        "a complete backup of the cluster {} (messages: {messages}, size: {bytes}).",
-        header.cluster
-    )
+    format!("a complete backup of the cluster {} (messages: {messages}, size: {bytes}).", header.cluster)
 }
 
 /// What else the operator must keep, and what the file reveals.
@@ -99,7 +85,10 @@ fn advice(summary: &BackupSummary, cluster: &ClusterArgs) -> Result<Vec<String>,
     if !fingerprints.is_empty() {
         let place = match cluster.local_folder()? {
             Some(folder) => folder.key_file().display().to_string(),
-            None => "the file that the nodes name with --cluster-key, or else node.key in the data folder of a single node".to_owned(),
+            None => {
+                "the file that the nodes name with --cluster-key, or else node.key in the data folder of a single node"
+                    .to_owned()
+            }
         };
         sentences.push(format!(
             "It cannot be restored without the cluster key, which it does not contain. Keep a copy of the key with the \
@@ -114,28 +103,24 @@ fn advice(summary: &BackupSummary, cluster: &ClusterArgs) -> Result<Vec<String>,
         && let Some(local) = folder.load()?
         && (local.other_services.other_services.is_some() || ministack::has_state(&folder))
     {
-        let mut sentence = "It has only queues and topics, and no tables, objects or other data of --other-services.".to_owned();
+        let mut sentence =
+            "It has only queues and topics, and no tables, objects or other data of --other-services.".to_owned();
         if ministack::has_state(&folder) {
             let state = ministack::state_folder(&folder);
-            sentence = format!(
-                "{sentence} To keep those, copy {} after `zonemq down`.",
-                state.display()
-            );
+            sentence = format!("{sentence} To keep those, copy {} after `zonemq down`.", state.display());
         }
         sentences.push(sentence);
     }
     if summary.plain_bodies > 0 {
         let count = HumanCount(summary.plain_bodies);
-        sentences.push(format!("Message bodies that are not encrypted: {count}. Anyone who can read the file can read them."));
+        sentences.push(format!(
+            "Message bodies that are not encrypted: {count}. Anyone who can read the file can read them."
+        ));
     }
     Ok(sentences)
 }
 
-async fn from_any_node(
-    view: &View,
-    file: &mut File,
-    name: &Path,
-) -> Result<BackupSummary, Failure> {
+async fn from_any_node(view: &View, file: &mut File, name: &Path) -> Result<BackupSummary, Failure> {
     let first = best_node(view).await?;
     let mut others = view.nodes.iter().filter(|node| node.id != first.id);
     let (mut node, mut attempts, mut first_error) = (first, 0, None);
@@ -152,9 +137,8 @@ async fn from_any_node(
             Err(Failed::ForGood(failure)) => return Err(failure),
         };
         let Some(next) = next.filter(|_| attempts < MAX_ATTEMPTS) else {
-            let before = first_error.map_or_else(String::new, |first| {
-                format!("; the first attempt failed with: {first:#}")
-            });
+            let before =
+                first_error.map_or_else(String::new, |first| format!("; the first attempt failed with: {first:#}"));
             return Err(anyhow!("there is no backup: {error:#}{before}").into());
         };
         print_error!("{error:#}; starting over at n{}", next.id);
@@ -171,46 +155,20 @@ async fn from_node(
 ) -> Result<BackupSummary, Failed> {
     let lost = |error: anyhow::Error| Failed::Node(no_response(&format!("n{}", node.id), error));
     let silent = |_| lost(anyhow!("operation timed out"));
-    let unwritten =
-        |error| Failed::ForGood(anyhow!("{} cannot be written: {error}", name.display()).into());
-    let (url, client) = (
-        node.url(BACKUP_PATH),
-        view.client.with_timeout(Duration::from_secs(5)),
-    );
-    let response = timeout(
-        SILENCE_LIMIT,
-        client.open(Method::POST, &url, String::new()),
-    )
-    .await;
+    let unwritten = |error| Failed::ForGood(anyhow!("{} cannot be written: {error}", name.display()).into());
+    let (url, client) = (node.url(BACKUP_PATH), view.client.with_timeout(Duration::from_secs(5)));
+    let response = timeout(SILENCE_LIMIT, client.open(Method::POST, &url, String::new())).await;
     let (head, mut body) = response.map_err(silent)?.map_err(lost)?.into_parts();
     if head.status != StatusCode::OK {
-        let text = timeout(
-            SILENCE_LIMIT,
-            Limited::new(body, MAX_REFUSAL_BYTES).collect(),
-        )
-        .await;
-        let text = text
-            .ok()
-            .and_then(Result::ok)
-            .map_or_default(Collected::to_bytes);
-        return Err(refusal(
-            node,
-            head.status,
-            String::from_utf8_lossy(&text).trim(),
-        ));
+        let text = timeout(SILENCE_LIMIT, Limited::new(body, MAX_REFUSAL_BYTES).collect()).await;
+        let text = text.ok().and_then(Result::ok).map_or_default(Collected::to_bytes);
+        return Err(refusal(node, head.status, String::from_utf8_lossy(&text).trim()));
     }
-    file.set_len(0)
-        .and_then(|()| file.rewind())
-        .map_err(unwritten)?;
+    file.set_len(0).and_then(|()| file.rewind()).map_err(unwritten)?;
     let (mut reader, mut unsynced) = (BackupReader::default(), 0);
     while let Some(frame) = timeout(SILENCE_LIMIT, body.frame()).await.map_err(silent)? {
-        let bytes = frame
-            .map_err(|error| lost(cause(&error)))?
-            .into_data()
-            .unwrap_or_default();
-        reader
-            .check(&bytes)
-            .map_err(|error| Failed::Source(error.into()))?;
+        let bytes = frame.map_err(|error| lost(cause(&error)))?.into_data().unwrap_or_default();
+        reader.check(&bytes).map_err(|error| Failed::Source(error.into()))?;
         file.write_all(&bytes).map_err(unwritten)?;
         unsynced += bytes.len();
         if unsynced >= SYNC_BYTES {
@@ -219,10 +177,7 @@ async fn from_node(
         }
         progress.add_done(bytes.len() as u64);
         // The header tells only the size of the bodies.
-        let expected = reader
-            .header()
-            .map_or(0, |it| it.content_bytes)
-            .max(progress.done_bytes());
+        let expected = reader.header().map_or(0, |it| it.content_bytes).max(progress.done_bytes());
         progress.add_total(expected.saturating_sub(progress.total_bytes()));
     }
     let summary = reader.finish().map_err(|error| lost(error.into()))?;

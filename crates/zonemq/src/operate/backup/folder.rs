@@ -16,9 +16,7 @@ use crate::failure::Failure;
 use crate::files::durable_file;
 use crate::files::identity::{Identity, identity_file};
 use crate::files::node_folder::LOST_AND_FOUND;
-use crate::files::node_folder::{
-    last_key, lock_stopped, node_lock, node_pid, still_runs, store_folder,
-};
+use crate::files::node_folder::{last_key, lock_stopped, node_lock, node_pid, still_runs, store_folder};
 use crate::operate::check_store;
 use crate::terminal::output::print_line;
 
@@ -49,38 +47,26 @@ pub(super) async fn restore(backup: &Path, node: &Path) -> Result<ExitCode, Fail
     copy(backup, node, world.disk()).await?;
     let is_intact = check_store::check_node(node, &owner).await?;
     if let Some(fingerprint) = last_key(node) {
-        print_line!(
-            "Its messages are encrypted with the cluster key that has the fingerprint {fingerprint}."
-        );
+        print_line!("Its messages are encrypted with the cluster key that has the fingerprint {fingerprint}.");
     }
     Ok(check_store::exit_code(is_intact))
 }
 
 fn owner_of(folder: &Path) -> Result<Identity, Failure> {
     Identity::read(folder)?.ok_or_else(|| {
-        Failure::Usage(format!(
-            "{} is neither the data folder of a node nor a backup of one",
-            folder.display()
-        ))
+        Failure::Usage(format!("{} is neither the data folder of a node nor a backup of one", folder.display()))
     })
 }
 
 /// Creates the target folder, or checks that it is empty.
 fn prepare(from: &Path, to: &Path, disk: &FileSystem) -> Result<(), Failure> {
     let shown = to.display();
-    disk.create_folder(to)
-        .with_context(|| format!("{shown} cannot be created"))?;
-    let real = |path: &Path| {
-        path.canonicalize()
-            .with_context(|| format!("{} cannot be read", path.display()))
-    };
+    disk.create_folder(to).with_context(|| format!("{shown} cannot be created"))?;
+    let real = |path: &Path| path.canonicalize().with_context(|| format!("{} cannot be read", path.display()));
     if real(to)?.starts_with(real(from)?) {
         // This fails unless the folder is empty.
         let _ = fs::remove_dir(to);
-        return Err(Failure::Usage(format!(
-            "{shown} is inside of {}: choose another folder",
-            from.display()
-        )));
+        return Err(Failure::Usage(format!("{shown} is inside of {}: choose another folder", from.display())));
     }
     check_empty(to)
 }
@@ -101,8 +87,7 @@ async fn copy(from: &Path, to: &Path, disk: &FileSystem) -> anyhow::Result<()> {
     let names = names_in(from)?;
     // The identity is last, so that an incomplete copy does not count as the folder of a node.
     let is_identity = |name: &OsString| identity_file(Path::new("")) == Path::new(name);
-    let (identity, data): (Vec<OsString>, Vec<OsString>) =
-        names.iter().cloned().partition(is_identity);
+    let (identity, data): (Vec<OsString>, Vec<OsString>) = names.iter().cloned().partition(is_identity);
     let copied = async {
         copy_all(&data, from, to, disk)?;
         let store = store_folder(to);
@@ -125,17 +110,14 @@ fn copy_all(names: &[OsString], from: &Path, to: &Path, disk: &FileSystem) -> an
     for name in names {
         let (source, copy) = (from.join(name), to.join(name));
         if source.is_dir() {
-            disk.create_folder(&copy)
-                .with_context(|| format!("{} cannot be created", copy.display()))?;
+            disk.create_folder(&copy).with_context(|| format!("{} cannot be created", copy.display()))?;
             copy_all(&names_in(&source)?, &source, &copy, disk)?;
         } else {
-            copy_file(&source, &copy).with_context(|| {
-                format!("{} cannot be copied to {}", source.display(), to.display())
-            })?;
+            copy_file(&source, &copy)
+                .with_context(|| format!("{} cannot be copied to {}", source.display(), to.display()))?;
         }
     }
-    disk.sync_folder(to)
-        .with_context(|| format!("{} cannot be written", to.display()))
+    disk.sync_folder(to).with_context(|| format!("{} cannot be written", to.display()))
 }
 
 /// Copies a file durably.

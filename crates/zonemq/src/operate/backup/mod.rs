@@ -49,9 +49,7 @@ pub(crate) struct BackupArgs {
 }
 
 #[derive(Args, Debug)]
-#[command(
-    after_help = "Exit codes: 0 if the restored data is intact, 1 if not, 2 if the folder or the key is wrong"
-)]
+#[command(after_help = "Exit codes: 0 if the restored data is intact, 1 if not, 2 if the folder or the key is wrong")]
 pub(crate) struct RestoreArgs {
     /// File or folder that `zonemq backup` has written. A file becomes node 1 of a new cluster, and a folder the same
     /// node as before
@@ -81,9 +79,7 @@ enum WebhooksCommand {
 pub(crate) async fn backup(args: BackupArgs) -> Result<ExitCode, Failure> {
     match &args.folder {
         Some(backup) => folder::backup(&args.first, backup).await,
-        None => download::run(&args.first, &args.cluster)
-            .await
-            .map(|()| ExitCode::SUCCESS),
+        None => download::run(&args.first, &args.cluster).await.map(|()| ExitCode::SUCCESS),
     }
 }
 

@@ -42,11 +42,7 @@ pub(super) async fn run(file: &Path, node: &Path, key: Option<&Path>) -> Result<
     let checked = CheckedFile::read(file, key).await?;
     let (remarks, has_key) = (checked.remarks(), checked.key.is_some());
     checked.restore(node).await?;
-    let key = if has_key {
-        " and the same --cluster-key"
-    } else {
-        ""
-    };
+    let key = if has_key { " and the same --cluster-key" } else { "" };
     let start = format!(
         "{} is the first node of a new cluster. Start it with --id {RESTORED_NODE}, the --member list of the new \
          cluster{key}. Start any other nodes with empty data folders and without --bootstrap.",
@@ -61,15 +57,9 @@ pub(super) async fn run(file: &Path, node: &Path, key: Option<&Path>) -> Result<
 /// Reads a whole backup file. The outer error is not about its contents.
 pub(crate) async fn read_contents(file: &Path) -> Result<Result<Contents, RestoreError>, Failure> {
     let opened = RealWorld::new().disk().open(file, OpenMode::Read).await;
-    let opened = opened
-        .map_err(|error| Failure::Usage(format!("{} cannot be read: {error}", file.display())))?;
+    let opened = opened.map_err(|error| Failure::Usage(format!("{} cannot be read: {error}", file.display())))?;
     let progress = Progress::default();
-    Ok(in_thread(
-        "checking",
-        &progress,
-        Restore::check(opened, progress.clone()),
-    )
-    .await?)
+    Ok(in_thread("checking", &progress, Restore::check(opened, progress.clone())).await?)
 }
 
 /// Runs work in its own thread, because the real disk blocks.
@@ -80,9 +70,7 @@ async fn in_thread<T: Send + 'static>(
 ) -> anyhow::Result<T> {
     let (done, result) = oneshot::channel();
     let work = async move { drop(done.send(work.await)) };
-    let spawned = RealWorld::new()
-        .disk()
-        .spawn("restore", Urgency::Foreground, work);
+    let spawned = RealWorld::new().disk().spawn("restore", Urgency::Foreground, work);
     spawned.context("cannot start a thread")?;
     Ok(read_progress::shown_as(doing, progress, result).await?)
 }
@@ -90,18 +78,10 @@ async fn in_thread<T: Send + 'static>(
 impl CheckedFile {
     /// Checks the file and the key, and changes nothing.
     pub(crate) async fn read(file: &Path, key: Option<&Path>) -> Result<CheckedFile, Failure> {
-        let key_files = key
-            .into_iter()
-            .flat_map(files_in)
-            .filter(|it| it != Path::new(NONE));
-        let keys: Vec<ClusterKey> = key_files
-            .map(|it| read_file(&it))
-            .collect::<Result<_, _>>()?;
+        let key_files = key.into_iter().flat_map(files_in).filter(|it| it != Path::new(NONE));
+        let keys: Vec<ClusterKey> = key_files.map(|it| read_file(&it)).collect::<Result<_, _>>()?;
         let refused = |error: RestoreError| {
-            let sentence = format!(
-                "{} cannot be restored, and nothing was changed: {error}",
-                file.display()
-            );
+            let sentence = format!("{} cannot be restored, and nothing was changed: {error}", file.display());
             match error {
                 RestoreError::WrongKey { .. } | RestoreError::Backup(BackupError::NotABackup) => {
                     Failure::Usage(sentence)
@@ -111,30 +91,21 @@ impl CheckedFile {
         };
         let contents = read_contents(file).await?.map_err(refused)?;
         let key = contents.key_among(&keys).map_err(refused)?.cloned();
-        Ok(CheckedFile {
-            path: file.to_owned(),
-            contents,
-            key,
-        })
+        Ok(CheckedFile { path: file.to_owned(), contents, key })
     }
 
     /// What the operator must know of the new cluster.
     pub(crate) fn remarks(&self) -> Vec<String> {
         let summary = self.contents.summary();
-        let mut remarks = vec![format!(
-            "Restored {}: {}",
-            self.path.display(),
-            describe(summary)
-        )];
+        let mut remarks = vec![format!("Restored {}: {}", self.path.display(), describe(summary))];
         if let count @ 1.. = self.contents.webhook_urls().len() {
             remarks.push(paused_webhooks(count, ""));
         }
-        remarks.push(
-            "A backup has no options: if the original ran with --auth or --tls, give them again."
-                .to_owned(),
-        );
+        remarks.push("A backup has no options: if the original ran with --auth or --tls, give them again.".to_owned());
         if summary.header.needs_kms_keys {
-            remarks.push("Queues with a KmsMasterKeyId also need the original's file for `zonemq node --kms-keys`.".to_owned());
+            remarks.push(
+                "Queues with a KmsMasterKeyId also need the original's file for `zonemq node --kms-keys`.".to_owned(),
+            );
         }
         remarks
     }
@@ -148,11 +119,7 @@ impl CheckedFile {
         let written = async {
             let (own, store, progress) = (world.clone(), store_folder(node), Progress::default());
             let counted = progress.clone();
-            let write = async move {
-                contents
-                    .write(&own, &store, NodeConfig::SEGMENT_BYTES, counted)
-                    .await
-            };
+            let write = async move { contents.write(&own, &store, NodeConfig::SEGMENT_BYTES, counted).await };
             in_thread("restoring", &progress, Box::pin(write)).await??;
             if let Some(key) = key {
                 note_key(world.disk(), node, &key.fingerprint())?;
@@ -170,11 +137,7 @@ impl CheckedFile {
         if !existed {
             let _ = fs::remove_dir(node);
         }
-        Err(anyhow!(
-            "{} cannot be written, and is as it was before: {error:#}",
-            node.display()
-        )
-        .into())
+        Err(anyhow!("{} cannot be written, and is as it was before: {error:#}", node.display()).into())
     }
 }
 

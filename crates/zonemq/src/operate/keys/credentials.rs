@@ -24,9 +24,7 @@ pub(super) fn find(profile: Option<&str>) -> Result<AccessKey, Failure> {
         (Some(file), _) => PathBuf::from(file),
         (None, Some(home)) => home.join(".aws/credentials"),
         (None, None) => {
-            return Err(Failure::Usage(format!(
-                "name the credentials file in {FILE}"
-            )));
+            return Err(Failure::Usage(format!("name the credentials file in {FILE}")));
         }
     };
     let text = text_file::read(&file);
@@ -38,15 +36,10 @@ pub(super) fn find(profile: Option<&str>) -> Result<AccessKey, Failure> {
 fn key(value: impl Fn(&str) -> Option<String>, location: &str) -> Result<AccessKey, String> {
     let value = |name| value(name).filter(|value| !value.is_empty());
     if value(SESSION).is_some() {
-        return Err(format!(
-            "{location} has a session token: temporary credentials cannot be imported"
-        ));
+        return Err(format!("{location} has a session token: temporary credentials cannot be imported"));
     }
     match (value(ID), value(SECRET)) {
-        (Some(id), Some(secret)) => Ok(AccessKey {
-            id,
-            secret: Secret::new(secret),
-        }),
+        (Some(id), Some(secret)) => Ok(AccessKey { id, secret: Secret::new(secret) }),
         _ => Err(format!(
             "{location} has no access key: set {ID} and {SECRET}, or name a profile of ~/.aws/credentials with --profile"
         )),
@@ -109,11 +102,9 @@ mod tests {
 
     #[test]
     fn credentials_without_a_secret_or_with_a_session_token_are_rejected() {
-        for (profile, expected) in [
-            ("default", "has no access key"),
-            ("none", "has no access key"),
-            ("guest", "has a session token"),
-        ] {
+        for (profile, expected) in
+            [("default", "has no access key"), ("none", "has no access key"), ("guest", "has a session token")]
+        {
             let refused = of(profile).expect_err(profile);
             assert!(refused.contains(expected), "{refused}");
         }

@@ -19,20 +19,10 @@ pub(super) struct GrantArgs {
     may: Vec<Grant>,
     /// Queues to which --may applies: names such as 'orders*', separated by commas, or ARNs of other accounts
     /// [default: all, without --topic]
-    #[arg(
-        long = "queue",
-        value_delimiter = ',',
-        value_name = "NAMES",
-        requires = "may"
-    )]
+    #[arg(long = "queue", value_delimiter = ',', value_name = "NAMES", requires = "may")]
     queues: Vec<String>,
     /// Topics to which --may applies, in the same form [default: all, without --queue]
-    #[arg(
-        long = "topic",
-        value_delimiter = ',',
-        value_name = "NAMES",
-        requires = "may"
-    )]
+    #[arg(long = "topic", value_delimiter = ',', value_name = "NAMES", requires = "may")]
     topics: Vec<String>,
     /// File with the permissions as an IAM policy, instead of --may
     #[arg(long, value_name = "FILE", conflicts_with = "may")]
@@ -56,14 +46,7 @@ enum Grant {
 }
 
 const QUEUE_GRANTS: [(Grant, &[&str]); 4] = [
-    (
-        Grant::Send,
-        &[
-            "sqs:SendMessage",
-            "sqs:GetQueueAttributes",
-            "sqs:GetQueueUrl",
-        ],
-    ),
+    (Grant::Send, &["sqs:SendMessage", "sqs:GetQueueAttributes", "sqs:GetQueueUrl"]),
     (
         Grant::Receive,
         &[
@@ -74,14 +57,7 @@ const QUEUE_GRANTS: [(Grant, &[&str]); 4] = [
             "sqs:GetQueueUrl",
         ],
     ),
-    (
-        Grant::Purge,
-        &[
-            "sqs:PurgeQueue",
-            "sqs:GetQueueAttributes",
-            "sqs:GetQueueUrl",
-        ],
-    ),
+    (Grant::Purge, &["sqs:PurgeQueue", "sqs:GetQueueAttributes", "sqs:GetQueueUrl"]),
     (Grant::Manage, &["sqs:*"]),
 ];
 const TOPIC_GRANTS: [(Grant, &[&str]); 3] = [
@@ -119,10 +95,8 @@ impl GrantArgs {
         let means = |named: &[String], others: &[String]| !named.is_empty() || others.is_empty();
         let queues = means(&self.queues, &self.topics);
         let topics = means(&self.topics, &self.queues);
-        let statements = [
-            (queues, "sqs", &self.queues, &QUEUE_GRANTS[..]),
-            (topics, "sns", &self.topics, &TOPIC_GRANTS[..]),
-        ];
+        let statements =
+            [(queues, "sqs", &self.queues, &QUEUE_GRANTS[..]), (topics, "sns", &self.topics, &TOPIC_GRANTS[..])];
         let mut policy = Vec::new();
         for (is_meant, service, named, grants) in statements {
             let actions = self.actions(grants, is_meant);
@@ -139,20 +113,13 @@ impl GrantArgs {
                 ));
             }
         }
-        Ok(Some(
-            json!({"Version": "2012-10-17", "Statement": policy}).to_string(),
-        ))
+        Ok(Some(json!({"Version": "2012-10-17", "Statement": policy}).to_string()))
     }
 
     /// The allowed actions for queues or topics. `manage` applies only to what is named.
-    fn actions(
-        &self,
-        table: &[(Grant, &[&'static str])],
-        is_meant: bool,
-    ) -> BTreeSet<&'static str> {
-        let granted = table
-            .iter()
-            .filter(|(grant, _)| self.may.contains(grant) && (is_meant || *grant != Grant::Manage));
+    fn actions(&self, table: &[(Grant, &[&'static str])], is_meant: bool) -> BTreeSet<&'static str> {
+        let granted =
+            table.iter().filter(|(grant, _)| self.may.contains(grant) && (is_meant || *grant != Grant::Manage));
         granted.flat_map(|(_, actions)| *actions).copied().collect()
     }
 }
@@ -163,11 +130,7 @@ fn resources(service: &str, account: &str, named: &[String]) -> Vec<String> {
         return vec![arn("*")];
     }
     let resource = |name: &String| {
-        if name.starts_with("arn:") {
-            name.clone()
-        } else {
-            arn(name)
-        }
+        if name.starts_with("arn:") { name.clone() } else { arn(name) }
     };
     named.iter().map(resource).collect()
 }
@@ -203,20 +166,14 @@ fn statement(statement: &Value) -> String {
     let words = QUEUE_GRANTS.iter().chain(&TOPIC_GRANTS);
     let (words, covered): (Vec<_>, Vec<_>) = words
         .filter(|(_, wanted)| wanted.iter().all(has))
-        .filter_map(|(grant, wanted)| {
-            Some((grant.to_possible_value()?.get_name().to_owned(), *wanted))
-        })
+        .filter_map(|(grant, wanted)| Some((grant.to_possible_value()?.get_name().to_owned(), *wanted)))
         .unzip();
     let is_covered = |action: &&String| !covered.concat().contains(&action.as_str());
     let others = actions.iter().filter(is_covered).cloned();
     let may: Vec<String> = words.into_iter().chain(others).collect();
     let name = |arn: &String| arn.rsplit(':').next().unwrap_or_default().to_owned();
     let names: Vec<String> = resources.iter().map(name).collect();
-    let kind = if resources.iter().all(|arn| arn.starts_with("arn:aws:sns:")) {
-        "topics"
-    } else {
-        "queues"
-    };
+    let kind = if resources.iter().all(|arn| arn.starts_with("arn:aws:sns:")) { "topics" } else { "queues" };
     format!("{}: {kind} {}", may.join(", "), names.join(", "))
 }
 
@@ -244,16 +201,10 @@ mod tests {
         for (words, expected) in [
             ("", "everything"),
             ("--may send", "send: queues *"),
-            (
-                "--may send,receive --queue orders*",
-                "send, receive: queues orders*",
-            ),
+            ("--may send,receive --queue orders*", "send, receive: queues orders*"),
             ("--may publish --topic a,b", "publish: topics a, b"),
             ("--may manage --queue own-*", "manage: queues own-*"),
-            (
-                "--may receive,subscribe --queue q --topic t",
-                "receive: queues q\nsubscribe: topics t",
-            ),
+            ("--may receive,subscribe --queue q --topic t", "receive: queues q\nsubscribe: topics t"),
             ("--may manage", "manage: queues *\nmanage: topics *"),
         ] {
             let policy = policy(words).expect(words);
@@ -287,8 +238,7 @@ mod tests {
         let summary = |statement: &str| summary(Some(&format!(r#"{{"Statement": {statement}}}"#)));
         let deny = r#"{"Action":"*","Effect":"Deny","Resource":"*"}"#;
         assert_eq!(summary(deny), deny);
-        let tag =
-            r#"{"Effect": "Allow", "Action": "sqs:TagQueue", "Resource": "arn:aws:sqs:*:*:a"}"#;
+        let tag = r#"{"Effect": "Allow", "Action": "sqs:TagQueue", "Resource": "arn:aws:sqs:*:*:a"}"#;
         assert_eq!(summary(tag), "sqs:TagQueue: queues a");
     }
 }

@@ -114,12 +114,8 @@ pub(crate) async fn run(args: KeysArgs) -> Result<(), Failure> {
             Ok(())
         }
         KeysCommand::List { json, operator } => list(&operator, json).await,
-        KeysCommand::Disable(NamedArgs { id, operator }) => {
-            change(&operator, &KeyChange::Disable { id }).await
-        }
-        KeysCommand::Enable(NamedArgs { id, operator }) => {
-            change(&operator, &KeyChange::Enable { id }).await
-        }
+        KeysCommand::Disable(NamedArgs { id, operator }) => change(&operator, &KeyChange::Disable { id }).await,
+        KeysCommand::Enable(NamedArgs { id, operator }) => change(&operator, &KeyChange::Enable { id }).await,
         KeysCommand::Delete(NamedArgs { id, operator }) => {
             operator.announce().await?;
             change(&operator, &KeyChange::Delete { id }).await
@@ -132,10 +128,7 @@ fn new_key() -> AccessKey {
     let random = || world.random().next_u128();
     let mut secret = format!("{:032x}{:032x}", random(), random());
     secret.truncate(SECRET_DIGITS);
-    AccessKey {
-        id: format!("ZMQ{:017X}", random() >> 60),
-        secret: Secret::new(secret),
-    }
+    AccessKey { id: format!("ZMQ{:017X}", random() >> 60), secret: Secret::new(secret) }
 }
 
 /// Warns if the cluster requires no signatures, because access keys and their permissions have no effect there.
@@ -188,11 +181,9 @@ pub(crate) fn link_to_console(operator: &ClusterArgs) -> Result<(), Failure> {
     let links = Passes::new(&operator.key()?, TokenPurpose::ConsoleLink);
     let pass = links.issue(now().0 + LINK_SECONDS);
     let nodes = operator.nodes()?;
-    let regional = DataFolder::named_by(&operator.at)
-        .and_then(|(folder, cluster)| router::running(&folder, &cluster));
+    let regional = DataFolder::named_by(&operator.at).and_then(|(folder, cluster)| router::running(&folder, &cluster));
     let regional = regional.map(|address| url(address, ""));
-    let first =
-        (regional.or(nodes.first().map(ToString::to_string))).context("the cluster has no node")?;
+    let first = (regional.or(nodes.first().map(ToString::to_string))).context("the cluster has no node")?;
     print_line!("{first}/console/enter?pass={pass}");
     Ok(())
 }
@@ -203,7 +194,5 @@ fn print(id: &str, secret: &str) {
 }
 
 async fn change(operator: &ClusterArgs, change: &KeyChange) -> Result<(), Failure> {
-    ask(operator, &AdminRequest::change_key(change))
-        .await
-        .map(drop)
+    ask(operator, &AdminRequest::change_key(change)).await.map(drop)
 }

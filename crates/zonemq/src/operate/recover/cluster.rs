@@ -6,13 +6,11 @@ use ::http::StatusCode;
 use anyhow::anyhow;
 use tokio::time::{Instant, sleep};
 use zonemq_admin::diagnosis::{
-    Continued, Diagnosis, GroupState, NextStep, RecoveryPlan, RecoveryRequest, capitalized,
-    group_name,
+    Continued, Diagnosis, GroupState, NextStep, RecoveryPlan, RecoveryRequest, capitalized, group_name,
 };
 use zonemq_admin::prediction::names;
 use zonemq_operator::{
-    AdminRequest, Answer, CallError, Progress, RecoveryError, Session, Transport, answer,
-    finish_recovery,
+    AdminRequest, Answer, CallError, Progress, RecoveryError, Session, Transport, answer, finish_recovery,
 };
 
 use crate::client::status::best_node;
@@ -65,12 +63,7 @@ pub(super) async fn finish(view: &View) -> Result<(), Failure> {
 
 impl TerminalSession<'_> {
     async fn of(view: &View, is_confirmed: bool) -> Result<TerminalSession<'_>, Failure> {
-        Ok(TerminalSession {
-            view,
-            node: best_node(view).await?.url(""),
-            is_confirmed,
-            began: Instant::now(),
-        })
+        Ok(TerminalSession { view, node: best_node(view).await?.url(""), is_confirmed, began: Instant::now() })
     }
 }
 
@@ -80,9 +73,7 @@ impl Transport for TerminalSession<'_> {
     async fn send(&mut self, request: &AdminRequest) -> Result<Answer, Failure> {
         let url = format!("{}{}", self.node, request.path);
         let client = self.view.client.with_timeout(RESPONSE_TIMEOUT);
-        let response = client
-            .send(request.method.clone(), &url, request.body())
-            .await;
+        let response = client.send(request.method.clone(), &url, request.body()).await;
         let response = response.map_err(|error| no_response(&url, error))?;
         Ok(answer(response.status, &response.headers, response.text))
     }
@@ -101,9 +92,7 @@ impl Session for TerminalSession<'_> {
     fn show(&mut self, progress: Progress<'_>) -> Result<(), Failure> {
         let lines = match progress {
             Progress::Planned(plan) => describe(plan),
-            Progress::PlanChanged(plan) => {
-                [vec!["The plan has changed.".to_owned()], describe(plan)].concat()
-            }
+            Progress::PlanChanged(plan) => [vec!["The plan has changed.".to_owned()], describe(plan)].concat(),
             Progress::StillFailing(why) => vec![format!("Still trying: {}.", why.join("; "))],
             Progress::Executing(_) | Progress::Executed(_) | Progress::Repeating(_) => Vec::new(),
         };
@@ -121,18 +110,14 @@ impl Session for TerminalSession<'_> {
 /// The sentence and the exit code of an error. After a timeout, it also shows the state of the cluster.
 fn failure(error: RecoveryError<Failure>, view: &View) -> Failure {
     match error {
-        RecoveryError::Call(CallError::Unanswered(failure)) | RecoveryError::Session(failure) => {
-            failure
-        }
+        RecoveryError::Call(CallError::Unanswered(failure)) | RecoveryError::Session(failure) => failure,
         RecoveryError::Call(CallError::Refused(refused)) => match refused.status {
             StatusCode::CONFLICT => Failure::Usage(refused.sentence),
             StatusCode::FORBIDDEN => forbidden(&refused.sentence),
             status => anyhow!("the node responds with {status}").into(),
         },
         RecoveryError::Call(CallError::Unreadable(error)) => error.into(),
-        RecoveryError::NotLost(_) | RecoveryError::Declined | RecoveryError::ChangeDeclined => {
-            Failure::usage(error)
-        }
+        RecoveryError::NotLost(_) | RecoveryError::Declined | RecoveryError::ChangeDeclined => Failure::usage(error),
         RecoveryError::TimedOut { ref diagnosis, .. } => {
             print(diagnosis, view.endpoint());
             anyhow!("{error}").into()
@@ -147,11 +132,7 @@ fn failure(error: RecoveryError<Failure>, view: &View) -> Failure {
 
 /// What will be kept, and what may be lost.
 fn describe(plan: &RecoveryPlan) -> Vec<String> {
-    let mut lines: Vec<String> = plan
-        .continued
-        .iter()
-        .map(|it| describe_group(it, &plan.diagnosis))
-        .collect();
+    let mut lines: Vec<String> = plan.continued.iter().map(|it| describe_group(it, &plan.diagnosis)).collect();
     if plan.continued.iter().any(|it| !it.how.is_empty) {
         lines.push(
             "What only other nodes had is lost, even if it was acknowledged: the latest messages may be missing, and \
@@ -160,7 +141,9 @@ fn describe(plan: &RecoveryPlan) -> Vec<String> {
         );
     }
     if plan.continued.iter().any(|it| it.group == 0) {
-        lines.push("Access keys that were deleted last may return as well: check them with `zonemq keys list`.".to_owned());
+        lines.push(
+            "Access keys that were deleted last may return as well: check them with `zonemq keys list`.".to_owned(),
+        );
     }
     lines.extend(plan.without_data.iter().map(|group| {
         format!("Queue group {group} stays down, because no node that responds has its data. Until it is restored or abandoned, no node is removed.")
@@ -175,29 +158,14 @@ fn describe(plan: &RecoveryPlan) -> Vec<String> {
 }
 
 fn describe_group(continued: &Continued, diagnosis: &Diagnosis) -> String {
-    let Continued {
-        group,
-        node,
-        missing_entries,
-        given_up,
-        how,
-    } = continued;
+    let Continued { group, node, missing_entries, given_up, how } = continued;
     let name = capitalized(&group_name(*group));
-    let given_up = given_up
-        .as_ref()
-        .map_or_else(String::new, |it| format!(" {it}"));
+    let given_up = given_up.as_ref().map_or_else(String::new, |it| format!(" {it}"));
     if how.is_empty {
-        return format!(
-            "{name} begins anew on n{node}. All its queues, topics and messages are lost.{given_up}"
-        );
+        return format!("{name} begins anew on n{node}. All its queues, topics and messages are lost.{given_up}");
     }
-    let contents = diagnosis
-        .groups
-        .get(*group as usize)
-        .and_then(|it| it.affected.as_ref());
-    let kept = contents.map_or_else(String::new, |it| {
-        format!(" (queues: {}, messages: {})", it.queues, it.messages)
-    });
+    let contents = diagnosis.groups.get(*group as usize).and_then(|it| it.affected.as_ref());
+    let kept = contents.map_or_else(String::new, |it| format!(" (queues: {}, messages: {})", it.queues, it.messages));
     let missing = match missing_entries {
         0 => String::new(),
         count => format!(" At least {count} committed entries of its log are missing there."),
@@ -207,8 +175,7 @@ fn describe_group(continued: &Continued, diagnosis: &Diagnosis) -> String {
 
 fn outcome(diagnosis: &Diagnosis, view: &View) -> Result<(), Failure> {
     let has_step = |is_it: fn(&NextStep) -> bool| diagnosis.next_steps.iter().any(is_it);
-    if diagnosis.outages().next().is_some() || has_step(|it| matches!(it, NextStep::UseKey { .. }))
-    {
+    if diagnosis.outages().next().is_some() || has_step(|it| matches!(it, NextStep::UseKey { .. })) {
         print(diagnosis, view.endpoint());
         return Err(anyhow!("not all groups serve requests").into());
     }
@@ -218,16 +185,9 @@ fn outcome(diagnosis: &Diagnosis, view: &View) -> Result<(), Failure> {
         print_line!("The cluster tolerates no further failure.");
         print(diagnosis, view.endpoint());
     } else if groups.iter().any(|it| it.state == GroupState::Degraded) {
-        print_line!(
-            "Some of them have too few copies yet: `zonemq status` shows their progress, and what to do."
-        );
-    } else if groups
-        .first()
-        .is_some_and(|own| own.members.all_voters().len() < 3)
-    {
-        print_line!(
-            "The cluster tolerates no further failure: add nodes until it has three zones."
-        );
+        print_line!("Some of them have too few copies yet: `zonemq status` shows their progress, and what to do.");
+    } else if groups.first().is_some_and(|own| own.members.all_voters().len() < 3) {
+        print_line!("The cluster tolerates no further failure: add nodes until it has three zones.");
     }
     Ok(())
 }

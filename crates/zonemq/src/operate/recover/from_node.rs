@@ -49,18 +49,11 @@ enum RecoverAnswer {
 /// Says what damaged logs lose if their groups continue with the data of this node.
 pub(super) async fn print_given_up(view: &View, from: u64) -> Result<(), Failure> {
     let statuses = ask_directly(view).await?;
-    let replicas = || {
-        statuses
-            .iter()
-            .flat_map(|status| status.replicas.iter().flatten().map(|it| (status.id, it)))
-    };
+    let replicas = || statuses.iter().flat_map(|status| status.replicas.iter().flatten().map(|it| (status.id, it)));
     for (_, kept) in replicas().filter(|(node, it)| *node == from && it.leader.is_none()) {
         let of_group = replicas().filter(|(_, it)| it.group == kept.group);
         if let Some(given_up) = GivenUp::of(of_group, kept.last_log.1) {
-            print_line!(
-                "{} has no leader. {given_up}",
-                capitalized(&group_name(kept.group))
-            );
+            print_line!("{} has no leader. {given_up}", capitalized(&group_name(kept.group)));
         }
     }
     Ok(())
@@ -77,9 +70,7 @@ pub(super) async fn recover_one(client: &Client, endpoint: &str, from: u64) -> R
             print_line!("{endpoint} needs no recovery: {reason}.");
             Ok(())
         }
-        RecoverAnswer::Refuses(reason) => Err(Failure::Usage(format!(
-            "{endpoint} cannot recover: {reason}"
-        ))),
+        RecoverAnswer::Refuses(reason) => Err(Failure::Usage(format!("{endpoint} cannot recover: {reason}"))),
     }
 }
 
@@ -114,9 +105,7 @@ pub(super) async fn recover_local(data: &DataArgs, from: u64) -> Result<(), Fail
         }
     }
     if recovered > 0 {
-        print_line!(
-            "Before you start a node that is down now, empty its data folder: its data is no longer valid."
-        );
+        print_line!("Before you start a node that is down now, empty its data folder: its data is no longer valid.");
         return Ok(());
     }
     if being_filled > 0 {
@@ -126,16 +115,14 @@ pub(super) async fn recover_local(data: &DataArgs, from: u64) -> Result<(), Fail
         print_line!("No node has lost data, so nothing was changed.");
         return Ok(());
     }
-    Err(Failure::usage(
-        "no running node could be recovered: first start the nodes that have lost their data",
-    ))
+    Err(Failure::usage("no running node could be recovered: first start the nodes that have lost their data"))
 }
 
 /// Converts the data folder of a stopped node to that of a lost voter.
 pub(super) async fn promote(folder: &Path, voter: u64) -> Result<(), Failure> {
     let shown = folder.display();
-    let owner = Identity::read(folder)?
-        .ok_or_else(|| Failure::Usage(format!("{shown} is not the data folder of a node")))?;
+    let owner =
+        Identity::read(folder)?.ok_or_else(|| Failure::Usage(format!("{shown} is not the data folder of a node")))?;
     name_cluster(&owner.cluster, format_args!("in {shown}"));
     let world = RealWorld::new();
     let _held = lock_stopped(folder, world.disk())?;
@@ -144,32 +131,20 @@ pub(super) async fn promote(folder: &Path, voter: u64) -> Result<(), Failure> {
     let stored = check_store::read(store.clone()).await?;
     let stored = stored.map_err(|error| refused(&error))?;
     let mut members = stored.group.members.iter();
-    let (_, addresses) = members
-        .find(|(id, _)| *id == voter)
-        .ok_or_else(|| refused(&format!("this cluster has no node n{voter}")))?;
+    let (_, addresses) =
+        members.find(|(id, _)| *id == voter).ok_or_else(|| refused(&format!("this cluster has no node n{voter}")))?;
     let inherited = stored.inherit(&world, &store, voter).await;
     inherited.map_err(|error| refused(&error))?;
     let joined = joined_file(folder);
-    ignore_missing(fs::remove_file(&joined))
-        .with_context(|| format!("{} cannot be removed", joined.display()))?;
-    let identity = Identity {
-        id: voter,
-        zone: addresses.zone.clone(),
-        cluster: owner.cluster,
-    };
+    ignore_missing(fs::remove_file(&joined)).with_context(|| format!("{} cannot be removed", joined.display()))?;
+    let identity = Identity { id: voter, zone: addresses.zone.clone(), cluster: owner.cluster };
     identity.write(world.disk(), folder)?;
     folder_owner::give_files(folder)?;
-    print_line!(
-        "{shown} is now the data folder of n{voter}. Data that only n{voter} had is discarded."
-    );
+    print_line!("{shown} is now the data folder of n{voter}. Data that only n{voter} had is discarded.");
     Ok(())
 }
 
-async fn request_recovery(
-    client: &Client,
-    node: &str,
-    from: u64,
-) -> Result<RecoverAnswer, Failure> {
+async fn request_recovery(client: &Client, node: &str, from: u64) -> Result<RecoverAnswer, Failure> {
     let request = AdminRequest::recover_from(from);
     let url = format!("{node}{}", request.path);
     let answer = client

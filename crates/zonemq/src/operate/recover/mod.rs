@@ -24,9 +24,7 @@ use crate::options::{CaArgs, ClusterArgs, DataArgs, EndpointArgs, KeyArgs, node_
 use crate::terminal::diagnosis::print;
 
 #[derive(Args, Debug)]
-#[command(
-    after_help = "Exit codes: 0 if all groups serve requests, 1 if not, 2 if nothing was changed"
-)]
+#[command(after_help = "Exit codes: 0 if all groups serve requests, 1 if not, 2 if nothing was changed")]
 pub(crate) struct RecoverArgs {
     /// Node whose data to keep, for example `n1`, without a question. Without it, each group keeps its longest log
     #[arg(value_name = "NODE", value_parser = node_name)]
@@ -39,12 +37,7 @@ pub(crate) struct RecoverArgs {
 
     /// Queue groups of which no node has data any more, for example `2,5`. They begin anew, without their queues,
     /// topics and messages
-    #[arg(
-        long,
-        value_name = "GROUPS",
-        value_delimiter = ',',
-        conflicts_with = "from"
-    )]
+    #[arg(long, value_name = "GROUPS", value_delimiter = ',', conflicts_with = "from")]
     abandon_group: Vec<u32>,
 
     /// Do not ask before the plan is carried out
@@ -73,14 +66,8 @@ pub(crate) async fn run(args: RecoverArgs) -> Result<(), Failure> {
     if let Some((copy, voter)) = args.copy.as_ref().zip(args.from) {
         return from_node::promote(copy, voter).await;
     }
-    let operator = ClusterArgs {
-        at: EndpointArgs {
-            data: args.data,
-            endpoint: args.endpoint,
-            tls: args.tls,
-        },
-        key: args.key,
-    };
+    let operator =
+        ClusterArgs { at: EndpointArgs { data: args.data, endpoint: args.endpoint, tls: args.tls }, key: args.key };
     let view = View::of(&operator).await?;
     operator.announce().await?;
     let Some(from) = args.from else {
@@ -99,9 +86,7 @@ pub(crate) async fn run(args: RecoverArgs) -> Result<(), Failure> {
     let diagnosis = ask_all(&view).await?.diagnosis;
     // That is not enough for a queue group whose voters are other nodes than those that have lost their data.
     match &diagnosis.groups[..] {
-        [own, _, ..] if own.state.serves() && diagnosis.needs_recovery() => {
-            cluster::finish(&view).await
-        }
+        [own, _, ..] if own.state.serves() && diagnosis.needs_recovery() => cluster::finish(&view).await,
         [_, _, ..] if asked.is_ok() && diagnosis.silent.is_empty() => cluster::finish(&view).await,
         [_, _, ..] => asked.map(|()| print(&diagnosis, view.endpoint())),
         _ => asked,

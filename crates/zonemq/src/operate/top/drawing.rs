@@ -35,28 +35,15 @@ fn draw(out: &mut String, cluster: &ClusterView, shown: &QueuePage) -> std::fmt:
     }
     let others = shown.all.saturating_sub(shown.queues.len());
     if others > 0 {
-        writeln!(
-            out,
-            "and {others} more queues; {} need attention",
-            shown.attention
-        )?;
+        writeln!(out, "and {others} more queues; {} need attention", shown.attention)?;
     }
     let mut faults: Vec<&Fault> = seen().flat_map(|seen| &seen.faults).collect();
     faults.sort_by_key(|fault| fault.number);
     faults.dedup_by_key(|fault| fault.number);
-    for Fault {
-        number,
-        words,
-        left_millis,
-    } in faults
-    {
+    for Fault { number, words, left_millis } in faults {
         let words = one_line(words, 60);
         match left_millis {
-            Some(left) => writeln!(
-                out,
-                "fault #{number}: {words}, {} s left",
-                left.div_ceil(1000)
-            )?,
+            Some(left) => writeln!(out, "fault #{number}: {words}, {} s left", left.div_ceil(1000))?,
             None => writeln!(out, "fault #{number}: {words}, until it is undone")?,
         }
     }
@@ -67,10 +54,7 @@ fn draw(out: &mut String, cluster: &ClusterView, shown: &QueuePage) -> std::fmt:
 fn groups(diagnosis: &Diagnosis) -> Vec<String> {
     let description = diagnosis.describe();
     let by_state = GroupState::ALL.iter().filter_map(|state| {
-        let groups = diagnosis
-            .groups
-            .iter()
-            .filter(|it| it.group > 0 && it.state == *state);
+        let groups = diagnosis.groups.iter().filter(|it| it.group > 0 && it.state == *state);
         let groups: Vec<String> = groups.map(|it| it.group.to_string()).collect();
         (!groups.is_empty()).then(|| format!("Queue groups {state}: {}.", groups.join(", ")))
     });
@@ -80,17 +64,7 @@ fn groups(diagnosis: &Diagnosis) -> Vec<String> {
 }
 
 fn nodes(cluster: &ClusterView, leader: Option<&Seen>) -> String {
-    let header = &[
-        "node",
-        "zone",
-        "role",
-        "term",
-        "last log",
-        "durable",
-        "committed",
-        "applied",
-        "behind",
-    ];
+    let header = &["node", "zone", "role", "term", "last log", "durable", "committed", "applied", "behind"];
     let mut rows = Vec::new();
     for node in &cluster.nodes {
         let mut row = vec![format!("n{}", node.id), node.zone.clone()];
@@ -109,24 +83,12 @@ fn nodes(cluster: &ClusterView, leader: Option<&Seen>) -> String {
             Some(false) => WITHOUT_MAJORITY.to_owned(),
             _ => seen.role.as_str().to_owned(),
         });
-        let numbers = [
-            seen.term,
-            seen.last_log_index,
-            seen.durable_index,
-            seen.committed_index,
-            seen.applied_index,
-        ];
+        let numbers = [seen.term, seen.last_log_index, seen.durable_index, seen.committed_index, seen.applied_index];
         row.extend(numbers.map(|number| number.to_string()));
         row.push(behind.unwrap_or_else(|| "-".to_owned()));
         rows.push(row);
     }
-    Fitted {
-        header,
-        rows,
-        optional: &["durable", "last log"],
-        wrapped: None,
-    }
-    .render(width())
+    Fitted { header, rows, optional: &["durable", "last log"], wrapped: None }.render(width())
 }
 
 /// Names can have 80 characters, but the numbers are more important.
@@ -163,23 +125,10 @@ fn queues(shown: &QueuePage) -> String {
             one_line(&queue.reason, REASON_CHARS),
         ]
     });
-    let mut optional = vec![
-        "received/s",
-        "delayed",
-        "deleted/s",
-        "sent/s",
-        "in flight",
-        "oldest",
-    ];
+    let mut optional = vec!["received/s", "delayed", "deleted/s", "sent/s", "in flight", "oldest"];
     let has_groups = shown.queues.iter().any(|it| it.group > 0);
     optional.insert(if has_groups { optional.len() } else { 0 }, "group");
-    Fitted {
-        header,
-        rows: rows.collect(),
-        optional: &optional,
-        wrapped: Some("why messages wait"),
-    }
-    .render(width())
+    Fitted { header, rows: rows.collect(), optional: &optional, wrapped: Some("why messages wait") }.render(width())
 }
 
 #[cfg(test)]

@@ -94,11 +94,7 @@ impl Events {
                 continue;
             };
             if answer.status().is_success() {
-                return Ok(Some(Events {
-                    node: node.clone(),
-                    body: answer.into_body(),
-                    part: Vec::new(),
-                }));
+                return Ok(Some(Events { node: node.clone(), body: answer.into_body(), part: Vec::new() }));
             }
             if answer.status() == StatusCode::FORBIDDEN && refusal.is_none() {
                 let body = answer.into_body().collect().await.ok();
@@ -119,10 +115,7 @@ impl Events {
                 let data = event.strip_prefix(b"data: ")?;
                 return serde_json::from_slice(data).ok();
             }
-            let chunk = timeout(SILENCE_TIMEOUT, self.body.frame())
-                .await
-                .ok()??
-                .ok()?;
+            let chunk = timeout(SILENCE_TIMEOUT, self.body.frame()).await.ok()??.ok()?;
             self.part.extend_from_slice(chunk.data_ref()?);
             if self.part.len() > MAX_BYTES {
                 return None;

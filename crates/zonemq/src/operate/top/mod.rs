@@ -38,11 +38,7 @@ const QUEUES_PAUSE: Duration = Duration::from_secs(1);
 
 pub(crate) async fn run(args: TopArgs) -> Result<(), Failure> {
     let view = View::of(&args.cluster).await?;
-    if std::io::stdout().is_terminal() && !args.once {
-        watch(&view).await
-    } else {
-        once(&view).await
-    }
+    if std::io::stdout().is_terminal() && !args.once { watch(&view).await } else { once(&view).await }
 }
 
 async fn once(view: &View) -> Result<(), Failure> {

@@ -58,9 +58,7 @@ impl Drop for Screen {
 
 fn write(text: &str) -> anyhow::Result<()> {
     let mut out = io::stdout().lock();
-    out.write_all(text.as_bytes())
-        .and_then(|()| out.flush())
-        .context("cannot write to the terminal")
+    out.write_all(text.as_bytes()).and_then(|()| out.flush()).context("cannot write to the terminal")
 }
 
 /// Resolves when the user quits with q, Escape or Ctrl-C, or after a signal.

@@ -25,11 +25,7 @@ pub(crate) async fn start(folder: &DataFolder) -> anyhow::Result<()> {
         found = launch::wait_until(launch::STOP_TIMEOUT, is_found) => found?,
         _ = child.wait() => false,
     };
-    anyhow::ensure!(
-        has_started,
-        "the functions did not start: their log is {}",
-        log.display()
-    );
+    anyhow::ensure!(has_started, "the functions did not start: their log is {}", log.display());
     Ok(())
 }
 

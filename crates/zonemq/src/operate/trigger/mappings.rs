@@ -59,28 +59,15 @@ struct Follower {
 
 impl Mappings {
     /// Prints nothing if `is_quiet`. Without a bridge, there are no mappings.
-    pub(crate) fn follow(
-        bridge: Option<Bridge>,
-        connection: &Connection,
-        is_quiet: bool,
-    ) -> Mappings {
+    pub(crate) fn follow(bridge: Option<Bridge>, connection: &Connection, is_quiet: bool) -> Mappings {
         let (stop, (ended, has_ended)) = (watch::Sender::new(false), watch::channel(false));
         let task = bridge.map(|bridge| {
             let mut connection = connection.clone();
             connection.caller = Some(bridge.http.clone());
-            let follower = Follower {
-                bridge,
-                connection,
-                is_quiet,
-                stop: stop.subscribe(),
-            };
+            let follower = Follower { bridge, connection, is_quiet, stop: stop.subscribe() };
             tokio::spawn(follower.run(ended))
         });
-        Mappings {
-            stop,
-            has_ended,
-            task,
-        }
+        Mappings { stop, has_ended, task }
     }
 
     /// Returns when `MiniStack` has ended, and never if there is none.
@@ -103,8 +90,7 @@ impl Mappings {
 impl Follower {
     async fn run(self, ended: watch::Sender<bool>) -> Outcome {
         // A trigger stops when the sender of its mapping is dropped.
-        let mut served: BTreeMap<Enabled, (oneshot::Sender<()>, JoinHandle<Outcome>)> =
-            BTreeMap::new();
+        let mut served: BTreeMap<Enabled, (oneshot::Sender<()>, JoinHandle<Outcome>)> = BTreeMap::new();
         let (mut outcome, mut stopping) = (Outcome::default(), Vec::new());
         loop {
             let named: Vec<&Enabled> = served.keys().collect();
@@ -123,10 +109,8 @@ impl Follower {
                 },
             };
             let gone = served.extract_if(.., |it, _| !enabled.contains(it));
-            let (gone, deadline): (Vec<_>, _) = (
-                gone.map(|(_, (_, task))| task).collect(),
-                Instant::now() + RECEIVE_ENDS_IN,
-            );
+            let (gone, deadline): (Vec<_>, _) =
+                (gone.map(|(_, (_, task))| task).collect(), Instant::now() + RECEIVE_ENDS_IN);
             for mut task in gone {
                 match timeout_at(deadline, &mut task).await {
                     Ok(its) => outcome = outcome.and(its.unwrap_or_default()),
@@ -136,10 +120,7 @@ impl Follower {
             for mapping in enabled {
                 served.entry(mapping).or_insert_with_key(|mapping| {
                     let (keep, removed) = oneshot::channel();
-                    (
-                        keep,
-                        tokio::spawn(self.clone().serve(mapping.clone(), removed)),
-                    )
+                    (keep, tokio::spawn(self.clone().serve(mapping.clone(), removed)))
                 });
             }
         }

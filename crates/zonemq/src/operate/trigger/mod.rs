@@ -74,27 +74,17 @@ struct QueueArg {
 
 fn queue(text: &str) -> Result<QueueArg, String> {
     let (name, region, owner) = match text.split(':').collect::<Vec<_>>()[..] {
-        ["arn", _, "sqs", region, owner, name] => {
-            (name, Some(region.to_owned()), Some(account(owner)?))
-        }
+        ["arn", _, "sqs", region, owner, name] => (name, Some(region.to_owned()), Some(account(owner)?)),
         [name] => (name, None, None),
         _ => return Err("expected the name or the ARN of a queue".to_owned()),
     };
     let name = queue_name(name)?;
-    Ok(QueueArg {
-        name,
-        region,
-        owner,
-    })
+    Ok(QueueArg { name, region, owner })
 }
 
 /// Runs until it is stopped.
 pub(crate) async fn run(args: TriggerArgs) -> Result<(), Failure> {
-    let QueueArg {
-        name,
-        region,
-        owner,
-    } = args.queue;
+    let QueueArg { name, region, owner } = args.queue;
     let mapping = Mapping {
         queue: name.clone(),
         owner,
@@ -113,25 +103,15 @@ pub(crate) async fn run(args: TriggerArgs) -> Result<(), Failure> {
     connection.sqs.region = region.unwrap_or(connection.sqs.region);
     let triggers = Triggers::check([(None, mapping)], &connection).await?;
     let mut stop = StopSignal::catch().context("cannot handle signals")?;
-    print_line!(
-        "Calling {} with the messages of {name}. Stop it with Ctrl-C.",
-        args.url
-    );
+    print_line!("Calling {} with the messages of {name}. Stop it with Ctrl-C.", args.url);
     let running = triggers.start();
     stop.received().await;
     print_error!("stopping after the open calls. A second Ctrl-C ends them at once");
     let outcome = running.stop(stop.received()).await;
     if outcome.has_given_up_calls {
-        return Err(anyhow!(
-            "the messages of the open calls return after their visibility timeout"
-        )
-        .into());
+        return Err(anyhow!("the messages of the open calls return after their visibility timeout").into());
     }
-    print_line!(
-        "Deliveries of messages: {} succeeded, {} failed.",
-        outcome.totals.succeeded,
-        outcome.totals.failed
-    );
+    print_line!("Deliveries of messages: {} succeeded, {} failed.", outcome.totals.succeeded, outcome.totals.failed);
     Ok(())
 }
 
@@ -148,16 +128,12 @@ async fn connection_of(args: &ClusterArgs) -> Result<Connection, Failure> {
     if args.at.endpoint.is_none() {
         let (folder, cluster) = DataFolder::existing(&args.at.data.data)?;
         if folder.living(&cluster.nodes)?.is_empty() {
-            return Err(
-                anyhow!("no node of the cluster is running: start it with `zonemq up`").into(),
-            );
+            return Err(anyhow!("no node of the cluster is running: start it with `zonemq up`").into());
         }
         return local_connection(&folder, &cluster, address_under_with(&cluster));
     }
     let view = View::of(args).await?;
-    let named = view
-        .named()
-        .context("the node is not a member of its cluster")?;
+    let named = view.named().context("the node is not a member of its cluster")?;
     let status: Value = serde_json::from_str(&view.get_text(named, "/admin/status").await?)?;
     let others = view.nodes.iter().filter(|it| it.id != named.id);
     let endpoints = std::iter::once(named).chain(others).map(|it| it.url(""));

@@ -8,9 +8,7 @@ use ::http::Method;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
-use zonemq_admin::functions::{
-    CallEnd, FUNCTIONS_PATH, FunctionReport, FunctionState, ReportedCall, title,
-};
+use zonemq_admin::functions::{CallEnd, FUNCTIONS_PATH, FunctionReport, FunctionState, ReportedCall, title};
 use zonemq_trigger::{Notice, one_line};
 
 use crate::http::Client;
@@ -53,41 +51,23 @@ impl Reports {
     /// For functions with these names and ARNs of queues.
     pub(super) fn of(functions: impl Iterator<Item = (String, String)>) -> Reports {
         let functions = functions.map(|(name, queue_arn)| Function {
-            state: FunctionState {
-                name,
-                queue_arn,
-                ..FunctionState::default()
-            },
+            state: FunctionState { name, queue_arn, ..FunctionState::default() },
             ..Function::default()
         });
-        Reports {
-            functions: functions.collect(),
-            ..Reports::default()
-        }
+        Reports { functions: functions.collect(), ..Reports::default() }
     }
 
     /// Takes note of what the trigger of the function at this position has told.
     pub(super) fn note(&mut self, at: usize, notice: &Notice) {
         let function = &mut self.functions[at];
         let (ids, ended, end, reason) = match notice {
-            Notice::BatchFailed {
-                failed, at, reason, ..
-            } => (failed.clone(), at, CallEnd::Failed, Some(reason)),
-            Notice::AttemptFailed {
-                id,
-                copy,
-                at,
-                kept_in,
-                reason,
-                ..
-            } => {
+            Notice::BatchFailed { failed, at, reason, .. } => (failed.clone(), at, CallEnd::Failed, Some(reason)),
+            Notice::AttemptFailed { id, copy, at, kept_in, reason, .. } => {
                 let end = kept_in.clone().map_or(CallEnd::Failed, CallEnd::KeptIn);
                 (vec![copy.clone(), id.clone()], at, end, Some(reason))
             }
             Notice::Handled { id, at } => (vec![id.clone()], at, CallEnd::Handled, None),
-            Notice::PassedOn { ids, target, at } => {
-                (ids.clone(), at, CallEnd::PassedOn(target.clone()), None)
-            }
+            Notice::PassedOn { ids, target, at } => (ids.clone(), at, CallEnd::PassedOn(target.clone()), None),
             Notice::Filtered { ids, at } => (ids.clone(), at, CallEnd::Filtered, None),
             Notice::Paused(reason) | Notice::StoppedInPause(reason) => {
                 return function.state.paused = Some(one_line(reason));
@@ -97,14 +77,7 @@ impl Reports {
             _ => return,
         };
         let error = reason.map(|it| one_line(it));
-        let is_dropped = matches!(
-            notice,
-            Notice::AttemptFailed {
-                retry_in: None,
-                kept_in: None,
-                ..
-            }
-        );
+        let is_dropped = matches!(notice, Notice::AttemptFailed { retry_in: None, kept_in: None, .. });
         if let Some(error) = &error {
             function.state.failed_calls += 1;
             function.last_failure = Some(Instant::from_std(*ended));
@@ -122,8 +95,7 @@ impl Reports {
             millis_ago: 0,
         };
         let bytes = serde_json::to_vec(&call).map_or(0, |json| json.len());
-        self.waiting
-            .push_back((call, Instant::from_std(*ended), bytes));
+        self.waiting.push_back((call, Instant::from_std(*ended), bytes));
         self.waiting_bytes += bytes;
         while self.waiting_bytes > MAX_WAITING_BYTES {
             self.forget_until(self.gone + 1);
@@ -145,10 +117,7 @@ impl Reports {
             millis_ago: u64::try_from(at.elapsed().as_millis()).unwrap_or(u64::MAX),
             ..call.clone()
         });
-        FunctionReport {
-            functions: self.states(),
-            calls: calls.collect(),
-        }
+        FunctionReport { functions: self.states(), calls: calls.collect() }
     }
 
     /// One sentence for each function that has failed, and for each that has dropped messages.
@@ -159,15 +128,11 @@ impl Reports {
             match function.state.failed_calls {
                 0 => {}
                 1 => lines.push(format!("1 call of the {name} failed: {error}")),
-                count => lines.push(format!(
-                    "{count} calls of the {name} failed, the last with: {error}"
-                )),
+                count => lines.push(format!("{count} calls of the {name} failed, the last with: {error}")),
             }
             if function.dropped > 0 {
                 let count = function.dropped;
-                lines.push(format!(
-                    "the {name} dropped {count} of its messages after the last attempt"
-                ));
+                lines.push(format!("the {name} dropped {count} of its messages after the last attempt"));
             }
         }
         lines
@@ -176,9 +141,7 @@ impl Reports {
     /// The current state of each function.
     pub(crate) fn states(&self) -> Vec<FunctionState> {
         let state = |it: &Function| FunctionState {
-            recent_error: (it.last_failure)
-                .filter(|at| at.elapsed() < RECENT)
-                .map(|_| it.last_error.clone()),
+            recent_error: (it.last_failure).filter(|at| at.elapsed() < RECENT).map(|_| it.last_error.clone()),
             ..it.state.clone()
         };
         self.functions.iter().map(state).collect()
@@ -206,11 +169,7 @@ impl Poster {
             has_taken_last_post: false,
             not_before: Instant::now(),
         });
-        Poster {
-            client,
-            nodes: nodes.collect(),
-            reports,
-        }
+        Poster { client, nodes: nodes.collect(), reports }
     }
 
     /// Posts news until `stop` is true or its sender is gone, and then the calls that still wait.
@@ -238,8 +197,7 @@ impl Poster {
 
     /// Whether calls wait, and a node would take them.
     fn has_work(&self) -> bool {
-        !self.reports.borrow().waiting.is_empty()
-            && self.nodes.iter().any(|it| it.has_taken_last_post)
+        !self.reports.borrow().waiting.is_empty() && self.nodes.iter().any(|it| it.has_taken_last_post)
     }
 
     async fn post(&mut self) {
@@ -255,11 +213,7 @@ impl Poster {
         let mut posts = JoinSet::new();
         for (at, node) in self.nodes.iter().enumerate() {
             if node.not_before <= Instant::now() {
-                let body = if keeper == Some(at) {
-                    std::mem::take(&mut whole)
-                } else {
-                    json(&report)
-                };
+                let body = if keeper == Some(at) { std::mem::take(&mut whole) } else { json(&report) };
                 let (client, url) = (self.client.clone(), node.url.clone());
                 posts.spawn(async move { (at, client.send(Method::POST, &url, body).await) });
             }

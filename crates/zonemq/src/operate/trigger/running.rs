@@ -42,16 +42,9 @@ impl Connection {
 }
 
 /// SQS at the URLs of these nodes, with the key and the trust of this client.
-pub(crate) fn connection(
-    client: &Client,
-    nodes: Vec<String>,
-    region: &str,
-) -> Result<Connection, Failure> {
+pub(crate) fn connection(client: &Client, nodes: Vec<String>, region: &str) -> Result<Connection, Failure> {
     // Even where any key is accepted, the signature names the region.
-    let any_key = || AccessKey {
-        id: ANY_KEY.to_owned(),
-        secret: Secret::new(ANY_KEY.to_owned()),
-    };
+    let any_key = || AccessKey { id: ANY_KEY.to_owned(), secret: Secret::new(ANY_KEY.to_owned()) };
     let sqs = Service {
         http: client.pool()?.clone(),
         endpoints: nodes.clone(),
@@ -62,12 +55,7 @@ pub(crate) fn connection(
         memory: Memory::new(memory_limit::default_budget(NonZero::<u64>::MIN).batches_bytes()),
     };
     let client = client.clone();
-    Ok(Connection {
-        sqs,
-        client,
-        nodes,
-        caller: None,
-    })
+    Ok(Connection { sqs, client, nodes, caller: None })
 }
 
 /// SQS of a local cluster: at this `only` address, or else at its regional address and then at each node.
@@ -142,9 +130,7 @@ impl Triggers {
             let function = function.unwrap_or_else(|| mapping.url.function_name());
             let caller = match &connection.caller {
                 Some(caller) => caller.clone(),
-                None => Client::trusting(&mapping.url.origin(), None)?
-                    .pool()?
-                    .clone(),
+                None => Client::trusting(&mapping.url.origin(), None)?.pool()?.clone(),
             };
             let trigger = Trigger::new(mapping, service.clone(), caller).await;
             let mut trigger = trigger.map_err(|error| match error {
@@ -153,9 +139,9 @@ impl Triggers {
                     "{error} in {}: create it first, or give its ARN if it is in another region",
                     service.region
                 )),
-                StartError::Queue(SqsError::Rejected(..)) => Failure::Usage(format!(
-                    "{name}: {error} If the cluster requires signatures, add --cluster-key"
-                )),
+                StartError::Queue(SqsError::Rejected(..)) => {
+                    Failure::Usage(format!("{name}: {error} If the cluster requires signatures, add --cluster-key"))
+                }
                 StartError::Setting(_) => Failure::Usage(format!("{name}: {error}")),
             })?;
             if connection.caller.is_some() {
@@ -165,17 +151,8 @@ impl Triggers {
             all.push((name, trigger));
         }
         let reports = watch::Sender::new(Reports::of(functions.into_iter()));
-        let poster = Poster::new(
-            connection.client.clone(),
-            &connection.nodes,
-            reports.clone(),
-        );
-        Ok(Triggers {
-            all,
-            reports,
-            poster,
-            is_quiet: false,
-        })
+        let poster = Poster::new(connection.client.clone(), &connection.nodes, reports.clone());
+        Ok(Triggers { all, reports, poster, is_quiet: false })
     }
 
     /// Prints nothing if `is_quiet`, and leaves the warnings in the [`Outcome`].
@@ -205,12 +182,7 @@ impl Triggers {
             };
             tasks.spawn(async { tokio::join!(trigger.run(stop, sender), passing_on).0 });
         }
-        Running {
-            stop,
-            tasks,
-            poster,
-            reports: self.reports,
-        }
+        Running { stop, tasks, poster, reports: self.reports }
     }
 }
 

@@ -23,15 +23,9 @@ pub(super) async fn start(
     if args.is_internal() {
         return Ok(None);
     } else if !functions.is_empty() {
-        durable_file::write(
-            RealWorld::new().disk(),
-            &file,
-            &serde_json::to_string(functions)?,
-        )?;
+        durable_file::write(RealWorld::new().disk(), &file, &serde_json::to_string(functions)?)?;
     } else if std::fs::remove_file(&file).is_ok() && args.setup.queues.is_none() {
-        print_error!(
-            "warning: the functions of the last start are not called: add --queues with their file"
-        );
+        print_error!("warning: the functions of the last start are not called: add --queues with their file");
     }
     let connection = local_connection(folder, cluster, None)?;
     let triggers = Triggers::check(functions.mappings(), &connection).await?;

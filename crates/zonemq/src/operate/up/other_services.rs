@@ -76,9 +76,7 @@ impl OtherServices {
         match launch.map_err(|why| with_way_out(why, cluster.temporary))? {
             Some(launch) => drop(others.process.spawn(launch.run())),
             None if ministack::has_state(folder) => {
-                print_error!(
-                    "MiniStack does not run, and its state is kept for `--other-services ministack`"
-                );
+                print_error!("MiniStack does not run, and its state is kept for `--other-services ministack`");
             }
             None => {}
         }
@@ -88,8 +86,7 @@ impl OtherServices {
     /// Waits until `MiniStack` answers, and starts the triggers, for which init scripts may wait.
     pub(super) async fn until_ready(&mut self, cluster: &Cluster) -> Result<(), Failure> {
         let bridge = Bridge::of(&self.folder, cluster)?;
-        let Some(bridge) = bridge.filter(|_| !cluster.other_services.other_services_on_demand)
-        else {
+        let Some(bridge) = bridge.filter(|_| !cluster.other_services.other_services_on_demand) else {
             return Ok(());
         };
         let failure = match bridge.call::<IgnoredAny>("ready", &()).await {
@@ -113,14 +110,8 @@ impl OtherServices {
             error_text(&std::fs::read_to_string(self.folder.ministack_log()).unwrap_or_default());
         }
         match ended {
-            Ok(status) if status.code() == Some(Failure::USAGE.into()) => {
-                Failure::usage("MiniStack did not start")
-            }
-            Ok(status) => anyhow!(
-                "MiniStack did not start ({status}). {}",
-                ministack::how_to_install()
-            )
-            .into(),
+            Ok(status) if status.code() == Some(Failure::USAGE.into()) => Failure::usage("MiniStack did not start"),
+            Ok(status) => anyhow!("MiniStack did not start ({status}). {}", ministack::how_to_install()).into(),
             Err(error) => error.context("MiniStack did not start").into(),
         }
     }
@@ -135,10 +126,7 @@ impl OtherServices {
 
     /// Returns if `MiniStack` ends, and the cluster must stop for that. `with` stops its command first, and then the cluster.
     pub(super) async fn failed(&mut self, cluster: &Cluster) -> Failure {
-        let how = self
-            .ended()
-            .await
-            .map_or_else(|error| format!("{error:#}"), |it| it.to_string());
+        let how = self.ended().await.map_or_else(|error| format!("{error:#}"), |it| it.to_string());
         let failure = anyhow!("MiniStack has ended ({how})");
         if cluster.audience.is_of_tests() {
             return failure.into();
@@ -174,32 +162,16 @@ impl OtherServices {
 /// Waits until the emulator at a URL responds, so that init scripts can call it.
 pub(super) async fn until_emulator_responds(cluster: &Cluster) -> Result<(), Failure> {
     let others = &cluster.other_services;
-    let Some(address) = others
-        .other_services
-        .as_ref()
-        .filter(|_| !others.other_services_bridged)
-    else {
+    let Some(address) = others.other_services.as_ref().filter(|_| !others.other_services_bridged) else {
         return Ok(());
     };
     let client = Client::default().with_timeout(REPORT_WAIT_AFTER);
-    let (url, began, mut is_reported) = (
-        http::url(address, "/_localstack/health"),
-        Instant::now(),
-        false,
-    );
+    let (url, began, mut is_reported) = (http::url(address, "/_localstack/health"), Instant::now(), false);
     // An emulator without this path answers with a client error, or takes it for a bucket.
-    while !client
-        .get(&url)
-        .await
-        .is_ok_and(|it| it.status != StatusCode::SERVICE_UNAVAILABLE)
-    {
+    while !client.get(&url).await.is_ok_and(|it| it.status != StatusCode::SERVICE_UNAVAILABLE) {
         if began.elapsed() > EMULATOR_TIMEOUT {
-            return Err(anyhow!(
-                "the emulator at {address} does not respond, so the init scripts cannot run"
-            )
-            .into());
-        } else if began.elapsed() > REPORT_WAIT_AFTER && !std::mem::replace(&mut is_reported, true)
-        {
+            return Err(anyhow!("the emulator at {address} does not respond, so the init scripts cannot run").into());
+        } else if began.elapsed() > REPORT_WAIT_AFTER && !std::mem::replace(&mut is_reported, true) {
             print_error!("the init scripts wait for the emulator at {address}");
         }
         sleep(POLL_INTERVAL).await;

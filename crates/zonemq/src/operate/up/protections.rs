@@ -32,8 +32,7 @@ impl Protections<'_> {
         let kept = [
             keep(&mut now.auth, auth).map(|it| format!("--auth {}", word(it))),
             keep(&mut now.tls, tls).map(|it| format!("--tls {}", word(it))),
-            keep(self.kms_keys, last.kms_keys.clone())
-                .map(|it| format!("--kms-keys {}", it.display())),
+            keep(self.kms_keys, last.kms_keys.clone()).map(|it| format!("--kms-keys {}", it.display())),
             keep(&mut now.sync_end_mark, end_mark).map(|_| "--sync-end-mark on".to_owned()),
             keep(&mut now.memory_budget, before.memory_budget).map(|it| match it % (1 << 20) {
                 0 => format!("--memory-budget {}MiB", it >> 20),
@@ -69,11 +68,7 @@ impl Drop for Undo<'_> {
             && now.name == last.name
             && (&now.service, &now.kms_keys) != (&last.service, &last.kms_keys)
         {
-            let restored = Cluster {
-                service: last.service,
-                kms_keys: last.kms_keys,
-                ..now
-            };
+            let restored = Cluster { service: last.service, kms_keys: last.kms_keys, ..now };
             if let Err(error) = self.folder.save(&restored) {
                 print_error!("the next `up` may take the options of this one: {error:#}");
             }
@@ -91,10 +86,7 @@ fn keep<T>(given: &mut Option<T>, last: Option<T>) -> Option<&T> {
 
 /// Says which options were `kept`. Programs expect only the JSON on standard output.
 pub(super) fn announce(kept: &[String], is_json: bool) {
-    let line = format!(
-        "As at the last start: {}. To change one, give another value.",
-        kept.join(" ")
-    );
+    let line = format!("As at the last start: {}. To change one, give another value.", kept.join(" "));
     match (kept.is_empty(), is_json) {
         (true, _) => {}
         (false, true) => print_error!("{line}"),

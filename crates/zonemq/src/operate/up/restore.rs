@@ -24,10 +24,7 @@ pub(crate) struct RestoreArgs {
 
 /// Checks the backup, if there is one, before anything is deleted. Options that were not given become those of the
 /// original, so that its clients work unchanged.
-pub(super) async fn check(
-    args: &mut UpArgs,
-    folder: &DataFolder,
-) -> Result<Option<CheckedFile>, Failure> {
+pub(super) async fn check(args: &mut UpArgs, folder: &DataFolder) -> Result<Option<CheckedFile>, Failure> {
     let Some(file) = &args.restore.restore else {
         return Ok(None);
     };
@@ -41,18 +38,8 @@ pub(super) async fn check(
     let (header, service) = (&backup.contents.summary().header, &mut args.service);
     let mut taken = Vec::new();
     for (option, is_given, value, original) in [
-        (
-            "--region",
-            &mut args.given.region,
-            &mut service.region,
-            &header.region,
-        ),
-        (
-            "--account",
-            &mut args.given.account,
-            &mut service.account,
-            &header.account,
-        ),
+        ("--region", &mut args.given.region, &mut service.region, &header.region),
+        ("--account", &mut args.given.account, &mut service.account, &header.account),
     ] {
         if !std::mem::replace(is_given, true) && value != original {
             value.clone_from(original);
@@ -64,20 +51,13 @@ pub(super) async fn check(
         taken.push("--auth on".to_owned());
     }
     if !taken.is_empty() {
-        print_error!(
-            "like the original, the cluster runs with {}: add that to later starts",
-            taken.join(" ")
-        );
+        print_error!("like the original, the cluster runs with {}: add that to later starts", taken.join(" "));
     }
     Ok(Some(backup))
 }
 
 /// Writes the data of the first node, and the key.
-pub(super) async fn write(
-    backup: CheckedFile,
-    folder: &DataFolder,
-    cluster: &Cluster,
-) -> Result<(), Failure> {
+pub(super) async fn write(backup: CheckedFile, folder: &DataFolder, cluster: &Cluster) -> Result<(), Failure> {
     let first = cluster.nodes.first().context("the cluster has no nodes")?;
     let (remarks, key) = (backup.remarks(), backup.key.clone());
     backup.restore(&folder.node_folder(first)).await?;

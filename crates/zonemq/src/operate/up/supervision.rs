@@ -71,15 +71,8 @@ fn start_failure(folder: &DataFolder, node: &LocalNode, how: ExitStatus) -> Fail
         return Failure::Usage(format!("{name} did not start: {reason}"));
     }
     let shown = lines[lines.len().saturating_sub(LOG_LINES_SHOWN)..].join("\n  ");
-    let sentence = format!(
-        "{name} did not start ({how}); its log is {} and ends with\n  {shown}",
-        log_file.display()
-    );
-    if how.code() == Some(Failure::DISK.into()) {
-        Failure::Disk(sentence)
-    } else {
-        Failure::Runtime(anyhow!(sentence))
-    }
+    let sentence = format!("{name} did not start ({how}); its log is {} and ends with\n  {shown}", log_file.display());
+    if how.code() == Some(Failure::DISK.into()) { Failure::Disk(sentence) } else { Failure::Runtime(anyhow!(sentence)) }
 }
 
 /// Reports nodes that end. Returns after the last one if the data folder was removed, because no node can be
@@ -107,9 +100,7 @@ pub(super) async fn supervise(
         } else if how.code() == Some(Failure::REMOVED.into()) {
             announce(&format!("{name} ended: its folder was removed."));
         } else {
-            announce(&format!(
-                "{name} ended ({how}): start it again with `zonemq fault restart {name}`."
-            ));
+            announce(&format!("{name} ended ({how}): start it again with `zonemq fault restart {name}`."));
         }
     }
 }

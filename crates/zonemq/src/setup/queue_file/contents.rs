@@ -81,18 +81,14 @@ pub(super) struct Topic {
 }
 
 /// Subscribers with their settings, or a list of those that need none.
-fn table_or_list<'de, D: Deserializer<'de>>(
-    deserializer: D,
-) -> Result<BTreeMap<String, Subscriber>, D::Error> {
+fn table_or_list<'de, D: Deserializer<'de>>(deserializer: D) -> Result<BTreeMap<String, Subscriber>, D::Error> {
     struct Subscribers;
 
     impl<'de> Visitor<'de> for Subscribers {
         type Value = BTreeMap<String, Subscriber>;
 
         fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-            f.write_str(
-                r#"a list such as ["billing"], or a table such as { billing = { raw = true } }"#,
-            )
+            f.write_str(r#"a list such as ["billing"], or a table such as { billing = { raw = true } }"#)
         }
 
         fn visit_map<A: MapAccess<'de>>(self, table: A) -> Result<Self::Value, A::Error> {
@@ -128,7 +124,8 @@ pub(super) struct FileError {
     pub(super) what: String,
 }
 
-const QUOTE_FIFO: &str = r#". The name of a FIFO queue or topic ends with .fifo, and needs quotes, as in [queues."orders.fifo"]"#;
+const QUOTE_FIFO: &str =
+    r#". The name of a FIFO queue or topic ends with .fifo, and needs quotes, as in [queues."orders.fifo"]"#;
 
 impl Contents {
     pub(super) fn from_toml(text: &str) -> Result<Contents, FileError> {
@@ -170,13 +167,8 @@ impl Contents {
         if mentioned.len() * (known.len() + mentioned.len()) > MAX_COMPARED_NAMES {
             return warnings;
         }
-        for name in mentioned
-            .iter()
-            .filter(|it| !self.queues.contains_key(**it))
-        {
-            let near = known
-                .iter()
-                .filter(|it| is_near_match(name, it) && !are_siblings(name, it));
+        for name in mentioned.iter().filter(|it| !self.queues.contains_key(**it)) {
+            let near = known.iter().filter(|it| is_near_match(name, it) && !are_siblings(name, it));
             if let Some(other) = near.min_by_key(|it| !it.eq_ignore_ascii_case(name)) {
                 warnings.push(format!(
                     "the queue file names both {name} and {other}, which are two queues. If that is no typo, add \
@@ -245,9 +237,7 @@ fn texts(attributes: &BTreeMap<String, Value>) -> BTreeMap<String, String> {
         other => other.to_string(),
     };
     let attributes = attributes.iter();
-    attributes
-        .map(|(name, value)| (name.clone(), text(value)))
-        .collect()
+    attributes.map(|(name, value)| (name.clone(), text(value))).collect()
 }
 
 #[cfg(test)]
@@ -283,10 +273,7 @@ mod tests {
         let wrong = Contents::from_toml("[queues.orders]\nvisibility = 30\n");
         let mistake = wrong.expect_err("no such word");
         assert_eq!(mistake.line, Some(2));
-        assert!(
-            mistake.what.contains("attributes"),
-            "it says what there is: {mistake:?}"
-        );
+        assert!(mistake.what.contains("attributes"), "it says what there is: {mistake:?}");
     }
 
     #[test]
@@ -295,9 +282,8 @@ mod tests {
              topics.events.subscribers = ['biling', 'order', 'shard-2', 'orders-dlq', 'mail-a', 'mail-b']\n\
              functions.f = { url = 'http://localhost/', queue = 'ORDERS' }";
         let contents = Contents::from_toml(text).unwrap().with_mentioned_queues();
-        let pairs: Vec<&str> = (contents.warnings.iter())
-            .filter_map(|it| it.split("both ").nth(1)?.split(',').next())
-            .collect();
+        let pairs: Vec<&str> =
+            (contents.warnings.iter()).filter_map(|it| it.split("both ").nth(1)?.split(',').next()).collect();
         assert_eq!(pairs, ["ORDERS and orders", "biling and billing"]);
     }
 

@@ -32,12 +32,8 @@ impl QueueFile {
         let template = settings.and_then(|it| it.auto_create.as_ref());
         let (queues, topics) = (contents.queues.iter(), contents.topics.iter());
         Definitions {
-            queues: queues
-                .map(|(name, it)| (name.clone(), queue(name, it)))
-                .collect(),
-            topics: topics
-                .map(|(name, it)| (name.clone(), topic(name, it)))
-                .collect(),
+            queues: queues.map(|(name, it)| (name.clone(), queue(name, it))).collect(),
+            topics: topics.map(|(name, it)| (name.clone(), topic(name, it))).collect(),
             is_of_elasticmq: settings.is_some(),
             templates: template.map(|it| (queue("standard", it), queue("any.fifo", it))),
         }
@@ -57,8 +53,6 @@ fn topic(name: &str, topic: &Topic) -> TopicDefinition {
     let subscribers = topic.subscribers.iter();
     TopicDefinition {
         attributes: topic.attributes(name),
-        subscribers: subscribers
-            .map(|(queue, it)| (queue.clone(), it.attributes()))
-            .collect(),
+        subscribers: subscribers.map(|(queue, it)| (queue.clone(), it.attributes())).collect(),
     }
 }

@@ -19,27 +19,17 @@ const AWS: &str = "aws";
 const AUTO_CREATE: &str = "auto-create-queues";
 const MAX_NAME_BYTES: usize = 80;
 /// Defaults of `ElasticMQ` that a queue can use in a substitution.
-const DEFAULTS: [(&str, &str); 3] = [
-    ("aws.region", "elasticmq"),
-    ("aws.accountId", "000000000000"),
-    ("aws.account-id", "000000000000"),
-];
+const DEFAULTS: [(&str, &str); 3] =
+    [("aws.region", "elasticmq"), ("aws.accountId", "000000000000"), ("aws.account-id", "000000000000")];
 
 /// Reads the text of such a file.
-pub(super) fn read(
-    file: &Path,
-    text: &str,
-    surroundings: IncludeContext<'_>,
-) -> Result<Contents, Note> {
+pub(super) fn read(file: &Path, text: &str, surroundings: IncludeContext<'_>) -> Result<Contents, Note> {
     let with_defaults = |name: &str| {
         let default = DEFAULTS.iter().find(|(key, _)| *key == name);
         let default = default.map(|(_, value)| (*value).to_owned());
         default.or_else(|| (surroundings.variable)(name))
     };
-    let surroundings = IncludeContext {
-        read: surroundings.read,
-        variable: &with_defaults,
-    };
+    let surroundings = IncludeContext { read: surroundings.read, variable: &with_defaults };
     let (mut document, mut warnings) = Document::parse(file, text, surroundings)?;
     let mut definitions = Vec::new();
     for (name, value) in entries(document.get(QUEUES)?)? {
@@ -58,10 +48,8 @@ pub(super) fn read(
     elasticmq.storage = server::storage(&mut document).map(|it| it.to_string());
     server::warn_of_unused(&mut document, &[QUEUES, AWS, AUTO_CREATE], &mut warnings);
 
-    let full_names: BTreeMap<String, String> = definitions
-        .iter()
-        .map(|(name, definition)| (name.clone(), definition.full_name(name)))
-        .collect();
+    let full_names: BTreeMap<String, String> =
+        definitions.iter().map(|(name, definition)| (name.clone(), definition.full_name(name))).collect();
     let mut queues = BTreeMap::new();
     for (written, mut definition) in definitions {
         let name = definition.full_name(&written);
@@ -110,19 +98,13 @@ fn entries(queues: Option<Value>) -> Result<Vec<(String, Value)>, Note> {
 }
 
 /// Why a queue that some version of `ElasticMQ` creates cannot be created here. Fails for a name that none accepts.
-fn obstacle(
-    name: &str,
-    definition: &Definition,
-    queues: &BTreeMap<String, Queue>,
-) -> Result<Option<String>, Note> {
+fn obstacle(name: &str, definition: &Definition, queues: &BTreeMap<String, Queue>) -> Result<Option<String>, Note> {
     if name.is_empty() || !name.bytes().all(|it| it == b'.' || is_in_names(it)) {
         let what = "a name can only have letters, digits, hyphens and underscores";
         return Err(definition.note(what));
     }
     Ok(if !is_queue_name(name) {
-        Some(format!(
-            "SQS allows at most {MAX_NAME_BYTES} characters in a name, and a dot only in .fifo: rename it"
-        ))
+        Some(format!("SQS allows at most {MAX_NAME_BYTES} characters in a name, and a dot only in .fifo: rename it"))
     } else if queues.contains_key(name) {
         Some(format!("the file defines {name} twice"))
     } else {
@@ -169,10 +151,8 @@ fn template(section: &Value, warnings: &mut Vec<Note>) -> Result<Option<Definiti
     if !enabled.boolean("auto-create-queues.enabled")? {
         return Ok(None);
     }
-    let template = template.unwrap_or(Value {
-        location: section.location.clone(),
-        content: Content::Object(Object::new()),
-    });
+    let template =
+        template.unwrap_or(Value { location: section.location.clone(), content: Content::Object(Object::new()) });
     let subject = format!("the template of {AUTO_CREATE}");
     Definition::read(&subject, &template, warnings).map(Some)
 }

@@ -39,27 +39,14 @@ impl CheckedFile {
     pub(crate) fn of(path: &Path) -> Result<CheckedFile, Failure> {
         let bytes = bytes(path)?;
         let contents = parse(path, &bytes).map_err(Failure::Usage)?;
-        let (functions, storage) = (
-            contents.functions,
-            contents.elasticmq.and_then(|it| it.storage),
-        );
+        let (functions, storage) = (contents.functions, contents.elasticmq.and_then(|it| it.storage));
         if path.is_file() && !PER_PROCESS_PATHS.iter().any(|own| path.starts_with(own)) {
-            return Ok(CheckedFile {
-                path: path.to_owned(),
-                functions,
-                storage,
-                _copy: None,
-            });
+            return Ok(CheckedFile { path: path.to_owned(), functions, storage, _copy: None });
         }
         let folder = tempfile::tempdir().context("cannot create a temporary folder")?;
         let copy = folder.path().join(path.file_name().unwrap_or_default());
         fs::write(&copy, bytes).with_context(|| format!("{} cannot be written", copy.display()))?;
-        Ok(CheckedFile {
-            path: copy,
-            functions,
-            storage,
-            _copy: Some(folder),
-        })
+        Ok(CheckedFile { path: copy, functions, storage, _copy: Some(folder) })
     }
 }
 
@@ -80,25 +67,15 @@ fn parse(path: &Path, bytes: &[u8]) -> Result<Contents, String> {
     let contents = if extension == "conf" || extension == "hocon" {
         hocon(path, &text).or_else(|mistake| toml(path, bytes).map_err(|_| mistake))
     } else {
-        toml(path, bytes).or_else(|mistake| {
-            if looks_like_hocon(&text) {
-                hocon(path, &text)
-            } else {
-                Err(mistake)
-            }
-        })
+        toml(path, bytes).or_else(|mistake| if looks_like_hocon(&text) { hocon(path, &text) } else { Err(mistake) })
     };
     match contents {
-        Ok(contents) if text.trim().is_empty() => Ok(Contents {
-            warnings: vec![format!("{} is empty", path.display())],
-            ..contents
-        }),
+        Ok(contents) if text.trim().is_empty() => {
+            Ok(Contents { warnings: vec![format!("{} is empty", path.display())], ..contents })
+        }
         Ok(contents) => Ok(contents.with_mentioned_queues()),
         Err(mistake) => Err(match other_format(&extension.to_string_lossy(), &text) {
-            Some((format, way_out)) => format!(
-                "{} is {format}, which zonemq does not read: {way_out}",
-                path.display()
-            ),
+            Some((format, way_out)) => format!("{} is {format}, which zonemq does not read: {way_out}", path.display()),
             None => mistake,
         }),
     }
@@ -129,15 +106,7 @@ fn looks_like_hocon(text: &str) -> bool {
         let after = |word: &str| line.strip_prefix(word).map(str::trim_start);
         let opens = |section| after(section).is_some_and(|rest| rest.starts_with('{'));
         after("include ").is_some_and(|rest| !rest.starts_with('='))
-            || [
-                "queues",
-                "queues:",
-                "\"queues\":",
-                "node-address",
-                "rest-sqs",
-            ]
-            .into_iter()
-            .any(opens)
+            || ["queues", "queues:", "\"queues\":", "node-address", "rest-sqs"].into_iter().any(opens)
     })
 }
 
@@ -145,10 +114,7 @@ fn looks_like_hocon(text: &str) -> bool {
 fn other_format(extension: &str, text: &str) -> Option<(&'static str, &'static str)> {
     const REWRITE: &str = "write its queues and topics as TOML, as in [queues.orders] and [topics.events] with \
                            subscribers.orders = {}";
-    let has_line = |start| {
-        text.lines()
-            .any(|line| line.trim_start().starts_with(start))
-    };
+    let has_line = |start| text.lines().any(|line| line.trim_start().starts_with(start));
     let has_any = |parts: &[&str]| parts.iter().any(|it| text.contains(it));
     Some(match extension {
         "toml" | "conf" | "hocon" if !has_line("- Name:") => return None,
@@ -159,16 +125,8 @@ fn other_format(extension: &str, text: &str) -> Option<(&'static str, &'static s
             "a configuration of Terraform",
             "start without --queues, and run `terraform apply` with the endpoints of sqs and sns set to this server",
         ),
-        _ if has_line("service:") && has_line("provider:") => {
-            ("a file of the Serverless Framework", REWRITE)
-        }
-        _ if has_any(&[
-            "AWSTemplateFormatVersion",
-            "AWS::SQS::",
-            "AWS::SNS::",
-            "AWS::Serverless",
-        ]) =>
-        {
+        _ if has_line("service:") && has_line("provider:") => ("a file of the Serverless Framework", REWRITE),
+        _ if has_any(&["AWSTemplateFormatVersion", "AWS::SQS::", "AWS::SNS::", "AWS::Serverless"]) => {
             ("a template of CloudFormation or SAM", REWRITE)
         }
         _ if has_line("- Name:") => ("YAML, such as GoAWS uses", REWRITE),
@@ -228,32 +186,12 @@ mod tests {
     #[test]
     fn file_of_another_tool_and_unquoted_fifo_name_get_a_way_out() {
         for (name, text, part) in [
-            (
-                "template.yaml",
-                "Resources:\n  Q:\n    Type: AWS::SQS::Queue",
-                "CloudFormation",
-            ),
-            (
-                "t.json",
-                r#"{"Resources": {"Q": {"Type": "AWS::SQS::Queue"}}}"#,
-                "CloudFormation",
-            ),
-            (
-                "serverless.yml",
-                "service: a\nprovider:\n  name: aws",
-                "Serverless",
-            ),
+            ("template.yaml", "Resources:\n  Q:\n    Type: AWS::SQS::Queue", "CloudFormation"),
+            ("t.json", r#"{"Resources": {"Q": {"Type": "AWS::SQS::Queue"}}}"#, "CloudFormation"),
+            ("serverless.yml", "service: a\nprovider:\n  name: aws", "Serverless"),
             ("main.tf", "provider \"aws\" {}", "terraform apply"),
-            (
-                "init",
-                "#!/bin/sh\nawslocal sqs list-queues",
-                "--init-scripts",
-            ),
-            (
-                "a.toml",
-                "[queues.orders.fifo]",
-                r#"[queues."orders.fifo"]"#,
-            ),
+            ("init", "#!/bin/sh\nawslocal sqs list-queues", "--init-scripts"),
+            ("a.toml", "[queues.orders.fifo]", r#"[queues."orders.fifo"]"#),
         ] {
             let error = parsed(name, text.as_bytes()).expect_err(name);
             assert!(error.contains(part), "{error}");

@@ -53,8 +53,7 @@ impl Functions {
     /// The mapping of each function, with its name. Reading the file has checked all of them.
     pub(crate) fn mappings(&self) -> Vec<(Option<String>, Mapping)> {
         let each = self.0.iter();
-        each.filter_map(|(name, it)| Some((Some(name.clone()), it.mapping(name).ok()?)))
-            .collect()
+        each.filter_map(|(name, it)| Some((Some(name.clone()), it.mapping(name).ok()?))).collect()
     }
 }
 
@@ -62,19 +61,14 @@ impl Function {
     fn mapping(&self, name: &str) -> Result<Mapping, String> {
         let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-_".contains(&byte);
         if name.is_empty() || name.len() > MAX_NAME_BYTES || !name.bytes().all(is_allowed) {
-            return Err(format!(
-                "a name has 1 to {MAX_NAME_BYTES} letters, digits, hyphens and underscores"
-            ));
+            return Err(format!("a name has 1 to {MAX_NAME_BYTES} letters, digits, hyphens and underscores"));
         }
         let url = self.url.as_deref().ok_or("the key url is missing")?;
         let url = url.parse().map_err(|why| format!("url: {why}"))?;
-        let has_batching =
-            self.batch_size.is_some() || self.window.is_some() || self.partial_failures.is_some();
+        let has_batching = self.batch_size.is_some() || self.window.is_some() || self.partial_failures.is_some();
         let (queue, source) = match (&self.queue, &self.topic) {
             (Some(_), None) if self.filter.is_some() || !self.attributes.is_empty() => {
-                return Err(
-                    "filter and attributes are only for a function behind a topic".to_owned(),
-                );
+                return Err("filter and attributes are only for a function behind a topic".to_owned());
             }
             (Some(queue), None) => {
                 let batching = Batching {
@@ -85,10 +79,14 @@ impl Function {
                 (queue.clone(), Source::Queue(batching))
             }
             (None, Some(topic)) if is_fifo(topic) => {
-                return Err("a FIFO topic cannot call a function: subscribe a FIFO queue, and name that queue".to_owned());
+                return Err(
+                    "a FIFO topic cannot call a function: subscribe a FIFO queue, and name that queue".to_owned()
+                );
             }
             (None, Some(_)) if has_batching => {
-                return Err("a topic sends one message in each call: remove batch_size, window and partial_failures".to_owned());
+                return Err(
+                    "a topic sends one message in each call: remove batch_size, window and partial_failures".to_owned()
+                );
             }
             (None, Some(_)) if self.attributes.contains_key("RawMessageDelivery") => {
                 return Err("a function has no raw delivery: remove RawMessageDelivery".to_owned());
@@ -127,15 +125,10 @@ impl Contents {
                 continue;
             };
             let visibility = timeout.unwrap_or(TOPIC_TIMEOUT).as_secs() + VISIBILITY_MARGIN;
-            let own = Queue {
-                attributes: [("VisibilityTimeout".to_owned(), visibility.into())].into(),
-                ..Queue::default()
-            };
-            let subscriber = Subscriber {
-                raw: None,
-                filter: function.filter.clone(),
-                attributes: function.attributes.clone(),
-            };
+            let own =
+                Queue { attributes: [("VisibilityTimeout".to_owned(), visibility.into())].into(), ..Queue::default() };
+            let subscriber =
+                Subscriber { raw: None, filter: function.filter.clone(), attributes: function.attributes.clone() };
             if self.queues.insert(queue.clone(), own).is_some() {
                 return Err(of_function(format!(
                     "it needs the queue {queue} for itself: rename the function or that queue"
@@ -160,54 +153,28 @@ mod tests {
 
     #[test]
     fn function_behind_a_topic_gets_a_subscribed_queue_that_outlasts_its_timeout() {
-        let file =
-            read("mail = { URL, topic = 'events', timeout = 90, filter = { kind = ['paid'] } }")
-                .unwrap();
+        let file = read("mail = { URL, topic = 'events', timeout = 90, filter = { kind = ['paid'] } }").unwrap();
         let queue = "function-mail";
-        assert_eq!(
-            file.queues[queue].attributes(queue)["VisibilityTimeout"],
-            "120"
-        );
+        assert_eq!(file.queues[queue].attributes(queue)["VisibilityTimeout"], "120");
         let subscription = file.topics["events"].subscribers[queue].attributes();
         assert_eq!(subscription["FilterPolicy"], r#"{"kind":["paid"]}"#);
         let (_, mapping) = &file.functions.mappings()[0];
-        assert_eq!(
-            (mapping.queue.as_str(), mapping.source),
-            (queue, Source::Topic)
-        );
+        assert_eq!((mapping.queue.as_str(), mapping.source), (queue, Source::Topic));
     }
 
     #[test]
     fn function_with_a_mistake_is_refused_by_its_name() {
         for (keys, why) in [
             ("f = { queue = 'q' }", "f: the key url is missing"),
-            (
-                "f = { url = 'localhost:3002', queue = 'q' }",
-                "f: url: expected a URL",
-            ),
+            ("f = { url = 'localhost:3002', queue = 'q' }", "f: url: expected a URL"),
             ("f = { URL }", "f: it needs either"),
-            (
-                "f = { URL, queue = 'q', topic = 't' }",
-                "f: it needs either",
-            ),
-            (
-                "f = { URL, queue = 'q', filter = {} }",
-                "f: filter and attributes",
-            ),
-            (
-                "f = { URL, queue = 'q.fifo', window = 1 }",
-                "f: a FIFO queue allows",
-            ),
+            ("f = { URL, queue = 'q', topic = 't' }", "f: it needs either"),
+            ("f = { URL, queue = 'q', filter = {} }", "f: filter and attributes"),
+            ("f = { URL, queue = 'q.fifo', window = 1 }", "f: a FIFO queue allows"),
             ("f = { URL, topic = 't.fifo' }", "f: a FIFO topic"),
-            (
-                "f = { URL, topic = 't', batch_size = 1 }",
-                "f: a topic sends one",
-            ),
+            ("f = { URL, topic = 't', batch_size = 1 }", "f: a topic sends one"),
             ("'a b' = { URL, queue = 'q' }", "a b: a name has"),
-            (
-                "taken = { URL, topic = 't' }",
-                "taken: it needs the queue function-taken",
-            ),
+            ("taken = { URL, topic = 't' }", "taken: it needs the queue function-taken"),
         ] {
             let error = read(keys).expect_err(keys);
             assert!(error.starts_with(&format!("the function {why}")), "{error}");

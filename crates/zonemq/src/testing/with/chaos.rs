@@ -39,12 +39,7 @@ pub(super) async fn run_one(
     let run = runner.run(Some(behaviour), None).await?;
     let verdict = Verdict::of(behaviour, &run);
     let mut text = vec![verdicts::line(behaviour, verdict, &run)];
-    text.extend(verdicts::explanations(
-        behaviour,
-        verdict,
-        &run,
-        Evidence::OneRun,
-    ));
+    text.extend(verdicts::explanations(behaviour, verdict, &run, Evidence::OneRun));
     // There is no other way to report that the output is closed.
     let _ = writeln!(std::io::stderr(), "\n{}", text.join("\n\n"));
     let is_bad = verdict == Verdict::Mistake || (fails_untested && verdict == Verdict::Untested);
@@ -69,16 +64,9 @@ pub(super) async fn run_all(mut runner: Runner, series: Series) -> Result<ExitCo
 }
 
 async fn compare(runner: &mut Runner, series: Series) -> Result<ExitCode, Failure> {
-    let folder = tempfile::Builder::new()
-        .prefix("zonemq-chaos-")
-        .tempdir()
-        .context("cannot create a temporary folder")?;
-    let mut runs = Runs {
-        runner,
-        folder: folder.path(),
-        count: 0,
-        limit: Duration::MAX,
-    };
+    let folder =
+        tempfile::Builder::new().prefix("zonemq-chaos-").tempdir().context("cannot create a temporary folder")?;
+    let mut runs = Runs { runner, folder: folder.path(), count: 0, limit: Duration::MAX };
     let (plain, output) = runs.next(None).await?;
     print_line!("{}", verdicts::plain_line(&plain));
     if !plain.has_passed() {
@@ -108,10 +96,8 @@ async fn compare(runner: &mut Runner, series: Series) -> Result<ExitCode, Failur
             verdict => verdict,
         };
         print_line!("{}", verdicts::line(behaviour, verdict, &run));
-        is_bad |=
-            verdict != Verdict::Passed && (verdict != Verdict::Untested || series.fails_untested);
-        let mut own =
-            verdicts::explanations(behaviour, verdict, &run, Evidence::Repeated(FAILURES));
+        is_bad |= verdict != Verdict::Passed && (verdict != Verdict::Untested || series.fails_untested);
+        let mut own = verdicts::explanations(behaviour, verdict, &run, Evidence::Repeated(FAILURES));
         if let Some(last) = own.last_mut().filter(|_| verdict != Verdict::Untested) {
             *last = format!("{last}\n  Repeat: {}", repeating_command(behaviour));
             if !run.has_passed() {
@@ -125,10 +111,7 @@ async fn compare(runner: &mut Runner, series: Series) -> Result<ExitCode, Failur
         print_line!("\n{explanation}");
     }
     if keeps_output {
-        print_line!(
-            "\nThe output of each run is in {}.",
-            folder.keep().display()
-        );
+        print_line!("\nThe output of each run is in {}.", folder.keep().display());
     }
     Ok(u8::from(is_bad).into())
 }
@@ -144,45 +127,23 @@ struct Runs<'f> {
 impl Runs<'_> {
     async fn next(&mut self, behaviour: Option<Behaviour>) -> Result<(Run, PathBuf), Failure> {
         self.count += 1;
-        let path = self.folder.join(format!(
-            "{:02}-{}.txt",
-            self.count,
-            behaviour.map_or("plain", Behaviour::name)
-        ));
-        let output =
-            File::create(&path).with_context(|| format!("{} cannot be written", path.display()))?;
+        let path = self.folder.join(format!("{:02}-{}.txt", self.count, behaviour.map_or("plain", Behaviour::name)));
+        let output = File::create(&path).with_context(|| format!("{} cannot be written", path.display()))?;
         // Only a terminal shows it.
-        let style = ProgressStyle::with_template("run {msg}, for {elapsed}")
-            .context("the template of the progress")?;
+        let style = ProgressStyle::with_template("run {msg}, for {elapsed}").context("the template of the progress")?;
         let with = behaviour.map_or("without chaos".to_owned(), |it| format!("with {it}"));
-        let progress = ProgressBar::new_spinner()
-            .with_style(style)
-            .with_message(format!("{} {with}", self.count));
+        let progress = ProgressBar::new_spinner().with_style(style).with_message(format!("{} {with}", self.count));
         progress.enable_steady_tick(Duration::from_secs(1));
-        let run = self
-            .runner
-            .run(
-                behaviour,
-                Some(Unattended {
-                    output,
-                    limit: self.limit,
-                }),
-            )
-            .await;
+        let run = self.runner.run(behaviour, Some(Unattended { output, limit: self.limit })).await;
         progress.finish_and_clear();
         Ok((run?, path))
     }
 
     /// After a first failure: whether the command goes on passing without the behaviour, and failing with it.
     async fn always_fails_with(&mut self, behaviour: Behaviour) -> Result<bool, Failure> {
-        print_error!(
-            "the command failed with {behaviour}: up to {} more runs rule out chance",
-            2 * FAILURES - 1
-        );
+        print_error!("the command failed with {behaviour}: up to {} more runs rule out chance", 2 * FAILURES - 1);
         for _ in 1..FAILURES {
-            if !self.next(None).await?.0.has_passed()
-                || self.next(Some(behaviour)).await?.0.has_passed()
-            {
+            if !self.next(None).await?.0.has_passed() || self.next(Some(behaviour)).await?.0.has_passed() {
                 return Ok(false);
             }
         }
@@ -195,26 +156,19 @@ impl Runs<'_> {
 fn tail(path: &Path) -> anyhow::Result<String> {
     let mut bytes = Vec::new();
     let read = File::open(path).and_then(|mut file| {
-        file.seek(SeekFrom::Start(
-            file.metadata()?.len().saturating_sub(TAIL_BYTES),
-        ))?;
+        file.seek(SeekFrom::Start(file.metadata()?.len().saturating_sub(TAIL_BYTES)))?;
         file.take(TAIL_BYTES).read_to_end(&mut bytes)
     });
     read.context("the output of the command cannot be read")?;
     let text = String::from_utf8_lossy(&bytes);
-    let lines: Vec<&str> = text
-        .lines()
-        .filter(|line| !line.trim().is_empty())
-        .collect();
+    let lines: Vec<&str> = text.lines().filter(|line| !line.trim().is_empty()).collect();
     let last = &lines[lines.len().saturating_sub(TAIL_LINES)..];
     Ok(last.iter().flat_map(|line| ["\n    | ", line]).collect())
 }
 
 /// This command line with one behaviour, for a shell.
 fn repeating_command(behaviour: Behaviour) -> String {
-    let mut given = std::env::args_os()
-        .skip(1)
-        .map(|word| word.to_string_lossy().into_owned());
+    let mut given = std::env::args_os().skip(1).map(|word| word.to_string_lossy().into_owned());
     let mut words = Vec::new();
     while let Some(word) = given.next() {
         match word.split('=').next() {

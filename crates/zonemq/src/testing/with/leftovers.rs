@@ -30,19 +30,11 @@ fn find(group: Pid, data: &Path) -> Vec<Leftover> {
         let pid = Pid::from_raw(folder.file_name().to_str()?.parse().ok()?);
         let read = |file| fs::read(folder.path().join(file)).unwrap_or_default();
         let is_detached = getpgid(Some(pid)).ok()? != group;
-        let is_marked = || {
-            read("environ")
-                .split(|byte| *byte == 0)
-                .any(|variable| variable == mark)
-        };
+        let is_marked = || read("environ").split(|byte| *byte == 0).any(|variable| variable == mark);
         // A process that has ended has no command line.
         let is_left = (!is_detached || is_marked()) && !read("cmdline").is_empty();
         let name = is_left.then(|| String::from_utf8_lossy(&read("comm")).trim_end().to_owned())?;
-        Some(Leftover {
-            pid,
-            name,
-            is_detached,
-        })
+        Some(Leftover { pid, name, is_detached })
     });
     leftovers.collect()
 }
@@ -53,20 +45,15 @@ pub(super) async fn stop(group: Pid, data: &Path, is_port_fixed: bool) {
     let is_stopped = |it: &Leftover| !it.is_detached || is_port_fixed;
     for leftover in find(group, data) {
         let Leftover { pid, name, .. } = &leftover;
-        let fate = if is_stopped(&leftover) {
-            "it is stopped"
-        } else {
-            "it goes on, but cannot reach the next cluster"
-        };
+        let fate =
+            if is_stopped(&leftover) { "it is stopped" } else { "it goes on, but cannot reach the next cluster" };
         print_error!("the command has left {name} (process {pid}) running: {fate}");
     }
     let to_stop = || find(group, data).into_iter().filter(is_stopped);
     // An error means that the process has ended.
     let signal_all = |signal: Signal| {
         let _ = killpg(group, signal);
-        to_stop()
-            .filter(|it| it.is_detached)
-            .for_each(|it| _ = kill(it.pid, signal));
+        to_stop().filter(|it| it.is_detached).for_each(|it| _ = kill(it.pid, signal));
     };
     signal_all(Signal::SIGTERM);
     let end = Instant::now() + STOP_TIMEOUT;

@@ -112,20 +112,13 @@ impl WithArgs {
 
     /// The options of `up` apart from the size of the cluster, and the queue file, which must outlive the cluster.
     pub(crate) fn options_of_up(&self) -> Result<(Vec<OsString>, Option<CheckedFile>), Failure> {
-        let hints = if self.hints == Some(Switch::Off) {
-            "--hints=off"
-        } else {
-            "--hints=on"
-        };
+        let hints = if self.hints == Some(Switch::Off) { "--hints=off" } else { "--hints=on" };
         let mut up: Vec<OsString> = vec![hints.into()];
         // Errors in the file should be reported here, not as a failed start of the cluster.
         let queues = self.setup.queues.as_deref().map(CheckedFile::of);
         let queues = queues.transpose()?;
         if let Some(queues) = &queues {
-            queues
-                .storage
-                .as_deref()
-                .map_or(Ok(()), |it| Err(persistence::refusal(it)))?;
+            queues.storage.as_deref().map_or(Ok(()), |it| Err(persistence::refusal(it)))?;
             up.extend(["--queues".into(), queues.path.clone().into()]);
         }
         if let Some(scripts) = &self.setup.init_scripts {
@@ -144,11 +137,7 @@ impl WithArgs {
             up.extend(["--public-url".into(), url.into()]);
         }
         let emulator = std::env::var("AWS_ENDPOINT_URL").unwrap_or_default();
-        up.extend(
-            self.other_services()
-                .with_sts_at(&emulator, self.port)
-                .words(),
-        );
+        up.extend(self.other_services().with_sts_at(&emulator, self.port).words());
         Ok((up, queues))
     }
 
@@ -174,14 +163,7 @@ impl WithArgs {
         }
         surroundings::warn(self.port, self.region.is_some());
         let functions = queues.map_or_default(|it| it.functions.clone());
-        Ok(Runner::new(
-            up,
-            self.command.clone(),
-            functions,
-            entry,
-            self.port,
-            self.hints != Some(Switch::Off),
-        )?)
+        Ok(Runner::new(up, self.command.clone(), functions, entry, self.port, self.hints != Some(Switch::Off))?)
     }
 }
 
@@ -207,23 +189,12 @@ pub(crate) async fn run(args: WithArgs) -> Result<ExitCode, Failure> {
         return runner.run_plainly().await;
     };
     // Most test suites poll once and expect a message, so `empty-poll` says little about their application.
-    let is_wanted =
-        |it: &Behaviour| named.contains(it) || (named.is_empty() && *it != Behaviour::EmptyPoll);
+    let is_wanted = |it: &Behaviour| named.contains(it) || (named.is_empty() && *it != Behaviour::EmptyPoll);
     let wanted = Behaviour::ALL.into_iter().filter(is_wanted);
     let behaviours: Vec<Behaviour> = wanted.filter(|it| !args.except.contains(it)).collect();
     match (named.as_slice(), behaviours.is_empty()) {
         (_, true) => Err(Failure::usage("--except leaves no behaviour of chaos")),
         ([one], _) => chaos::run_one(runner, *one, fails_untested).await,
-        _ => {
-            chaos::run_all(
-                runner,
-                chaos::Series {
-                    behaviours,
-                    are_named: !named.is_empty(),
-                    fails_untested,
-                },
-            )
-            .await
-        }
+        _ => chaos::run_all(runner, chaos::Series { behaviours, are_named: !named.is_empty(), fails_untested }).await,
     }
 }

@@ -133,9 +133,7 @@ impl Runner {
     /// Runs the command without chaos, and returns its exit code.
     pub(super) async fn run_plainly(mut self) -> Result<ExitCode, Failure> {
         let (own, cluster) = TemporaryCluster::start(&self.up, &mut self.stop).await?;
-        let ended = self
-            .run_command(&DataFolder::at(own.data())?, &cluster, None)
-            .await;
+        let ended = self.run_command(&DataFolder::at(own.data())?, &cluster, None).await;
         own.end().await?;
         Ok(ended?.map_or(ExitCode::FAILURE, ExitCode::from))
     }
@@ -150,9 +148,7 @@ impl Runner {
         let running = async {
             let folder = DataFolder::at(own.data())?;
             if !cluster.allows_chaos() {
-                return Err(Failure::usage(
-                    "chaos does not work while clients must sign: unset ZONEMQ_AUTH",
-                ));
+                return Err(Failure::usage("chaos does not work while clients must sign: unset ZONEMQ_AUTH"));
             }
             if let Some(behaviour) = behaviour {
                 chaos::switch_on(&folder, &cluster, behaviour).await?;
@@ -167,9 +163,7 @@ impl Runner {
             let code = self.run_command(&folder, &cluster, unattended).await?;
             let took = began.elapsed();
             let (mut report, all_respond) = chaos::report(&folder, &cluster).await;
-            report.requests = report
-                .requests
-                .saturating_sub(before + self.requests_of_triggers);
+            report.requests = report.requests.saturating_sub(before + self.requests_of_triggers);
             Ok(Run {
                 code,
                 took,
@@ -203,11 +197,7 @@ impl Runner {
             }
         };
         let regional = router.as_ref().map(RegionalRouter::address);
-        let environment = SdkEnvironment::for_command(
-            folder,
-            cluster,
-            regional.unwrap_or(cluster.first_address()),
-        )?;
+        let environment = SdkEnvironment::for_command(folder, cluster, regional.unwrap_or(cluster.first_address()))?;
         let connection = local_connection(folder, cluster, regional)?.temporary();
         let triggers = Triggers::check(self.functions.mappings(), &connection).await?;
         let triggers = triggers.quiet_if(unattended.is_some()).start();
@@ -218,9 +208,7 @@ impl Runner {
             told.context("MiniStack has not taken the regional address")?;
         }
         let mappings = Mappings::follow(bridge, &connection, unattended.is_some());
-        let code = self
-            .run_in(&environment, unattended.as_ref(), &mappings)
-            .await;
+        let code = self.run_in(&environment, unattended.as_ref(), &mappings).await;
         let (of_file, of_ministack) = tokio::join!(triggers.stop_soon(), mappings.stop_soon());
         let called = of_file.and(of_ministack);
         // An application may consist of functions alone, so a receive with a message counts as its request.
@@ -258,26 +246,14 @@ impl Runner {
         command.args(arguments);
         environment.apply(&mut command);
         if let Some(Unattended { output, .. }) = unattended {
-            let shared = || {
-                output
-                    .try_clone()
-                    .context("the output file cannot be shared")
-            };
-            command
-                .stdin(Stdio::null())
-                .stdout(shared()?)
-                .stderr(shared()?)
-                .process_group(0);
+            let shared = || output.try_clone().context("the output file cannot be shared");
+            command.stdin(Stdio::null()).stdout(shared()?).stderr(shared()?).process_group(0);
         }
         let mut child = match command.spawn() {
             Ok(child) => child,
             Err(error) => {
                 print_error!("{} cannot be started: {error}", program.display());
-                return Ok(Some(if error.kind() == ErrorKind::NotFound {
-                    NOT_FOUND
-                } else {
-                    NOT_EXECUTABLE
-                }));
+                return Ok(Some(if error.kind() == ErrorKind::NotFound { NOT_FOUND } else { NOT_EXECUTABLE }));
             }
         };
         let waiting = async {
@@ -293,14 +269,8 @@ impl Runner {
         if let Some(pid) = pid_of(&child) {
             launch::signal(pid, Signal::SIGTERM)?;
         }
-        if tokio::time::timeout(STOP_TIMEOUT, child.wait())
-            .await
-            .is_err()
-        {
-            child
-                .kill()
-                .await
-                .context("the command cannot be stopped")?;
+        if tokio::time::timeout(STOP_TIMEOUT, child.wait()).await.is_err() {
+            child.kill().await.context("the command cannot be stopped")?;
         }
         Err(anyhow!("the command was stopped, because MiniStack has ended").into())
     }
@@ -325,11 +295,7 @@ impl Runner {
     }
 
     /// Waits for a command that has its own process group, which Ctrl-C does not reach.
-    async fn wait_at_most(
-        &mut self,
-        child: &mut Child,
-        limit: Duration,
-    ) -> Result<Option<u8>, Failure> {
+    async fn wait_at_most(&mut self, child: &mut Child, limit: Duration) -> Result<Option<u8>, Failure> {
         let group = pid_of(child).context("the command has no process")?;
         self.group = Some(group);
         let is_interrupted = tokio::select! {
@@ -349,10 +315,7 @@ impl Runner {
 }
 
 fn pid_of(child: &Child) -> Option<Pid> {
-    child
-        .id()
-        .and_then(|pid| i32::try_from(pid).ok())
-        .map(Pid::from_raw)
+    child.id().and_then(|pid| i32::try_from(pid).ok()).map(Pid::from_raw)
 }
 
 /// The exit code that a shell would return.

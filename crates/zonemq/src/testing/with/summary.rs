@@ -35,11 +35,7 @@ struct Queue {
 }
 
 /// The text for the user, with these sentences about failed calls. `None` if there is nothing to say.
-pub(super) async fn of(
-    view: &View,
-    failures: Vec<String>,
-    functions: &[FunctionState],
-) -> Option<String> {
+pub(super) async fn of(view: &View, failures: Vec<String>, functions: &[FunctionState]) -> Option<String> {
     let (mut kinds, mut silent) = (vec![failures], Vec::new());
     let asking = async {
         let mut topics = Vec::new();
@@ -47,10 +43,7 @@ pub(super) async fn of(
             let text = view.get_text_if_alive(node, "/admin/undelivered").await;
             let own = text.ok().and_then(|it| serde_json::from_str(&it).ok());
             if own.is_none() {
-                silent.push(format!(
-                    "n{} does not answer, so what only it has seen is missing",
-                    node.id
-                ));
+                silent.push(format!("n{} does not answer, so what only it has seen is missing", node.id));
             }
             topics.extend::<Vec<Undelivered>>(own.unwrap_or_default());
         }
@@ -61,17 +54,10 @@ pub(super) async fn of(
             .partition(|it| !it.dead_letter_sources.is_empty());
         let mut letters = Vec::new();
         for (at, queue) in dead.into_iter().enumerate() {
-            let error = if at < MAX_LINES {
-                last_error(view, queue).await
-            } else {
-                None
-            };
+            let error = if at < MAX_LINES { last_error(view, queue).await } else { None };
             letters.push(dead_letters(queue, error));
         }
-        kinds.extend([
-            letters,
-            others.into_iter().map(|it| left(it, functions)).collect(),
-        ]);
+        kinds.extend([letters, others.into_iter().map(|it| left(it, functions)).collect()]);
         Some(())
     };
     // What is known by then is still true.
@@ -103,12 +89,7 @@ async fn ask<T: DeserializeOwned>(view: &View, path: &str) -> Option<T> {
 
 /// The last failed call with the oldest message of a queue, if a function has reported one.
 async fn last_error(view: &View, queue: &Queue) -> Option<String> {
-    let Queue {
-        name,
-        account,
-        region,
-        ..
-    } = queue;
+    let Queue { name, account, region, .. } = queue;
     let path = format!("/admin/queues/{name}/messages?limit=1&region={region}&account={account}");
     let oldest = ask::<Peeked>(view, &path).await?.messages.pop()?.message.id;
     let mut trace: Value = ask(view, &format!("/console/messages/{oldest}")).await?;
@@ -136,15 +117,11 @@ fn undelivered(sum: &Undelivered) -> Vec<String> {
             1 => ("1 message".to_owned(), ""),
             count => (counted(count, "message"), "the last: "),
         };
-        return vec![format!(
-            "no subscriber took {count} of the topic {topic} ({which}{why})"
-        )];
+        return vec![format!("no subscriber took {count} of the topic {topic} ({which}{why})")];
     }
     let all = sum.subscribers.values();
     let count = counted(sum.published, "message");
-    all.filter(|it| it.count == sum.published)
-        .map(|it| format!("{count} of the topic {topic}, {}", it.last))
-        .collect()
+    all.filter(|it| it.count == sum.published).map(|it| format!("{count} of the topic {topic}, {}", it.last)).collect()
 }
 
 fn dead_letters(queue: &Queue, error: Option<String>) -> String {
@@ -170,10 +147,7 @@ fn left(queue: &Queue, functions: &[FunctionState]) -> String {
     let mut own = functions.iter().filter(|it| it.queue_arn == queue.arn);
     let pause = own.find_map(|it| {
         let why = it.paused.as_ref()?;
-        Some(format!(
-            ". The {} is paused, because {why}",
-            title(&it.name)
-        ))
+        Some(format!(". The {} is paused, because {why}", title(&it.name)))
     });
     let states = states.collect::<Vec<_>>().join(", ");
     format!("{} has {states}{}", queue.name, pause.unwrap_or_default())

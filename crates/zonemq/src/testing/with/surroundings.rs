@@ -10,18 +10,11 @@ pub(super) fn warn(port: Option<u16>, is_region_given: bool) {
     let is_other_region = |region: &String| !region.is_empty() && region != "us-east-1";
     let mut regions = ["AWS_REGION", "AWS_DEFAULT_REGION"].into_iter();
     let other = regions.find_map(|name| Some((name, env::var(name).ok().filter(is_other_region)?)));
-    if let Some((name, region)) =
-        other.filter(|_| !is_region_given && env::var_os("ZONEMQ_REGION").is_none())
-    {
-        print_error!(
-            "{name} is replaced by the region of the cluster: add --region {region} to keep it"
-        );
+    if let Some((name, region)) = other.filter(|_| !is_region_given && env::var_os("ZONEMQ_REGION").is_none()) {
+        print_error!("{name} is replaced by the region of the cluster: add --region {region} to keep it");
     }
     for (name, value) in env::vars_os() {
-        if let Some(host) = value
-            .to_str()
-            .and_then(|value| host_of_other_queue(value, port))
-        {
+        if let Some(host) = value.to_str().and_then(|value| host_of_other_queue(value, port)) {
             print_error!(
                 "{} is the URL of a queue at {host}. Some SDKs send their requests to the host in such a URL, and not \
                  to the temporary cluster: unset it, or let the tests ask for the URL",
@@ -32,9 +25,7 @@ pub(super) fn warn(port: Option<u16>, is_region_given: bool) {
 }
 
 pub(super) fn public_url() -> Option<String> {
-    env::var("ZONEMQ_PUBLIC_URL")
-        .ok()
-        .filter(|it| !it.is_empty())
+    env::var("ZONEMQ_PUBLIC_URL").ok().filter(|it| !it.is_empty())
 }
 
 /// Names the endpoints that lead SDKs past the `emulator` of `--other-services`.
@@ -42,9 +33,7 @@ pub(super) fn warn_of_third_servers(emulator: &str, port: Option<u16>) {
     let own = format!("127.0.0.1:{}", port.unwrap_or(0));
     for (name, url) in env::vars_os() {
         let (name, url) = (name.to_string_lossy(), url.to_string_lossy());
-        let is_kept = name
-            .strip_prefix("AWS_ENDPOINT_URL")
-            .is_some_and(|it| !["_SQS", "_SNS", "_STS"].contains(&it));
+        let is_kept = name.strip_prefix("AWS_ENDPOINT_URL").is_some_and(|it| !["_SQS", "_SNS", "_STS"].contains(&it));
         if is_kept && !url.is_empty() && !is_url_of(emulator, &url) && !is_url_of(&own, &url) {
             print_error!(
                 "warning: {name} names another server, and beats --other-services: unset it to use {emulator}"
@@ -55,20 +44,13 @@ pub(super) fn warn_of_third_servers(emulator: &str, port: Option<u16>) {
 
 /// The host and port in the URL of a queue, unless they are those of this cluster.
 fn host_of_other_queue(value: &str, own_port: Option<u16>) -> Option<&str> {
-    let address = value
-        .strip_prefix("http://")
-        .or_else(|| value.strip_prefix("https://"))?;
+    let address = value.strip_prefix("http://").or_else(|| value.strip_prefix("https://"))?;
     let (host, path) = address.split_once('/')?;
     // A password is not ours to print.
     let host = host.rsplit('@').next()?;
     let mut parts = path.trim_end_matches('/').rsplit('/').skip(1);
-    let is_account =
-        |part: &str| part.len() == 12 && part.bytes().all(|byte| byte.is_ascii_digit());
-    let is_own = |port| {
-        ["127.0.0.1", "localhost"]
-            .iter()
-            .any(|name| host == format!("{name}:{port}"))
-    };
+    let is_account = |part: &str| part.len() == 12 && part.bytes().all(|byte| byte.is_ascii_digit());
+    let is_own = |port| ["127.0.0.1", "localhost"].iter().any(|name| host == format!("{name}:{port}"));
     (parts.next().is_some_and(is_account) && !own_port.is_some_and(is_own)).then_some(host)
 }
 
@@ -81,9 +63,6 @@ mod tests {
         let local = "http://localhost:4566/000000000000/orders";
         assert_eq!(host_of_other_queue(local, None), Some("localhost:4566"));
         assert_eq!(host_of_other_queue(local, Some(4566)), None);
-        assert_eq!(
-            host_of_other_queue("http://localhost:4566/orders", None),
-            None
-        );
+        assert_eq!(host_of_other_queue("http://localhost:4566/orders", None), None);
     }
 }

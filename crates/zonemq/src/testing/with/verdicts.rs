@@ -37,10 +37,7 @@ impl Verdict {
 
 /// Whether the behaviour has made copies, none of which is known to have reached the command.
 fn is_unseen(behaviour: Behaviour, counts: &Counts) -> bool {
-    let makes_copies = matches!(
-        behaviour,
-        Behaviour::Redelivery | Behaviour::DuplicateWebhook
-    );
+    let makes_copies = matches!(behaviour, Behaviour::Redelivery | Behaviour::DuplicateWebhook);
     makes_copies && counts.acted > 0 && counts.repeated == 0
 }
 
@@ -50,11 +47,7 @@ fn row(name: &str, verdict: &str, details: &str) -> String {
 
 pub(super) fn plain_line(run: &Run) -> String {
     let verdict = if run.has_passed() { "passed" } else { "FAILED" };
-    row(
-        "without chaos",
-        verdict,
-        &format!("in {:.0} s", run.took.as_secs_f64().ceil()),
-    )
+    row("without chaos", verdict, &format!("in {:.0} s", run.took.as_secs_f64().ceil()))
 }
 
 pub(super) fn skipped_line(behaviour: Behaviour) -> String {
@@ -63,9 +56,7 @@ pub(super) fn skipped_line(behaviour: Behaviour) -> String {
         Behaviour::Duplicate => "no response from a standard queue had room for a copy",
         Behaviour::FailedEntry => "no SendMessageBatch",
         Behaviour::Redelivery => "no first delivery from a standard queue was deleted",
-        Behaviour::Reorder | Behaviour::EmptyPoll => {
-            "no message was received from a standard queue"
-        }
+        Behaviour::Reorder | Behaviour::EmptyPoll => "no message was received from a standard queue",
         Behaviour::FailedPublish => "no PublishBatch",
         Behaviour::DuplicateWebhook => "no HTTP endpoint was called",
     };
@@ -78,37 +69,25 @@ fn counted(count: u64, one: &str, many: &str) -> String {
 
 /// The verdict, and what the behaviour has done.
 pub(super) fn line(behaviour: Behaviour, verdict: Verdict, run: &Run) -> String {
-    let Counts {
-        acted, repeated, ..
-    } = run.report.counts(behaviour);
+    let Counts { acted, repeated, .. } = run.report.counts(behaviour);
     let messages = counted(acted, "message", "messages");
     let again = counted(repeated, "was", "were");
     let done = match behaviour {
         _ if acted == 0 && !run.is_report_whole => "it is unknown whether it has acted".to_owned(),
         _ if acted == 0 => "it had no chance to act".to_owned(),
-        Behaviour::ServerError => format!(
-            "{} failed; {again} repeated",
-            counted(acted, "request", "requests")
-        ),
+        Behaviour::ServerError => format!("{} failed; {again} repeated", counted(acted, "request", "requests")),
         Behaviour::Duplicate => format!("{messages} came twice in one response"),
-        Behaviour::FailedEntry | Behaviour::FailedPublish => format!(
-            "{} failed; {again} followed by the same body",
-            counted(acted, "entry", "entries")
-        ),
+        Behaviour::FailedEntry | Behaviour::FailedPublish => {
+            format!("{} failed; {again} followed by the same body", counted(acted, "entry", "entries"))
+        }
         Behaviour::Redelivery => {
             format!("{messages} returned after the delete; {again} received again")
         }
-        Behaviour::Reorder => format!(
-            "{} out of order",
-            counted(acted, "response was", "responses were")
-        ),
+        Behaviour::Reorder => format!("{} out of order", counted(acted, "response was", "responses were")),
         Behaviour::DuplicateWebhook => {
             format!("{messages} went to an HTTP endpoint twice; {again} answered twice")
         }
-        Behaviour::EmptyPoll => format!(
-            "{} empty",
-            counted(acted, "short poll was", "short polls were")
-        ),
+        Behaviour::EmptyPoll => format!("{} empty", counted(acted, "short poll was", "short polls were")),
     };
     let word = match verdict {
         Verdict::Passed => "passed",
@@ -118,20 +97,11 @@ pub(super) fn line(behaviour: Behaviour, verdict: Verdict, run: &Run) -> String 
         Verdict::Mistake => "MISTAKE",
     };
     let remarks = [
-        (
-            !run.is_report_whole,
-            "; a node was stopped, and its counts are lost",
-        ),
+        (!run.is_report_whole, "; a node was stopped, and its counts are lost"),
         (run.was_switched_off, "; the command has switched chaos off"),
-        (
-            run.code.is_none(),
-            "; the command did not end, and was killed",
-        ),
+        (run.code.is_none(), "; the command did not end, and was killed"),
     ];
-    let end: String = remarks
-        .into_iter()
-        .filter_map(|(is_so, text)| is_so.then_some(text))
-        .collect();
+    let end: String = remarks.into_iter().filter_map(|(is_so, text)| is_so.then_some(text)).collect();
     row(behaviour.name(), word, &(done + &end))
 }
 
@@ -144,12 +114,7 @@ pub(super) enum Evidence {
 }
 
 /// A paragraph for the verdict, if it needs one, and for each finding.
-pub(super) fn explanations(
-    behaviour: Behaviour,
-    verdict: Verdict,
-    run: &Run,
-    evidence: Evidence,
-) -> Vec<String> {
+pub(super) fn explanations(behaviour: Behaviour, verdict: Verdict, run: &Run, evidence: Evidence) -> Vec<String> {
     let counts = run.report.counts(behaviour);
     let is_unseen = is_unseen(behaviour, &counts) && run.is_report_whole;
     let of_verdict = match (verdict, evidence, &counts.first) {
@@ -182,20 +147,12 @@ pub(super) fn explanations(
         ),
         _ => None,
     };
-    let paragraphs = of_verdict
-        .into_iter()
-        .chain(run.report.findings.iter().map(finding));
-    paragraphs
-        .map(|text| wrap(&format!("{behaviour}: {text}")))
-        .collect()
+    let paragraphs = of_verdict.into_iter().chain(run.report.findings.iter().map(finding));
+    paragraphs.map(|text| wrap(&format!("{behaviour}: {text}"))).collect()
 }
 
 /// The first characters of the id, and the queue.
-fn place(
-    Example {
-        queue, message_id, ..
-    }: &Example,
-) -> String {
+fn place(Example { queue, message_id, .. }: &Example) -> String {
     let id = message_id.as_ref().map(|id| format!("message {id:.8} "));
     format!("{}in {queue:?}", id.unwrap_or_default())
 }
@@ -246,17 +203,8 @@ fn possible_cause(behaviour: Behaviour, first: Option<&Example>) -> String {
     )
 }
 
-fn finding(
-    Finding {
-        kind,
-        count,
-        first,
-        is_proven,
-    }: &Finding,
-) -> String {
-    let Example {
-        queue, operation, ..
-    } = first;
+fn finding(Finding { kind, count, first, is_proven }: &Finding) -> String {
+    let Example { queue, operation, .. } = first;
     match kind {
         FindingKind::BatchIdsNotDistinct if !is_proven => format!(
             "warning: a response held {} twice, and the whole {operation} was rejected for equal ids. Unless the \

@@ -36,27 +36,15 @@ pub(crate) fn run(round: u32, case: &str, messages_per_second: f64) -> Run {
             resident_bytes: 100 << 20,
         }),
         load_cpu_seconds: None,
-        timeline: Timeline {
-            interval_seconds: 1.0,
-            sent: Vec::new(),
-            received: Vec::new(),
-            deleted: Vec::new(),
-        },
+        timeline: Timeline { interval_seconds: 1.0, sent: Vec::new(), received: Vec::new(), deleted: Vec::new() },
         left_behind: Vec::new(),
     };
-    Run {
-        round,
-        case: case.to_owned(),
-        leader_stayed: true,
-        results,
-    }
+    Run { round, case: case.to_owned(), leader_stayed: true, results }
 }
 
 fn figure(runs: &[Run], measure: &str) -> Figure {
     let mut found = figures(runs).into_iter();
-    found
-        .find(|figure| figure.measure == measure)
-        .unwrap_or_else(|| panic!("{measure} is measured"))
+    found.find(|figure| figure.measure == measure).unwrap_or_else(|| panic!("{measure} is measured"))
 }
 
 const SENDS: &str = "sends, 64 clients: rate / yardstick";

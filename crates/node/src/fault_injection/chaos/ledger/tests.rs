@@ -5,26 +5,12 @@ use std::assert_matches;
 use super::*;
 
 fn request(command: &'static str, bodies: &[u64]) -> Request {
-    let target = Target {
-        is_topic: false,
-        account: String::new(),
-        name: "orders".to_owned(),
-    };
-    Request {
-        target,
-        command,
-        operation: command,
-        bodies: bodies.to_vec(),
-    }
+    let target = Target { is_topic: false, account: String::new(), name: "orders".to_owned() };
+    Request { target, command, operation: command, bodies: bodies.to_vec() }
 }
 
 fn proofs(ledger: &Ledger) -> Vec<bool> {
-    ledger
-        .report()
-        .findings
-        .iter()
-        .map(|finding| finding.is_proven)
-        .collect()
+    ledger.report().findings.iter().map(|finding| finding.is_proven).collect()
 }
 
 #[test]
@@ -60,10 +46,7 @@ fn batch_with_a_body_that_has_failed_passes_in_any_order_and_from_any_sender() {
 #[test]
 fn deleted_queue_keeps_its_findings_and_its_successor_fails_again() {
     let (mut ledger, send) = (Ledger::default(), request("SendMessages", &[1]));
-    assert_eq!(
-        [ledger.fail_request(&send), ledger.fail_request(&send)],
-        [true, false]
-    );
+    assert_eq!([ledger.fail_request(&send), ledger.fail_request(&send)], [true, false]);
     ledger.forget(|target| target.name == "orders");
     assert!(ledger.fail_request(&send));
     ledger.observe(&send);
@@ -82,10 +65,7 @@ fn batch_with_repeated_ids_is_a_mistake_only_if_it_has_both_copies_and_is_not_ma
     ledger.duplicated(handles, request("ReceiveMessages", &[]).example(None));
     ledger.rejected_batch("DeleteMessageBatch", &format!("{0} {0}", handles[0]));
     assert_matches!(proofs(&ledger)[..], []);
-    ledger.rejected_batch(
-        "DeleteMessageBatch",
-        &format!("{} {}", handles[1], handles[0]),
-    );
+    ledger.rejected_batch("DeleteMessageBatch", &format!("{} {}", handles[1], handles[0]));
     assert_eq!(proofs(&ledger), [true]);
     ledger.used(&handles[1]);
     assert_eq!(proofs(&ledger), [false]);

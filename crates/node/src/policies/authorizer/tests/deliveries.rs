@@ -8,10 +8,7 @@ use crate::policies::authorizer::deliveries::Delivery;
 const STRANGER: &str = "222222222222";
 
 fn topic_of(account: &str) -> TopicKey {
-    TopicKey {
-        account: account.to_owned(),
-        ..topic()
-    }
+    TopicKey { account: account.to_owned(), ..topic() }
 }
 
 fn statement(effect: &str, principal: &Value, condition: &Value) -> Value {
@@ -28,10 +25,8 @@ fn are_stopped(policies: &[Vec<&Value>]) -> [bool; 2] {
     let mut state = state(None);
     for statements in policies {
         let policy = json!({"Version": "2012-10-17", "Statement": statements});
-        let changes = Box::new(AttributeChanges {
-            policy: Some(Change::Set(policy.to_string())),
-            ..AttributeChanges::default()
-        });
+        let changes =
+            Box::new(AttributeChanges { policy: Some(Change::Set(policy.to_string())), ..AttributeChanges::default() });
         let queue = queue();
         apply(&mut state, [Command::SetQueueAttributes { queue, changes }]);
     }

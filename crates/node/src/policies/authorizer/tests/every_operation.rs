@@ -21,12 +21,7 @@ const NOTHING: &str = r#"{"Statement": []}"#;
 const HTTP_ENDPOINT: &str = "http://shop.example/in";
 
 fn of_queues(operation: OperationName) -> String {
-    let handle = ReceiptHandle {
-        queue: QueueId(1),
-        message: MessageKey(1),
-        receive_count: 1,
-        token: 1,
-    };
+    let handle = ReceiptHandle { queue: QueueId(1), message: MessageKey(1), receive_count: 1, token: 1 };
     let arn = queue().arn();
     let batch = |fields: &[&str]| {
         let entry = format!("&{operation:?}RequestEntry.1.");
@@ -49,9 +44,7 @@ fn of_queues(operation: OperationName) -> String {
         OperationName::CreateQueue => "QueueName=new".to_owned(),
         OperationName::DeleteMessage => format!("{QUEUE}&{of_handle}"),
         OperationName::DeleteMessageBatch => batch(&[&of_handle]),
-        OperationName::GetQueueUrl => {
-            "QueueName=orders&QueueOwnerAWSAccountId=111111111111".to_owned()
-        }
+        OperationName::GetQueueUrl => "QueueName=orders&QueueOwnerAWSAccountId=111111111111".to_owned(),
         OperationName::ListMessageMoveTasks | OperationName::StartMessageMoveTask => {
             format!("SourceArn={arn}")
         }
@@ -79,9 +72,7 @@ fn of_topics(operation: Operation, id: SubscriptionId) -> String {
     let subscription = format!("SubscriptionArn={TOPIC}:{id}");
     match operation {
         Operation::AddPermission => {
-            format!(
-                "{topic}&Label=l&AWSAccountId.member.1=222222222222&ActionName.member.1=Publish"
-            )
+            format!("{topic}&Label=l&AWSAccountId.member.1=222222222222&ActionName.member.1=Publish")
         }
         Operation::ConfirmSubscription => format!("{topic}&Token={}", Token(1)),
         Operation::CreateTopic => "Name=new".to_owned(),
@@ -103,18 +94,12 @@ fn of_topics(operation: Operation, id: SubscriptionId) -> String {
         Operation::Subscribe => format!("{topic}&Protocol=http&Endpoint={HTTP_ENDPOINT}"),
         Operation::TagResource => format!("{resource}&Tags.member.1.Key=k&Tags.member.1.Value=v"),
         Operation::UntagResource => format!("{resource}&TagKeys.member.1=k"),
-        Operation::DeleteTopic
-        | Operation::GetTopicAttributes
-        | Operation::ListSubscriptionsByTopic => topic,
+        Operation::DeleteTopic | Operation::GetTopicAttributes | Operation::ListSubscriptionsByTopic => topic,
     }
 }
 
 fn subscribe(state: &mut State, endpoint: Endpoint) -> SubscriptionId {
-    let create = TopicCommand::Create {
-        topic: topic(),
-        attributes: BTreeMap::new(),
-        tags: BTreeMap::new(),
-    };
+    let create = TopicCommand::Create { topic: topic(), attributes: BTreeMap::new(), tags: BTreeMap::new() };
     let wanted = endpoint.clone();
     let subscribe = TopicCommand::SubscribeWith {
         topic: topic(),
@@ -130,29 +115,16 @@ fn subscribe(state: &mut State, endpoint: Endpoint) -> SubscriptionId {
     let subscribers = state.topics().details().flat_map(|topic| topic.subscribers);
     let found = subscribers.into_iter().find(|it| match &wanted {
         Endpoint::Queue(queue) => *it.subscription.queue == *queue,
-        Endpoint::Http(url) | Endpoint::Email(_, url) => {
-            it.http_endpoint.as_ref().is_some_and(|it| it.url == *url)
-        }
+        Endpoint::Http(url) | Endpoint::Email(_, url) => it.http_endpoint.as_ref().is_some_and(|it| it.url == *url),
     });
     found.expect("it is subscribed").id
 }
 
 /// Whether the owner of a key, or an anonymous caller, may make a request.
-fn may(
-    state: &State,
-    verified: VerifiedIdentity,
-    operation: &str,
-    input: &str,
-    is_of_topics: bool,
-) -> bool {
-    let version = if is_of_topics {
-        "&Version=2010-03-31"
-    } else {
-        ""
-    };
+fn may(state: &State, verified: VerifiedIdentity, operation: &str, input: &str, is_of_topics: bool) -> bool {
+    let version = if is_of_topics { "&Version=2010-03-31" } else { "" };
     let form = format!("Action={operation}{version}&{input}");
-    let request =
-        HttpRequest::post("/").header("content-type", "application/x-www-form-urlencoded");
+    let request = HttpRequest::post("/").header("content-type", "application/x-www-form-urlencoded");
     let request = request.body(Bytes::from(form.clone())).expect("a request");
     let identity = match verified {
         VerifiedIdentity::Anonymous => Identity::Anonymous,
@@ -163,10 +135,7 @@ fn may(
             who: user(),
         },
     };
-    let defaults = Defaults {
-        region: queue().region,
-        ..Defaults::default()
-    };
+    let defaults = Defaults { region: queue().region, ..Defaults::default() };
     let mut call = decode(&request, &defaults, &identity)
         .unwrap_or_else(|failure| panic!("{form}: {:?}", failure.into_response("1")));
     assert_eq!(call.operation(), operation);
@@ -200,10 +169,7 @@ fn anonymous_callers_can_only_confirm_and_end_http_subscriptions() {
     for operation in OperationName::ALL {
         let (name, input) = (operation.as_str(), of_queues(*operation));
         // Of the default account, which does not own the queue.
-        assert!(
-            !may(&state, VerifiedIdentity::Anonymous, name, &input, false),
-            "{name}"
-        );
+        assert!(!may(&state, VerifiedIdentity::Anonymous, name, &input, false), "{name}");
     }
     for operation in Operation::ALL {
         for subscription in [http_endpoint, of_queue] {
@@ -213,13 +179,7 @@ fn anonymous_callers_can_only_confirm_and_end_http_subscriptions() {
                 Operation::Unsubscribe => subscription == http_endpoint,
                 _ => false,
             };
-            let may = may(
-                &state,
-                VerifiedIdentity::Anonymous,
-                operation.as_str(),
-                &input,
-                true,
-            );
+            let may = may(&state, VerifiedIdentity::Anonymous, operation.as_str(), &input, true);
             assert_eq!(may, is_allowed, "{operation}");
         }
     }
@@ -229,10 +189,7 @@ fn anonymous_callers_can_only_confirm_and_end_http_subscriptions() {
 fn no_topic_policy_lets_anonymous_callers_repeat_its_creation() {
     let policy = r#"{"Statement": {"Effect": "Allow", "Principal": "*", "Action": "sns:*", "Resource": "*"}}"#;
     // A request without a signature names topics of the default account.
-    let topic = TopicKey {
-        account: Defaults::default().account,
-        ..topic()
-    };
+    let topic = TopicKey { account: Defaults::default().account, ..topic() };
     let publish = format!("TopicArn={}&Message=m", topic.arn());
     let create = TopicCommand::Create {
         topic,
@@ -252,17 +209,12 @@ fn key_policy_from_an_earlier_release_allows_unsubscribe_if_it_allows_subscribe(
         "Action": ["sns:Subscribe", "sqs:CreateQueue"]}}"#;
     for (rules, is_allowed) in [(RulesVersion(7), true), (RulesVersion::NEWEST, false)] {
         let mut state = state_by(rules, None, Some(policy));
-        let raised = (rules.0 + 1..=RulesVersion::NEWEST.0).map(|to| Command::RaiseRules {
-            to: RulesVersion(to),
-        });
+        let raised = (rules.0 + 1..=RulesVersion::NEWEST.0).map(|to| Command::RaiseRules { to: RulesVersion(to) });
         apply(&mut state, raised);
         let subscription = subscribe(&mut state, Endpoint::Queue(queue()));
         let unsubscribe = of_topics(Operation::Unsubscribe, subscription);
         let create = "QueueName=new&Tag.1.Key=k&Tag.1.Value=v";
-        for (operation, input, is_of_topics) in [
-            ("Unsubscribe", &*unsubscribe, true),
-            ("CreateQueue", create, false),
-        ] {
+        for (operation, input, is_of_topics) in [("Unsubscribe", &*unsubscribe, true), ("CreateQueue", create, false)] {
             let may = may(&state, user(), operation, input, is_of_topics);
             assert_eq!(may, is_allowed, "{operation}");
         }
@@ -275,19 +227,11 @@ fn key_policy_from_an_earlier_release_allows_unsubscribe_if_it_allows_subscribe(
 fn confirm_subscription_requires_permission_for_the_topic_in_its_token() {
     let other = TOPIC.replace("events", "other");
     for (allowed, is_allowed) in [(TOPIC, true), (other.as_str(), false)] {
-        let policy = format!(
-            r#"{{"Statement": {{"Effect": "Allow", "Action": "sns:*", "Resource": "{allowed}"}}}}"#
-        );
+        let policy = format!(r#"{{"Statement": {{"Effect": "Allow", "Action": "sns:*", "Resource": "{allowed}"}}}}"#);
         let mut state = state_with(None, Some(&policy));
         subscribe(&mut state, Endpoint::Http(HTTP_ENDPOINT.to_owned()));
         let server = state.topics().webhooks().find_map(|it| it.http_endpoint);
-        let input = format!(
-            "TopicArn={other}&Token={}",
-            server.expect("subscribed").token
-        );
-        assert_eq!(
-            may(&state, user(), "ConfirmSubscription", &input, true),
-            is_allowed
-        );
+        let input = format!("TopicArn={other}&Token={}", server.expect("subscribed").token);
+        assert_eq!(may(&state, user(), "ConfirmSubscription", &input, true), is_allowed);
     }
 }

@@ -43,10 +43,7 @@ fn allows(command: Command) -> Sent {
 }
 
 fn denies(command: Command) -> Sent {
-    Sent {
-        is_allowed: false,
-        ..allows(command)
-    }
+    Sent { is_allowed: false, ..allows(command) }
 }
 
 impl Sent {
@@ -110,14 +107,9 @@ fn sizes() -> Command {
 fn create_queue(name: &str, tags: &[(&str, &str)]) -> Command {
     let tags = tags.iter();
     Command::CreateQueue {
-        queue: QueueKey {
-            name: name.to_owned(),
-            ..queue()
-        },
+        queue: QueueKey { name: name.to_owned(), ..queue() },
         attributes: Box::default(),
-        tags: tags
-            .map(|(key, value)| ((*key).to_owned(), (*value).to_owned()))
-            .collect(),
+        tags: tags.map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect(),
         cooldown: Cooldown::Off,
     }
 }
@@ -127,10 +119,7 @@ fn about_topics(command: TopicCommand) -> Command {
 }
 
 fn publish() -> Command {
-    Command::Publish {
-        topic: Box::new(topic()),
-        messages: Vec::new(),
-    }
+    Command::Publish { topic: Box::new(topic()), messages: Vec::new() }
 }
 
 fn delete_topic() -> Command {
@@ -148,11 +137,7 @@ fn subscribe(endpoint: Endpoint) -> Command {
     about_topics(if is_queue {
         TopicCommand::SubscribeWith { topic, subscriber }
     } else {
-        TopicCommand::SubscribeHttpEndpoint {
-            topic,
-            subscriber,
-            called_at: "http://localhost".to_owned(),
-        }
+        TopicCommand::SubscribeHttpEndpoint { topic, subscriber, called_at: "http://localhost".to_owned() }
     })
 }
 
@@ -163,14 +148,8 @@ fn subscribe_url(url: &str) -> Command {
 /// A queue, a topic, and two users of their account: one with all permissions, and one without any.
 fn state_of(of: Of, policy: &str) -> State {
     let on = |wanted: fn(&Of) -> bool| wanted(&of).then_some(policy);
-    let mut state = state_with(
-        on(|of| matches!(of, Of::Queue)),
-        on(|of| matches!(of, Of::Caller)),
-    );
-    let tag = Command::TagQueue {
-        queue: queue(),
-        tags: BTreeMap::from([("stage".to_owned(), "test".to_owned())]),
-    };
+    let mut state = state_with(on(|of| matches!(of, Of::Queue)), on(|of| matches!(of, Of::Caller)));
+    let tag = Command::TagQueue { queue: queue(), tags: BTreeMap::from([("stage".to_owned(), "test".to_owned())]) };
     let newcomer = AccessKeyCommand::CreateWithPolicy {
         id: "newcomer".to_owned(),
         user: "newcomer".to_owned(),
@@ -180,19 +159,9 @@ fn state_of(of: Of, policy: &str) -> State {
     };
     let attributes = on(|of| matches!(of, Of::Topic));
     let attributes = attributes.map(|policy| ("Policy".to_owned(), policy.to_owned()));
-    let create = TopicCommand::Create {
-        topic: topic(),
-        attributes: attributes.into_iter().collect(),
-        tags: BTreeMap::new(),
-    };
-    apply(
-        &mut state,
-        [
-            tag,
-            Command::AccessKey(Box::new(newcomer)),
-            about_topics(create),
-        ],
-    );
+    let create =
+        TopicCommand::Create { topic: topic(), attributes: attributes.into_iter().collect(), tags: BTreeMap::new() };
+    apply(&mut state, [tag, Command::AccessKey(Box::new(newcomer)), about_topics(create)]);
     state
 }
 
@@ -212,11 +181,7 @@ fn check(of: Of, statement: &str, refused_for: Option<&str>, requests: Vec<Sent>
     for sent in requests {
         let decided = Authorizer::default().check(&state, &sent.by, &sent.command, sent.now);
         let (by, command) = (&sent.by, &sent.command);
-        assert_eq!(
-            decided.is_ok(),
-            sent.is_allowed,
-            "{statement}\n{by}\n{command:?}\n{decided:?}"
-        );
+        assert_eq!(decided.is_ok(), sent.is_allowed, "{statement}\n{by}\n{command:?}\n{decided:?}");
     }
 }
 
@@ -226,21 +191,13 @@ fn queue_policy_can_grant_access_to_other_accounts() {
         // One account, two accounts, everybody.
         (
             r#"{"AWS": "222222222222"}"#,
-            vec![
-                allows(send()),
-                denies(receive()),
-                denies(send()).of(THIRD, "eva"),
-                denies(send()).unsigned(),
-            ],
+            vec![allows(send()), denies(receive()), denies(send()).of(THIRD, "eva"), denies(send()).unsigned()],
         ),
         (
             r#"{"AWS": ["222222222222", "arn:aws:iam::333333333333:root"]}"#,
             vec![allows(send()), allows(send()).of(THIRD, "eva")],
         ),
-        (
-            r#""*""#,
-            vec![allows(send()).unsigned(), denies(receive()).unsigned()],
-        ),
+        (r#""*""#, vec![allows(send()).unsigned(), denies(receive()).unsigned()]),
         // A user and a role.
         (
             r#"{"AWS": ["arn:aws:iam::222222222222:role/worker", "arn:aws:iam::222222222222:user/mia"]}"#,
@@ -249,10 +206,7 @@ fn queue_policy_can_grant_access_to_other_accounts() {
         // Within the owner's account, either policy is sufficient if it names the user.
         (
             r#"{"AWS": "arn:aws:iam::111111111111:user/newcomer"}"#,
-            vec![
-                allows(send()).of_newcomer(),
-                denies(receive()).of_newcomer(),
-            ],
+            vec![allows(send()).of_newcomer(), denies(receive()).of_newcomer()],
         ),
     ] {
         let statement = format!(
@@ -299,10 +253,7 @@ fn queue_policy_conditions_can_test_time_source_ip_and_tls() {
         ),
         (
             r#"{"StringLike": {"aws:UserAgent": "shop/*"}}"#,
-            vec![
-                allows(send()).with_program("shop/2.1"),
-                denies(send()).with_program("curl/8"),
-            ],
+            vec![allows(send()).with_program("shop/2.1"), denies(send()).with_program("curl/8")],
         ),
         (
             r#"{"ArnLike": {"aws:PrincipalArn": "arn:aws:iam::222222222222:user/m*"}}"#,
@@ -321,27 +272,17 @@ fn queue_policy_conditions_can_test_time_source_ip_and_tls() {
     for (condition, requests) in [
         (
             r#"{"Bool": {"aws:SecureTransport": "false"}}"#,
-            vec![
-                denies(send()).of_owner(),
-                allows(send()).of_owner().over_tls(),
-            ],
+            vec![denies(send()).of_owner(), allows(send()).of_owner().over_tls()],
         ),
         (
             r#"{"IpAddress": {"aws:SourceIp": "203.0.113.0/25"}}"#,
-            vec![
-                denies(send()).of_owner().from("203.0.113.7"),
-                allows(send()).of_owner().from("203.0.113.200"),
-            ],
+            vec![denies(send()).of_owner().from("203.0.113.7"), allows(send()).of_owner().from("203.0.113.200")],
         ),
         // Everybody except one user, unless an AWS service calls.
         (
             r#"{"StringNotEquals": {"aws:PrincipalArn": "arn:aws:iam::111111111111:user/ben"},
                 "BoolIfExists": {"aws:PrincipalIsAWSService": "false"}}"#,
-            vec![
-                allows(send()).of_owner(),
-                denies(send()).of(OWNER, "tom"),
-                denies(send()).unsigned(),
-            ],
+            vec![allows(send()).of_owner(), denies(send()).of(OWNER, "tom"), denies(send()).unsigned()],
         ),
     ] {
         let statement = format!(
@@ -364,12 +305,7 @@ fn queue_policy_conditions_can_test_time_source_ip_and_tls() {
 fn unsupported_condition_keys_count_as_absent_and_are_explained() {
     let from_outside = || vec![denies(send()), denies(send()).of_newcomer()];
     for (effect, condition, key, requests) in [
-        (
-            "Allow",
-            r#"{"StringEquals": {"aws:PrincipalOrgID": "o-1234567890"}}"#,
-            "aws:PrincipalOrgID",
-            from_outside(),
-        ),
+        ("Allow", r#"{"StringEquals": {"aws:PrincipalOrgID": "o-1234567890"}}"#, "aws:PrincipalOrgID", from_outside()),
         (
             "Deny",
             r#"{"StringNotEquals": {"aws:sourceVpce": "vpce-0a1b2c3d"}}"#,
@@ -382,12 +318,7 @@ fn unsupported_condition_keys_count_as_absent_and_are_explained() {
             "aws:MultiFactorAuthPresent",
             vec![allows(send()).of_owner()],
         ),
-        (
-            "Allow",
-            r#"{"StringEquals": {"aws:PrincipalTag/team": "shop"}}"#,
-            "aws:PrincipalTag/team",
-            from_outside(),
-        ),
+        ("Allow", r#"{"StringEquals": {"aws:PrincipalTag/team": "shop"}}"#, "aws:PrincipalTag/team", from_outside()),
     ] {
         let statement = format!(
             r#"{{"Effect": "{effect}", "Principal": "*", "Action": "sqs:*", "Resource": "*", "Condition": {condition}}}"#
@@ -397,9 +328,6 @@ fn unsupported_condition_keys_count_as_absent_and_are_explained() {
         let (by, action) = (by(OWNER, user()), "sqs:SendMessage");
         let explained = Authorizer::default().explain(&state, &by, action, &queue(), Millis(1));
         let explained = explained.expect("the queue exists");
-        assert!(
-            explained.ends_with(&format!("; the condition key {key} is never present")),
-            "{explained}"
-        );
+        assert!(explained.ends_with(&format!("; the condition key {key} is never present")), "{explained}");
     }
 }

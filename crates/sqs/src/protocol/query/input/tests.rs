@@ -6,21 +6,15 @@ use super::super::parameters;
 use super::*;
 
 fn try_read(operation: OperationName, parameters: &str) -> Result<Value, Error> {
-    read(
-        operation,
-        parameters::read(parameters.as_bytes(), is_member)?,
-    )
+    read(operation, parameters::read(parameters.as_bytes(), is_member)?)
 }
 
 fn reads(parameters: &str) -> Value {
-    try_read(OperationName::SendMessageBatch, parameters)
-        .unwrap_or_else(|error| panic!("{parameters}: {error:?}"))
+    try_read(OperationName::SendMessageBatch, parameters).unwrap_or_else(|error| panic!("{parameters}: {error:?}"))
 }
 
 fn complaint(parameters: &str) -> String {
-    try_read(OperationName::SendMessageBatch, parameters)
-        .expect_err(parameters)
-        .message
+    try_read(OperationName::SendMessageBatch, parameters).expect_err(parameters).message
 }
 
 #[test]
@@ -34,15 +28,10 @@ fn query_list_parameters_are_ordered_by_their_index() {
 #[test]
 fn query_map_parameters_are_indexed_key_value_pairs() {
     assert_eq!(
-        reads(
-            "Attribute.1.Name=DelaySeconds&Attribute.1.Value=5&Attribute.2.Name=Policy&Attribute.2.Value="
-        ),
+        reads("Attribute.1.Name=DelaySeconds&Attribute.1.Value=5&Attribute.2.Name=Policy&Attribute.2.Value="),
         json!({"Attributes": {"DelaySeconds": "5", "Policy": ""}})
     );
-    assert_eq!(
-        reads("Tag.1.Key=team&Tag.1.Value=a"),
-        json!({"Tags": {"team": "a"}})
-    );
+    assert_eq!(reads("Tag.1.Key=team&Tag.1.Value=a"), json!({"Tags": {"team": "a"}}));
 }
 
 #[test]
@@ -69,19 +58,14 @@ fn query_batch_entries_can_contain_nested_maps() {
         }]})
     );
     for operation in ["DeleteMessage", "ChangeMessageVisibility"] {
-        assert_eq!(
-            reads(&format!("{operation}BatchRequestEntry.1.Id=a")),
-            json!({"Entries": [{"Id": "a"}]})
-        );
+        assert_eq!(reads(&format!("{operation}BatchRequestEntry.1.Id=a")), json!({"Entries": [{"Id": "a"}]}));
     }
 }
 
 #[test]
 fn only_integer_members_are_converted_to_numbers() {
     assert_eq!(
-        reads(
-            "VisibilityTimeout=-7&MessageBody=12&Attribute.1.Name=VisibilityTimeout&Attribute.1.Value=5"
-        ),
+        reads("VisibilityTimeout=-7&MessageBody=12&Attribute.1.Name=VisibilityTimeout&Attribute.1.Value=5"),
         json!({
             "VisibilityTimeout": -7,
             "MessageBody": "12",
@@ -99,22 +83,13 @@ fn only_integer_members_are_converted_to_numbers() {
 #[test]
 fn empty_list_parameter_with_the_member_name_is_an_empty_list() {
     assert_eq!(reads("Entries="), json!({"Entries": []}));
-    assert_eq!(
-        reads("MessageAttributeNames=&TagKey="),
-        json!({"MessageAttributeNames": [], "TagKeys": []})
-    );
+    assert_eq!(reads("MessageAttributeNames=&TagKey="), json!({"MessageAttributeNames": [], "TagKeys": []}));
 }
 
 #[test]
 fn query_list_with_one_element_may_omit_the_index() {
-    assert_eq!(
-        reads("AttributeName=All"),
-        json!({"AttributeNames": ["All"]})
-    );
-    assert_eq!(
-        reads("Attribute.Name=DelaySeconds&Attribute.Value=5"),
-        json!({"Attributes": {"DelaySeconds": "5"}})
-    );
+    assert_eq!(reads("AttributeName=All"), json!({"AttributeNames": ["All"]}));
+    assert_eq!(reads("Attribute.Name=DelaySeconds&Attribute.Value=5"), json!({"Attributes": {"DelaySeconds": "5"}}));
 }
 
 #[test]
@@ -165,12 +140,6 @@ fn contradictory_parameters_are_rejected() {
 
 #[test]
 fn incomplete_map_entries_are_rejected() {
-    assert_eq!(
-        complaint("Attribute.3.Name=a"),
-        "The request must contain the parameter Attribute.3.Value."
-    );
-    assert_eq!(
-        complaint("Tag.1.Value=a"),
-        "The request must contain the parameter Tag.1.Key."
-    );
+    assert_eq!(complaint("Attribute.3.Name=a"), "The request must contain the parameter Attribute.3.Value.");
+    assert_eq!(complaint("Tag.1.Value=a"), "The request must contain the parameter Tag.1.Key.");
 }

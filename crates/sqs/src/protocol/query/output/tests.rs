@@ -10,12 +10,8 @@ fn result(operation: OperationName, output: &Value) -> String {
     if xml.contains(&format!("<{operation}Result/>")) {
         return String::new();
     }
-    let (_, rest) = xml
-        .split_once(&format!("<{operation}Result>"))
-        .expect("a result");
-    let (result, _) = rest
-        .split_once(&format!("</{operation}Result>"))
-        .expect("an end");
+    let (_, rest) = xml.split_once(&format!("<{operation}Result>")).expect("a result");
+    let (result, _) = rest.split_once(&format!("</{operation}Result>")).expect("an end");
     result.to_owned()
 }
 
@@ -33,28 +29,16 @@ fn response_without_output_has_no_result_element() {
 #[test]
 fn empty_output_has_an_empty_result_element() {
     assert_eq!(result(OperationName::ReceiveMessage, &json!({})), "");
-    assert_eq!(
-        result(
-            OperationName::ListQueues,
-            &json!({"NextToken": null, "QueueUrls": []})
-        ),
-        ""
-    );
+    assert_eq!(result(OperationName::ListQueues, &json!({"NextToken": null, "QueueUrls": []})), "");
 }
 
 #[test]
 fn lists_and_maps_are_flattened_in_xml() {
     let urls = json!(["http://a", "http://b"]);
     let flat = "<QueueUrl>http://a</QueueUrl><QueueUrl>http://b</QueueUrl>";
+    assert_eq!(result(OperationName::ListQueues, &json!({"QueueUrls": urls})), flat);
     assert_eq!(
-        result(OperationName::ListQueues, &json!({"QueueUrls": urls})),
-        flat
-    );
-    assert_eq!(
-        result(
-            OperationName::ListDeadLetterSourceQueues,
-            &json!({"queueUrls": urls, "NextToken": "t"})
-        ),
+        result(OperationName::ListDeadLetterSourceQueues, &json!({"queueUrls": urls, "NextToken": "t"})),
         format!("<NextToken>t</NextToken>{flat}")
     );
     assert_eq!(
@@ -65,27 +49,17 @@ fn lists_and_maps_are_flattened_in_xml() {
 
 #[test]
 fn move_tasks_are_encoded_as_structures_with_numeric_fields() {
-    let output =
-        json!({"Results": [{"Status": "RUNNING", "StartedTimestamp": 1_700_000_000_000_u64}]});
+    let output = json!({"Results": [{"Status": "RUNNING", "StartedTimestamp": 1_700_000_000_000_u64}]});
     assert_eq!(
         result(OperationName::ListMessageMoveTasks, &output),
         "<ListMessageMoveTasksResultEntry><StartedTimestamp>1700000000000</StartedTimestamp>\
          <Status>RUNNING</Status></ListMessageMoveTasksResultEntry>"
     );
     assert_eq!(
-        result(
-            OperationName::CancelMessageMoveTask,
-            &json!({"ApproximateNumberOfMessagesMoved": 7})
-        ),
+        result(OperationName::CancelMessageMoveTask, &json!({"ApproximateNumberOfMessagesMoved": 7})),
         "<ApproximateNumberOfMessagesMoved>7</ApproximateNumberOfMessagesMoved>"
     );
-    assert_eq!(
-        result(
-            OperationName::StartMessageMoveTask,
-            &json!({"TaskHandle": "h"})
-        ),
-        "<TaskHandle>h</TaskHandle>"
-    );
+    assert_eq!(result(OperationName::StartMessageMoveTask, &json!({"TaskHandle": "h"})), "<TaskHandle>h</TaskHandle>");
 }
 
 #[test]
@@ -117,18 +91,12 @@ fn query_protocol_json_responses_encode_maps_as_lists() {
     let answer: Value = serde_json::from_str(&answer).expect("JSON");
     let response = &answer["GetQueueAttributesResponse"];
     assert_eq!(response["ResponseMetadata"], json!({"RequestId": "r"}));
-    assert_eq!(
-        response["GetQueueAttributesResult"],
-        json!({"Attributes": [{"Name": "DelaySeconds", "Value": "0"}]})
-    );
+    assert_eq!(response["GetQueueAttributesResult"], json!({"Attributes": [{"Name": "DelaySeconds", "Value": "0"}]}));
 }
 
 #[test]
 fn text_is_escaped_for_xml() {
     let mut xml = String::new();
     write_text(&mut xml, "T", "a<b>&\"'\r\n\t\u{0}\u{1f}\u{fffe}\u{10ffff}");
-    assert_eq!(
-        xml,
-        "<T>a&lt;b&gt;&amp;&quot;'&#xD;\n\t\u{fffd}\u{fffd}\u{fffd}\u{10ffff}</T>"
-    );
+    assert_eq!(xml, "<T>a&lt;b&gt;&amp;&quot;'&#xD;\n\t\u{fffd}\u{fffd}\u{fffd}\u{10ffff}</T>");
 }

@@ -12,10 +12,7 @@ const SECOND: u64 = 1_000_000;
 fn note(requests: &mut Requests, [from, to]: [u64; 2], form: &str, status: u16, response: &str) {
     let exchange = Exchange {
         request: Request::new(form.to_owned().into()),
-        response: Some((
-            StatusCode::from_u16(status).unwrap(),
-            response.to_owned().into(),
-        )),
+        response: Some((StatusCode::from_u16(status).unwrap(), response.to_owned().into())),
         took: Duration::from_millis(to - from),
         began: tokio::time::Instant::now(),
     };
@@ -33,24 +30,9 @@ fn a_published_message_waits_in_its_queue_from_the_publish_on() {
     let mut requests = Requests::default();
     note(&mut requests, [0, 10], "Action=Publish&Message=a", 200, "");
     let message = r#"{"Messages": [{"MessageId": "1", "ReceiptHandle": "h", "Body": "a"}]}"#;
-    note(
-        &mut requests,
-        [5_000, 5_010],
-        "Action=ReceiveMessage",
-        200,
-        message,
-    );
-    assert!(
-        figures(&requests)["backlog_peak"].is_null(),
-        "the queue is said to be empty"
-    );
-    note(
-        &mut requests,
-        [5_010, 5_020],
-        "Action=DeleteMessage&ReceiptHandle=h",
-        200,
-        "",
-    );
+    note(&mut requests, [5_000, 5_010], "Action=ReceiveMessage", 200, message);
+    assert!(figures(&requests)["backlog_peak"].is_null(), "the queue is said to be empty");
+    note(&mut requests, [5_010, 5_020], "Action=DeleteMessage&ReceiptHandle=h", 200, "");
     assert_eq!(figures(&requests)["wait_mean_millis"], 5_000.0);
     assert_eq!(figures(&requests)["oldest_age_millis"], 5_010.0);
 }
@@ -62,50 +44,20 @@ fn each_subscriber_has_its_own_backlog_even_if_all_bodies_are_equal() {
         note(&mut requests, [at, at], "Action=Publish&Message=a", 200, "");
     }
     for (id, at) in [(1, 100), (2, 1_100)] {
-        let message = format!(
-            r#"{{"Messages": [{{"MessageId": "{id}", "ReceiptHandle": "{id}", "Body": "a"}}]}}"#
-        );
-        note(
-            &mut requests,
-            [at, at],
-            "Action=ReceiveMessage&QueueUrl=quick",
-            200,
-            &message,
-        );
-        note(
-            &mut requests,
-            [at, at],
-            &format!("Action=DeleteMessage&QueueUrl=quick&ReceiptHandle={id}"),
-            200,
-            "",
-        );
+        let message = format!(r#"{{"Messages": [{{"MessageId": "{id}", "ReceiptHandle": "{id}", "Body": "a"}}]}}"#);
+        note(&mut requests, [at, at], "Action=ReceiveMessage&QueueUrl=quick", 200, &message);
+        note(&mut requests, [at, at], &format!("Action=DeleteMessage&QueueUrl=quick&ReceiptHandle={id}"), 200, "");
     }
     let mut idle = QueueCount::default();
     (idle.name, idle.visible) = ("idle".to_owned(), 2);
-    idle.found.extend([0, SECOND].map(|sent| Leftover {
-        id: sent.to_string(),
-        sent,
-        dead_letter_source: None,
-    }));
+    idle.found.extend([0, SECOND].map(|sent| Leftover { id: sent.to_string(), sent, dead_letter_source: None }));
     let mut figures = Measurements::default();
-    assert_eq!(
-        requests.measure(&mut figures, [SECOND, 20 * SECOND], Some(&[idle])),
-        [] as [std::string::String; 0]
-    );
+    assert_eq!(requests.measure(&mut figures, [SECOND, 20 * SECOND], Some(&[idle])), [] as [std::string::String; 0]);
     let [idle, quick] = [0, 1].map(|at| figures.figures()["queues"][at].take());
     assert_eq!([&idle["backlog_end"], &quick["backlog_peak"]], [2, 1]);
-    assert_eq!(
-        [&idle["oldest_age_millis"], &quick["wait_mean_millis"]],
-        [20_000.0, 100.0]
-    );
+    assert_eq!([&idle["oldest_age_millis"], &quick["wait_mean_millis"]], [20_000.0, 100.0]);
 
-    note(
-        &mut requests,
-        [2_000, 2_000],
-        "Action=Publish&Message=a",
-        200,
-        "",
-    );
+    note(&mut requests, [2_000, 2_000], "Action=Publish&Message=a", 200, "");
     let unknown = requests.measure(&mut figures, [SECOND, 20 * SECOND], Some(&[]));
     assert_eq!(unknown, ["quick"], "a filter has left out one of three");
 }
@@ -123,13 +75,7 @@ fn a_sender_that_waits_or_whose_entries_are_rejected_is_not_available() {
     note(&mut late, [0, 1_100], send, 200, "");
     assert_eq!(figures(&late)["availability_percent"], 0.0);
     let mut rejected = Requests::default();
-    note(
-        &mut rejected,
-        [0, 1],
-        send,
-        200,
-        r#"{"Failed": [{"Code": "InvalidParameterValue"}]}"#,
-    );
+    note(&mut rejected, [0, 1], send, 200, r#"{"Failed": [{"Code": "InvalidParameterValue"}]}"#);
     assert_eq!(figures(&rejected)["availability_percent"], 0.0);
 }
 
@@ -148,13 +94,7 @@ fn note_json(requests: &mut Requests, at: u64, operation: &str, input: &Value, o
 /// Notes that a message is sent to the queue `jobs`, and received at once.
 fn send_and_receive(requests: &mut Requests, at: u64, receive: &Value) {
     let (id, queue) = (at.to_string(), json!({"QueueUrl": "jobs"}));
-    note_json(
-        requests,
-        at,
-        "SendMessage",
-        &queue,
-        &json!({"MessageId": id}),
-    );
+    note_json(requests, at, "SendMessage", &queue, &json!({"MessageId": id}));
     note_json(requests, at, "ReceiveMessage", receive, &received(&id));
 }
 
@@ -178,11 +118,7 @@ fn a_rejected_message_leaves_the_backlog_after_the_visibility_timeout_of_its_req
             if let Some(operation) = change {
                 note_json(&mut requests, at + 10, operation, &input, &json!({}));
             }
-            dead.found.push(Leftover {
-                id: at.to_string(),
-                sent: 0,
-                dead_letter_source: Some("jobs".to_owned()),
-            });
+            dead.found.push(Leftover { id: at.to_string(), sent: 0, dead_letter_source: Some("jobs".to_owned()) });
         }
         let mut figures = Measurements::default();
         requests.measure(&mut figures, [SECOND, 20 * SECOND], Some(&[dead]));
@@ -191,10 +127,7 @@ fn a_rejected_message_leaves_the_backlog_after_the_visibility_timeout_of_its_req
     let plain = || json!({"QueueUrl": "jobs"});
     assert_eq!(backlog_peak(plain(), None), 10);
     assert_eq!(backlog_peak(plain(), Some("ChangeMessageVisibility")), 1);
-    assert_eq!(
-        backlog_peak(plain(), Some("ChangeMessageVisibilityBatch")),
-        1
-    );
+    assert_eq!(backlog_peak(plain(), Some("ChangeMessageVisibilityBatch")), 1);
     let brief = json!({"QueueUrl": "jobs", "VisibilityTimeout": 3});
     assert_eq!(backlog_peak(brief, None), 2);
 }
@@ -202,21 +135,14 @@ fn a_rejected_message_leaves_the_backlog_after_the_visibility_timeout_of_its_req
 #[test]
 fn jobs_and_dead_letters_are_measured_even_if_their_queues_are_deleted_at_the_end() {
     let (mut requests, jobs) = (Requests::default(), json!({"QueueUrl": "jobs"}));
-    let create =
-        "Action=CreateQueue&QueueName=jobs&Attribute.1.Name=VisibilityTimeout&Attribute.1.Value=2";
+    let create = "Action=CreateQueue&QueueName=jobs&Attribute.1.Name=VisibilityTimeout&Attribute.1.Value=2";
     note(&mut requests, [0, 0], create, 200, "");
     send_and_receive(&mut requests, 0, &jobs);
     send_and_receive(&mut requests, 100, &jobs);
     let delete = json!({"QueueUrl": "jobs", "ReceiptHandle": "100"});
     note_json(&mut requests, 600, "DeleteMessage", &delete, &json!({}));
     let failed = json!({"QueueUrl": "failed"});
-    note_json(
-        &mut requests,
-        9_000,
-        "ReceiveMessage",
-        &failed,
-        &received("0"),
-    );
+    note_json(&mut requests, 9_000, "ReceiveMessage", &failed, &received("0"));
 
     let figures = figures(&requests);
     assert_eq!(figures["done_p50_millis"], 500.0);
@@ -229,20 +155,8 @@ fn a_job_that_a_move_task_returns_is_measured_from_its_first_send() {
     let (mut requests, jobs) = (Requests::default(), json!({"QueueUrl": "jobs"}));
     let brief = json!({"QueueUrl": "jobs", "VisibilityTimeout": 1});
     send_and_receive(&mut requests, 0, &brief);
-    note_json(
-        &mut requests,
-        5_000,
-        "StartMessageMoveTask",
-        &json!({}),
-        &json!({}),
-    );
-    note_json(
-        &mut requests,
-        6_000,
-        "ReceiveMessage",
-        &jobs,
-        &received("new"),
-    );
+    note_json(&mut requests, 5_000, "StartMessageMoveTask", &json!({}), &json!({}));
+    note_json(&mut requests, 6_000, "ReceiveMessage", &jobs, &received("new"));
     let delete = json!({"QueueUrl": "jobs", "ReceiptHandle": "new"});
     note_json(&mut requests, 7_000, "DeleteMessage", &delete, &json!({}));
 

@@ -9,11 +9,7 @@ use super::*;
 
 fn three() -> Vec<Member> {
     let zones = (1..).zip(["a", "b", "c"]);
-    let member = |(id, zone): (u64, &str)| Member {
-        id,
-        zone: zone.to_owned(),
-        runs: true,
-    };
+    let member = |(id, zone): (u64, &str)| Member { id, zone: zone.to_owned(), runs: true };
     zones.map(member).collect()
 }
 
@@ -22,11 +18,7 @@ fn planned(kind: Kind, target: &str, amount: f64) -> Planned {
         number: 0,
         at: Duration::from_secs(2),
         lasts: Duration::from_secs(3),
-        fault: Fault {
-            kind,
-            target: target.parse().expect("a target"),
-            amount,
-        },
+        fault: Fault { kind, target: target.parse().expect("a target"), amount },
         origin: Origin::Named,
     }
 }
@@ -40,11 +32,7 @@ fn done(kind: Kind, target: &str, amount: f64) -> Vec<Step> {
 fn every_fault_kind_for_real_processes_maps_to_a_command() {
     for kind in Kind::ALL {
         let (least, most) = kind.amounts();
-        let target = if kind == Kind::FailService {
-            "s3"
-        } else {
-            "leader"
-        };
+        let target = if kind == Kind::FailService { "s3" } else { "leader" };
         let steps = done(kind, target, least.midpoint(most));
         let is_for_nodes = kind.runs_on_processes() && !kind.hits_workers();
         assert_eq!(steps.is_empty(), !is_for_nodes, "{kind}");
@@ -53,9 +41,7 @@ fn every_fault_kind_for_real_processes_maps_to_a_command() {
 
 #[test]
 fn scenario_fault_has_its_planned_time_and_duration() {
-    let [step] = done(Kind::Kill, "leader", 0.0)
-        .try_into()
-        .expect("one step");
+    let [step] = done(Kind::Kill, "leader", 0.0).try_into().expect("one step");
     let Step { at, lasts, command } = step;
     assert_eq!((at.as_secs(), lasts.as_secs()), (2, 3));
     let Injection::Kill { target } = command else {
@@ -102,9 +88,6 @@ fn random_partition_into_halves_is_determined_by_the_seed() {
 #[test]
 fn ring_partition_keeps_neighbors_connected() {
     assert_eq!(Kind::Ring.partitions(&[3, 1, 2]), [[[3], [1]]]);
-    assert_eq!(
-        Kind::Ring.partitions(&[1, 2, 3, 4]),
-        [[[1], [3]], [[2], [4]]]
-    );
+    assert_eq!(Kind::Ring.partitions(&[1, 2, 3, 4]), [[[1], [3]], [[2], [4]]]);
     assert_matches!(Kind::Ring.partitions(&[1, 2])[..], []);
 }

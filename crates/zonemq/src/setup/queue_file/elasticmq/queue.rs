@@ -33,13 +33,7 @@ const AMOUNTS: [Amount; 5] = [
         least: 0,
         most: 43_200,
     },
-    Amount {
-        keys: ["delay", "delay"],
-        attribute: "DelaySeconds",
-        unit: Unit::Seconds,
-        least: 0,
-        most: 900,
-    },
+    Amount { keys: ["delay", "delay"], attribute: "DelaySeconds", unit: Unit::Seconds, least: 0, most: 900 },
     Amount {
         keys: ["receiveMessageWait", "receive-message-wait"],
         attribute: "ReceiveMessageWaitTimeSeconds",
@@ -72,14 +66,8 @@ const RECEIVES: Amount = Amount {
 const DEAD_LETTERS: Keys = ["deadLettersQueue", "dead-letters-queue"];
 const DEDUPLICATION: Keys = ["contentBasedDeduplication", "content-based-deduplication"];
 const FORWARDS: [(Keys, &str); 2] = [
-    (
-        ["copyTo", "copy-to"],
-        "SQS cannot copy messages: use a topic with several subscribers",
-    ),
-    (
-        ["moveTo", "move-to"],
-        "SQS cannot redirect messages: send them to that queue",
-    ),
+    (["copyTo", "copy-to"], "SQS cannot copy messages: use a topic with several subscribers"),
+    (["moveTo", "move-to"], "SQS cannot redirect messages: send them to that queue"),
 ];
 /// Words in keys that `ElasticMQ` does not know, with the setting that is probably meant.
 const SUGGESTIONS: [(&str, &str); 9] = [
@@ -128,9 +116,7 @@ pub(super) fn take(
 /// Fails if a queue or a template copies or moves its messages to another queue, where they would never arrive.
 pub(super) fn refuse_forwards(subject: &str, value: &Value) -> Result<(), Note> {
     let settings = value.object(subject).unwrap_or_default();
-    let forwards = FORWARDS
-        .iter()
-        .flat_map(|(keys, why)| keys.map(|it| (it, why)));
+    let forwards = FORWARDS.iter().flat_map(|(keys, why)| keys.map(|it| (it, why)));
     for (key, why) in forwards {
         if let Some(value) = settings.get(key)
             && let target = value.text(key)?
@@ -144,11 +130,7 @@ pub(super) fn refuse_forwards(subject: &str, value: &Value) -> Result<(), Note> 
 }
 
 impl Definition {
-    pub(super) fn read(
-        subject: &str,
-        value: &Value,
-        warnings: &mut Vec<Note>,
-    ) -> Result<Definition, Note> {
+    pub(super) fn read(subject: &str, value: &Value, warnings: &mut Vec<Note>) -> Result<Definition, Note> {
         let mut settings = value.object(subject)?;
         // Version 1 does not know the keys with hyphens, and so starts with any value in them.
         settings.retain(|key, setting| {
@@ -187,11 +169,7 @@ impl Definition {
         if let Some((key, value)) = take(&mut settings, DEAD_LETTERS, warnings) {
             definition.read_dead_letters(key, &value, warnings)?;
         }
-        settings.retain(|key, _| {
-            !FORWARDS
-                .iter()
-                .any(|(keys, _)| keys.contains(&key.as_str()))
-        });
+        settings.retain(|key, _| !FORWARDS.iter().any(|(keys, _)| keys.contains(&key.as_str())));
         if let Some(tags) = settings.remove("tags") {
             definition.read_tags(&tags, warnings)?;
         }
@@ -222,12 +200,7 @@ impl Definition {
     }
 
     /// Takes a number from the settings, and moves it to the nearest whole number that SQS accepts.
-    fn amount(
-        &self,
-        amount: &Amount,
-        settings: &mut Object,
-        warnings: &mut Vec<Note>,
-    ) -> Result<Option<u32>, Note> {
+    fn amount(&self, amount: &Amount, settings: &mut Object, warnings: &mut Vec<Note>) -> Result<Option<u32>, Note> {
         let Some((key, value)) = take(settings, amount.keys, warnings) else {
             return Ok(None);
         };
@@ -258,12 +231,7 @@ impl Definition {
         Ok(Some(used))
     }
 
-    fn read_dead_letters(
-        &mut self,
-        key: &str,
-        value: &Value,
-        warnings: &mut Vec<Note>,
-    ) -> Result<(), Note> {
+    fn read_dead_letters(&mut self, key: &str, value: &Value, warnings: &mut Vec<Note>) -> Result<(), Note> {
         let mut settings = value.object(key)?;
         let after = self.amount(&RECEIVES, &mut settings, warnings)?;
         let (Some(name), Some(after)) = (settings.remove("name"), after) else {
@@ -279,8 +247,7 @@ impl Definition {
 
     fn read_tags(&mut self, tags: &Value, warnings: &mut Vec<Note>) -> Result<(), Note> {
         let fits = |text: &str, most_chars: usize| {
-            let is_allowed =
-                |it: char| it.is_alphanumeric() || it.is_whitespace() || "_.:/=+-@".contains(it);
+            let is_allowed = |it: char| it.is_alphanumeric() || it.is_whitespace() || "_.:/=+-@".contains(it);
             let is_short = text.chars().count() <= most_chars;
             is_short && !text.starts_with("aws:") && text.chars().all(is_allowed)
         };
@@ -292,10 +259,7 @@ impl Definition {
             let text = value.text(&format!("the tag {key}"))?;
             let why = if self.queue.tags.len() == MAX_TAGS {
                 format!("SQS allows {MAX_TAGS} tags")
-            } else if key.is_empty()
-                || !fits(&key, MAX_TAG_KEY_CHARS)
-                || !fits(text, MAX_TAG_VALUE_CHARS)
-            {
+            } else if key.is_empty() || !fits(&key, MAX_TAG_KEY_CHARS) || !fits(text, MAX_TAG_VALUE_CHARS) {
                 format!(
                     "SQS allows only letters, digits, spaces and _.:/=+-@, {MAX_TAG_KEY_CHARS} of them in a key and \
                      {MAX_TAG_VALUE_CHARS} in a value, and no prefix aws:"
@@ -329,11 +293,7 @@ impl Definition {
 
     /// `ElasticMQ` adds the suffix to the name of a FIFO queue.
     pub(super) fn full_name(&self, written: &str) -> String {
-        if self.fifo.is_some() && !is_fifo(written) {
-            format!("{written}.fifo")
-        } else {
-            written.to_owned()
-        }
+        if self.fifo.is_some() && !is_fifo(written) { format!("{written}.fifo") } else { written.to_owned() }
     }
 
     /// Gives the dead-letter queue its full name, or removes it if SQS would refuse it. A template has no `own_name`.
@@ -342,8 +302,7 @@ impl Definition {
         own_name: Option<&str>,
         full_names: &BTreeMap<String, String>,
     ) -> Result<(), Note> {
-        let (Some(letters), Some(location)) = (self.queue.dead_letters.take(), &self.dead_letters)
-        else {
+        let (Some(letters), Some(location)) = (self.queue.dead_letters.take(), &self.dead_letters) else {
             return Ok(());
         };
         let target = full_names.get(&letters.queue).unwrap_or(&letters.queue);
@@ -352,10 +311,7 @@ impl Definition {
         } else if own_name.is_some_and(|name| is_fifo(name) != is_fifo(target)) {
             "only one of the two is a FIFO queue: set fifo = true in both"
         } else {
-            self.queue.dead_letters = Some(DeadLetters {
-                queue: target.clone(),
-                after: letters.after,
-            });
+            self.queue.dead_letters = Some(DeadLetters { queue: target.clone(), after: letters.after });
             return Ok(());
         };
         let what = format!("the dead-letter queue \"{target}\" cannot be used, because {why}");

@@ -11,32 +11,18 @@ struct Setting {
     instead: &'static str,
 }
 
-const fn setting(
-    key: &'static str,
-    harmless: &'static [&'static str],
-    instead: &'static str,
-) -> Setting {
-    Setting {
-        key,
-        harmless,
-        instead,
-    }
+const fn setting(key: &'static str, harmless: &'static [&'static str], instead: &'static str) -> Setting {
+    Setting { key, harmless, instead }
 }
 
 const ON: &[&str] = &["true", "yes", "on"];
 const OFF: &[&str] = &["false", "no", "off"];
 const EITHER: &[&str] = &["true", "yes", "on", "false", "no", "off"];
 const THIS_MACHINE: &[&str] = &["*", "localhost", "127.0.0.1", "0.0.0.0"];
-const QUEUE_URL_NOTE: &str =
-    "queue URLs begin with the address in each request, or with --public-url";
+const QUEUE_URL_NOTE: &str = "queue URLs begin with the address in each request, or with --public-url";
 const OWN_FILES: &str = "zonemq keeps queues and messages in files of its own";
 /// The sections whose key `enabled` asks to keep queues or messages.
-const STORAGES: [&str; 4] = [
-    "messages-storage",
-    "message-persistence",
-    "queues-storage",
-    "persisted-queues-storage",
-];
+const STORAGES: [&str; 4] = ["messages-storage", "message-persistence", "queues-storage", "persisted-queues-storage"];
 
 const SETTINGS: [Setting; 16] = [
     setting("generate-node-address", EITHER, QUEUE_URL_NOTE),
@@ -46,21 +32,9 @@ const SETTINGS: [Setting; 16] = [
     setting("node-address.context-path", &["", "/"], QUEUE_URL_NOTE),
     setting("rest-sqs.enabled", ON, "SQS is always served"),
     setting("rest-sqs.bind-port", &["9324"], "--port sets the port"),
-    setting(
-        "rest-sqs.bind-hostname",
-        THIS_MACHINE,
-        "--local or --listen decides who can connect",
-    ),
-    setting(
-        "rest-sqs.sqs-limits",
-        &["strict"],
-        "the limits of SQS always apply",
-    ),
-    setting(
-        "rest-stats.enabled",
-        OFF,
-        "the console is at /console on the port for SQS",
-    ),
+    setting("rest-sqs.bind-hostname", THIS_MACHINE, "--local or --listen decides who can connect"),
+    setting("rest-sqs.sqs-limits", &["strict"], "the limits of SQS always apply"),
+    setting("rest-stats.enabled", OFF, "the console is at /console on the port for SQS"),
     setting("queues-storage.enabled", EITHER, OWN_FILES),
     setting("persisted-queues-storage.enabled", EITHER, OWN_FILES),
     setting("messages-storage.enabled", EITHER, OWN_FILES),
@@ -72,16 +46,11 @@ const SETTINGS: [Setting; 16] = [
 /// The first setting that asks to keep queues or messages.
 pub(super) fn storage(document: &mut Document<'_>) -> Option<Note> {
     let switches = STORAGES.map(|section| (section, "enabled", OFF));
-    let mut all = switches
-        .into_iter()
-        .chain([("storage", "type", &["in-memory"][..])]);
+    let mut all = switches.into_iter().chain([("storage", "type", &["in-memory"][..])]);
     all.find_map(|(section, key, declining)| {
         let Ok(settings) = document.get(section) else {
             // It may refer to a property of Java. Whether it is enabled is then unknown, and no message may be lost.
-            let (_, location) = document
-                .keys()
-                .into_iter()
-                .find(|(name, _)| name == section)?;
+            let (_, location) = document.keys().into_iter().find(|(name, _)| name == section)?;
             return Some(location.note(section));
         };
         let value = settings?.object(section).ok()?.remove(key)?;
@@ -138,11 +107,7 @@ fn check(key: &str, value: &Value, warnings: &mut Vec<Note>) {
             }
         }
         (Content::Text(text), Some(setting)) => {
-            if !setting
-                .harmless
-                .iter()
-                .any(|it| it.eq_ignore_ascii_case(text))
-            {
+            if !setting.harmless.iter().any(|it| it.eq_ignore_ascii_case(text)) {
                 let what = format!("{key} = \"{text}\" is ignored: {}", setting.instead);
                 warnings.push(value.location.note(what));
             }

@@ -28,47 +28,23 @@ fn queue_with(settings: &str) -> (String, String) {
 #[test]
 fn elasticmq_settings_become_sqs_attributes_in_every_spelling() {
     for (settings, expected) in [
-        (
-            "defaultVisibilityTimeout = 2 hours",
-            "a VisibilityTimeout=7200",
-        ),
-        (
-            "default-visibility-timeout = 0.25d",
-            "a VisibilityTimeout=21600",
-        ),
+        ("defaultVisibilityTimeout = 2 hours", "a VisibilityTimeout=7200"),
+        ("default-visibility-timeout = 0.25d", "a VisibilityTimeout=21600"),
         ("delay = \"1.5 minutes\"", "a DelaySeconds=90"),
         ("delay = 5000", "a DelaySeconds=5"),
         ("delay = 3000000 micros", "a DelaySeconds=3"),
         ("delay = ${TRIES} seconds", "a DelaySeconds=7"),
-        (
-            "receive-message-wait = 1 second",
-            "a ReceiveMessageWaitTimeSeconds=1",
-        ),
-        (
-            "message-retention-period = 1 day",
-            "a MessageRetentionPeriod=86400",
-        ),
+        ("receive-message-wait = 1 second", "a ReceiveMessageWaitTimeSeconds=1"),
+        ("message-retention-period = 1 day", "a MessageRetentionPeriod=86400"),
         ("maximum-message-size = 256K", "a MaximumMessageSize=262144"),
         ("fifo = \"true\"", "a.fifo FifoQueue=true"),
-        (
-            "fifo = yes, content-based-deduplication = on",
-            "a.fifo ContentBasedDeduplication=true FifoQueue=true",
-        ),
+        ("fifo = yes, content-based-deduplication = on", "a.fifo ContentBasedDeduplication=true FifoQueue=true"),
         ("fifo = off, contentBasedDeduplication = no", "a"),
-        (
-            "tags { version = 1, \"a.b\" = true }",
-            "a a.b=true version=1",
-        ),
+        ("tags { version = 1, \"a.b\" = true }", "a a.b=true version=1"),
         ("tags.in = ${aws.region}", "a in=elasticmq"),
         ("copyTo = \"\", moveTo = \"\", delay = null", "a"),
-        (
-            "deadLettersQueue { name = b, maxReceiveCount = \"3\" }",
-            "a b*3",
-        ),
-        (
-            "dead-letters-queue { name = a, max-receive-count = ${TRIES} }",
-            "a a*7",
-        ),
+        ("deadLettersQueue { name = b, maxReceiveCount = \"3\" }", "a b*3"),
+        ("dead-letters-queue { name = a, max-receive-count = ${TRIES} }", "a a*7"),
     ] {
         let expected = (expected.to_owned(), String::new());
         assert_eq!(queue_with(settings), expected, "{settings}");
@@ -83,44 +59,20 @@ fn elasticmq_settings_that_sqs_rejects_are_adjusted_with_a_warning() {
             "a ReceiveMessageWaitTimeSeconds=20",
             "e.conf, line 1: the queue a: receiveMessageWait = 30 s becomes 20 seconds",
         ),
-        (
-            "delay = -1s",
-            "a DelaySeconds=0",
-            "SQS allows 0 to 900 seconds",
-        ),
-        (
-            "delay = 1500ms",
-            "a DelaySeconds=1",
-            "fractions are cut off",
-        ),
+        ("delay = -1s", "a DelaySeconds=0", "SQS allows 0 to 900 seconds"),
+        ("delay = 1500ms", "a DelaySeconds=1", "fractions are cut off"),
         ("delay = 30", "a DelaySeconds=0", "in milliseconds"),
         ("contentBasedDeduplication = true", "a", "only FIFO queues"),
-        (
-            "tags { a = \"x,y\", b = z }",
-            "a b=z",
-            "the tag a is left out",
-        ),
-        (
-            "visibilityTimeout = 5s",
-            "a",
-            "the setting is defaultVisibilityTimeout",
-        ),
+        ("tags { a = \"x,y\", b = z }", "a b=z", "the tag a is left out"),
+        ("visibilityTimeout = 5s", "a", "the setting is defaultVisibilityTimeout"),
         ("b {}", "a", "b is ignored"),
-        (
-            "maximum-message-size = big",
-            "a",
-            "is ignored: maximum-message-size must be",
-        ),
+        ("maximum-message-size = big", "a", "is ignored: maximum-message-size must be"),
         (
             "receiveMessageWait = 1s, receive-message-wait = 2s",
             "a ReceiveMessageWaitTimeSeconds=1",
             "receive-message-wait is ignored",
         ),
-        (
-            "deadLettersQueue { name = b, maxReceiveCount = 0 }",
-            "a b*1",
-            "SQS allows 1 to 1000",
-        ),
+        ("deadLettersQueue { name = b, maxReceiveCount = 0 }", "a b*1", "SQS allows 1 to 1000"),
     ] {
         let (queue, warnings) = queue_with(settings);
         assert_eq!(queue, expected, "{settings}");
@@ -134,20 +86,11 @@ fn settings_that_would_send_messages_elsewhere_are_refused_with_their_line() {
     for (settings, why) in [
         ("copyTo = audit", "copyTo = \"audit\" cannot be obeyed"),
         ("move-to = b", "move-to = \"b\" cannot be obeyed"),
-        (
-            "fifo = true, deadLettersQueue { name = b, maxReceiveCount = 1 }",
-            "only one of the two is a FIFO queue",
-        ),
-        (
-            "deadLettersQueue { name = \"\", maxReceiveCount = 1 }",
-            "no such name",
-        ),
+        ("fifo = true, deadLettersQueue { name = b, maxReceiveCount = 1 }", "only one of the two is a FIFO queue"),
+        ("deadLettersQueue { name = \"\", maxReceiveCount = 1 }", "no such name"),
     ] {
         let error = parsed(&format!("\nqueues.a {{ {settings} }}")).expect_err(settings);
-        assert!(
-            error.starts_with("e.conf, line 2: ") && error.contains(why),
-            "{error}"
-        );
+        assert!(error.starts_with("e.conf, line 2: ") && error.contains(why), "{error}");
     }
     let template = "auto-create-queues { enabled = true, template.copyTo = audit }";
     assert!(parsed(template).is_err_and(|it| it.contains("cannot be obeyed")));
@@ -156,14 +99,8 @@ fn settings_that_would_send_messages_elsewhere_are_refused_with_their_line() {
 #[test]
 fn enabled_storage_is_found_with_its_line_and_without_a_warning() {
     for (text, found) in [
-        (
-            "messages-storage { enabled = on, uri = x }",
-            Some("messages-storage.enabled = on"),
-        ),
-        (
-            "queues-storage.enabled = true",
-            Some("queues-storage.enabled = true"),
-        ),
+        ("messages-storage { enabled = on, uri = x }", Some("messages-storage.enabled = on")),
+        ("queues-storage.enabled = true", Some("queues-storage.enabled = true")),
         ("storage.type = database", Some("storage.type = database")),
         ("messages-storage.enabled = false", None),
     ] {
@@ -222,20 +159,11 @@ fn unsupported_elasticmq_server_settings_cause_a_warning() {
         ("rest-sqs.bind-port = 4000", "--port"),
         ("rest-sqs.sqs-limits = relaxed", "limits of SQS"),
         ("rest-sqs { queues { a {} } }", "rest-sqs.queues is ignored"),
-        (
-            "rest-stats { enabled = true, bind-port = 9325 }",
-            "/console",
-        ),
-        (
-            "queues-storage.path = ${user.home}",
-            "queues-storage is ignored",
-        ),
+        ("rest-stats { enabled = true, bind-port = 9325 }", "/console"),
+        ("queues-storage.path = ${user.home}", "queues-storage is ignored"),
         ("queue { a {} }", "queue is ignored"),
         ("auto-create-queues = true", "must be a section"),
-        (
-            "aws.region = ${UNSET}",
-            "aws is ignored: ${UNSET} has no value",
-        ),
+        ("aws.region = ${UNSET}", "aws is ignored: ${UNSET} has no value"),
         ("aws.accountId = queue", "12 digits"),
         ("queues { \"a.b\" {} }", "a.b: it is not created"),
         ("queues { \"a.fifo\" {} }", "add fifo = true"),
@@ -251,17 +179,11 @@ fn unsupported_elasticmq_server_settings_cause_a_warning() {
 #[test]
 fn invalid_value_is_rejected_with_its_line_and_a_suggested_fix() {
     for (queue, expected) in [
-        (
-            "a { delay = soon }",
-            "delay must be a duration such as \"10 seconds\"",
-        ),
+        ("a { delay = soon }", "delay must be a duration such as \"10 seconds\""),
         ("a { fifo = 1 }", "fifo must be true or false, not \"1\""),
         ("a.fifo { fifo = true }", "a name with a dot needs quotes"),
         ("a { tags { b.c = d } }", "a key with a dot needs quotes"),
-        (
-            "a { deadLettersQueue { name = b } }",
-            "needs both name and maxReceiveCount",
-        ),
+        ("a { deadLettersQueue { name = b } }", "needs both name and maxReceiveCount"),
         ("a { deadLettersQueue = b }", "must be a section in braces"),
         ("a = 1", "the queue a must be a section in braces"),
         ("'a' {}", "a name can only have letters"),

@@ -57,9 +57,7 @@ impl<'s> Document<'s> {
 
     /// The keys at the top level, each with its first line.
     pub(crate) fn keys(&self) -> Vec<(String, Location)> {
-        let with_location = |(key, layers): (&String, &Layers)| {
-            Some((key.clone(), layers.first()?.location.clone()))
-        };
+        let with_location = |(key, layers): (&String, &Layers)| Some((key.clone(), layers.first()?.location.clone()));
         self.root.iter().filter_map(with_location).collect()
     }
 
@@ -80,9 +78,9 @@ impl<'s> Document<'s> {
             return Ok(None);
         };
         if depth > MAX_DEPTH {
-            return Err(first.location.note(format!(
-                "a substitution contains itself, or is nested more than {MAX_DEPTH} levels deep"
-            )));
+            return Err(first
+                .location
+                .note(format!("a substitution contains itself, or is nested more than {MAX_DEPTH} levels deep")));
         }
         let (location, content) = match &literal.form {
             Form::Text(text) => {
@@ -96,10 +94,7 @@ impl<'s> Document<'s> {
                 }
                 (&literal.location, Content::List(values))
             }
-            Form::Object(_) => (
-                &first.location,
-                Content::Object(self.object(&literals, depth)?),
-            ),
+            Form::Object(_) => (&first.location, Content::Object(self.object(&literals, depth)?)),
             _ => return Ok(None),
         };
         let location = location.clone();
@@ -110,9 +105,8 @@ impl<'s> Document<'s> {
         let mut merged = Fields::new();
         for literal in literals {
             if let Form::Object(fields) = &literal.form {
-                let work = |(key, layers): (&String, &Layers)| {
-                    key.len() + WORK_OF_A_VALUE + size_of_val(layers.as_slice())
-                };
+                let work =
+                    |(key, layers): (&String, &Layers)| key.len() + WORK_OF_A_VALUE + size_of_val(layers.as_slice());
                 self.spend(fields.iter().map(work).sum(), &literal.location)?;
                 extend(&mut merged, fields);
             }
@@ -162,14 +156,8 @@ impl<'s> Document<'s> {
         literals
     }
 
-    fn substitute(
-        &mut self,
-        substitution: &Substitution,
-        location: &Location,
-    ) -> Result<Layers, Note> {
-        let Substitution {
-            path, included_at, ..
-        } = substitution;
+    fn substitute(&mut self, substitution: &Substitution, location: &Location) -> Result<Layers, Note> {
+        let Substitution { path, included_at, .. } = substitution;
         let mut found = Layers::new();
         if !included_at.is_empty() {
             found = self.look_up(included_at.iter().chain(path))?;

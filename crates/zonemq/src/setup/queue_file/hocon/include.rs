@@ -11,17 +11,8 @@ use super::scanner::Scanner;
 use super::tree::{Location, Note};
 
 /// These are part of `ElasticMQ`. They contain its defaults, and no queues.
-const BUILT_IN: [&str; 4] = [
-    "application",
-    "application.conf",
-    "reference",
-    "reference.conf",
-];
-const SOURCES: [(&str, Source); 3] = [
-    ("file", Source::File),
-    ("classpath", Source::Classpath),
-    ("url", Source::Url),
-];
+const BUILT_IN: [&str; 4] = ["application", "application.conf", "reference", "reference.conf"];
+const SOURCES: [(&str, Source); 3] = [("file", Source::File), ("classpath", Source::Classpath), ("url", Source::Url)];
 
 #[derive(Debug)]
 pub(super) struct Include {
@@ -71,19 +62,11 @@ impl Include {
             }
         }
         *scanner = ahead;
-        Ok(Some(Include {
-            location,
-            is_required,
-            source: source.map_or(Source::Any, |(_, source)| *source),
-            name,
-        }))
+        Ok(Some(Include { location, is_required, source: source.map_or(Source::Any, |(_, source)| *source), name }))
     }
 
     /// Finds and reads the files.
-    pub(super) fn read(
-        &self,
-        read: &dyn Fn(&Path) -> io::Result<String>,
-    ) -> Result<Included, Note> {
+    pub(super) fn read(&self, read: &dyn Fn(&Path) -> io::Result<String>) -> Result<Included, Note> {
         let name = &self.name;
         let is_built_in = BUILT_IN.contains(&name.trim_start_matches('/'));
         if is_built_in && self.source == Source::Classpath {
@@ -119,10 +102,7 @@ impl Include {
             return Ok(Included::Files(Vec::new()));
         }
         let first = candidates.first().map_or(Path::new(name), PathBuf::as_path);
-        Ok(Included::Skipped(format!(
-            "{name} is not included, because there is no file {}",
-            first.display()
-        )))
+        Ok(Included::Skipped(format!("{name} is not included, because there is no file {}", first.display())))
     }
 
     /// The paths to try, in order; `None` for a URL on the network.
@@ -144,11 +124,8 @@ impl Include {
 /// The path in a `file:` URL, unless the URL names another host.
 fn file_url_path(url: &str) -> Option<PathBuf> {
     let (scheme, rest) = url.split(['?', '#']).next()?.split_once(':')?;
-    let (host, path) = rest
-        .strip_prefix("//")
-        .map_or(Some(("", rest)), |it| it.split_once('/'))?;
-    let is_local = scheme.eq_ignore_ascii_case("file")
-        && (host.is_empty() || host.eq_ignore_ascii_case("localhost"));
+    let (host, path) = rest.strip_prefix("//").map_or(Some(("", rest)), |it| it.split_once('/'))?;
+    let is_local = scheme.eq_ignore_ascii_case("file") && (host.is_empty() || host.eq_ignore_ascii_case("localhost"));
     is_local.then(|| Path::new("/").join(OsString::from_vec(percent_decode_str(path).collect())))
 }
 
@@ -182,10 +159,7 @@ fn has_extension(path: &Path, wanted: &str) -> bool {
 
 /// Docker creates a directory in place of a file that it cannot mount.
 fn is_absent(error: &io::Error) -> bool {
-    matches!(
-        error.kind(),
-        ErrorKind::NotFound | ErrorKind::IsADirectory | ErrorKind::NotADirectory
-    )
+    matches!(error.kind(), ErrorKind::NotFound | ErrorKind::IsADirectory | ErrorKind::NotADirectory)
 }
 
 #[cfg(test)]

@@ -49,11 +49,8 @@ impl Shared<'_> {
     fn file(&mut self, file: &Path, text: &str) -> Result<Fields, Note> {
         let text = text.replace("\r\n", "\n").replace('\r', "\n");
         self.open_files.push(file.to_owned());
-        let mut parser = Parser {
-            scanner: Scanner::new(file, &text),
-            included_at: self.path.as_slice().into(),
-            shared: self,
-        };
+        let mut parser =
+            Parser { scanner: Scanner::new(file, &text), included_at: self.path.as_slice().into(), shared: self };
         let root = parser.root()?;
         self.open_files.pop();
         Ok(root)
@@ -160,9 +157,8 @@ impl Parser<'_, '_, '_> {
             if self.scanner.location.line == location.line && !self.scanner.is_at_line_end() {
                 return Err(self.scanner.unexpected(&format!("= or {{ after `{key}`")));
             }
-            return Err(location.note(format!(
-                "`{key}` has no value: add = and a value, or {{}}. A comment begins with # or //"
-            )));
+            return Err(location
+                .note(format!("`{key}` has no value: add = and a value, or {{}}. A comment begins with # or //")));
         }
         self.scanner.skip_blank();
         let outside = self.enter(&key)?;
@@ -319,10 +315,6 @@ impl Parser<'_, '_, '_> {
         if !self.scanner.eat("}") {
             return Err(self.scanner.unexpected("the } of a substitution"));
         }
-        Ok(Substitution {
-            path,
-            is_optional,
-            included_at: self.included_at.clone(),
-        })
+        Ok(Substitution { path, is_optional, included_at: self.included_at.clone() })
     }
 }

@@ -22,14 +22,8 @@ fn is_space(character: char) -> bool {
 
 impl<'t> Scanner<'t> {
     pub(super) fn new(file: &Path, text: &'t str) -> Scanner<'t> {
-        let location = Location {
-            file: Rc::from(file),
-            line: 1,
-        };
-        Scanner {
-            rest: text,
-            location,
-        }
+        let location = Location { file: Rc::from(file), line: 1 };
+        Scanner { rest: text, location }
     }
 
     pub(super) fn peek(&self) -> Option<char> {
@@ -122,11 +116,9 @@ impl<'t> Scanner<'t> {
         let end = end.filter(|end| self.rest.as_bytes()[end + 1] == b'"');
         let end = end.ok_or_else(|| start.note("a quote is not closed in this line: add \""))?;
         let json = self.take(end + 2).replace('\t', "\\t");
-        serde_json::from_str(&json).map(Some).map_err(|_| {
-            start.note(
-                "a string has a control character or an unknown escape: write a backslash as \\\\",
-            )
-        })
+        serde_json::from_str(&json)
+            .map(Some)
+            .map_err(|_| start.note("a string has a control character or an unknown escape: write a backslash as \\\\"))
     }
 
     /// Takes a key, and returns its parts. Dots outside of quotes separate them.
@@ -145,10 +137,7 @@ impl<'t> Scanner<'t> {
                 }
                 for (number, piece) in [space, word].concat().split('.').enumerate() {
                     if number > 0 {
-                        parts.push(
-                            part.take()
-                                .ok_or_else(|| self.location.note(dangling_dot))?,
-                        );
+                        parts.push(part.take().ok_or_else(|| self.location.note(dangling_dot))?);
                     }
                     if !piece.is_empty() {
                         part.get_or_insert_default().push_str(piece);
@@ -185,7 +174,6 @@ impl<'t> Scanner<'t> {
             }
             Some(next) => format!("`{}`", next.escape_debug()),
         };
-        self.location
-            .note(format!("expected {expected}, but found {found}"))
+        self.location.note(format!("expected {expected}, but found {found}"))
     }
 }

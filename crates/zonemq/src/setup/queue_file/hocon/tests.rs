@@ -27,10 +27,7 @@ fn read(text: &str) -> Result<(Option<Value>, Vec<String>), String> {
         let text = file.map(|(_, text)| (*text).to_owned());
         text.ok_or(io::Error::from(ErrorKind::NotFound))
     };
-    let surroundings = IncludeContext {
-        read: &read,
-        variable: &|name| (name == "TRIES").then(|| "7".to_owned()),
-    };
+    let surroundings = IncludeContext { read: &read, variable: &|name| (name == "TRIES").then(|| "7".to_owned()) };
     let parsed = Document::parse(Path::new("etc/main.conf"), text, surroundings);
     let (mut document, warnings) = parsed.map_err(|note| note.to_string())?;
     let value = document.get("a").map_err(|note| note.to_string())?;
@@ -69,10 +66,7 @@ fn every_hocon_syntax_for_keys_and_values_is_parsed() {
         ("a = \"\"\"x\n\"y\"\"\"\"", json!("x\n\"y\"")),
         ("a = 000000000012", json!("000000000012")),
         ("a = 1e+3", json!("1e+3")),
-        (
-            "a\n{\n b\n = /x/y\n , c: 2 }",
-            json!({"b": "/x/y", "c": "2"}),
-        ),
+        ("a\n{\n b\n = /x/y\n , c: 2 }", json!({"b": "/x/y", "c": "2"})),
         ("a.\"b.c\".d = 1", json!({"b.c": {"d": "1"}})),
         ("a = [1\n2, [3],] [4]", json!(["1", "2", ["3"], "4"])),
         ("\u{feff}# x\ra {\r# y\rb\u{a0}= 1\r}", json!({"b": "1"})),
@@ -84,10 +78,7 @@ fn every_hocon_syntax_for_keys_and_values_is_parsed() {
 fn later_values_replace_earlier_ones_and_objects_are_merged() {
     assert_values(&[
         ("a = 1\na = 2", json!("2")),
-        (
-            "a.b.c = 1\na { b.d = 2 }",
-            json!({"b": {"c": "1", "d": "2"}}),
-        ),
+        ("a.b.c = 1\na { b.d = 2 }", json!({"b": {"c": "1", "d": "2"}})),
         ("a { b = 1 }\na = 5\na { c = 2 }", json!({"c": "2"})),
         ("a { b = 1, c = 2 } { b = null }", json!({"c": "2"})),
         ("a += 1\na += 2", json!(["1", "2"])),
@@ -105,14 +96,8 @@ fn substitutions_use_the_file_and_then_the_environment() {
         ("a = ${?UNSET}", json!(null)),
         ("a = \"${TRIES}\"", json!("${TRIES}")),
         ("a = 1\na = ${a}2\na = ${a}3", json!("123")),
-        (
-            "b { x = 1, y = 1 }\na = ${b} { y = 2 }",
-            json!({"x": "1", "y": "2"}),
-        ),
-        (
-            "a { b { x = 1 }, c = ${a.b} }",
-            json!({"b": {"x": "1"}, "c": {"x": "1"}}),
-        ),
+        ("b { x = 1, y = 1 }\na = ${b} { y = 2 }", json!({"x": "1", "y": "2"})),
+        ("a { b { x = 1 }, c = ${a.b} }", json!({"b": {"x": "1"}, "c": {"x": "1"}})),
         ("a = 1\nunused = ${user.home}", json!("1")),
     ]);
 }
@@ -131,24 +116,15 @@ fn includes_are_found_beside_the_including_file_and_in_the_working_directory() {
     assert_values(&[
         ("a { include \"sub/first\" }", json!({"c": "3", "d": "3"})),
         ("a { include \"here.json\" }", json!({"e": "5"})),
-        (
-            "include required(classpath(\"application.conf\"))",
-            json!(null),
-        ),
+        ("include required(classpath(\"application.conf\"))", json!(null)),
     ]);
 }
 
 #[test]
 fn skipped_hocon_input_causes_a_warning() {
     for (text, expected) in [
-        (
-            "include \"absent.conf\"",
-            "there is no file etc/absent.conf",
-        ),
-        (
-            "include url(\"http://127.0.0.1:1/\")",
-            "does not fetch URLs",
-        ),
+        ("include \"absent.conf\"", "there is no file etc/absent.conf"),
+        ("include url(\"http://127.0.0.1:1/\")", "does not fetch URLs"),
         ("include \"https://127.0.0.1:1/\"", "does not fetch URLs"),
         ("include \"x.properties\"", "does not read properties"),
         ("a {};", "`;` is ignored"),
@@ -165,18 +141,12 @@ fn skipped_hocon_input_causes_a_warning() {
 #[test]
 fn hocon_error_names_file_line_and_cause() {
     for (text, expected) in [
-        (
-            "\na {\n b {}\n",
-            "main.conf, line 2: this { is never closed",
-        ),
+        ("\na {\n b {}\n", "main.conf, line 2: this { is never closed"),
         ("a {\n}\n}\nb {}", "line 3: this } closes nothing"),
         ("a = [1,\n2", "line 1: this [ is never closed"),
         ("\r\na = \"x\r\nb = \"y\"", "line 2: a quote is not closed"),
         ("a = \"C:\\queues\"", "write a backslash as"),
-        (
-            "a = http://x",
-            "found `:`: a text with this character needs",
-        ),
+        ("a = http://x", "found `:`: a text with this character needs"),
         ("a { b = 1 c = 2 }", "separate two settings with a comma"),
         ("a { b = 1,, }", "expected a key, but found `,`"),
         ("a {\n orders\n}", "line 2: `orders` has no value"),

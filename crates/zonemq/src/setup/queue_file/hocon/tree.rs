@@ -18,10 +18,7 @@ pub(crate) struct Location {
 
 impl Location {
     pub(crate) fn note(&self, what: impl Into<String>) -> Note {
-        Note {
-            location: self.clone(),
-            what: what.into(),
-        }
+        Note { location: self.clone(), what: what.into() }
     }
 }
 
@@ -35,8 +32,7 @@ pub(crate) struct Note {
 impl Note {
     /// Turns a mistake in this setting into a warning.
     pub(crate) fn ignoring(self, key: &str) -> Note {
-        self.location
-            .note(format!("{key} is ignored: {}", self.what))
+        self.location.note(format!("{key} is ignored: {}", self.what))
     }
 }
 

@@ -61,8 +61,7 @@ impl Value {
             Content::List(_) => "a list".to_owned(),
             Content::Object(_) => "a section".to_owned(),
         };
-        self.location
-            .note(format!("{key} must be {expected}, not {found}"))
+        self.location.note(format!("{key} must be {expected}, not {found}"))
     }
 
     pub(crate) fn object(&self, key: &str) -> Result<Object, Note> {
@@ -77,12 +76,10 @@ impl Value {
     }
 
     pub(crate) fn boolean(&self, key: &str) -> Result<bool, Note> {
-        self.converted(key, "true or false", |text| {
-            match text.trim().to_ascii_lowercase().as_str() {
-                "true" | "yes" | "on" => Some(true),
-                "false" | "no" | "off" => Some(false),
-                _ => None,
-            }
+        self.converted(key, "true or false", |text| match text.trim().to_ascii_lowercase().as_str() {
+            "true" | "yes" | "on" => Some(true),
+            "false" | "no" | "off" => Some(false),
+            _ => None,
         })
     }
 
@@ -98,9 +95,7 @@ impl Value {
     }
 
     pub(crate) fn bytes(&self, key: &str) -> Result<f64, Note> {
-        self.converted(key, "a size such as \"256 KiB\"", |text| {
-            quantity(text, &SIZE_UNITS)
-        })
+        self.converted(key, "a size such as \"256 KiB\"", |text| quantity(text, &SIZE_UNITS))
     }
 }
 

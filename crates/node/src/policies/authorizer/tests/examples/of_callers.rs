@@ -9,11 +9,7 @@ fn access_key_policy_limits_the_permissions_of_the_key() {
         // All queues with a common prefix.
         (
             r#"{"Effect": "Allow", "Action": "sqs:*", "Resource": "arn:aws:sqs:*:111111111111:ord*"}"#,
-            vec![
-                allows(send()),
-                allows(create_queue("ord-2", &[])),
-                denies(create_queue("mail", &[])),
-            ],
+            vec![allows(send()), allows(create_queue("ord-2", &[])), denies(create_queue("mail", &[]))],
         ),
         (
             r#"{"Effect": "Allow", "Action": "sqs:GetQueueAttributes", "Resource": "*"}"#,
@@ -23,10 +19,7 @@ fn access_key_policy_limits_the_permissions_of_the_key() {
         (
             r#"{"Effect": "Allow", "Action": "sqs:*", "Resource": "*",
                 "Condition": {"StringEquals": {"aws:ResourceTag/Stage": "test"}}}"#,
-            vec![
-                allows(send()),
-                denies(create_queue("new", &[("stage", "test")])),
-            ],
+            vec![allows(send()), denies(create_queue("new", &[("stage", "test")]))],
         ),
         (
             r#"{"Effect": "Allow", "Action": ["sqs:CreateQueue", "sqs:TagQueue"], "Resource": "*",
@@ -56,19 +49,13 @@ fn access_key_policy_limits_the_permissions_of_the_key() {
                 {"Effect": "Deny", "Action": "*", "Resource": "*",
                     "Condition": {"NotIpAddress": {"aws:SourceIp": ["198.51.100.0/24"]},
                         "Bool": {"aws:ViaAWSService": "false"}}}]"#,
-            vec![
-                allows(send()).from("198.51.100.7"),
-                denies(send()).from("203.0.113.7"),
-            ],
+            vec![allows(send()).from("198.51.100.7"), denies(send()).from("203.0.113.7")],
         ),
         (
             r#"{"Effect": "Allow", "Action": "sns:Subscribe", "Resource": "*",
                 "Condition": {"StringLike": {"SNS:Endpoint": "https://*.example/*"},
                     "StringEquals": {"sns:Protocol": "https"}}}"#,
-            vec![
-                allows(subscribe_url("https://shop.example/in")),
-                denies(subscribe_url("https://shop.test/in")),
-            ],
+            vec![allows(subscribe_url("https://shop.example/in")), denies(subscribe_url("https://shop.test/in"))],
         ),
         // A partner may publish to one topic, and nothing else.
         (

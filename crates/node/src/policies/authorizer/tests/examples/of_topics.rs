@@ -5,18 +5,12 @@ use super::*;
 #[test]
 fn topic_policy_can_grant_access_to_other_accounts() {
     let as_guides_have_it = |part: &str| {
-        format!(
-            r#"{{"Effect": "Allow", "Resource": "arn:aws:sns:eu-west-1:111111111111:events", {part}}}"#
-        )
+        format!(r#"{{"Effect": "Allow", "Resource": "arn:aws:sns:eu-west-1:111111111111:events", {part}}}"#)
     };
     for (part, requests) in [
         (
             r#""Principal": {"AWS": "222222222222"}, "Action": "sns:Publish""#,
-            vec![
-                allows(publish()),
-                denies(delete_topic()),
-                denies(publish()).of(THIRD, "eva"),
-            ],
+            vec![allows(publish()), denies(delete_topic()), denies(publish()).of(THIRD, "eva")],
         ),
         (
             r#""Principal": {"AWS": "222222222222"}, "Action": "sns:Subscribe",
@@ -52,9 +46,6 @@ fn topic_policy_can_grant_access_to_other_accounts() {
         r#"{"Effect": "Deny", "Principal": "*", "Action": "SNS:Publish", "Resource": "*",
             "Condition": {"Bool": {"aws:SecureTransport": "false"}}}"#,
         None,
-        vec![
-            denies(publish()).of_owner(),
-            allows(publish()).of_owner().over_tls(),
-        ],
+        vec![denies(publish()).of_owner(), allows(publish()).of_owner().over_tls()],
     );
 }
