@@ -24,7 +24,8 @@ pub(crate) type Calls = BTreeMap<String, Vec<(u64, u64)>>;
 /// Reads a file or a pipe in any encoding that editors write.
 pub(crate) fn read(file: &str) -> std::io::Result<String> {
     const MAX_BYTES: u64 = 256 << 20;
-    let (mut limited, mut bytes) = (std::fs::File::open(file)?.take(MAX_BYTES + 1), Vec::new());
+    let mut limited = std::fs::File::open(file)?.take(MAX_BYTES + 1);
+    let mut bytes = Vec::new();
     limited.read_to_end(&mut bytes)?;
     if limited.limit() == 0 {
         return Err(std::io::Error::other("it is longer than 256 MiB"));

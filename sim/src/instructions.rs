@@ -95,7 +95,8 @@ pub(crate) fn count(args: &InstructionsArgs) -> anyhow::Result<ExitCode> {
 /// Lets clients work without faults, and returns the number of messages whose sending was acknowledged.
 fn send_for(busy: Duration, without_recording: bool) -> anyhow::Result<usize> {
     let load = Load { senders: CLIENTS, receivers: CLIENTS, send_pause_millis: 0, ..Load::default() };
-    let (size, store) = (Size::default(), Store::default());
+    let size = Size::default();
+    let store = Store::default();
     let recorder = if without_recording { Recorder::default } else { || Recorder::new(last_step) };
     let sim = simulation(SEED);
     let mut cluster = Cluster::start(sim, SEED, size, store.into(), CLIENT_HOSTS, Builds::Newest, recorder);
@@ -146,7 +147,8 @@ fn run(args: &InstructionsArgs, folder: &Path, busy: Duration) -> anyhow::Result
 fn by_crate(text: &str) -> Counts {
     let mut names: BTreeMap<&str, &str> = BTreeMap::new();
     let mut counts = Counts::new();
-    let (mut function, mut is_of_call) = ("", false);
+    let mut function = "";
+    let mut is_of_call = false;
     for line in text.lines() {
         if let Some((kind @ ("fn" | "cfn"), named)) = line.split_once('=') {
             let (id, name) = named.split_once(' ').unwrap_or((named, ""));

@@ -225,7 +225,8 @@ fn assert_layers(name: &str) {
         layers.extend(declared.map(|name| (name, layer)));
     }
     let modules = modules_of(&source);
-    let (mut downwards, mut wrong) = (0, BTreeSet::new());
+    let mut downwards = 0;
+    let mut wrong = BTreeSet::new();
     for (path, module) in modules.iter().filter(|(path, _)| !path.is_empty()) {
         let named = module.named.iter().chain(module.exported.values());
         for used in named.filter_map(|named| owner(&modules, named, 0)?.first()) {

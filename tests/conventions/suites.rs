@@ -59,7 +59,8 @@ fn missing_prerequisites_are_named_before_any_suite_starts() {
 
 #[test]
 fn last_format_of_each_release_has_a_data_folder_that_a_test_opens() {
-    let (formats, tests) = (read("crates/formats.md"), read("tests/end_to_end/earlier_data.rs"));
+    let formats = read("crates/formats.md");
+    let tests = read("tests/end_to_end/earlier_data.rs");
     let rows = formats.lines().filter_map(|row| {
         let mut cells = row.strip_prefix("| `")?.split('|').skip(2);
         cells.next()?.trim().parse::<u32>().ok()

@@ -163,7 +163,8 @@ async fn failed_entry_of_a_publish_reaches_no_queue_and_its_repetition_keeps_the
     let queue = Queue::create_fifo(&client::connect(server.api), "orders.fifo", &[]).await;
     let mut sns = zonemq_workload::Client::new(RealWorld::new().network().clone(), vec![server.api], 0, None);
     let mut call = async |form: String| sns.ask_topics(&form, Duration::from_secs(30)).await.unwrap();
-    let (topic, arn) = (Names::default().topic_arn("news.fifo"), Names::default().arn("orders.fifo"));
+    let topic = Names::default().topic_arn("news.fifo");
+    let arn = Names::default().arn("orders.fifo");
     let attribute = |name: &str| format!("Attributes.entry.1.key={name}&Attributes.entry.1.value=true");
     call(format!("Action=CreateTopic&Name=news.fifo&{}", attribute("FifoTopic"))).await;
     call(format!("Action=Subscribe&TopicArn={topic}&Protocol=sqs&Endpoint={arn}&{}", attribute("RawMessageDelivery")))

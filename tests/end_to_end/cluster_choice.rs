@@ -24,7 +24,8 @@ fn single_node() -> TestCluster {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn typed_data_folder_beats_the_endpoint_and_the_key_in_variables() {
-    let (of_shell, typed) = (single_node(), single_node());
+    let of_shell = single_node();
+    let typed = single_node();
     let data = typed.data().display().to_string();
     let run = |line: &str| {
         let words: Vec<&str> = line.split(' ').chain(["--data", &data]).collect();
@@ -125,7 +126,8 @@ fn policy_explain_looks_in_the_region_and_account_of_the_cluster() {
 
 #[test]
 fn new_volume_counts_as_empty_and_a_router_on_the_port_is_named() {
-    let (first, volume) = (single_node(), tempfile::tempdir().expect("a folder"));
+    let first = single_node();
+    let volume = tempfile::tempdir().expect("a folder");
     std::fs::create_dir(volume.path().join("lost+found")).expect("writable");
     let up = format!("up --zones a --port {} --data {}", first.regional().port(), volume.path().display());
     binary::assert_usage_error(&binary::run(&binary::words(&up)), "is the regional address");

@@ -300,8 +300,10 @@ fn check_command_prints_the_verdict_on_a_history_and_sets_the_exit_code() {
 fn commands_ignore_proxy_variables_and_follow_no_redirect() {
     let listen = || TcpListener::bind("127.0.0.1:0").expect("a free port");
     let url = |of: &TcpListener| format!("http://{}", of.local_addr().expect("an address"));
-    let (node, other) = (listen(), listen());
-    let (endpoint, elsewhere) = (url(&node), url(&other));
+    let node = listen();
+    let other = listen();
+    let endpoint = url(&node);
+    let elsewhere = url(&other);
     let redirect =
         format!("HTTP/1.1 307 Temporary Redirect\r\nlocation: {elsewhere}/health\r\ncontent-length: 5\r\n\r\nmoved");
     std::thread::spawn(move || {

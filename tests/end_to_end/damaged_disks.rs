@@ -109,7 +109,8 @@ async fn until_available(cluster: &TestCluster) {
 /// n3 is behind, n2 is damaged, and both start before n1.
 async fn survives_each_damage(arguments: &[&str]) {
     let mut cluster = TestCluster::start_with(arguments);
-    let (quiet, busy) = (cluster.create_queue(1, "quiet").await, cluster.create_queue(1, "busy").await);
+    let quiet = cluster.create_queue(1, "quiet").await;
+    let busy = cluster.create_queue(1, "busy").await;
     for damage in [
         Damage::LastBlockZeroed,
         Damage::LastWriteDropped,

@@ -9,7 +9,9 @@ use zonemq_tests::drain::assert_empty;
 #[tokio::test(flavor = "multi_thread")]
 async fn message_is_sent_received_and_deleted_through_different_nodes() {
     let cluster = TestCluster::start();
-    let (one, two, three) = (cluster.client(1), cluster.client(2), cluster.client(3));
+    let one = cluster.client(1);
+    let two = cluster.client(2);
+    let three = cluster.client(3);
 
     let url = create_queue(&one, "orders").await;
     let found = two.get_queue_url().queue_name("orders").send().await;
@@ -65,7 +67,8 @@ fn commands_of_the_readme() -> impl Iterator<Item = &'static str> {
 #[tokio::test(flavor = "multi_thread")]
 async fn commands_of_the_readme_cause_a_failover_and_the_first_message_survives_it() {
     let mut cluster = TestCluster::start();
-    let (mut printed, mut failovers) = (String::new(), 0);
+    let mut printed = String::new();
+    let mut failovers = 0;
     for command in commands_of_the_readme() {
         let leader = cluster.leader().await;
         let mut shell = binary::command_of("sh");

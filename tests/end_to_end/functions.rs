@@ -176,7 +176,8 @@ async fn only_the_messages_that_the_function_lists_become_dead_letters() {
         orders.send(body).await;
     }
     let port = Port::new();
-    let (url, mut function) = (&port.url, port.serve());
+    let url = &port.url;
+    let mut function = port.serve();
     let refused = cluster.zonemq(&["trigger", "orders", "--url", url, "--timeout", "31"]);
     assert_usage_error(&refused, "exceeds the queue's visibility timeout of 30 s");
     assert_usage_error(&cluster.zonemq(&["trigger", "order", "--url", url]), "there is no queue order");
@@ -309,7 +310,9 @@ async fn each_message_is_handled_although_the_leader_is_killed() {
     let port = Port::new();
     let options = format!("orders --concurrency 4 --endpoint {}", cluster.api(leader));
     let _trigger = Trigger::start(&cluster, &port.url, &options).await;
-    let (mut function, mut handled, mut is_killed) = (port.serve(), BTreeSet::new(), false);
+    let mut function = port.serve();
+    let mut handled = BTreeSet::new();
+    let mut is_killed = false;
     while handled.len() < MESSAGES {
         let call = function.next().await;
         handled.extend(call.records().iter().map(|it| it["body"].to_string()));
@@ -381,7 +384,8 @@ async fn http_endpoint_of_a_queue_file_is_asked_to_confirm_only_if_a_client_subs
     }
 
     reset("/admin/reset").await;
-    let (topic, url) = (api.create_topic("events", &[]).await, format!("{}0", port.url));
+    let topic = api.create_topic("events", &[]).await;
+    let url = format!("{}0", port.url);
     let subscription = [("TopicArn", &*topic), ("Protocol", "http"), ("Endpoint", &url)];
     api.sns("Subscribe", &subscription).await.ok();
     assert_eq!(endpoint.next().await.event["Type"], "SubscriptionConfirmation");

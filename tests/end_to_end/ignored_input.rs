@@ -10,7 +10,8 @@ use zonemq_tests::binary::{self, errors, words};
 fn warnings(line: &str, file: &str) -> String {
     let folder = tempfile::tempdir().expect("a folder");
     fs::write(folder.path().join("f.toml"), file).expect("writable");
-    let (mut command, words) = (binary::command(), words(line));
+    let mut command = binary::command();
+    let words = words(line);
     let variables: Vec<_> = words.iter().map_while(|it| it.split_once('=')).collect();
     command.args(&words[variables.len()..]).envs(variables);
     errors(&command.current_dir(&folder).stdin(Stdio::null()).output().expect("it runs"))

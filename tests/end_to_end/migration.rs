@@ -131,7 +131,8 @@ async fn only_queues_from_an_elasticmq_config_are_found_by_name_alone() {
     let arn = "arn:aws:sqs:us-west-2:123456789012:orders";
     let elsewhere = server.api.claiming("x", "eu-central-1", "sqs");
     let worker = server.api.claiming("111111111111", "eu-central-1", "sqs");
-    let (orders, own) = (json!({"QueueName": "orders"}), json!({"QueueName": "own"}));
+    let orders = json!({"QueueName": "orders"});
+    let own = json!({"QueueName": "own"});
     elsewhere.call("CreateQueue", &orders).await.value();
     for client in [&server.api, &elsewhere, &worker] {
         let response = client.call("GetQueueUrl", &orders).await.value();
@@ -161,7 +162,8 @@ async fn arn_with_the_name_of_a_queue_from_an_elasticmq_config_means_that_queue(
     let file = "aws { region = us-west-2, accountId = \"123456789012\" }\nqueues { orders {}, dead {} }";
     let server = Server::ready(&[("q.conf", file)], "--queues q.conf --queue-groups 3").await;
     let client = |key, service| server.api.claiming(key, "us-east-1", service);
-    let (sqs, topics) = (client("x", "sqs"), client("x", "sns"));
+    let sqs = client("x", "sqs");
+    let topics = client("x", "sns");
     let topic = topics.create_topic("events", &[]).await;
     let guessed = |name| format!("arn:aws:sqs:us-east-1:000000000000:{name}");
     topics.subscribe_raw(&topic, &guessed("orders")).await;

@@ -36,7 +36,8 @@ fn warning_about_another_region_follows_the_json_unless_hints_are_off() {
 #[tokio::test(flavor = "multi_thread")]
 async fn advice_about_envelopes_is_not_part_of_the_output_of_peek() {
     let cluster = TestCluster::start_with(&["--zones", "a"]);
-    let (api, queue) = (Api::of(&cluster, 1), cluster.create_queue(1, "audit").await);
+    let api = Api::of(&cluster, 1);
+    let queue = cluster.create_queue(1, "audit").await;
     let topic = api.create_topic("events", &[]).await;
     api.subscribe(&topic, &queue.arn().await, &[]).await;
     api.publish(&topic, "an event").await;
@@ -51,7 +52,8 @@ async fn each_copy_of_a_publish_is_counted_explained_and_traced() {
         let cluster = TestCluster::start_with(&words(options));
         let api = Api::of(&cluster, 1);
         let topic = api.create_topic("events", &[]).await;
-        let (audit, billing) = (cluster.create_queue(1, "audit").await, cluster.create_queue(1, "billing").await);
+        let audit = cluster.create_queue(1, "audit").await;
+        let billing = cluster.create_queue(1, "billing").await;
         let filter = [("FilterPolicy", r#"{"total": [{"numeric": [">", 1]}]}"#)];
         api.subscribe(&topic, &audit.arn().await, &[]).await;
         api.subscribe(&topic, &billing.arn().await, &filter).await;

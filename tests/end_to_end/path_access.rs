@@ -174,7 +174,8 @@ async fn commands_use_the_given_endpoint_and_sign_with_the_cluster_key() {
         let free = std::net::TcpListener::bind("127.0.0.1:0").expect("a free port");
         free.local_addr().expect("an address")
     };
-    let (api, peer) = (free(), free());
+    let api = free();
+    let peer = free();
     let key = home.path().join("cluster.key");
     fs::write(&key, binary::run(&["cluster-key"]).stdout).expect("written");
     // Its advertised address is unreachable, as that of a remote machine may be.

@@ -10,7 +10,8 @@ async fn deposed_leader_causes_no_duplicates_or_stale_reads_after_a_pause() {
     let cluster = TestCluster::start();
     let queue = cluster.create_queue(1, "orders").await;
     let old = cluster.leader().await;
-    let (old_client, others) = (cluster.client(old), cluster.clients_except(old));
+    let old_client = cluster.client(old);
+    let others = cluster.clients_except(old);
     let mut senders = Senders::start(&others, &queue.url, 16);
     senders.acknowledge(200).await;
 

@@ -64,7 +64,8 @@ async fn a_node_shows_the_queues_of_groups_that_it_does_not_hold(cluster: &TestC
     for queue in (0..12).map(|number| format!("queues/busy-{number}")) {
         assert!(admin(cluster, 4, &queue).await["visible"].as_u64() >= Some(5));
         let peeked = admin(cluster, 4, &format!("{queue}/messages?limit=1")).await;
-        let (id, body) = (&peeked["messages"][0]["id"], &peeked["messages"][0]["body"]);
+        let id = &peeked["messages"][0]["id"];
+        let body = &peeked["messages"][0]["body"];
         let id = id.as_str().expect("a message");
         let (_, whole) = cluster.get(4, &format!("/admin/messages/{id}/body")).await;
         assert_eq!(Some(whole.as_str()), body.as_str());

@@ -24,7 +24,8 @@ async fn until_orders_have(cluster: &TestCluster, field: &str, value: u64) {
 #[tokio::test(flavor = "multi_thread")]
 async fn sdk_and_console_go_on_at_the_regional_address_when_the_leader_is_killed() {
     let cluster = TestCluster::start();
-    let (regional, leader) = (cluster.regional(), cluster.leader().await);
+    let regional = cluster.regional();
+    let leader = cluster.leader().await;
     let client = connect_with_retries(regional);
     let url = create_queue(&client, "orders").await;
     assert!(url.starts_with(&format!("http://{regional}/")), "{url}");
@@ -118,7 +119,9 @@ async fn router_follows_a_cluster_whose_only_node_is_replaced() {
 async fn queue_url_has_the_port_of_the_router_even_if_the_client_names_no_port() {
     let cluster = TestCluster::start_with(&["--zones", "a"]);
     let request = Api::at(cluster.regional()).request(reqwest::Method::POST, "/");
-    let request = (request.header("host", "localhost").header("content-type", JSON))
+    let request = request
+        .header("host", "localhost")
+        .header("content-type", JSON)
         .header("x-amz-target", "AmazonSQS.CreateQueue")
         .body(r#"{"QueueName": "orders"}"#);
     let created = answer(request).await.value();

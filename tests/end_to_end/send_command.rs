@@ -45,7 +45,8 @@ async fn send_signs_its_request_creates_a_queue_only_on_request_and_keeps_the_bo
 #[tokio::test(flavor = "multi_thread")]
 async fn published_copy_is_deleted_by_its_id_through_any_node_and_other_copies_stay() {
     let cluster = TestCluster::start_with(&["--queue-groups", "3"]);
-    let (client, topics) = (cluster.client(1), Api::of(&cluster, 1));
+    let client = cluster.client(1);
+    let topics = Api::of(&cluster, 1);
     let topic = topics.create_topic("news", &[]).await;
     let mut queues = Vec::new();
     for name in ["audit", "billing"] {

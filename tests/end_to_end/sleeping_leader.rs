@@ -57,7 +57,8 @@ async fn no_read_and_no_empty_receive_is_stale_after_the_leader_has_slept() {
     let orders = cluster.create_queue(1, "orders").await;
     let status = cluster.caught_up().await;
     let old = status.leader().expect("a leader");
-    let (pid, other) = (old.pid.expect("it runs"), old.id % 3 + 1);
+    let pid = old.pid.expect("it runs");
+    let other = old.id % 3 + 1;
     let sleeper = Api::of(&cluster, old.id);
     let receive = json!({"QueueUrl": orders.url, "WaitTimeSeconds": 0});
     let calls = [
@@ -77,19 +78,19 @@ async fn no_read_and_no_empty_receive_is_stale_after_the_leader_has_slept() {
     // The node will read its sockets in the order in which they got data. So the requests begin before the new leader
     // calls it, but end only after the changes are acknowledged.
     for (connection, (request, _)) in &mut reads {
-        (connection.write_all(&request.as_bytes()[..1]).await).expect("written");
+        connection.write_all(&request.as_bytes()[..1]).await.expect("written");
     }
     cluster.create_queue(other, "created").await;
     for _ in 0..REPEATS {
         orders.through(&cluster.client(other)).send("sent").await;
     }
     for (connection, (request, _)) in &mut reads {
-        (connection.write_all(&request.as_bytes()[1..]).await).expect("written");
+        connection.write_all(&request.as_bytes()[1..]).await.expect("written");
     }
     tokio::time::sleep_until((fell_asleep + SLEEP).into()).await;
     let missed = i64::try_from(fell_asleep.elapsed().as_nanos()).expect("seconds");
     let state = [i64::from(pid), missed].map(i64::to_ne_bytes);
-    (sleep_file.write_all_at(state.as_flattened(), 0)).expect("written");
+    sleep_file.write_all_at(state.as_flattened(), 0).expect("written");
     kill(Pid::from_raw(pid), Signal::SIGCONT).expect("it is there");
 
     for (mut connection, (_, expected)) in reads {

@@ -11,7 +11,8 @@ const HAND_OVER_TIMEOUT: Duration = Duration::from_mins(2);
 #[tokio::test(flavor = "multi_thread")]
 async fn log_status_and_recording_say_why_leadership_has_left_a_slow_zone() {
     let test = FaultCluster::new().await;
-    let (cluster, follower) = (&test.cluster, test.followers[0]);
+    let cluster = &test.cluster;
+    let follower = test.followers[0];
     cluster.fault_json("slow leader --latency 100ms --no-watch");
     let until = Instant::now() + HAND_OVER_TIMEOUT;
     let hand_over = loop {

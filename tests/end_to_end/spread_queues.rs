@@ -75,7 +75,8 @@ async fn a_queue_of_a_running_cluster_is_spread_under_load_and_shown_as_one() {
 }
 
 async fn peek_page_by_page(cluster: &TestCluster) -> Vec<String> {
-    let (mut ids, mut after) = (Vec::new(), String::new());
+    let mut ids = Vec::new();
+    let mut after = String::new();
     loop {
         let page = cluster.get_json(1, &format!("/admin/queues/orders/messages?limit=30{after}")).await;
         let messages = page["messages"].as_array().expect("messages").iter();
@@ -127,7 +128,8 @@ async fn attempts_are_repeated_and_handles_find_their_partitions(queue: &Queue) 
     let mut entries = Vec::new();
     for number in 0..10 {
         let attempt = || queue.receiver().receive_request_attempt_id(number.to_string()).send();
-        let (first, again) = (attempt().await.expect("a receive"), attempt().await.expect("its repetition"));
+        let first = attempt().await.expect("a receive");
+        let again = attempt().await.expect("its repetition");
         assert_eq!(bodies(first.messages()), bodies(again.messages()));
         let handle = first.messages()[0].receipt_handle().expect("a handle");
         let entry = DeleteMessageBatchRequestEntry::builder().id(number.to_string());

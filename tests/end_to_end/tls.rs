@@ -100,11 +100,14 @@ async fn certificate_is_reloaded_without_failed_requests_once_its_key_matches() 
         stream.write_all(&[0x16]).await.expect("written");
         silent.push(stream);
     }
-    let (stop, calls) = (Arc::new(AtomicBool::new(false)), Arc::new(AtomicUsize::new(0)));
+    let stop = Arc::new(AtomicBool::new(false));
+    let calls = Arc::new(AtomicUsize::new(0));
     let callers: Vec<_> = (0..CALLERS)
         .map(|_| {
-            let (stop, calls) = (stop.clone(), calls.clone());
-            let (api, tls) = (node.api, tls.clone());
+            let stop = stop.clone();
+            let calls = calls.clone();
+            let api = node.api;
+            let tls = tls.clone();
             tokio::spawn(async move {
                 while !stop.load(Ordering::Relaxed) {
                     call(api, &tls).await?;
@@ -151,7 +154,8 @@ async fn certificate_expiry_is_reported_in_the_log_and_in_metrics() {
 
 #[tokio::test]
 async fn commands_accept_https_endpoints_only_with_a_trusted_certificate() {
-    let (trusted, other) = (authority(), authority());
+    let trusted = authority();
+    let other = authority();
     let node = start_node(&issue(&trusted, &localhost()));
     let endpoint = format!("https://localhost:{}", node.api.port());
     let run = |command: &str, ca: &CertifiedIssuer<'_, KeyPair>| {

@@ -208,7 +208,8 @@ async fn failed_http_delivery_is_retried_by_the_next_leader() {
 #[tokio::test(flavor = "multi_thread")]
 async fn rejected_message_is_not_posted_again_while_its_dead_letter_queue_is_full() {
     let cluster = TestCluster::start_with(&["--zones", "a"]);
-    let (topics, dead) = (Api::of(&cluster, 1), cluster.create_queue(1, "dead").await);
+    let topics = Api::of(&cluster, 1);
+    let dead = cluster.create_queue(1, "dead").await;
     let other = cluster.create_queue(1, "other").await;
     let (server, address) = HttpEndpoint::start().await;
     let topic = topics.create_topic("orders", &[]).await;
@@ -246,7 +247,8 @@ async fn rejected_message_is_not_posted_again_while_its_dead_letter_queue_is_ful
 #[tokio::test(flavor = "multi_thread")]
 async fn old_messages_of_an_endpoint_that_has_failed_for_an_hour_become_dead_letters() {
     let cluster = TestCluster::start_with(&["--zones", "a"]);
-    let (topics, dead) = (Api::of(&cluster, 1), cluster.create_queue(1, "dead").await);
+    let topics = Api::of(&cluster, 1);
+    let dead = cluster.create_queue(1, "dead").await;
     let (server, address) = HttpEndpoint::start().await;
     let topic = topics.create_topic("orders", &[]).await;
     let redrive = format!(r#"{{"deadLetterTargetArn":"{}"}}"#, dead.arn().await);

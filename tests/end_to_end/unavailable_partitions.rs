@@ -26,7 +26,8 @@ async fn cluster_with_spread_queues() -> (TestCluster, Vec<Queue>) {
         cluster.spread_queues_known(queues.len() + 1).await;
         // A node prefers the partition that it leads.
         for (_, node) in (0..MESSAGES).zip((1..=6).cycle()) {
-            let (client, url) = (cluster.client(node), queue.url.clone());
+            let client = cluster.client(node);
+            let url = queue.url.clone();
             Queue { client, url }.send("work").await;
         }
         let is_counted = |it: &Value| it["visible"] == MESSAGES && it["partitions"][1]["uncounted"] == false;
@@ -72,7 +73,8 @@ async fn peek(cluster: &TestCluster, name: &str) -> (Vec<Value>, Value) {
 }
 
 async fn delete(cluster: &TestCluster, name: &str, ids: &[&Value]) -> (u16, String) {
-    let (api, path) = (Api::of(cluster, 1), format!("/admin/queues/{name}/delete"));
+    let api = Api::of(cluster, 1);
+    let path = format!("/admin/queues/{name}/delete");
     api.post(&path, &json!({"messages": ids})).await
 }
 

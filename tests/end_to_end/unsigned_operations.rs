@@ -101,7 +101,8 @@ impl Resources {
             let made = operator.asked("CreateQueue", json!({ "QueueName": name })).await;
             made["QueueUrl"].as_str().expect("a URL").to_owned()
         };
-        let (queue, dead_letters) = (create("orders").await, create("dead").await);
+        let queue = create("orders").await;
+        let dead_letters = create("dead").await;
         let redrive = json!({ "deadLetterTargetArn": arn("sqs", "dead"), "maxReceiveCount": 9 });
         let attributes = json!({ "RedrivePolicy": redrive.to_string() });
         let set = json!({ "QueueUrl": queue, "Attributes": attributes });

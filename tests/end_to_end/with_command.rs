@@ -133,8 +133,10 @@ fn queues_from_a_queue_file_exist_before_the_command_starts() {
 
 #[test]
 fn own_keys_and_region_take_effect_and_what_may_mislead_the_command_is_named() {
-    let (temporary, files) = (folder(), folder());
-    let (keys, queues) = (files.path().join("keys"), files.path().join("queues.toml"));
+    let temporary = folder();
+    let files = folder();
+    let keys = files.path().join("keys");
+    let queues = files.path().join("queues.toml");
     std::fs::write(&keys, "alias/old disabled\n").expect("writable");
     let queue = "[queues.orders]\nattributes = { KmsMasterKeyId = 'alias/old' }\n";
     std::fs::write(&queues, queue).expect("writable");
@@ -153,7 +155,8 @@ fn own_keys_and_region_take_effect_and_what_may_mislead_the_command_is_named() {
 
 #[test]
 fn aws_cli_gets_the_endpoint_of_the_cluster_only_for_its_services() {
-    let (temporary, programs) = (folder(), folder());
+    let temporary = folder();
+    let programs = folder();
     let aws = programs.path().join("aws");
     std::fs::write(&aws, "#!/bin/sh\necho \"${1%=http://*}\"\n").expect("writable");
     std::fs::set_permissions(aws, PermissionsExt::from_mode(0o755)).expect("it is ours");
@@ -165,7 +168,9 @@ fn aws_cli_gets_the_endpoint_of_the_cluster_only_for_its_services() {
 
 #[test]
 fn aws_that_calls_the_next_one_in_path_does_not_find_a_wrapper_again() {
-    let (temporary, shims, system) = (folder(), folder(), folder());
+    let temporary = folder();
+    let shims = folder();
+    let system = folder();
     let shim = r#"[ -z "$SEEN" ] || exit 9; SEEN=1 PATH=$(echo "$PATH" | /bin/sed "s|${0%/*}:||") exec aws "$@""#;
     let script = "aws --endpoint-url http://localhost:4566 s3 ls";
     for (file, text) in [
@@ -188,7 +193,8 @@ fn aws_that_calls_the_next_one_in_path_does_not_find_a_wrapper_again() {
 
 #[test]
 fn awslocal_is_redirected_only_for_sqs_and_sns() {
-    let (temporary, tools) = (folder(), folder());
+    let temporary = folder();
+    let tools = folder();
     let awslocal = tools.path().join("awslocal");
     std::fs::write(&awslocal, "#!/bin/sh\necho \"$*\" | sed \"s|$AWS_ENDPOINT_URL_SQS|HERE|\"\n").expect("written");
     std::fs::set_permissions(&awslocal, std::fs::Permissions::from_mode(0o755)).expect("it is ours");

@@ -15,7 +15,8 @@ pub async fn drain(clients: &[Client], queue_url: &str) -> Vec<(String, String)>
     let mut tasks = JoinSet::new();
     for client in clients {
         for _ in 0..2 {
-            let (client, queue_url) = (client.clone(), queue_url.to_owned());
+            let client = client.clone();
+            let queue_url = queue_url.to_owned();
             tasks.spawn(async move { drain_by_one(&client, &queue_url).await });
         }
     }

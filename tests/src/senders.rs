@@ -46,8 +46,11 @@ impl Senders {
         let seen = Arc::new(Mutex::new(Outcome::default()));
         let mut tasks = JoinSet::new();
         for client in clients.iter().cycle().take(count) {
-            let (client, queue_url) = (client.clone(), queue_url.to_owned());
-            let (stop, seen, progress) = (stop.clone(), seen.clone(), progress.clone());
+            let client = client.clone();
+            let queue_url = queue_url.to_owned();
+            let stop = stop.clone();
+            let seen = seen.clone();
+            let progress = progress.clone();
             tasks.spawn(async move {
                 while !stop.load(Ordering::Relaxed) {
                     let number = NEXT_BODY.fetch_add(1, Ordering::Relaxed);

@@ -121,7 +121,8 @@ impl TimelineEvent {
 
     /// Each failed call follows a receive of its own.
     fn put_failures_after_receives(life: &mut [TimelineEvent]) {
-        let (mut at, mut is_delivered) = (0, false);
+        let mut at = 0;
+        let mut is_delivered = false;
         while let Some(event) = life.get(at) {
             let is_its_receive =
                 |it: &TimelineEvent| it.event == "received" && it.at_millis <= event.at_millis + FAILURE_SKEW_MILLIS;

@@ -71,11 +71,13 @@ impl Story {
 /// Adds an event wherever the numbers of the attempts at an endpoint have a hole. The log counts attempts, but their results
 /// are lost with a leader that has not seen them end, or has restarted.
 fn with_unknown_attempts(events: Vec<TimelineEvent>) -> Vec<TimelineEvent> {
-    let (mut life, mut last) = (Vec::new(), BTreeMap::new());
+    let mut life = Vec::new();
+    let mut last = BTreeMap::new();
     for event in events {
         if let (Some(attempt), Some(to)) = (event.attempt, &event.subscriber) {
             let known: &mut u32 = last.entry(event.queue.clone()).or_default();
-            let (first, end) = (known.saturating_add(1), attempt.number.saturating_sub(1));
+            let first = known.saturating_add(1);
+            let end = attempt.number.saturating_sub(1);
             *known = attempt.number.max(*known);
             let which = if first == end {
                 format!("attempt {first} at {} has", to.name)
@@ -126,7 +128,8 @@ fn deliveries(life: &[TimelineEvent], awaited: &[&Subscriber]) -> Vec<Delivery> 
         } else if it.outcome == CopyOutcome::Accepted
             && let Some((_, call)) = calls.iter().rfind(|(_, call)| is_call_of(call, it))
         {
-            (it.outcome, it.says) = (call.outcome, call.says.clone());
+            it.outcome = call.outcome;
+            it.says = call.says.clone();
         }
     }
     all

@@ -222,7 +222,8 @@ async fn fill_queues<Stop: Future<Output = ()>>(
     let role = |client: usize| Role::Fill(shares[client % shares.len()].clone());
     let client_set = ClientSet::connect(&filling, queue_urls, epoch, role)?;
     let begun = client_set.begin();
-    let (mut done, mut progressed) = (0, Instant::now());
+    let mut done = 0;
+    let mut progressed = Instant::now();
     while done < fill {
         tokio::select! {
             () = tokio::time::sleep(PROGRESS_INTERVAL) => {}
@@ -231,7 +232,8 @@ async fn fill_queues<Stop: Future<Output = ()>>(
         let tally = client_set.tally();
         let now = tally.of(Operation::Send).messages;
         if now > done {
-            (done, progressed) = (now, Instant::now());
+            done = now;
+            progressed = Instant::now();
         }
         if progressed.elapsed() > FILL_TIMEOUT {
             let silence = format!("nothing was accepted for {} s", FILL_TIMEOUT.as_secs());
@@ -379,7 +381,8 @@ impl RateMeter {
         let now = Instant::now();
         let latest = quotient(counted.messages.saturating_sub(self.messages), (now - self.at).as_secs_f64());
         self.per_second = if self.at == self.begun { latest } else { self.per_second.mul_add(1.0 - NEW, latest * NEW) };
-        (self.at, self.messages) = (now, counted.messages);
+        self.at = now;
+        self.messages = counted.messages;
         Progress::Running {
             elapsed: now - self.begun,
             messages: counted.messages,

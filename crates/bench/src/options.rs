@@ -207,7 +207,9 @@ impl Options {
 fn within<N: TryInto<u64>>(what: &'static str, given: N, least: N, most: N) -> Result<(), OptionsError> {
     // Values that do not fit are larger than any limit.
     let number = |number: N| number.try_into().unwrap_or(u64::MAX);
-    let (given, least, most) = (number(given), number(least), number(most));
+    let given = number(given);
+    let least = number(least);
+    let most = number(most);
     if (least..=most).contains(&given) {
         return Ok(());
     }

@@ -141,7 +141,8 @@ mod tests {
     #[test]
     fn run_without_responses_can_be_plotted() {
         let mut empty = results();
-        (empty.send, empty.timeline.sent) = (None, Vec::new());
+        empty.send = None;
+        empty.timeline.sent = Vec::new();
         empty.endpoints = vec!["http://<&\">".to_owned()];
         let svg = svg(&empty);
         assert!(roxmltree::Document::parse(&svg).is_ok());

@@ -63,7 +63,8 @@ impl Schedule {
     }
 
     fn time_of(&self, request: u64) -> Duration {
-        let (messages, rate) = (request * self.batch, self.messages_per_second);
+        let messages = request * self.batch;
+        let rate = self.messages_per_second;
         Duration::from_secs(messages / rate) + Duration::from_nanos(messages % rate * 1_000_000_000 / rate)
     }
 }

@@ -74,7 +74,8 @@ impl Protocol {
             }
             Protocol::Query => {
                 let of_uri = request.uri().query().unwrap_or_default().as_bytes();
-                let (mut input, mut room) = (json!({}), MAX_VALUES);
+                let mut input = json!({});
+                let mut room = MAX_VALUES;
                 let mut parameters = form_urlencoded::parse(of_uri).chain(form_urlencoded::parse(body));
                 let read = parameters.try_for_each(|(name, value)| insert(&mut input, &name, &value, &mut room));
                 let operation = input["Action"].as_str().unwrap_or_default().to_owned();
@@ -146,7 +147,8 @@ impl Protocol {
 /// Adds a parameter such as `Dimensions.member.1.Name`. `None` if it contradicts another one, or needs more new values than
 /// there is `room` for.
 fn insert(input: &mut Value, name: &str, value: &str, room: &mut usize) -> Option<()> {
-    let (mut place, mut parts) = (input, name.split('.').take(MAX_DEPTH));
+    let mut place = input;
+    let mut parts = name.split('.').take(MAX_DEPTH);
     while let Some(part) = parts.next() {
         place = if part == "member" {
             let number: usize = parts.next()?.parse().ok().filter(|it| (1..=MAX_MEMBERS).contains(it))?;

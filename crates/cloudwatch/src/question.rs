@@ -166,7 +166,8 @@ impl Question {
                 "The parameter MetricDataQueries must have 1 to {MAX_QUERIES} queries."
             )));
         }
-        let (mut queries, mut ids) = (Vec::new(), BTreeSet::new());
+        let mut queries = Vec::new();
+        let mut ids = BTreeSet::new();
         for query in given {
             if !query["Expression"].is_null() {
                 return Err(Invalid::Unsupported(

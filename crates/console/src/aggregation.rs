@@ -66,8 +66,10 @@ impl Responses {
         let statuses = answers.values().filter_map(|(_, answer)| serde_json::from_str(answer.as_ref().ok()?).ok());
         let statuses: Vec<Status> = statuses.collect();
         let memory = statuses.iter().filter_map(|it| Some((it.id, it.memory.as_ref()?)));
-        let (diagnosis, memory) = (diagnose(&statuses), json!(MemoryUse::warnings(memory)));
-        let (description, diagnosis) = (json!(diagnosis.describe()), json!(diagnosis));
+        let diagnosis = diagnose(&statuses);
+        let memory = json!(MemoryUse::warnings(memory));
+        let description = json!(diagnosis.describe());
+        let diagnosis = json!(diagnosis);
         let stopped = json!(stopped);
         format!("data: {{\"from\":{from},\"nodes\":{nodes},\"stopped\":{stopped},\"diagnosis\":{diagnosis},\"description\":{description},\"memory_warnings\":{memory}}}\n\n").into()
     }
@@ -76,8 +78,11 @@ impl Responses {
 /// Members with their responses, which are not parsed, as a JSON array.
 pub(crate) fn nodes_json<'a>(answers: impl IntoIterator<Item = (&'a Member, &'a Answer)>) -> String {
     let nodes = answers.into_iter().map(|(member, answer)| {
-        let (seen, why) = (answer.as_deref().unwrap_or("null"), json!(answer.as_ref().err()));
-        let (id, zone, api) = (member.id, json!(member.zone), &member.api);
+        let seen = answer.as_deref().unwrap_or("null");
+        let why = json!(answer.as_ref().err());
+        let id = member.id;
+        let zone = json!(member.zone);
+        let api = &member.api;
         format!("{{\"id\":{id},\"zone\":{zone},\"api\":\"{api}\",\"why\":{why},\"seen\":{seen}}}")
     });
     format!("[{}]", nodes.collect::<Vec<_>>().join(","))
@@ -94,7 +99,9 @@ pub(crate) async fn run(node: Inspector, views: Arc<ClusterViews>, detail: Detai
         let mut asking = JoinSet::new();
         let members = node.members();
         for member in members.iter().cloned() {
-            let (node, responses, rounds) = (node.clone(), responses.clone(), rounds.subscribe());
+            let node = node.clone();
+            let responses = responses.clone();
+            let rounds = rounds.subscribe();
             asking.spawn(query_each_round(node, member, detail, responses, rounds));
         }
         tokio::select! {

@@ -33,7 +33,8 @@ pub(crate) async fn everywhere(State(node): State<Inspector>, Path(id): Path<Str
 
     let mut asked = Vec::new();
     for member in node.members().iter().cloned() {
-        let (node, its) = (node.clone(), member.clone());
+        let node = node.clone();
+        let its = member.clone();
         let asking = tokio::spawn(async move { node.trace(&its, id).await });
         asked.push((member, asking));
     }

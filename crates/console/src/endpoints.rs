@@ -20,8 +20,8 @@ const FAULT: &str = "/console/faults/{number}";
 pub fn start(node: &Inspector, stopped: Arc<dyn StoppedNodes>) -> Router {
     let views = Arc::new(ClusterViews::default());
     for detail in Detail::ALL {
-        let (mut stopping, aggregating) =
-            (node.stopping(), aggregation::run(node.clone(), views.clone(), detail, stopped.clone()));
+        let mut stopping = node.stopping();
+        let aggregating = aggregation::run(node.clone(), views.clone(), detail, stopped.clone());
         tokio::spawn(async move {
             tokio::select! {
                 () = aggregating => {}

@@ -110,8 +110,11 @@ type Answer = Result<(StatusCode, Bytes), String>;
 async fn broadcast(node: &Inspector, method: &Method, path: &str, body: &Bytes) -> Vec<(u64, Answer)> {
     let mut responses = Vec::new();
     for member in node.members().iter() {
-        let (node, api, method) = (node.clone(), member.api.clone(), method.clone());
-        let (path, body) = (path.to_owned(), body.clone());
+        let node = node.clone();
+        let api = member.api.clone();
+        let method = method.clone();
+        let path = path.to_owned();
+        let body = body.clone();
         let response = tokio::spawn(async move {
             let asked = node.send_as_operator(&api, json_request(&api, method, &path, body)?);
             let late = || Err("it does not answer".to_owned());

@@ -151,7 +151,9 @@ impl Part<'_> {
 
     #[expect(clippy::unnecessary_wraps, reason = "it is the result of a visit")]
     fn add_leaf<E>(self, value: impl Into<Value>) -> Result<(), E> {
-        let (path, place, value) = (self.path, self.place, value.into());
+        let path = self.path;
+        let place = self.place;
+        let value = value.into();
         self.message.leaves.push(Leaf { path, place, value });
         Ok(())
     }
@@ -214,10 +216,12 @@ impl<'de> Visitor<'de> for Part<'_> {
     }
 
     fn visit_map<A: MapAccess<'de>>(mut self, mut members: A) -> Result<(), A::Error> {
-        let (place, message) = (self.inner_place(), self.message);
+        let place = self.inner_place();
+        let message = self.message;
         let mut leaves_by_path = BTreeMap::new();
         while let Some(name) = members.next_key::<String>()? {
-            let (path, first) = (message.add_path(self.path, &name), message.leaves.len());
+            let path = message.add_path(self.path, &name);
+            let first = message.leaves.len();
             if self.path == TOP {
                 message.top_level.insert(path);
             }
@@ -244,7 +248,8 @@ pub fn of_attributes<'a>(attributes: impl IntoIterator<Item = (&'a str, &'a str,
     let mut message = Message::new();
     message.is_bare = attributes.peek().is_none();
     for (name, data_type, text) in attributes {
-        let (path, place) = (message.add_path(TOP, name), TOP);
+        let path = message.add_path(TOP, name);
+        let place = TOP;
         let mut add = |value| message.leaves.push(Leaf { path, place, value });
         let is_added = match data_type.split_once('.').unwrap_or((data_type, "")) {
             ("String", "Array") => text.trim_start().starts_with('[') && message.add_json(path, text),

@@ -18,7 +18,8 @@ pub(crate) enum TextMatch {
 impl TextMatch {
     /// Parses a pattern in which `*` stands for any text. A backslash makes the next `*` or backslash literal.
     pub(crate) fn wildcard(pattern: &str) -> Result<TextMatch, PolicyError> {
-        let (mut parts, mut last) = (Vec::new(), String::new());
+        let mut parts = Vec::new();
+        let mut last = String::new();
         let mut characters = pattern.char_indices().peekable();
         while let Some((at, character)) = characters.next() {
             // AWS counts the opening quotation mark.

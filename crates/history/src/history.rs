@@ -136,7 +136,8 @@ impl History {
         let ended = &mut self.calls[index];
         ended.returned_at = at;
         if end != End::Unknown {
-            (ended.ended_at, ended.logged_by) = (at, at);
+            ended.ended_at = at;
+            ended.logged_by = at;
         }
         ended.end = end;
         Ok(())

@@ -204,7 +204,7 @@ impl<'h> Messages<'h> {
     pub(crate) fn sharing_id_with(&self, send: &Send<'h>) -> impl Iterator<Item = (&Message<'h>, &Send<'h>)> {
         let id = send.message.deduplication_id.as_deref();
         let sends = id.and_then(|id| self.by_deduplication_id.get(&(send.queue, id)));
-        (sends.into_iter().flatten()).map(|it| (&self.by_body[it.message.body.as_str()], it))
+        sends.into_iter().flatten().map(|it| (&self.by_body[it.message.body.as_str()], it))
     }
 
     /// Deletes of this delivery that succeeded, or may have.

@@ -46,7 +46,8 @@ pub fn write(events: &[Event]) -> serde_json::Result<String> {
 pub fn read(lines: impl IntoIterator<Item = impl AsRef<str>>) -> Result<History, ReadError> {
     let mut history = History::default();
     for (number, text) in lines.into_iter().enumerate() {
-        let (line, text) = (number + 1, text.as_ref());
+        let line = number + 1;
+        let text = text.as_ref();
         if text.len() > LINE_BYTES {
             return Err(ReadError::TooLong { line });
         }

@@ -51,7 +51,8 @@ impl KmsKeys {
             }
             let invalid = InvalidKmsKeys { line: number };
             let (name, key) = line.split_once(char::is_whitespace).ok_or(invalid)?;
-            let (name, key) = (master_key_name(name).to_owned(), key.trim());
+            let name = master_key_name(name).to_owned();
+            let key = key.trim();
             if key == DISABLED {
                 keys.insert(name, KmsKey::Disabled);
                 continue;

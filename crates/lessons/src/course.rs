@@ -195,7 +195,8 @@ mod tests {
                 let new = undefined.extract_if(.., |it| it.is_used_in(&text));
                 let defined: usize = new.map(|it| words(it.term) + words(it.means)).sum();
                 let asked = lesson.question(number).map_or(0, |it| words(&it.asks) + words(&it.answers.join(" ")));
-                let (read, most) = (words(&text) + defined + asked, if place == 0 { 40 } else { 70 });
+                let read = words(&text) + defined + asked;
+                let most = if place == 0 { 40 } else { 70 };
                 assert!(read <= most, "{}/{number}: {read} words", lesson.name);
             }
         }

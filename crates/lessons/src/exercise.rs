@@ -161,7 +161,8 @@ mod tests {
     #[test]
     fn answer_must_have_the_size_and_the_first_steps_of_its_exercise_but_not_its_elections() {
         let rules = "without = 'compare-logs'\nbreaks = 'no loss'\nallowed = ['heal']";
-        let (kill, heal) = ("{ do = 'kill', target = 'n1' }", "{ do = 'heal' }");
+        let kill = "{ do = 'kill', target = 'n1' }";
+        let heal = "{ do = 'heal' }";
         let hard = format!("voters = 5\nelections = 'paper'\nstep = [{kill}]");
         for (keys, answer, reason) in [
             ("", format!("voters = 5\nelections = 'paper'\nstep = [{heal}]"), "All guarantees"),

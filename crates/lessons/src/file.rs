@@ -194,7 +194,9 @@ pub(crate) fn steps(
     if tables.len() > MAX_STEPS {
         return Err(FileError::TooManySteps(tables.len()));
     }
-    let (mut steps, mut questions, mut nodes) = (Vec::new(), Vec::new(), usize::from(voters));
+    let mut steps = Vec::new();
+    let mut questions = Vec::new();
+    let mut nodes = usize::from(voters);
     for (table, number) in tables.into_iter().zip(1..) {
         let start = table.span().start;
         let parsed = ParsedStep::parse(table.into_inner());

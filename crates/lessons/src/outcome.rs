@@ -226,7 +226,8 @@ impl Notes {
     /// Records the leader and the log before a fault.
     pub fn note_leader(&mut self, nodes: &[NodeView]) {
         if let Some(leader) = leader(nodes) {
-            (self.former, self.former_term) = (leader.id, leader.term);
+            self.former = leader.id;
+            self.former_term = leader.term;
         }
     }
 
@@ -310,7 +311,8 @@ impl Notes {
     }
 
     fn another_leads(&self, nodes: &[NodeView]) -> Outcome {
-        let (former, term) = (self.former, self.former_term);
+        let former = self.former;
+        let term = self.former_term;
         let before = format!("n{former} was the leader{}", self.in_term(term));
         let has_new_leader = leader(nodes).is_some_and(|new| new.id != former && new.term > term);
         if !has_new_leader {

@@ -56,7 +56,8 @@ mod tests {
         let admission = Admission::default();
         let continued = Arc::new(AtomicUsize::new(0));
         for _ in 0..BURST_SIZE {
-            let (admission, continued) = (admission.clone(), continued.clone());
+            let admission = admission.clone();
+            let continued = continued.clone();
             tokio::spawn(async move {
                 admission.admitted().await;
                 continued.fetch_add(1, Relaxed);

@@ -137,7 +137,8 @@ impl BodyMemory {
         if body.len() as u64 <= SMALL_BYTES {
             return body;
         }
-        let (reserved, (guard, dropped)) = (self.take(body.len() as u64), oneshot::channel::<()>());
+        let reserved = self.take(body.len() as u64);
+        let (guard, dropped) = oneshot::channel::<()>();
         tokio::spawn(async move {
             let _ = timeout(STALL_TIMEOUT, dropped).await;
             drop(reserved);

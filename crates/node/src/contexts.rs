@@ -67,12 +67,17 @@ impl Contexts {
         keyring: &Arc<Keyring>,
         metrics: Metrics,
     ) -> Contexts {
-        let (config, metrics, groups) = (Arc::new(config), Arc::new(metrics), &router.groups);
-        let (disk_monitor, encryption) = (&groups.of_cluster().disk_monitor, &groups.of_cluster().encryption);
-        let (clock, cluster) = (world.clock().clone(), groups.cluster().clone());
+        let config = Arc::new(config);
+        let metrics = Arc::new(metrics);
+        let groups = &router.groups;
+        let disk_monitor = &groups.of_cluster().disk_monitor;
+        let encryption = &groups.of_cluster().encryption;
+        let clock = world.clock().clone();
+        let cluster = groups.cluster().clone();
         let authenticator = Arc::new(Authenticator::new(&config, keyring.clone(), clock, cluster));
         let origin_check = Arc::new(OriginCheck::new(&config));
-        let (readiness, recorder) = (Readiness::new(&config), &config.recorder);
+        let readiness = Readiness::new(&config);
+        let recorder = &config.recorder;
         let peer_client = PeerClient {
             world: world.clone(),
             me: config.id,

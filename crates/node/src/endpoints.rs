@@ -117,7 +117,8 @@ impl Endpoints {
                 Some(Identity::Other(it)) => (None, Some(it)),
                 None => (None, None),
             };
-            let (caller, lease) = (origin.caller, origin.lease);
+            let caller = origin.caller;
+            let lease = origin.lease;
             let ip = caller.ip().to_canonical();
             if let Some(emulator) = self.reroute_for_tests(&mut request) {
                 if repeatable.is_some_and(Repeatable::is_repeat) {
@@ -198,7 +199,8 @@ fn is_probe_of_root<B>(request: &Request<B>) -> bool {
 
 /// The routes of the node's own paths. Each must also be in the table of `path_permissions`, or it is closed.
 fn own_endpoints(node: &Contexts, console: Router, router_leases: &Arc<RouterLeases>) -> Router {
-    let (config, admin) = (&node.api.config, &node.admin);
+    let config = &node.api.config;
+    let admin = &node.admin;
     Router::new()
         .route("/health/live", get(health::live))
         .route("/admin/status", get(node_status::status))

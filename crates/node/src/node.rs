@@ -230,7 +230,8 @@ impl Node {
                 route.absence.send_replace(Absence::of(log));
             }
         }
-        let (folder, weak) = (config.data.clone(), Arc::downgrade(&groups));
+        let folder = config.data.clone();
+        let weak = Arc::downgrade(&groups);
         let replicas = move || Some(replicas_of(&*weak.upgrade()?));
         let watching =
             disk_monitor.watch(&world, wal.clone(), folder, config.segment_bytes, service.memory.clone(), replicas);

@@ -29,7 +29,8 @@ pub(crate) async fn serve(node: Arc<Contexts>, mut queries: mpsc::Receiver<Forwa
     let mut running = JoinSet::new();
     while let Some(ForwardedRequest { group, request, reply, .. }) = queries.recv().await {
         while running.try_join_next().is_some() {}
-        let (node, kind) = (node.clone(), Query::of(group));
+        let node = node.clone();
+        let kind = Query::of(group);
         // An unknown query gets no answer. Dropping `reply` ends the exchange, which the peer sees as an error.
         let answering = async move {
             let answer = match kind {
@@ -51,7 +52,8 @@ pub(crate) async fn serve(node: Arc<Contexts>, mut queries: mpsc::Receiver<Forwa
 
 async fn of_groups(node: &Contexts, request: &[u8]) -> Option<String> {
     let (groups, query): (Vec<u32>, GroupQuery) = serde_json::from_slice(request).ok()?;
-    let (inspection, router) = (&node.inspection, &node.inspection.router);
+    let inspection = &node.inspection;
+    let router = &node.inspection.router;
     if let GroupQuery::Relayed(query) = query {
         return json(&GroupQuery::relay(router, *groups.first()?, query).await?);
     }

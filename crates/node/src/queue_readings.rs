@@ -89,7 +89,8 @@ fn read_queues(leader: &LeaderService) -> Vec<QueueReading> {
 /// times, so that their counts can be added up. `has_led` is notified after each record of a time in which this node led,
 /// which the other replicas should copy.
 pub(crate) async fn keep_history(leader: Arc<LeaderService>, has_led: Arc<Notify>) {
-    let (mut leadership, step) = (leader.group.leadership(), STEP_MILLIS);
+    let mut leadership = leader.group.leadership();
+    let step = STEP_MILLIS;
     let mut at = Millis(0);
     loop {
         let now = leader.group.time().now().0;
@@ -228,7 +229,8 @@ impl LeaderService {
     /// Reads this group's partitions of all spread queues. Those with nothing to report are left out.
     pub(crate) fn read_partitions(&self) -> GroupReadings {
         // Read a clone of the state, so that entries can be applied meanwhile.
-        let (state, now) = (self.group.read(Clone::clone), self.group.time().now());
+        let state = self.group.read(Clone::clone);
+        let now = self.group.time().now();
         let readings = state.spread_queues().filter_map(|(queue, _)| {
             let reading = PartitionReading {
                 holds: state.statistics_of(queue)?,

@@ -131,7 +131,8 @@ impl Link {
             Kind::Cancel => drop(self.open.lock().remove(&frame.call)),
             Kind::Pull => {
                 if let Some(signal) = self.open.lock().get_mut(&frame.call) {
-                    let (window, (to, next)) = (frame::read_window(frame.content), oneshot::channel());
+                    let window = frame::read_window(frame.content);
+                    let (to, next) = oneshot::channel();
                     // An error means that the call has just given its body up, which it tells the router.
                     let _ = std::mem::replace(signal, to).send(Pull { window, next });
                 }
@@ -152,14 +153,15 @@ impl Link {
         };
         let (caller, mut request) = frame::read_request(content)?;
         caller.restore_in(&mut request);
-        (self.endpoints.router_leases).renew_this(&self.lease, caller.grant?);
+        self.endpoints.router_leases.renew_this(&self.lease, caller.grant?);
         let origin = Origin::routed(caller.address, Some(self.lease.clone()), caller.identity);
         let request = request.map(RequestBody::Whole);
         // Boxed, because tokio copies a future several times when it spawns it.
         let mut answering = Box::pin(self.endpoints.clone().answer_from(origin, request));
         let (to, mut signal) = oneshot::channel();
         self.open.lock().insert(call, to);
-        let (link, running) = (self.clone(), self.running.subscribe());
+        let link = self.clone();
+        let running = self.running.subscribe();
         tokio::spawn(async move {
             let _held = (slot, running);
             let response = tokio::select! {
@@ -190,7 +192,7 @@ impl Link {
             let close = HeaderValue::from_static("close");
             response.headers_mut().insert(CONNECTION, close);
         }
-        (self.outbox).send(Kind::Response, call, |it| {
+        self.outbox.send(Kind::Response, call, |it| {
             frame::put_response(it, &response);
         });
         if frame::is_large(response.body()) {
@@ -212,9 +214,10 @@ impl Link {
             let (window, later) = rest.split_at(pull.window.min(rest.len()));
             for part in window.chunks(frame::small_bytes()) {
                 self.outbox.until_less_than(PARTS_AHEAD_BYTES).await;
-                (self.outbox).send(Kind::Part, call, |it| it.extend_from_slice(part));
+                self.outbox.send(Kind::Part, call, |it| it.extend_from_slice(part));
             }
-            (rest, pulled) = (later, pull.next);
+            rest = later;
+            pulled = pull.next;
         }
         Some(())
     }

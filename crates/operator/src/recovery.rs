@@ -215,9 +215,11 @@ impl<'s, S: Session> Recovery<'s, S> {
 
     /// Repeats the steps until none is left that can help.
     async fn repeat_steps(&mut self, first: &RecoveryPlan) -> Outcome<Recovered, S> {
-        let (mut shown, mut removed) = (first.sources(), first.removed.clone());
+        let mut shown = first.sources();
+        let mut removed = first.removed.clone();
         let mut until = self.session.now() + TIMEOUT;
-        let (mut failures, mut attempts) = (Vec::new(), 0);
+        let mut failures = Vec::new();
+        let mut attempts = 0;
         let for_plan = AdminRequest::recovery(&self.request);
         loop {
             // The plan can change while the operator reads it, and after each step.

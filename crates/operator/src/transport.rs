@@ -69,6 +69,6 @@ pub async fn call<R: DeserializeOwned, T: Transport>(
     request: &AdminRequest,
 ) -> Result<R, CallError<T::Error>> {
     let answer = transport.send(request).await;
-    let body = (answer.map_err(CallError::Unanswered)?).map_err(CallError::Refused)?;
+    let body = answer.map_err(CallError::Unanswered)?.map_err(CallError::Refused)?;
     serde_json::from_str(&body).map_err(CallError::Unreadable)
 }

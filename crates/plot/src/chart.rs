@@ -113,7 +113,8 @@ impl Chart {
     pub(crate) fn draw(&self, width: f64) -> (String, f64) {
         let mut out = vec![text("title", MARGIN, LINE_HEIGHT, &self.title)];
         let top = self.draw_legend(&mut out, width) + LINE_HEIGHT;
-        let (right, bottom) = (width - 1.5 * MARGIN, top + AREA_HEIGHT);
+        let right = width - 1.5 * MARGIN;
+        let bottom = top + AREA_HEIGHT;
         let x = |value| self.x.coordinate(value, LEFT, right);
         let y = |value| self.y.coordinate(value, bottom, top);
         for &(from, to) in &self.shaded {
@@ -182,9 +183,9 @@ impl Curve {
         let mut out = Vec::new();
         let parts = self.points.split(|(_, value)| value.is_nan());
         for part in parts.filter(|it| !it.is_empty() || self.points.is_empty()) {
-            let points: Vec<String> =
-                (part.iter()).map(|&(at, value)| format!("{:.1},{:.1}", x(at), y(value))).collect();
-            let (name, points) = (escaped(&self.name), points.join(" "));
+            let points: Vec<String> = part.iter().map(|&(at, value)| format!("{:.1},{:.1}", x(at), y(value))).collect();
+            let name = escaped(&self.name);
+            let points = points.join(" ");
             out.push(format!("<polyline data-name=\"{name}\" points=\"{points}\"/>"));
             // A line through one point would be invisible.
             if let ([(at, value)], []) = (part, &self.bars[..]) {
@@ -193,7 +194,10 @@ impl Curve {
             }
         }
         for &(at, bar) in &self.bars {
-            let (x, least, median, most) = (x(at), y(bar.least), y(bar.median), y(bar.most));
+            let x = x(at);
+            let least = y(bar.least);
+            let median = y(bar.median);
+            let most = y(bar.most);
             out.push(format!(
                 "<path class=\"bar\" d=\"M{x:.1} {least:.1}m-5 0h10m-5 0V{most:.1}m-5 0h10\"/>\
                  <circle cx=\"{x:.1}\" cy=\"{median:.1}\" r=\"3\"/>"

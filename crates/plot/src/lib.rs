@@ -30,7 +30,9 @@ pub fn picture<'c>(headline: &str, details: &str, rows: impl IntoIterator<Item =
         }
         y += row_height;
     }
-    let (headline, details, groups) = (escaped(headline), escaped(details), groups.join("\n"));
+    let headline = escaped(headline);
+    let details = escaped(details);
+    let groups = groups.join("\n");
     format!(
         "<svg xmlns=\"http://www.w3.org/2000/svg\" class=\"plot\" viewBox=\"0 0 {WIDTH} {y}\" role=\"img\" \
          aria-labelledby=\"title\">\n<title id=\"title\">{headline}</title>\n<style>{STYLE}</style>\n\

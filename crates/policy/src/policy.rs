@@ -103,7 +103,8 @@ impl Policy {
             let mut keys = condition_keys(statement).into_iter().map(|it| it.key);
             let is_unknown = |key: &&str| ConditionKey::named(key).is_none() && !exists_in_aws(key);
             if let Some(key) = keys.find(is_unknown) {
-                let (statement, key) = (number, key.to_owned());
+                let statement = number;
+                let key = key.to_owned();
                 return Err(PolicyError::ConditionKey { statement, key });
             }
         }

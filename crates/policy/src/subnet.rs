@@ -31,7 +31,10 @@ impl FromStr for Subnet {
     /// Stored policies can have forms that the parser of `IpNet` refuses, such as a single address.
     fn from_str(text: &str) -> Result<Subnet, InvalidSubnet> {
         let subnet = match text.split_once('/') {
-            Some((address, length)) => (address.parse().ok().zip(length.parse().ok()))
+            Some((address, length)) => address
+                .parse()
+                .ok()
+                .zip(length.parse().ok())
                 .and_then(|(address, length)| IpNet::new(address, length).ok()),
             None => text.parse::<IpAddr>().ok().map(IpNet::from),
         };

@@ -39,7 +39,8 @@ impl Pattern {
     /// The same for ARNs, whose first five parts are compared separately.
     pub(crate) fn matches_arn(&self, arn: &str) -> bool {
         let is_colon = |symbol: &Symbol| *symbol == Symbol::Character(':');
-        let (mut parts, mut patterns) = (arn.splitn(6, ':'), self.0.splitn(6, is_colon));
+        let mut parts = arn.splitn(6, ':');
+        let mut patterns = self.0.splitn(6, is_colon);
         loop {
             match (parts.next(), patterns.next()) {
                 (None, None) => return true,
@@ -61,7 +62,8 @@ pub(crate) fn is_like(text: &str, pattern: &str) -> bool {
 /// Takes at most as many steps as the product of both lengths.
 fn matches(text: &str, pattern: &[Symbol]) -> bool {
     let text: Vec<char> = text.chars().collect();
-    let (mut at, mut in_pattern) = (0, 0);
+    let mut at = 0;
+    let mut in_pattern = 0;
     // The position of the last `*`, and the end of the text that it has matched so far.
     let mut star: Option<(usize, usize)> = None;
     while at < text.len() {

@@ -276,7 +276,7 @@ impl Channels {
         if !rules.deliver_to_owners() {
             return self.is_any_full();
         }
-        (self.outgoing.values()).any(|it| it.copy_bytes >= CHANNEL_BYTES)
+        self.outgoing.values().any(|it| it.copy_bytes >= CHANNEL_BYTES)
     }
 
     /// Whether dead letters may be sent to this dead-letter queue in the group `to`.

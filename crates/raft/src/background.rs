@@ -121,7 +121,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn background_tasks_share_one_rate_limit() {
-        let (pace, began) = (Pace::default(), Instant::now());
+        let pace = Pace::default();
+        let began = Instant::now();
         let task = async |_| {
             for _ in 0..5 {
                 pace.pause(Duration::from_secs(1)).await;

@@ -138,7 +138,8 @@ impl ClockSync {
     /// learns of a corrected time before its entry is committed, so no later leader can use that time without the
     /// entry.
     async fn time_after_restart(&self, samples: &[ClockSample]) -> Option<Millis> {
-        let (by_walls, began) = (median_wall_clock(samples), Instant::now());
+        let by_walls = median_wall_clock(samples);
+        let began = Instant::now();
         let is_far_behind = |time| by_walls.millis_since(time) > millis(MAX_CLOCK_OFFSET);
         let lagging = with_noted_lag(samples).map_or(by_walls, |it| it.min(by_walls));
         if !is_far_behind(lagging) {
@@ -306,7 +307,8 @@ fn with_noted_lag(samples: &[ClockSample]) -> Option<Millis> {
     let times = noted
         .filter(|(_, lag)| lag.term == latest)
         .map(|(wall, lag)| Millis(wall.0.saturating_add_signed(lag.millis.saturating_neg())));
-    let (earliest, middle) = (times.clone().min()?, median(times));
+    let earliest = times.clone().min()?;
+    let middle = median(times);
     // Nodes that were down during a long pause have not noted it. Too large a lag only keeps messages for longer.
     let was_missed = middle.millis_since(earliest) > millis(MAX_CLOCK_OFFSET);
     let time = if was_missed { earliest } else { middle };

@@ -130,7 +130,8 @@ impl Group {
         events: mpsc::Sender<EntryEvents>,
     ) -> Result<Group, GroupError> {
         let (members_sender, membership) = Membership::begin(config.me, config.voters.clone());
-        let (peers, background) = (&host.peers, &host.background);
+        let peers = &host.peers;
+        let background = &host.background;
         let has_voted = recovered.vote.is_some();
         let store = GroupStore::open(world, host, &config, &membership, recovered, events).await?;
         let log = store.log;
@@ -166,7 +167,8 @@ impl Group {
             lag_notes: host.lag_notes.clone(),
         };
         tasks.spawn(clock_sync.run());
-        let (guard, repair) = (store.guard, &store.contents.repair);
+        let guard = store.guard;
+        let repair = &store.contents.repair;
         tasks.spawn(guard.clone().run(raft.clone(), log.clone(), repair.clone()));
         machine.update(|machine, now| machine.start(now, has_voted));
         let elections = Elections {
@@ -180,8 +182,10 @@ impl Group {
             time_outs: Arc::default(),
             refusals: Arc::default(),
         };
-        let (applied, of_node) = (store.applied, host.heartbeats.clone());
-        let (leader, follower) = (elections.clone(), elections.clone());
+        let applied = store.applied;
+        let of_node = host.heartbeats.clone();
+        let leader = elections.clone();
+        let follower = elections.clone();
         tasks.spawn(leader.send_heartbeats(leadership.clone(), of_node));
         tasks.spawn(follower.campaign(leadership.clone(), world.random().clone()));
         let read_rounds = ReadRounds::default();

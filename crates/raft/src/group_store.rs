@@ -77,8 +77,12 @@ impl GroupStore {
         mut recovered: RecoveredGroup,
         events: mpsc::Sender<EntryEvents>,
     ) -> Result<GroupStore, StoreError> {
-        let (group, knows, snapshots) = (config.group, config.knows, &config.snapshots);
-        let (wal, peers, background) = (&host.wal, &host.peers, &host.background);
+        let group = config.group;
+        let knows = config.knows;
+        let snapshots = &config.snapshots;
+        let wal = &host.wal;
+        let peers = &host.peers;
+        let background = &host.background;
         let recorder = peers.me.recorder_of(group);
         let mut log = LogStore::new(config.me, group, wal.clone(), &recovered, recorder)?;
         let disk_times = peers.me.disk_times.clone();
@@ -171,7 +175,8 @@ async fn repair_entries<W: World>(
     snapshot: &AppliedState,
     folder: &Path,
 ) -> Result<LogStore, StoreError> {
-    let (wal, peers) = (&host.wal, &host.peers);
+    let wal = &host.wal;
+    let peers = &host.peers;
     let mut repair = EntryRepair { group, wal, peers, log };
     if let Some(last) = snapshot.last_applied {
         repair.skip_to(last).await?;

@@ -161,7 +161,8 @@ async fn read(
     server: &ServerContext,
     leases: &Arc<Leases>,
 ) -> io::Result<()> {
-    let (services, recorder) = (server.services.clone(), server.peers.me.recorder.clone());
+    let services = server.services.clone();
+    let recorder = server.peers.me.recorder.clone();
     let mut rpcs = RunningRpcs::new(services, peer, frames.clone(), recorder, leases.clone());
     // If the writer has ended, so has the connection.
     let frames = &frames;

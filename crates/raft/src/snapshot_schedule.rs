@@ -56,7 +56,8 @@ pub(crate) async fn run(
 ) {
     let mut groups: Vec<Scheduled> = Vec::new();
     let mut checks = ticks.every(SNAPSHOT_CHECK);
-    let (mut last, mut rounds_owed) = (Instant::now(), 0);
+    let mut last = Instant::now();
+    let mut rounds_owed = 0;
     let mut last_release = Instant::now();
     let mut deleted_bodies = DeletedBodies::default();
     loop {
@@ -80,7 +81,8 @@ pub(crate) async fn run(
             }
         }
         let mut since_last = SinceLast { time: last.elapsed(), ..SinceLast::default() };
-        let (mut lacks_members, mut content_bytes) = (false, 0);
+        let mut lacks_members = false;
+        let mut content_bytes = 0;
         for group in &mut groups {
             since_last.applied_bytes += group.applied_bytes.now() - group.bytes_at_last;
             since_last.messages_before += group.messages_at_last;
@@ -132,7 +134,8 @@ impl Scheduled {
     }
 
     fn lacks_members(&mut self) -> bool {
-        let (snapshot, applied) = (self.snapshot_index(), &self.applied);
+        let snapshot = self.snapshot_index();
+        let applied = &self.applied;
         let revision = applied::read(applied, revision);
         self.members.update(revision, || applied::applied_index(applied));
         self.members.are_missing_in(snapshot)

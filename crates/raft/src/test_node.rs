@@ -23,7 +23,8 @@ pub(crate) struct TestNode {
 
 impl TestNode {
     pub(crate) async fn start() -> TestNode {
-        let (folder, world) = (tempfile::tempdir().unwrap(), RealWorld::new());
+        let folder = tempfile::tempdir().unwrap();
+        let world = RealWorld::new();
         let options = Options {
             segment_bytes: 1 << 20,
             open_segments: 4,
@@ -54,7 +55,8 @@ impl TestNode {
             progress: Progress::default(),
         };
         let members = Membership::begin(1, config.voters.clone()).1;
-        let (world, log) = (RealWorld::new(), RecoveredGroup::default());
+        let world = RealWorld::new();
+        let log = RecoveredGroup::default();
         let store = GroupStore::open(&world, &self.host, &config, &members, log, mpsc::channel(1).0);
         store.await.unwrap()
     }

@@ -50,7 +50,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn tasks_that_pause_at_different_times_wake_up_together() {
-        let (ticks, began) = (Ticks::start(), Instant::now());
+        let ticks = Ticks::start();
+        let began = Instant::now();
         let woken_at = async |busy, period| {
             sleep(Duration::from_millis(busy)).await;
             ticks.sleep(Duration::from_millis(period)).await;

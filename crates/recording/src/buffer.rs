@@ -78,9 +78,11 @@ impl NodeState {
         match what {
             EventKind::Role(role, term) => (self.role, self.term) = (*role, *term),
             EventKind::Opened(last) => {
-                (self.last, self.durable) = (*last, *last);
+                self.last = *last;
+                self.durable = *last;
                 // The commit index is not stored, so a node forgets it with its process.
-                (self.committed, self.applied) = (0, 0);
+                self.committed = 0;
+                self.applied = 0;
             }
             EventKind::Appended { to, .. } => self.last = *to,
             EventKind::Removed(entries) => {
@@ -256,7 +258,8 @@ mod tests {
         recorder.of_group(2).record(EventKind::Role(Role::Candidate, 3));
         clock.store(90_000_000, Ordering::Relaxed);
         recorder.of_group(2).record(EventKind::Durable(5));
-        let (own, second) = (recorder.last(KEPT), recorder.of_group(2).last(KEPT));
+        let own = recorder.last(KEPT);
+        let second = recorder.of_group(2).last(KEPT);
         assert_eq!((own.before.term, own.events.len()), (7, 0));
         assert_eq!((second.before.term, second.events.len()), (3, 1));
     }

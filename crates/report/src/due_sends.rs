@@ -46,7 +46,8 @@ impl DueMeasurements {
 
 impl Timeliness {
     fn of<'s>(senders: impl Iterator<Item = &'s DueSends>, deadline: u64) -> Timeliness {
-        let (mut latencies, mut unacknowledged) = (Vec::new(), 0);
+        let mut latencies = Vec::new();
+        let mut unacknowledged = 0;
         for sender in senders {
             latencies.extend(&sender.latencies);
             unacknowledged += sender.unacknowledged;

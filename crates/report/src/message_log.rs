@@ -131,7 +131,9 @@ impl MessageLog {
         let message = self.message(message);
         if !message.is_dead {
             message.is_there_at(at);
-            (message.left, message.is_dead, message.is_gone) = (Some(at), true, true);
+            message.left = Some(at);
+            message.is_dead = true;
+            message.is_gone = true;
         }
     }
 

@@ -17,7 +17,8 @@ pub(crate) fn chart(series: Series, parts: &[Option<Part<'_>>], run: &Timeline, 
     }
     let whole = if series.key == SENDS.key { "acknowledged" } else { "" };
     let curve = |part: &Option<Part<'_>>| series.curve(part.map_or(whole, |it| it.1), &run.measurements, *part);
-    let (points, limits) = (points(series, parts, all), limits(&run.expectations, series.scale(), parts));
+    let points = points(series, parts, all);
+    let limits = limits(&run.expectations, series.scale(), parts);
     let values = points.iter().map(|(_, value)| *value);
     Chart {
         title: series.title.to_owned(),

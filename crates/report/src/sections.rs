@@ -79,7 +79,8 @@ fn is_of_cluster(figure: &Figure) -> bool {
 
 fn facts(run: &Measurements, figures: &[Figure]) -> String {
     let facts = figures.iter().filter_map(|figure| {
-        let (name, value) = (figure.name_and_unit().0, figure.with_unit(Some(figure.of(run)?)));
+        let name = figure.name_and_unit().0;
+        let value = figure.with_unit(Some(figure.of(run)?));
         Some(format!("<div><dt>{name}</dt><dd>{value}</dd></div>"))
     });
     format!("<dl class=\"facts\">{}</dl>\n", facts.collect::<String>())

@@ -84,7 +84,8 @@ impl SweepRun {
 
     /// Its verdict and its missed expectations in a few words. A run that has missed one is not called a pass.
     fn result(&self) -> String {
-        let (verdict, missed) = (self.verdict.name(), self.missed().join(", "));
+        let verdict = self.verdict.name();
+        let missed = self.missed().join(", ");
         match self.verdict {
             _ if missed.is_empty() => verdict.to_owned(),
             Verdict::Pass => format!("missed {missed}"),
@@ -145,7 +146,8 @@ impl Sweep {
 
     /// The same with a row for each queue, each tenant and each zone, if these have any of the figures. Each table has a name.
     pub fn tables_of_parts(&self) -> Vec<(String, Table)> {
-        let (mut figures, mut tables) = (self.shown(), Vec::new());
+        let mut figures = self.shown();
+        let mut tables = Vec::new();
         let of_zones = of_zones(&figures);
         figures.retain(Figure::is_of_queue);
         for (kind, parts) in divisions(&self.measurements()) {
@@ -200,7 +202,8 @@ impl Sweep {
         }
         let mut counts = Vec::from_iter(counts);
         counts.sort_by_key(|(_, count)| std::cmp::Reverse(*count));
-        let (all, rest) = (self.runs.len(), counts.len().saturating_sub(MAX_WARNINGS));
+        let all = self.runs.len();
+        let rest = counts.len().saturating_sub(MAX_WARNINGS);
         let shown = counts.iter().take(MAX_WARNINGS);
         let shown = shown.map(|(warning, count)| format!("In {count} of {all} runs: {warning}"));
         shown.chain((rest > 0).then(|| format!("Further warnings in the reports of the runs: {rest}"))).collect()
@@ -232,7 +235,8 @@ impl Sweep {
 
     /// A page with the charts, the table, and a link to the report of each run.
     pub fn page(&self) -> String {
-        let (medians, figures) = (self.table(), self.shown());
+        let medians = self.table();
+        let figures = self.shown();
         let rows = self.runs.iter().zip(1_u64..).map(|(run, number)| {
             let first = [format!("Run {number}"), run.seed.to_string(), run.result()];
             let figures = figures.iter().map(|figure| rounded(figure.of(&run.measurements)));

@@ -205,7 +205,7 @@ fn draw_chain(chain: &str, topic: &str, shared: &BTreeSet<Feature>, random: &mut
             name: name.clone(),
             chain: chain.to_owned(),
             topic: is_published.then(|| (typed(topic), random.happens(0.5))),
-            moves_to: (features.contains(&Feature::MovesOut)).then(|| names[at - 1].clone()),
+            moves_to: features.contains(&Feature::MovesOut).then(|| names[at - 1].clone()),
             receivers: 1 + usize::from(at == 0 && random.happens(0.6)),
             settings,
             features,

@@ -322,10 +322,12 @@ impl Jobs {
     /// The jobs of a run, ordered by time. They do not depend on the number of senders, and those of a tenant not on the
     /// other tenants' settings: `rng_of` gives each source its own random numbers.
     pub fn plan<R: RandomSource>(&self, length: Duration, groups: u32, rng_of: impl Fn(&Source) -> R) -> Vec<Job> {
-        let (arrivals, mut jobs) = (&self.arrivals, Vec::new());
+        let arrivals = &self.arrivals;
+        let mut jobs = Vec::new();
         let count: f64 = self.sources.iter().map(|_| 1.0).sum();
         for ((position, source), turn) in self.sources.iter().enumerate().zip(0_u32..) {
-            let (mut rng, limit) = (rng_of(source), jobs.len() + self.max_jobs());
+            let mut rng = rng_of(source);
+            let limit = jobs.len() + self.max_jobs();
             // The distance to the next job, in mean distances at the rate of each moment. Even sources take turns.
             let mut distance = (f64::from(turn) + 0.5) / count;
             for (Range { mut start, end }, rate) in source.rates(length) {

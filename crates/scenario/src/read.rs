@@ -69,7 +69,9 @@ pub fn parse(file: &str, text: &str) -> Result<Scenario, ScenarioError> {
         ScenarioError::Wrong {
             file: file.to_owned(),
             line: before.filter(|byte| **byte == b'\n').count() + 1,
-            problem: (error.span().and_then(|it| equivalent_fault(text, it)))
+            problem: error
+                .span()
+                .and_then(|it| equivalent_fault(text, it))
                 .or_else(|| single_table(text))
                 .unwrap_or_else(|| error.message().to_owned()),
         }

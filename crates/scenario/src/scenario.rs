@@ -64,7 +64,9 @@ pub struct Scenario {
 impl<'de> Deserialize<'de> for Scenario {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Scenario, D::Error> {
         let mut scenario = Scenario::deserialize(from)?;
-        let (arrivals, workers, queue) = (scenario.arrivals.take(), scenario.workers.take(), scenario.queue.take());
+        let arrivals = scenario.arrivals.take();
+        let workers = scenario.workers.take();
+        let queue = scenario.queue.take();
         let is_divided = !scenario.subscribers.is_empty() || !scenario.tenants.is_empty();
         if arrivals.is_none() && workers.is_none() && queue.is_none() && !is_divided {
             return Ok(scenario);
@@ -77,7 +79,8 @@ impl<'de> Deserialize<'de> for Scenario {
         }
         let tables = (arrivals.unwrap_or_default(), workers.unwrap_or_default(), queue.unwrap_or_default());
         let jobs = Jobs::new(tables, &scenario.subscribers, &scenario.tenants).map_err(de::Error::custom)?;
-        (load.workloads, load.jobs) = (vec![jobs.workload()], Some(jobs));
+        load.workloads = vec![jobs.workload()];
+        load.jobs = Some(jobs);
         Ok(scenario)
     }
 }

@@ -140,7 +140,8 @@ impl Call {
         if let Some(Command::Topic(command)) = &mut self.command
             && let TopicCommand::SubscribeHttpEndpoint { topic, subscriber, .. } = &**command
         {
-            let (topic, subscriber) = (topic.clone(), subscriber.clone());
+            let topic = topic.clone();
+            let subscriber = subscriber.clone();
             **command = TopicCommand::SubscribeWith { topic, subscriber };
         }
     }

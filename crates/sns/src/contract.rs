@@ -151,7 +151,8 @@ mod tests {
 
     #[test]
     fn long_chain_of_schema_references_does_not_overflow_the_stack() {
-        let (open, close) = ("[".repeat(100), "]".repeat(100));
+        let open = "[".repeat(100);
+        let close = "]".repeat(100);
         let link = |at: u32| format!(r##""{at}":{open}{{"$ref":"#/$defs/{}"}}{close}"##, at + 1);
         let links = (0..100).map(link).collect::<Vec<_>>().join(",");
         let text = format!(r##"{{"mode":"observe","schema":{{"$ref":"#/$defs/0","$defs":{{{links}}}}}}}"##);

@@ -105,7 +105,8 @@ impl DeliveryPolicy {
     pub fn of(topic: Option<&str>, subscription: Option<&str>) -> DeliveryPolicy {
         let parsed =
             |text: Option<&str>| -> Value { text.and_then(|text| serde_json::from_str(text).ok()).unwrap_or_default() };
-        let (topic, subscription) = (&parsed(topic)["http"], parsed(subscription));
+        let topic = &parsed(topic)["http"];
+        let subscription = parsed(subscription);
         let mut policy = DeliveryPolicy::default();
         policy.take(
             &topic["defaultHealthyRetryPolicy"],
@@ -188,7 +189,8 @@ impl DeliveryPolicy {
             _ if retry < grows_from => self.shortest,
             _ if retry >= grows_until => self.longest,
             _ => {
-                let (step, steps) = (retry - grows_from, grows_until - grows_from);
+                let step = retry - grows_from;
+                let steps = grows_until - grows_from;
                 let span = self.longest.saturating_sub(self.shortest);
                 self.shortest + self.backoff.growth(span, step, (steps - 1).max(1))
             }

@@ -47,7 +47,8 @@ fn label(input: &Parameters) -> Result<String, Error> {
 }
 
 pub(crate) fn add(input: &Parameters, caller: &RequestCaller) -> Result<(Command, ResponseEncoder), Error> {
-    let (accounts, actions) = (input.texts("AWSAccountId"), input.texts("ActionName"));
+    let accounts = input.texts("AWSAccountId");
+    let actions = input.texts("ActionName");
     if !actions.iter().all(|it| ACTIONS.contains(&it.as_str())) {
         return Err(Error::invalid("Policy statement action out of service scope!"));
     }

@@ -101,7 +101,8 @@ pub(crate) fn batch(input: &Parameters, caller: &RequestCaller) -> Result<(Comma
         let Outcome::Sent(results) = outcome else {
             return Err(Error::unexpected_reply());
         };
-        let (mut successful, mut failed) = (Vec::new(), Vec::new());
+        let mut successful = Vec::new();
+        let mut failed = Vec::new();
         for (id, result) in ids.iter().zip(results) {
             let entry = ResultXml::new().text("Id", id);
             match result.map_err(|error| refused(error, Operation::PublishBatch)) {

@@ -31,7 +31,8 @@ pub(crate) fn subscribe(input: &Parameters, caller: &RequestCaller) -> Result<(C
     let endpoint = endpoint(input, &topic, caller)?;
     let subscriber = subscriber(endpoint, &input.map("Attributes"));
     let subscriber = subscriber.map_err(|wrong| Error::invalid(format!("Attributes Reason: {wrong}")))?;
-    let (of, called_at) = (topic.clone(), caller.endpoint.clone());
+    let of = topic.clone();
+    let called_at = caller.endpoint.clone();
     let is_http_endpoint = matches!(subscriber.endpoint, Endpoint::Http(_));
     let subscriber = Box::new(subscriber);
     let command = if is_http_endpoint && called_at.len() <= URL_BYTES {

@@ -204,7 +204,8 @@ pub(crate) fn delete(input: &Parameters, caller: &RequestCaller) -> Result<(Comm
 }
 
 pub(crate) fn list(input: &Parameters, caller: &RequestCaller) -> Result<(Command, ResponseEncoder), Error> {
-    let (account, region) = (caller.account.clone(), caller.region.clone());
+    let account = caller.account.clone();
+    let region = caller.region.clone();
     let command = TopicCommand::List {
         account: account.clone(),
         region: region.clone(),
@@ -215,7 +216,8 @@ pub(crate) fn list(input: &Parameters, caller: &RequestCaller) -> Result<(Comman
         TopicOutcome::Topics { names, more } => {
             let token = names.last().filter(|_| more).map(|last| BASE64.encode(last));
             let arns = names.into_iter().map(|name| {
-                let (account, region) = (account.clone(), region.clone());
+                let account = account.clone();
+                let region = region.clone();
                 let topic = TopicKey { account, region, name };
                 ResultXml::new().text("TopicArn", &arn_of_topic(&topic))
             });

@@ -141,7 +141,8 @@ impl Call {
             });
             texts.chain([&*content.body]).map(escaped_characters).sum()
         });
-        let (plain, added) = (outcome.received_bytes(Content::size_bytes), escaped * growth as u64);
+        let plain = outcome.received_bytes(Content::size_bytes);
+        let added = escaped * growth as u64;
         (added > plain).then_some(plain + added)
     }
 

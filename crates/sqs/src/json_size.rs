@@ -26,7 +26,8 @@ pub fn count_outside_strings(json: &[u8], wanted: &[u8]) -> usize {
         backslashes.count().is_multiple_of(2)
     };
     let mut quotes = memchr::memchr_iter(b'"', json).filter(is_delimiter);
-    let (mut count, mut start) = (0, Some(0));
+    let mut count = 0;
+    let mut start = Some(0);
     while let Some(from) = start {
         let between = &json[from..quotes.next().unwrap_or(json.len())];
         count += between.iter().filter(|it| wanted.contains(it)).count();

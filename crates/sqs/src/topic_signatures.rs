@@ -156,7 +156,8 @@ pub fn timestamp(at: Millis) -> String {
     let moment = UtcDateTime::from_unix_timestamp(seconds).unwrap_or(UtcDateTime::MAX);
     let (year, month, day) = moment.to_calendar_date();
     let (hour, minute, second) = moment.as_hms();
-    let (month, millis) = (u8::from(month), at.0 % 1_000);
+    let month = u8::from(month);
+    let millis = at.0 % 1_000;
     format!("{year:04}-{month:02}-{day:02}T{hour:02}:{minute:02}:{second:02}.{millis:03}Z")
 }
 

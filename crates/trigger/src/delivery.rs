@@ -162,12 +162,13 @@ impl Delivery {
     }
 
     async fn settle(&self, queue: &Description, records: Vec<Record>, outcome: &Outcome, remarks: Remarks) -> Totals {
-        let (of, at) = (records.len(), Instant::now().into_std());
+        let of = records.len();
+        let at = Instant::now().into_std();
         let (failed, mut done): (Vec<_>, Vec<_>) = records.into_iter().partition(|it| outcome.has_failed(&it.id));
         let totals = Totals { succeeded: done.len() as u64, failed: failed.len() as u64, requests: 0 };
         let reason = match outcome {
             Outcome::Failed(reason) => reason.clone(),
-            _ => (remarks.reason).unwrap_or_else(|| "the function listed them in batchItemFailures".to_owned()),
+            _ => remarks.reason.unwrap_or_else(|| "the function listed them in batchItemFailures".to_owned()),
         };
         let notice = match (failed.first(), remarks.attempt) {
             (Some(_), None) => {
@@ -215,7 +216,8 @@ impl Delivery {
         if let Err(error) = self.queue.delete(queue, records).await
             && !matches!(error, SqsError::NoQueue(_))
         {
-            let (count, reason) = (records.len(), error.to_string());
+            let count = records.len();
+            let reason = error.to_string();
             self.tell(Notice::NotDeleted { count, reason }).await;
         }
     }

@@ -155,7 +155,8 @@ impl Function {
         limit: Duration,
         turn: Turn,
     ) -> Option<Result<(Response, bool), CallError>> {
-        let (function, (sender, posted)) = (self.clone(), oneshot::channel());
+        let function = self.clone();
+        let (sender, posted) = oneshot::channel();
         tokio::spawn(async move {
             let mut posting = pin!(function.post(event));
             if let Ok(result) = timeout(limit, &mut posting).await {
@@ -202,7 +203,8 @@ impl Function {
         let request = self.http.post(self.url.0.clone()).header(CONNECTION, "close");
         let request = request.header(CONTENT_TYPE, "application/json").body(event);
         let mut response = request.send().await.map_err(failed)?;
-        let (mut body, mut room) = (Vec::new(), None);
+        let mut body = Vec::new();
+        let mut room = None;
         while let Some(chunk) = response.chunk().await.map_err(failed)? {
             let bytes = body.len() + chunk.len();
             if bytes > MAX_PAYLOAD_BYTES {
@@ -253,7 +255,8 @@ impl Function {
     /// must keep the connection while we do, and then close it.
     async fn connect(&self, is_in_doubt: bool) -> std::io::Result<()> {
         let url = &self.url.0;
-        let (host, port) = (url.host_str(), url.port_or_known_default());
+        let host = url.host_str();
+        let port = url.port_or_known_default();
         let address = format!("{}:{}", host.unwrap_or_default(), port.unwrap_or_default());
         let mut stream = TcpStream::connect(address).await?;
         if is_in_doubt {

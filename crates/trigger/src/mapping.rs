@@ -178,7 +178,8 @@ mod tests {
     #[test]
     fn timeout_is_the_visibility_timeout_by_default_and_cannot_be_set_above_it() {
         let seconds = Duration::from_secs;
-        let (default, given) = (mapping("q", 1, 0, None), mapping("q", 1, 0, Some(10)));
+        let default = mapping("q", 1, 0, None);
+        let given = mapping("q", 1, 0, Some(10));
         assert_eq!(default.timeout_with(seconds(30)), seconds(30));
         assert_eq!(default.timeout_with(seconds(0)), seconds(3));
         assert_eq!(default.check_visibility(seconds(0)), Ok(()));

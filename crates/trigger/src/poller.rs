@@ -80,7 +80,8 @@ impl Trigger {
         if !window.is_zero() && window >= description.visibility_timeout {
             delivery.tell(Notice::WindowAboveVisibility).await;
         }
-        let (mut calls, mut totals) = (JoinSet::new(), Totals::default());
+        let mut calls = JoinSet::new();
+        let mut totals = Totals::default();
         let mut last_error = None;
         while !delivery.is_stopped() {
             let memory = &delivery.function.memory;
@@ -93,7 +94,8 @@ impl Trigger {
             match batch {
                 Ok(records) if records.is_empty() => delivery.note_progress().await,
                 Ok(records) => {
-                    let (delivery, description) = (delivery.clone(), description.clone());
+                    let delivery = delivery.clone();
+                    let description = description.clone();
                     let held = memory.hold(&records);
                     calls.spawn(async move {
                         let _held = held;
@@ -118,7 +120,8 @@ impl Trigger {
 async fn next_batch(delivery: &Delivery, queue: &mut Arc<Description>) -> Result<Vec<Record>, String> {
     delivery.function.probe().await?;
     let batching = delivery.mapping.batching();
-    let (mut records, mut began) = (Vec::new(), None);
+    let mut records = Vec::new();
+    let mut began = None;
     loop {
         let is_dispensable = async {
             // An error means that the sender is gone, which stops the trigger too.

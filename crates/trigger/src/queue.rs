@@ -200,7 +200,8 @@ impl Queue {
     }
 
     async fn request(&self, operation: &str, input: &Value) -> Result<Value, SqsError> {
-        let (endpoints, failovers) = (&self.service.endpoints, self.failovers.load(Ordering::Relaxed));
+        let endpoints = &self.service.endpoints;
+        let failovers = self.failovers.load(Ordering::Relaxed);
         let endpoint = endpoints.get(failovers % endpoints.len().max(1)).map_or("", String::as_str);
         self.requests.fetch_add(1, Ordering::Relaxed);
         let reason = match self.post(endpoint, operation, input).await {

@@ -32,7 +32,8 @@ pub enum DamageKind {
 /// A sentence that begins with the name of the file.
 impl fmt::Display for DamagedWrite {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (file, offset) = (self.segment.file_name(), self.offset);
+        let file = self.segment.file_name();
+        let offset = self.offset;
         match self.kind {
             DamageKind::Unreadable => write!(f, "{file} is damaged at byte {offset}"),
             DamageKind::Truncated => write!(f, "{file} is truncated: it ends at byte {offset}"),

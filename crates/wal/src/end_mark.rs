@@ -86,7 +86,9 @@ impl MarkedGroup {
 
     /// The vote, the note and the purge as records.
     pub(crate) fn records(&self, group: GroupId) -> impl Iterator<Item = Record> {
-        let (vote, note, purged) = (self.vote.clone(), self.note.clone(), self.purged.clone());
+        let vote = self.vote.clone();
+        let note = self.note.clone();
+        let purged = self.purged.clone();
         let records = [
             vote.map(|payload| Record::Vote { group, payload }),
             note.map(|payload| Record::Note { group, payload }),
@@ -131,7 +133,9 @@ impl EndMark {
     /// Decodes the mark at the start of a file, and its sequence number. Returns `None` if the bytes are invalid.
     fn decode(bytes: &[u8]) -> Option<(u64, EndMark)> {
         let rest = &mut bytes.strip_prefix(MAGIC)?;
-        let (version, length, checksum) = (take_u32(rest)?, take_u32(rest)?, take_u32(rest)?);
+        let version = take_u32(rest)?;
+        let length = take_u32(rest)?;
+        let checksum = take_u32(rest)?;
         let content = &mut rest.get(..length as usize)?;
         if version != VERSION || checksum != crc32c::crc32c(content) {
             return None;
@@ -204,7 +208,9 @@ fn take_group(from: &mut &[u8]) -> Option<(GroupId, MarkedGroup)> {
         note: take_list(from, take_payload)?.pop(),
         purged: take_list(from, |from| Some((take_u64(from)?, take_payload(from)?)))?.pop(),
         ids: EntryIds(take_list(from, |from| {
-            let (term, first, last) = (take_u64(from)?, take_u64(from)?, take_u64(from)?);
+            let term = take_u64(from)?;
+            let first = take_u64(from)?;
+            let last = take_u64(from)?;
             Some(TermRun { term, first, last })
         })?),
     };
@@ -228,7 +234,9 @@ mod tests {
     #[test]
     fn end_mark_encoding_is_stable() {
         let segment = |id| MarkedSegment { header: SegmentHeader::with_salt(SegmentId(id), 7), length: 0x4000 };
-        let (term, first, last) = (2, 4, 9);
+        let term = 2;
+        let first = 4;
+        let last = 9;
         let group = MarkedGroup {
             vote: Some("v".into()),
             note: None,

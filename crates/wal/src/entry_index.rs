@@ -230,7 +230,8 @@ impl EntryIndex {
         if at >= run.offsets.len() {
             return;
         }
-        let (segment, offsets) = (run.segment, run.offsets.split_off(at + 1));
+        let segment = run.segment;
+        let offsets = run.offsets.split_off(at + 1);
         run.offsets.pop();
         if at == 0 {
             runs.remove(&index);

@@ -55,7 +55,8 @@ impl<W: World> OfflineLog<W> {
         let sealed = position.sealed.iter().map(|sealed| sealed.length);
         let current = position.current.iter().map(|current| current.length);
         let lengths: Vec<u64> = sealed.chain(current).collect();
-        let (disk, entry_index) = (world.disk(), position.entry_index);
+        let disk = world.disk();
+        let entry_index = position.entry_index;
         Ok(OfflineLog {
             recovered,
             segments: lengths.len(),

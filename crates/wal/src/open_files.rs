@@ -117,7 +117,8 @@ mod tests {
     use super::*;
 
     fn file() -> Readable<()> {
-        let (file, seed) = ((), Seed(0));
+        let file = ();
+        let seed = Seed(0);
         Readable { file, seed }
     }
 

@@ -116,7 +116,8 @@ impl<W: World> Preallocator<W> {
             .disk()
             .spawn("log-segments", Urgency::Foreground, work)
             .map_err(|source| DiskError::new(directory, source))?;
-        let (blocks, contents) = (Blocks::Written, Contents::Header);
+        let blocks = Blocks::Written;
+        let contents = Contents::Header;
         let next = submit_with(&jobs, first, segment_bytes, blocks, contents, on_full_disk);
         Ok(Preallocator { jobs, next, segment_bytes, ended })
     }
@@ -159,8 +160,10 @@ impl<W: World> Preallocator<W> {
         current: &Current<File<W>>,
     ) -> Result<Prepared<File<W>>, DiskError> {
         let contents = Contents::Copy { header: current.header, segment: current.file.clone(), end: current.end };
-        let (id, length) = (current.id(), current.length);
-        let (blocks, on_full_disk) = (Blocks::Written, OnFullDisk::Wait);
+        let id = current.id();
+        let length = current.length;
+        let blocks = Blocks::Written;
+        let on_full_disk = OnFullDisk::Wait;
         let copy = submit_with(&self.jobs, id, length, blocks, contents, on_full_disk);
         put_in_place(world, directory, copy).await
     }
@@ -209,7 +212,8 @@ async fn put_in_place<W: World>(
 }
 
 fn submit<F>(jobs: &mpsc::UnboundedSender<Job<F>>, id: SegmentId, length: u64, blocks: Blocks) -> PreparedReceiver<F> {
-    let (contents, on_full_disk) = (Contents::Header, OnFullDisk::Wait);
+    let contents = Contents::Header;
+    let on_full_disk = OnFullDisk::Wait;
     submit_with(jobs, id, length, blocks, contents, on_full_disk)
 }
 

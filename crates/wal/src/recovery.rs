@@ -76,7 +76,9 @@ pub(crate) async fn recover<W: World>(
     options: &Options,
     access: Access,
 ) -> Result<(Recovered, Position<File<W>>), OpenError> {
-    let (disk, directory, progress) = (world.disk(), &*options.directory, &options.progress);
+    let disk = world.disk();
+    let directory = &*options.directory;
+    let progress = &options.progress;
     let files = SegmentFiles { disk, directory, access };
     let ids = files.list().await;
     let ids = ids.map_err(|source| DiskError::new(directory, source))?;
@@ -235,7 +237,9 @@ impl<W: World> Recovery<'_, W> {
         next: &SegmentStart,
         skipped: Option<&BTreeMap<GroupId, u64>>,
     ) -> Result<(), OpenError> {
-        let (id, header, length) = (segment.id(), segment.header, segment.bytes());
+        let id = segment.id();
+        let header = segment.header;
+        let length = segment.bytes();
         let marked_length = self.losses.marked_length(header);
         // Without the next opening, the latest votes may be only in this segment.
         let skipped = skipped.filter(|_| marked_length.is_none() && next.opening.is_some());
@@ -256,7 +260,8 @@ impl<W: World> Recovery<'_, W> {
                     _ => Tail::Durable { end },
                 };
                 let contents = segment::read(&header, &bytes, tail);
-                let (end, damage) = (contents.end as u64, self.losses.damage.len());
+                let end = contents.end as u64;
+                let damage = self.losses.damage.len();
                 let full_length = marked_length.or(summary.as_ref().map(|it| it.length));
                 self.replay(segment, full_length.unwrap_or(length), contents);
                 if summary.is_none() && self.losses.damage.len() == damage {
@@ -273,7 +278,8 @@ impl<W: World> Recovery<'_, W> {
     /// Replays the last segment, and makes it the current one. Its file is expected to have `usual_length` bytes, unless
     /// an end mark states its length.
     async fn replay_last(&mut self, segment: &SegmentStart, usual_length: u64) -> Result<(), OpenError> {
-        let (id, header) = (segment.id(), segment.header);
+        let id = segment.id();
+        let header = segment.header;
         let marked = self.losses.marked_end(header).unwrap_or(0);
         let bytes = self.files.read(segment).await?;
         let contents = segment::read(&header, &bytes, Tail::MayBeTorn { marked });
@@ -309,7 +315,8 @@ impl<W: World> Recovery<'_, W> {
 
     /// Reports the damage of a segment whose file should have `length` bytes, and replays its writes.
     fn replay(&mut self, segment: &SegmentStart, length: u64, contents: Contents) {
-        let (id, header) = (segment.id(), segment.header);
+        let id = segment.id();
+        let header = segment.header;
         for &offset in contents.damaged.iter().filter(|it| **it < segment.bytes()) {
             self.losses.report(id, offset, DamageKind::Unreadable);
         }

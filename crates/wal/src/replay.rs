@@ -69,7 +69,8 @@ impl RecoveredGroup {
         match record {
             Record::Entry { term, index, .. } => {
                 self.truncate_from(*index);
-                let (term, index) = (*term, *index);
+                let term = *term;
+                let index = *index;
                 // After lost records, the previous entry may have been replaced unnoticed. It is trusted only if this
                 // entry has the same term, which proves that both are from one leader's log.
                 if std::mem::take(&mut self.is_last_in_doubt)
@@ -266,7 +267,9 @@ mod tests {
         let mut log = RecoveredGroup::default();
         log.replay(&entry(1, 0));
         log.replay(&entry(1, 1));
-        let (group, term, index) = (GROUP, 1, 1);
+        let group = GROUP;
+        let term = 1;
+        let index = 1;
         log.note_last_entry(LastEntry { group, term, index });
         let index = Some(0);
         log.replay(&Record::TruncateAfter { group, index });

@@ -85,7 +85,9 @@ impl Summary {
         if take_u32(rest)? != VERSION || take_u64(rest)? != segment.salt() {
             return None;
         }
-        let (length, end, payload_bytes) = (take_u64(rest)?, take_u64(rest)?, take_u64(rest)?);
+        let length = take_u64(rest)?;
+        let end = take_u64(rest)?;
+        let payload_bytes = take_u64(rest)?;
         let mut groups = BTreeMap::new();
         for _ in 0..take_u32(rest)? {
             let id = GroupId(take_u32(rest)?);

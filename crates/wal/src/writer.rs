@@ -330,7 +330,8 @@ impl<W: World> Writer<W> {
                 mark.segment.header.id < self.current.id() || mark.end == start,
                 "a batch begins at the marked end"
             );
-            (mark.segment, mark.end) = (marked(&self.current), end);
+            mark.segment = marked(&self.current);
+            mark.end = end;
             mark.last_write = write_batch::checksum_at(&bytes, 0);
             for record in stored {
                 mark.apply(record);

@@ -52,7 +52,7 @@ impl Job {
         let mut jobs = vec![Job::SetUp, Job::Send, Job::Send, Job::Send];
         for queue in &application.queues {
             jobs.extend(vec![Job::Receive(queue.clone()); queue.receivers]);
-            jobs.extend((queue.has(Feature::Policies)).then(|| Job::ReceiveAsGuest(queue.clone())));
+            jobs.extend(queue.has(Feature::Policies).then(|| Job::ReceiveAsGuest(queue.clone())));
             let features = changes::ADMINISTRATED.into_iter().filter(|it| queue.has(*it));
             jobs.extend(features.map(|it| Job::Administrate(queue.clone(), it)));
         }
@@ -124,7 +124,7 @@ impl<N: Network> ApplicationClient<N> {
                 sleep(RETRY_PAUSE).await;
             }
             for form in self.client.names.subscribing(queue) {
-                while (self.client.client.ask_topics(&form, CALL_TIMEOUT).await).is_err() {
+                while self.client.client.ask_topics(&form, CALL_TIMEOUT).await.is_err() {
                     // An old build knows no topics, and only the restarts of a scenario replace it.
                     self.setting_up = None;
                     sleep(RETRY_PAUSE).await;
@@ -135,7 +135,7 @@ impl<N: Network> ApplicationClient<N> {
     }
 
     async fn jump(&mut self) {
-        let jumps = (self.application.queues.iter()).any(|it| it.has(Feature::TimeJumps));
+        let jumps = self.application.queues.iter().any(|it| it.has(Feature::TimeJumps));
         while jumps && self.pause(Duration::from_secs(6)).await {
             self.client.advance_clock(JUMP_MILLIS).await;
         }

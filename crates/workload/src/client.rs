@@ -113,7 +113,8 @@ impl<N: Network> Client<N> {
 
     /// Another client with the same settings, which begins at the first node.
     pub(crate) fn sibling(&self) -> Client<N> {
-        let (network, credentials) = (self.network.clone(), self.credentials.clone());
+        let network = self.network.clone();
+        let credentials = self.credentials.clone();
         Client::new(network, self.nodes.clone(), self.home, credentials)
     }
 
@@ -121,7 +122,8 @@ impl<N: Network> Client<N> {
     pub(crate) fn stay_at_home(&mut self) {
         self.check_of_home = Some(JoinSet::new());
         if self.at != self.home {
-            (self.at, self.connection) = (self.home, None);
+            self.at = self.home;
+            self.connection = None;
         }
     }
 
@@ -136,7 +138,7 @@ impl<N: Network> Client<N> {
             while probe.connection.is_none() {
                 sleep(CHECK_PAUSE).await;
                 let deadline = Instant::now() + CHECK_TIMEOUT;
-                let _ = (probe.attempt(To::Operation("ListQueues"), &json!({}), deadline)).await;
+                let _ = probe.attempt(To::Operation("ListQueues"), &json!({}), deadline).await;
             }
         });
     }
@@ -160,7 +162,7 @@ impl<N: Network> Client<N> {
     }
 
     async fn exchange(&mut self, to: To<'_>, input: &Value, within: Duration) -> Result<Value, CallError> {
-        if (self.check_of_home.as_mut()).is_some_and(|it| it.try_join_next().is_some()) {
+        if self.check_of_home.as_mut().is_some_and(|it| it.try_join_next().is_some()) {
             self.stay_at_home();
         }
         let deadline = Instant::now() + within;

@@ -114,7 +114,8 @@ impl JobBoard {
     /// Gives the next client of a role the position of its queue. Clients come zone by zone in turn, so the workers of each
     /// queue are in all zones.
     pub(crate) fn assign_queue(&self, role: Role) -> Option<usize> {
-        let (mut state, queues) = (self.state(), self.settings.queues.iter().enumerate());
+        let mut state = self.state();
+        let queues = self.settings.queues.iter().enumerate();
         let clients = |queue: &WorkQueue| match role {
             Role::Sender => 0,
             Role::Receiver => queue.workers.count,
@@ -149,7 +150,8 @@ impl JobBoard {
 
     /// Waits until this time of the scenario. Returns `false` as soon as the queues are drained instead.
     async fn works_until(&self, time: Duration) -> bool {
-        let (mut phases, left) = (self.phases.clone(), time.saturating_sub(self.recorder.elapsed()));
+        let mut phases = self.phases.clone();
+        let left = time.saturating_sub(self.recorder.elapsed());
         // Even a timer of no length takes a millisecond.
         if !left.is_zero() {
             let _ = timeout(left, phases.wait_for(|it| *it != Phase::Work)).await;
@@ -159,7 +161,8 @@ impl JobBoard {
 
     /// The message of an attempt. Without deduplication, each one is a new message, and so needs a body of its own.
     fn message(&self, number: usize, attempt: u64) -> NewMessage {
-        let (is_fifo, body) = (self.settings.is_fifo, format!("{BODY_PREFIX}{number}"));
+        let is_fifo = self.settings.is_fifo;
+        let body = format!("{BODY_PREFIX}{number}");
         let tenant = self.tenant_of(number).filter(|_| is_fifo || self.settings.is_fair);
         NewMessage {
             group: tenant.map(str::to_owned).or_else(|| is_fifo.then(|| format!("g{}", self.plan[number].group))),
@@ -225,7 +228,8 @@ mod tests {
     fn poisson_arrivals_and_exponential_work_have_their_mean_and_their_spread() {
         let text = "arrivals = { per_second = 100, pattern = 'poisson', poison_percent = 10 }
                     workers = { work_millis = 10, work = 'exponential' }";
-        let (jobs, workers) = (plan(text), settings(text).queues[0].workers);
+        let jobs = plan(text);
+        let workers = settings(text).queues[0].workers;
         assert!((9_700..10_300).contains(&jobs.len()), "{}", jobs.len());
         let mean = Duration::from_millis(10);
         let gaps = jobs.windows(2).filter(|it| it[1].due > it[0].due + mean);

@@ -38,7 +38,8 @@ impl Schedules {
 
     pub(crate) fn end(&self, sender: &str, now: Duration, is_acknowledged: bool) {
         if let Some(last) = self.0.lock().get_mut(sender).and_then(|it| it.last_mut()) {
-            (last.ended, last.is_acknowledged) = (Some(now), is_acknowledged);
+            last.ended = Some(now);
+            last.is_acknowledged = is_acknowledged;
         }
     }
 
@@ -51,7 +52,8 @@ impl Schedules {
             let ended = it.ended.filter(|_| it.is_acknowledged);
             ended.is_some_and(|at| at <= it.began + deadline && at > it.due + deadline)
         };
-        let (late, all) = (sends.clone().filter(was_held_up).count(), sends.count());
+        let late = sends.clone().filter(was_held_up).count();
+        let all = sends.count();
         (late * 20 > all).then(|| {
             format!(
                 "{late} of {all} sends were late only because their sender waited for an earlier response: \
@@ -141,7 +143,8 @@ mod tests {
     #[test]
     fn senders_that_are_their_own_limit_get_a_warning() {
         let warning = |began| {
-            let (schedules, at) = (Schedules::default(), Duration::from_secs);
+            let schedules = Schedules::default();
+            let at = Duration::from_secs;
             schedules.begin("s", at(0), at(began));
             schedules.end("s", at(5), true);
             schedules.warning(at(1))

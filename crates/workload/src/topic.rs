@@ -55,7 +55,8 @@ impl Names {
 
     /// The form of `Subscribe`, with the name and the encoded value of an attribute.
     pub fn subscription(&self, topic: &str, queue: &str, attribute: Option<(&str, &str)>) -> String {
-        let (topic, queue) = (self.topic_arn(topic), self.arn(queue));
+        let topic = self.topic_arn(topic);
+        let queue = self.arn(queue);
         let mut form = format!("Action=Subscribe&TopicArn={topic}&Protocol=sqs&Endpoint={queue}");
         if let Some((name, value)) = attribute {
             let _ = write!(form, "&Attributes.entry.1.key={name}&Attributes.entry.1.value={value}");
@@ -74,7 +75,8 @@ impl Names {
 
     /// The form of `Publish`.
     pub fn publication(&self, topic: &str, message: &NewMessage, body_bytes: usize) -> String {
-        let (topic, body) = (self.topic_arn(topic), padded(&message.body, body_bytes));
+        let topic = self.topic_arn(topic);
+        let body = padded(&message.body, body_bytes);
         let mut form = format!("Action=Publish&TopicArn={topic}&Message={body}");
         if let Some(group) = &message.group {
             let _ = write!(form, "&MessageGroupId={group}");
@@ -93,7 +95,7 @@ impl<N: Network, C> RecordedClient<N, C> {
         let subscribe = queues.iter().map(|queue| {
             let policy = format!("%7B%22deadLetterTargetArn%22:%22{}%22%7D", self.names.arn(queue));
             let attribute = missing.map(|_| ("RedrivePolicy", policy.as_str()));
-            (self.names).subscription(topic, missing.unwrap_or(queue), attribute)
+            self.names.subscription(topic, missing.unwrap_or(queue), attribute)
         });
         let create = self.names.topic_creation(topic);
         let calls: Vec<String> = [create].into_iter().chain(subscribe).collect();

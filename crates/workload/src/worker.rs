@@ -148,8 +148,9 @@ impl<N: Network, C: Random> Worker<N, C> {
 
     /// Notes the result of a send, and waits until the next one is due. Returns that time of the scenario.
     async fn pause(&mut self, result: CallResult) -> Duration {
-        let (name, recorder) = (&self.client.name, self.client.recorder.clone());
-        (self.schedules).end(name, recorder.elapsed(), result == CallResult::Done);
+        let name = &self.client.name;
+        let recorder = self.client.recorder.clone();
+        self.schedules.end(name, recorder.elapsed(), result == CallResult::Done);
         if let Pace::Pause(pause) = self.pace {
             sleep(pause).await;
             return recorder.elapsed();
@@ -172,11 +173,13 @@ impl<N: Network, C: Random> Worker<N, C> {
     }
 
     async fn publish(&mut self) {
-        let (topic, all) = (self.workload.target(), self.queues.clone());
+        let topic = self.workload.target();
+        let all = self.queues.clone();
         let queues = subscribed(&all);
-        let (mut number, mut due) = (0_u64, self.until_due().await);
+        let mut number = 0_u64;
+        let mut due = self.until_due().await;
         while self.is_working() {
-            (self.schedules).begin(&self.client.name, due, self.client.recorder.elapsed());
+            self.schedules.begin(&self.client.name, due, self.client.recorder.elapsed());
             number += 1;
             let message = self.message(number);
             let mut result = self.client.publish(topic, &queues, &message).await;
@@ -192,11 +195,12 @@ impl<N: Network, C: Random> Worker<N, C> {
 
     async fn send(&mut self) {
         let queue = self.workload.target();
-        let (mut number, mut due) = (0_u64, self.until_due().await);
+        let mut number = 0_u64;
+        let mut due = self.until_due().await;
         let mut sent = VecDeque::new();
         let is_fifo = self.workload.groups().is_some();
         while self.is_working() {
-            (self.schedules).begin(&self.client.name, due, self.client.recorder.elapsed());
+            self.schedules.begin(&self.client.name, due, self.client.recorder.elapsed());
             if is_fifo && self.client.happens(0.1) {
                 // The same message again, as if the sender had forgotten the first request.
                 if let Some(again) = sent.pop_front() {

@@ -114,7 +114,8 @@ fn with_example(command: Command, path: &str, page: &str, examples: &[&str]) -> 
 
 /// Lists the commands in their groups, for `-h` without their descriptions. clap itself prints only one list.
 fn with_groups(all: Command) -> Command {
-    let (header, literal) = (all.get_styles().get_header(), all.get_styles().get_literal());
+    let header = all.get_styles().get_header();
+    let literal = all.get_styles().get_literal();
     let mut long = "To begin, run `zonemq up`. The manual begins at docs/README.md.".to_owned();
     let mut short = long.clone();
     for (task, names) in GROUPS {
@@ -123,7 +124,8 @@ fn with_groups(all: Command) -> Command {
         let _ = write!(short, "{heading}\n  {literal}{list}{literal:#}");
         long.push_str(&heading);
         for command in names.split(' ').filter_map(|name| all.find_subcommand(name)) {
-            let (name, about) = (command.get_name(), command.get_about().cloned().unwrap_or_default());
+            let name = command.get_name();
+            let about = command.get_about().cloned().unwrap_or_default();
             let _ = write!(long, "\n  {literal}{name:12}{literal:#} {about}");
         }
     }

@@ -196,7 +196,8 @@ fn one_sentence(message: &str, words: impl IntoIterator<Item = OsString>) -> Str
 /// The subcommand that was meant, as far as it can be recognized.
 fn command_of(words: impl IntoIterator<Item = OsString>) -> String {
     let all = Cli::command();
-    let (mut known, mut name) = (&all, "zonemq".to_owned());
+    let mut known = &all;
+    let mut name = "zonemq".to_owned();
     for word in words.into_iter().skip(1) {
         let Some(command) = known.find_subcommand(&word) else {
             break;

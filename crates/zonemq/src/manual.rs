@@ -85,7 +85,8 @@ This page is generated from the help texts. To update it, run the unit tests of 
         if !notes.is_empty() {
             writeln!(page, "\n```text\n{}\n```", notes.trim_end())?;
         }
-        let (mut rows, mut shared) = (String::new(), BTreeMap::<_, Vec<_>>::new());
+        let mut rows = String::new();
+        let mut shared = BTreeMap::<_, Vec<_>>::new();
         for arg in command.get_arguments() {
             if arg.is_hide_set() || arg.get_id() == "help" {
                 continue;
@@ -99,7 +100,8 @@ This page is generated from the help texts. To update it, run the unit tests of 
             write!(page, "\n| argument | description |\n|---|---|\n{rows}")?;
         }
         let link = |to: &str| {
-            let (label, anchor) = (to.trim_start_matches("zonemq "), to.replace(' ', "-"));
+            let label = to.trim_start_matches("zonemq ");
+            let anchor = to.replace(' ', "-");
             format!("[{label}](#{anchor})")
         };
         let typed = |arg: &&Arg| match arg.get_long() {

@@ -74,7 +74,8 @@ impl Cluster {
             };
             let source = if host.id == restored { source.clone() } else { Arc::default() };
             self.sim.host(host.name.as_str(), move || {
-                let (software, source) = (software.clone(), source.lock().take());
+                let software = software.clone();
+                let source = source.lock().take();
                 async move {
                     if let Some(source) = source {
                         Box::pin(restore(source, &software.world, &software.config)).await?;

@@ -32,7 +32,8 @@ const SMALL_SEGMENT_BYTES: u64 = 16 << 10;
 
 /// Sets the limits of all nodes in a run. Returns descriptions of those that the seed has made small.
 pub(crate) fn set(scenario: &Scenario, seed: u64, store: &mut Store, has_channels: bool) -> Vec<String> {
-    let (mut limits, mut words) = (BTreeMap::new(), Vec::new());
+    let mut limits = BTreeMap::new();
+    let mut words = Vec::new();
     let random = SimRandom::new(seed, "limits");
     // Half of the runs have the usual ones.
     if scenario.run.surprises && !random.draw(|rng| rng.random_bool(0.5)) {
@@ -55,7 +56,8 @@ pub(crate) fn set(scenario: &Scenario, seed: u64, store: &mut Store, has_channel
 }
 
 fn draw(random: &SimRandom, store: &mut Store, has_channels: bool) -> (BTreeMap<Limit, usize>, Vec<String>) {
-    let (mut small, mut words) = (BTreeMap::new(), Vec::new());
+    let mut small = BTreeMap::new();
+    let mut words = Vec::new();
     for (limit, name, range) in SMALL {
         if let Some(most) = random.draw(|rng| rng.random_bool(0.5).then(|| rng.random_range(range))) {
             small.insert(limit, most);

@@ -96,7 +96,8 @@ impl Injector {
 
     /// Begins to stop the node, in one of three ways.
     pub(super) fn begin_damage(&mut self, cluster: &Cluster, active: &mut Active) {
-        let (host, now) = (active.hosts[0], cluster.now());
+        let host = active.hosts[0];
+        let now = cluster.now();
         let power_cut_at = match self.random.draw(|rng| rng.random_range(0..3)) {
             0 => now,
             1 => {

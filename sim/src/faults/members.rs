@@ -28,7 +28,9 @@ impl Injector {
         }
         for index in active.hosts.clone() {
             let old = cluster.host(index);
-            let (name, zone, id) = (old.name.clone(), old.zone.clone(), old.id);
+            let name = old.name.clone();
+            let zone = old.zone.clone();
+            let id = old.id;
             cluster.join(zone, JoinRequest::Replace(id));
             self.leaving.insert(index);
             let what = format!("a new machine is to take the place of {name}");
@@ -44,7 +46,8 @@ impl Injector {
             return;
         }
         let index = cluster.join(cluster.new_zone(), JoinRequest::Stay);
-        let (name, ip) = (&cluster.host(index).name, cluster.host(index).ip);
+        let name = &cluster.host(index).name;
+        let ip = cluster.host(index).ip;
         self.note(cluster.now(), format!("{name} is to join"));
         let others = cluster.node_ips().chain(cluster.client_ips());
         let others = others.filter(|other| *other != ip).collect();

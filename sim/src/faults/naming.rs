@@ -18,7 +18,8 @@ impl Injector {
         hosts: &[HostIndex],
     ) {
         let names: Vec<&str> = hosts.iter().map(|it| cluster.host(*it).name.as_str()).collect();
-        let (names, seconds) = (names.join(" "), lasts.as_secs_f64());
+        let names = names.join(" ");
+        let seconds = lasts.as_secs_f64();
         // Kinds without an amount have zero.
         let amount = if amount.abs() > 0.0 { format!(", amount {amount:.2}") } else { String::new() };
         let words = format!("[{number}] {kind} of {target} ({names}) for {seconds:.2} s{amount}");
@@ -42,7 +43,8 @@ impl Injector {
         host: HostIndex,
         lasts: Option<Duration>,
     ) {
-        let (now, words) = (cluster.now(), format!("{} {what}", cluster.host(host).name));
+        let now = cluster.now();
+        let words = format!("{} {what}", cluster.host(host).name);
         self.surprises.push(zonemq_report::Fault {
             number: None,
             kind: kind.to_owned(),

@@ -20,11 +20,13 @@ impl Injector {
 
     /// The workers know the plan, and so need nothing but the clock.
     pub(super) fn note_fault_of_workers(&mut self, cluster: &Cluster, planned: &Planned) {
-        let (number, kind) = (planned.number, planned.fault.kind.to_string());
+        let number = planned.number;
+        let kind = planned.fault.kind.to_string();
         if planned.lasts.is_zero() {
             return self.hits.miss(number, &kind, NO_DURATION);
         }
-        let (what, lasts) = (planned.describe_for_workers(), planned.lasts.as_secs_f64());
+        let what = planned.describe_for_workers();
+        let lasts = planned.lasts.as_secs_f64();
         let words = format!("[{number}] {what} for {lasts:.2} s");
         self.note(cluster.now(), words.clone());
         self.hits.hit(number);

@@ -93,7 +93,8 @@ impl Invariants {
             self.check_id(cluster, index);
         }
         for (index, group) in cluster.replicas() {
-            let (id, status) = (group.id(), group.status());
+            let id = group.id();
+            let status = group.status();
             if !destroyed.contains(&index) {
                 self.check_durability(cluster, index, &group, status);
             }
@@ -120,7 +121,8 @@ impl Invariants {
     /// Durable data survives every restart: the vote, and all entries that count as committed.
     fn check_durability(&mut self, cluster: &Cluster, index: HostIndex, group: &Arc<Group>, status: GroupStatus) {
         let known = self.seen(group.id()).hosts.entry(index).or_default();
-        let (voted, durable) = (known.vote_term, known.durable);
+        let voted = known.vote_term;
+        let durable = known.durable;
         known.vote_term = voted.max(status.vote_term);
         let handle = Arc::downgrade(group);
         let is_new = !known.group.ptr_eq(&handle);
@@ -178,7 +180,8 @@ impl Invariants {
 
     /// There is at most one leader in a term, and it has all entries that were committed in earlier terms.
     fn check_leader(&mut self, cluster: &Cluster, index: HostIndex, replica: &Group, status: GroupStatus) {
-        let (group, term) = (replica.id(), status.term);
+        let group = replica.id();
+        let term = status.term;
         let mut is_new = false;
         let known = *self.seen(group).leaders.entry(term).or_insert_with(|| {
             is_new = true;
@@ -287,7 +290,8 @@ impl Invariants {
 
     /// All nodes have the same entry at the same index.
     fn check_log(&mut self, cluster: &Cluster, index: HostIndex, group: GroupId, status: GroupStatus) {
-        let (applied, term) = (status.applied_index, status.applied_term);
+        let applied = status.applied_index;
+        let term = status.applied_term;
         let (known, first) = *self.seen(group).applied.entry(applied).or_insert((term, index));
         if known != term {
             let (one, other) = names(cluster, first, index);

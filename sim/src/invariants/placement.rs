@@ -32,7 +32,8 @@ impl Cluster {
         let Some(leader) = self.leader_of(group).and_then(|at| self.replica(at, group)) else {
             return Some("has no leader".to_owned());
         };
-        let (members, last) = (leader.members(), leader.status().last_log_index);
+        let members = leader.members();
+        let last = leader.status().last_log_index;
         let waits_in_vain = self.hosts_of(wanted).iter().any(|at| excused.contains(at));
         let wanted: BTreeSet<u64> = wanted.iter().copied().collect();
         let is_placed = members.voters == [wanted.clone()] && members.learners.is_empty();
@@ -41,7 +42,8 @@ impl Cluster {
         }
         let mut hosts = self.indexes().filter(|at| !excused.contains(at));
         hosts.find_map(|at| {
-            let (host, replica) = (self.host(at), self.replica(at, group));
+            let host = self.host(at);
+            let replica = self.replica(at, group);
             let applied = replica.map(|it| it.applied_index());
             let due = wanted.contains(&host.id).then_some(last);
             (applied != due).then(|| format!("has applied {applied:?} on {} instead of {due:?}", host.name))

@@ -44,7 +44,8 @@ struct Call {
 
 impl Call {
     fn violation(self, what: &str) -> String {
-        let (kind, at) = (self.kind, Duration::from_micros(self.at).as_secs_f64());
+        let kind = self.kind;
+        let at = Duration::from_micros(self.at).as_secs_f64();
         format!("liveness: a {kind:?} at {at:.2} s {what}")
     }
 }
@@ -120,7 +121,8 @@ pub(crate) fn with_full_disks(events: &[Event], faults: &[Fault]) -> Option<Stri
 /// While memory or throttled disks are the only limit, each call is served or refused in time, and each kind goes on.
 /// Consumers are never throttled, nor are senders once the disks are fast again. Clients work `until` then.
 pub(crate) fn with_backpressure(events: &[Event], faults: &[Fault], until: Duration) -> Option<String> {
-    let (calls, (throttled, others)) = (calls(events), split(faults, Kind::ThrottledDisk));
+    let calls = calls(events);
+    let (throttled, others) = split(faults, Kind::ThrottledDisk);
     let is_adapting = |at| throttled.iter().any(|it| it.from.abs_diff(at) < micros(ADAPTATION));
     let counts = |it: &Call| {
         it.at + micros(RESPONSE_TIMEOUT) < micros(until) && !is_adapting(it.at) && !is_disturbed(it, &others)

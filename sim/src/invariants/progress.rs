@@ -59,7 +59,8 @@ impl Progress {
 
     /// To be called after each step.
     pub(crate) fn look(&mut self, cluster: &Cluster, injector: &Injector, recorder: &Recorder) {
-        let (now, best) = (cluster.now(), injector.best_health(cluster));
+        let now = cluster.now();
+        let best = injector.best_health(cluster);
         let changes = std::mem::replace(&mut self.changes, injector.changes());
         if best == Health::Faulty || changes != self.changes {
             self.next = None;
@@ -116,7 +117,8 @@ impl Progress {
         let Some(before) = self.period.replace(now) else {
             return;
         };
-        let (entries, calls) = (now.entries - before.entries, now.calls - before.calls);
+        let entries = now.entries - before.entries;
+        let calls = now.calls - before.calls;
         if entries > (calls + OWN_CALLS) * (1 + 2 * self.groups.len() as u64) {
             self.violations.push(format!(
                 "log growth: {entries} entries were written for {calls} calls between {:.3} s and {:.3} s",

@@ -167,7 +167,8 @@ impl LessonRunner {
                 hosts.truncate(machines);
             }
         }
-        let (is_one_way, cut) = (matches!(fault.target, Links::OneWay(..)), fault.cut);
+        let is_one_way = matches!(fault.target, Links::OneWay(..));
+        let cut = fault.cut;
         let of_host = |host| {
             let others = peers.iter().filter(move |peer| **peer != Some(host));
             others.map(move |&peer| HostFault { kind, host, peer, is_one_way, cut })

@@ -35,7 +35,8 @@ pub(super) type Order = (Task, oneshot::Sender<(ClientNotes, Result<(), CallErro
 pub(super) fn start(cluster: &mut Cluster) -> anyhow::Result<(mpsc::UnboundedSender<Order>, Recorder)> {
     let (orders, mut waiting) = mpsc::unbounded_channel::<Order>();
     let host = cluster.clients().first().context("no host for clients")?;
-    let (name, network) = (host.name.clone(), SimNetwork::new(&cluster.fabric, host.ip));
+    let name = host.name.clone();
+    let network = SimNetwork::new(&cluster.fabric, host.ip);
     let stopwatch = Stopwatch::new(world::elapsed);
     let mut client = LessonClient::new(network.clone(), cluster.credentials.clone(), Names::default(), stopwatch);
     let history = client.history.clone();
@@ -69,7 +70,10 @@ pub(super) fn requests(before: &ClientNotes, mut now: ClientNotes, start: Durati
     now.sent.drain(..before.sent.len());
     now.asked.drain(..before.asked.len());
     now.changes.drain(..before.changes.len());
-    let times = (now.sent.iter_mut().flat_map(|it| [&mut it.began, &mut it.ended]))
+    let times = now
+        .sent
+        .iter_mut()
+        .flat_map(|it| [&mut it.began, &mut it.ended])
         .chain(now.asked.iter_mut().flat_map(|it| [&mut it.began, &mut it.ended]))
         .chain(now.changes.iter_mut().map(|it| &mut it.ended));
     for time in times {

@@ -208,7 +208,8 @@ impl LessonRunner {
             self.until(FAULT_SHOWN, |_| group.status().snapshot_index >= applied)?;
             wait_for(self, group.purge_log())?;
             self.until(PURGE_WITHIN, |_| group.purged_index() >= applied)?;
-            let (name, snapshot) = (&self.cluster.host(host).name, group.status().snapshot_index);
+            let name = &self.cluster.host(host).name;
+            let snapshot = group.status().snapshot_index;
             let last = self.invariants.number(snapshot);
             told.push(if group.purged_index() >= snapshot {
                 format!("{name} has replaced its log up to entry {last} by a snapshot")

@@ -67,7 +67,8 @@ impl Disks {
 
     /// Corrects the log positions in a recording that begins at `start`, and returns the snapshots of its nodes.
     pub(super) fn correct(&self, recording: &mut Recording, start: Duration) -> Vec<SnapshotMark> {
-        let (mut corrected, mut snapshots) = (Vec::<Progress>::new(), Vec::<SnapshotMark>::new());
+        let mut corrected = Vec::<Progress>::new();
+        let mut snapshots = Vec::<SnapshotMark>::new();
         for (node, named) in recording.nodes.iter().enumerate() {
             let changes = self.changes.get(&named.name).into_iter().flatten();
             let changes: Vec<(u64, Stored)> =

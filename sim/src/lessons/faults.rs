@@ -73,7 +73,8 @@ impl HostFault {
     }
 
     fn as_recorded(self, cluster: &Cluster) -> FaultEffect {
-        let (node, holds) = (cluster.host(self.host).name.clone(), self.cut == Cut::Hold);
+        let node = cluster.host(self.host).name.clone();
+        let holds = self.cut == Cut::Hold;
         match (self.kind, self.peer) {
             (_, Some(peer)) => {
                 FaultEffect::Cut { node, peer: cluster.host(peer).name.clone(), is_one_way: self.is_one_way, holds }

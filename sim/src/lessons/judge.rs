@@ -227,7 +227,9 @@ fn sentence(words: &str) -> String {
 /// receive during a fault, because a spread queue may give it. A lesson has no such queue.
 fn missed_by_a_read(history: &History) -> Option<&str> {
     let standard = Queue::Standard.name();
-    let receives: Vec<(&Call, _)> = (history.calls().iter())
+    let receives: Vec<(&Call, _)> = history
+        .calls()
+        .iter()
         .filter_map(|call| match (&call.operation, &call.end) {
             (Operation::Receive { queue, .. }, End::Ok(Outcome::Received { messages })) if queue == standard => {
                 Some((call, messages))

@@ -143,7 +143,8 @@ fn compare_roles(recording: &Recording, seen: &Seen, node: usize) -> anyhow::Res
         roles.dedup();
         roles
     };
-    let (recorded, mut seen) = (of_node(&recording.roles), of_node(&seen.roles));
+    let recorded = of_node(&recording.roles);
+    let mut seen = of_node(&seen.roles);
     // A node that was removed cannot record its own end.
     if seen.last().map(|(role, _)| role) != recorded.last().map(|(role, _)| role) {
         seen.pop_if(|(role, _)| *role == Role::Down);
@@ -161,7 +162,8 @@ fn compare_logs(recording: &Recording, seen: &Seen, node: usize) -> anyhow::Resu
         let last = positions.iter().rfind(|position| position.node == node);
         last.map(|position| (position.last, position.committed, position.applied))
     };
-    let (recorded, seen) = (last(&recording.progress), last(&seen.progress));
+    let recorded = last(&recording.progress);
+    let seen = last(&seen.progress);
     ensure!(
         recorded == seen,
         "the log of n{} ends with the positions {recorded:?} in its recording, and with {seen:?} for the simulator",
@@ -185,7 +187,8 @@ fn compare_messages(recorded: &[Rpc], traced: &[Rpc]) -> anyhow::Result<()> {
         rpcs.sort_by_key(|rpc| (rpc.sent, rpc.from, rpc.to, rpc.kind.clone()));
         rpcs
     };
-    let (recorded, traced) = (ordered(recorded), ordered(traced));
+    let recorded = ordered(recorded);
+    let traced = ordered(traced);
     let differs = recorded.iter().zip(&traced).find(|(one, other)| one != other);
     ensure!(
         differs.is_none() && recorded.len() == traced.len(),

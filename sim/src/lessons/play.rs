@@ -58,7 +58,7 @@ pub(crate) fn play(args: &PlayArgs) -> anyhow::Result<ExitCode> {
         (Some(rule), None) => try_all(script, rule, !args.json && !args.for_page)?,
     };
     let is_undecided = rule.is_some() && story.rule.is_none();
-    let grade = (exercise.as_ref().filter(|_| !is_undecided)).map(|it| it.grade(&lesson, &story));
+    let grade = exercise.as_ref().filter(|_| !is_undecided).map(|it| it.grade(&lesson, &story));
     if args.for_page {
         let for_page = ForPage {
             keys: toml::from_str(&text)?,
@@ -66,7 +66,7 @@ pub(crate) fn play(args: &PlayArgs) -> anyhow::Result<ExitCode> {
             story: &story,
             exercise: exercise.as_ref(),
             grade: grade.as_ref(),
-            trials: (rule.as_ref()).map(|rule| written_rule::scripts(rule.decision).len()),
+            trials: rule.as_ref().map(|rule| written_rule::scripts(rule.decision).len()),
         };
         println!("{}", serde_json::to_string(&for_page)?);
     } else if args.json {
@@ -223,7 +223,7 @@ fn run(lesson: &Lesson, check_recording: bool) -> anyhow::Result<Story<Recording
     }
     runner.check_recording()?;
     let mut story = Story { steps, broken: runner.judge()?, rule: None };
-    let counterexample = (runner.trial).and_then(|trial| trial.counterexample(lesson, &story));
+    let counterexample = runner.trial.and_then(|trial| trial.counterexample(lesson, &story));
     story.rule = counterexample.map(RuleVerdict::Broken);
     Ok(story)
 }

@@ -31,7 +31,8 @@ impl Queues {
     /// To be called after each step of the simulation.
     pub(super) fn look(&mut self, cluster: &Cluster) {
         for index in cluster.indexes() {
-            let (name, group) = (&cluster.host(index).name, cluster.group(index));
+            let name = &cluster.host(index).name;
+            let group = cluster.group(index);
             let applied = group.as_ref().map(|group| group.applied_index());
             if self.0.get(name).and_then(|known| known.applied) == applied {
                 continue;

@@ -126,7 +126,8 @@ impl Scripted for LessonRunner {
             self.check_leader_stays();
         }
         if let Some((notes, _)) = self.waiting.as_mut().and_then(|(_, report)| report.try_recv().ok()) {
-            (self.notes.client, self.waiting) = (notes, None);
+            self.notes.client = notes;
+            self.waiting = None;
         }
         for (index, end) in ended {
             if end.cause == Cause::Removed {
@@ -220,7 +221,8 @@ impl LessonRunner {
         }
         let is_held = self.gates.hold_any();
         let start = self.now().saturating_sub(if is_held { LEAD_IN } else { MARGIN });
-        let (shown_from, before) = (self.shown_until, self.notes.client.clone());
+        let shown_from = self.shown_until;
+        let before = self.notes.client.clone();
         let was_waiting = self.waiting.is_some();
         let done = self.perform(step)?;
         let seen = self.result(step, done)?;
@@ -255,7 +257,7 @@ impl LessonRunner {
             held,
             snapshots,
             queues: self.queues.marks(&recording, start),
-            written_commits: (self.trial.as_ref()).map_or_else(Vec::new, |trial| trial.commits(&recording, start)),
+            written_commits: self.trial.as_ref().map_or_else(Vec::new, |trial| trial.commits(&recording, start)),
             recording,
         })
     }

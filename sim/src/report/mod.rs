@@ -61,7 +61,8 @@ pub(crate) fn print(args: &RunArgs, case: &Case, finished: &Finished, expectatio
             println!("{count:>12}  {what}");
         }
         println!("{}", finished.summary);
-        let (simulated, wall) = (finished.simulated.as_secs_f64(), finished.wall.as_secs_f64());
+        let simulated = finished.simulated.as_secs_f64();
+        let wall = finished.wall.as_secs_f64();
         println!("{simulated:.1} simulated seconds in {wall:.2} s: {:.0} times as fast", simulated / wall);
     }
     for line in &finished.features {

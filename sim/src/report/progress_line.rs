@@ -55,7 +55,8 @@ impl Drop for ProgressLine {
 }
 
 fn text(simulated: Duration, length: Duration, took: Duration) -> String {
-    let (done, all) = (simulated.as_secs(), length.as_secs());
+    let done = simulated.as_secs();
+    let all = length.as_secs();
     match length.checked_sub(simulated) {
         None => format!("simulated {done} s: draining the queues, and judging the run"),
         Some(_) if done == 0 => format!("simulated 0 of {all} s"),

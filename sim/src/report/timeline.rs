@@ -19,13 +19,17 @@ pub(crate) fn timeline(case: &Case, scenario: &Scenario, finished: &Finished, mu
     let mut left_out = Vec::new();
     let mut calls = calls(&finished.events, &finished.client_zones);
     let origin = micros(finished.origin);
-    let (mut rpcs, mut group_leaders) = (seen.take_rpcs(), seen.group_leaders.into_changes());
+    let mut rpcs = seen.take_rpcs();
+    let mut group_leaders = seen.group_leaders.into_changes();
     rpcs.retain(|rpc| rpc.sent >= origin);
-    let times = (seen.roles.iter_mut().map(|it| &mut it.at))
+    let times = seen
+        .roles
+        .iter_mut()
+        .map(|it| &mut it.at)
         .chain(seen.progress.iter_mut().map(|it| &mut it.at))
         .chain(seen.logs.iter_mut().map(|it| &mut it.at))
         .chain(group_leaders.iter_mut().map(|it| &mut it.at))
-        .chain((rpcs.iter_mut()).flat_map(|it| it.received.iter_mut().chain([&mut it.sent])));
+        .chain(rpcs.iter_mut().flat_map(|it| it.received.iter_mut().chain([&mut it.sent])));
     for time in times {
         *time = time.saturating_sub(origin);
     }

@@ -46,7 +46,9 @@ pub(crate) fn tasks(
         let mut config = workload::config(cluster, number, seed, calls);
         if let Job::ReceiveAsGuest(_) = job {
             config.credentials.clone_from(&guest);
-            let (pool, application, mut has_key) = (pool.clone(), application.clone(), has_key.clone());
+            let pool = pool.clone();
+            let application = application.clone();
+            let mut has_key = has_key.clone();
             return Box::pin(async move {
                 // Until its creation is acknowledged, the key may be refused like one without permission.
                 if has_key.wait_for(|it| *it).await.is_ok() {
@@ -56,7 +58,8 @@ pub(crate) fn tasks(
         }
         Box::pin(pool.application_client(application, config).run(job))
     });
-    let (clients, mut operators) = (clients.collect(), Vec::new());
+    let clients = clients.collect();
+    let mut operators = Vec::new();
     let queues = application.queues.iter();
     for queue in queues.filter(|it| it.has(Feature::Spread)) {
         let random = SimRandom::new(seed, &format!("spread {}", queue.name));

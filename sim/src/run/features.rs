@@ -35,7 +35,7 @@ fn deliveries<'h>(history: &'h History, from: &'h str) -> impl Iterator<Item = (
 /// Whether a feature has had an effect on the messages of a queue.
 fn has_happened(feature: Feature, queue: &DrawnQueue, history: &History) -> bool {
     let name = queue.name.as_str();
-    let succeeded = || (history.calls().iter()).filter(|call| matches!(call.end, End::Ok(_)));
+    let succeeded = || history.calls().iter().filter(|call| matches!(call.end, End::Ok(_)));
     // Messages must follow it.
     let last_delivery = deliveries(history, name).last().map_or(0, |(call, _)| call.invoked_at);
     let was_done = |is_it: &dyn Fn(&Operation) -> bool| {
@@ -60,7 +60,7 @@ fn has_happened(feature: Feature, queue: &DrawnQueue, history: &History) -> bool
     };
     match feature {
         Feature::Fifo | Feature::HighThroughput | Feature::Delay | Feature::Groups => last_delivery > 0,
-        Feature::DeadLettersOut => (queue.settings.dead_letters.iter()).any(|it| has_dead_letters(&it.queue)),
+        Feature::DeadLettersOut => queue.settings.dead_letters.iter().any(|it| has_dead_letters(&it.queue)),
         Feature::DeadLettersIn => has_dead_letters(name),
         Feature::Direct => was_sent(1, false),
         Feature::Published => was_sent(1, true),
@@ -96,7 +96,8 @@ impl Pairs {
 
     /// How many pairs have met, and which have not.
     pub(crate) fn report(&self) -> Option<String> {
-        let (met, all) = (self.0.as_ref()?, Feature::ALL);
+        let met = self.0.as_ref()?;
+        let all = Feature::ALL;
         let pairs = (0..all.len()).flat_map(|at| all[at + 1..].iter().map(move |other| (all[at], *other)));
         let missing = pairs.clone().filter(|(one, other)| !met.contains(&(one.0, other.0)));
         let missing: Vec<String> =

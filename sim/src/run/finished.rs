@@ -46,7 +46,7 @@ impl Finished {
         let calls = calls(&self.events, &self.client_zones);
         let mut measurements = Measurements::of(&calls, roles, &self.faults);
         measurements.lost = Some(self.lost);
-        (self.pool).measure(&mut measurements, &self.client_zones, self.busy);
+        self.pool.measure(&mut measurements, &self.client_zones, self.busy);
         measurements
     }
 }

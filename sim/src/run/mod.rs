@@ -91,7 +91,8 @@ pub(crate) fn run(scenario: &Scenario, case: &Case, observer: Option<&Observer>)
     let wall_start = determinism::wall_elapsed();
     let sim = simulation(seed);
     let load = &Load { high_throughput: scenario.workload.high_throughput || case.spread, ..scenario.workload.clone() };
-    let (size, mut store) = (scenario.cluster, scenario.store);
+    let size = scenario.cluster;
+    let mut store = scenario.store;
     let queue_groups = case.queue_groups.or(size.queue_groups).unwrap_or(0);
     let small_limits = limits::set(scenario, case.seed, &mut store, queue_groups > 0);
     let builds = Builds::of(scenario.run, case.seed);
@@ -215,7 +216,8 @@ fn start_clients(
     case: &Case,
     busy: Duration,
 ) -> BTreeMap<String, String> {
-    let (seed, calls) = (case.random_seed(), case.calls.as_ref());
+    let seed = case.random_seed();
+    let calls = case.calls.as_ref();
     let (clients, operators) = if let Some(application) = application {
         application::tasks(cluster, pool, application, (seed, calls), busy)
     } else {

@@ -34,8 +34,10 @@ pub(crate) fn at_a_random_moment(
 ) -> impl Future<Output = ()> + use<> {
     let request = AdminRequest::spread(queue, None, None);
     let request = workload::operate(cluster, request, random.clone());
-    let (recorder, coverage) = (recorder.clone(), cluster.coverage.clone());
-    let (pause, queue) = (up_to(latest, random), queue.to_owned());
+    let recorder = recorder.clone();
+    let coverage = cluster.coverage.clone();
+    let pause = up_to(latest, random);
+    let queue = queue.to_owned();
     async move {
         sleep(pause).await;
         request.await;
@@ -52,7 +54,8 @@ pub(crate) fn all_queues(cluster: &Cluster, recorder: &Recorder, load: &Load, se
     let queues = load.workloads.iter().flat_map(|it| load.queues_of(*it));
     let queues: BTreeSet<String> = queues.map(|(name, _)| name).collect();
     let operators = queues.into_iter().map(|queue| {
-        let (nodes, credentials) = (cluster.nodes.clone(), cluster.credentials.clone());
+        let nodes = cluster.nodes.clone();
+        let credentials = cluster.credentials.clone();
         let mut client = Client::new(network.clone(), nodes, 0, credentials);
         let random = SimRandom::new(seed, &format!("spread {queue}"));
         let spreading = at_a_random_moment(cluster, recorder, &queue, &random, busy / 2);
@@ -90,7 +93,8 @@ fn different_settings(states: &BTreeMap<GroupId, State>, home: GroupId, queue: &
     if states[&home].has_pending_copies(queue) {
         return Vec::new();
     }
-    let (wanted, name) = (states[&home].settings_of(queue), &queue.name);
+    let wanted = states[&home].settings_of(queue);
+    let name = &queue.name;
     states
         .iter()
         .filter(|(group, it)| **group != GroupId::CLUSTER && it.settings_of(queue) != wanted)
@@ -103,7 +107,8 @@ fn different_settings(states: &BTreeMap<GroupId, State>, home: GroupId, queue: &
 
 /// A message group of a FIFO queue has messages in at most one partition.
 fn divided_message_groups(states: &BTreeMap<GroupId, State>, home: GroupId, queue: &QueueKey) -> Vec<Violation> {
-    let (mut partitions, mut violations) = (BTreeMap::new(), Vec::<Violation>::new());
+    let mut partitions = BTreeMap::new();
+    let mut violations = Vec::<Violation>::new();
     for (&partition, state) in states.iter().filter(|_| queue.is_fifo()) {
         let messages = state.peek(queue, None, usize::MAX).into_iter().flatten();
         for group in messages.filter_map(|message| message.message_group) {

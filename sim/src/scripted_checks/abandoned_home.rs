@@ -67,7 +67,8 @@ fn abandoned(operator: &mut Operator, fifo: &Fifo) -> anyhow::Result<()> {
     operator.recovery_plan(operator.contact, &request)?;
     operator.pass(6 * SECOND)?;
     operator.sns(&format!("{publish}&MessageDeduplicationId=2&Message=waiting"))?;
-    (request.abandon_groups, request.execute) = ([HOME.0].into(), false);
+    request.abandon_groups = [HOME.0].into();
+    request.execute = false;
     let plan = operator.recovery_plan(operator.contact, &request)?;
     let node = plan.continued.first().context("the plan is empty")?.node;
     let successor = operator.cluster.hosts_of(&[node])[0];
@@ -99,7 +100,7 @@ fn cut_off(operator: &mut Operator, host: HostIndex) -> anyhow::Result<[HostInde
     let link = [host, operator.cluster.leader().context("there is no leader")?];
     ensure!(link[0] != link[1], "one node leads both groups");
     operator.contact =
-        (operator.hosts_of(OF_TOPIC).into_iter()).find(|it| !link.contains(it)).context("there is no third node")?;
+        operator.hosts_of(OF_TOPIC).into_iter().find(|it| !link.contains(it)).context("there is no third node")?;
     operator.set_link(link, LinkRule::passing(Passage::Held));
     // Until requests take the detour.
     operator.pass(3 * SECOND)?;

@@ -25,7 +25,8 @@ pub(super) const KEY: &str = "USERKEY";
 /// and the nodes of the queue group are restarted. The group must go on serving, and the key must stay deleted.
 pub(super) fn check_deleted(seed: u64) -> anyhow::Result<Vec<String>> {
     let mut operator = Operator::in_three_zones(with_signatures(seed)?, 2, 2)?;
-    let (hosts, queue) = (operator.hosts_of(GROUP), operator.name_in(GROUP)?);
+    let hosts = operator.hosts_of(GROUP);
+    let queue = operator.name_in(GROUP)?;
     let away = operator.cluster.leader_of(GROUP).context("the group has no leader")?;
     operator.contact = *hosts.iter().find(|it| **it != away).context("it has one voter")?;
     operator.sqs("CreateQueue", &queue, json!({}))?;
@@ -115,7 +116,9 @@ fn create_with_full_disk(operator: &mut Operator) -> anyhow::Result<()> {
 /// that group, which gets a queue, and its leader.
 fn cut_between_leaders(operator: &mut Operator) -> anyhow::Result<(GroupId, HostIndex)> {
     operator.contact = operator.cluster.leader().context("there is no leader")?;
-    let (group, leader) = (operator.groups().into_iter())
+    let (group, leader) = operator
+        .groups()
+        .into_iter()
         .filter_map(|group| Some((group, operator.cluster.leader_of(group)?)))
         .find(|(_, leader)| *leader != operator.contact)
         .context("one node leads all groups")?;

@@ -25,7 +25,8 @@ pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
     operator.create_queue(QUEUE, &json!({}))?;
     let slow = LinkRule { latency_millis: 600, ..LinkRule::default() };
     let narrow = LinkRule { bytes_per_second: Some(200_000), ..LinkRule::default() };
-    let result = (given_up(&mut operator, leader).context("late requests"))
+    let result = given_up(&mut operator, leader)
+        .context("late requests")
         .and_then(|()| serves(&mut operator, leader, slow, 1).context("slow link"))
         .and_then(|()| serves(&mut operator, leader, narrow, 200_000).context("narrow link"))
         .and_then(|()| long_transfer(&mut operator, leader, narrow).context("long transfer"))

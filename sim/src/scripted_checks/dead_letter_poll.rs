@@ -37,7 +37,8 @@ struct Poll {
 /// Returns the violations.
 pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
     let mut operator = Operator::in_three_zones(seed, 1, 3)?;
-    let (queue, dead) = (operator.name_in(SOURCE)?, operator.name_in(DEAD_LETTERS)?);
+    let queue = operator.name_in(SOURCE)?;
+    let dead = operator.name_in(DEAD_LETTERS)?;
     operator.sqs("CreateQueue", &dead, json!({}))?;
     let policy = json!({"deadLetterTargetArn": arn("sqs", &dead), "maxReceiveCount": 1});
     let attributes = json!({
@@ -126,7 +127,8 @@ fn poll(operator: &mut Operator, (host, queue): (HostIndex, &str), input: Value,
     };
     operator.sqs("SendMessage", queue, json!({"MessageBody": "poison"}))?;
     operator.sqs("ReceiveMessage", queue, json!({}))?;
-    let (began, before) = (operator.now(), last_index(operator)?);
+    let began = operator.now();
+    let before = last_index(operator)?;
     let pending = operator.begin(host, sqs("ReceiveMessage", queue, input));
     if is_fed {
         operator.pass(NEXT_MESSAGE_AFTER)?;

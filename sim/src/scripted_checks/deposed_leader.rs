@@ -42,7 +42,7 @@ fn violations_of(
     if counts.iter().flatten().any(is_stale) {
         violations.push(format!("stale read: after an acknowledged send, the counts are {counts:?}"));
     }
-    if (received.as_ref()).is_ok_and(|it| !it["Messages"][0].is_object()) {
+    if received.as_ref().is_ok_and(|it| !it["Messages"][0].is_object()) {
         violations.push("stale read: a deposed leader says that a queue with a message is empty".to_owned());
     }
     violations
@@ -63,8 +63,10 @@ fn behind_a_firewall(seed: u64) -> anyhow::Result<Vec<String>> {
     operator.sqs("SendMessage", "empty", json!({"MessageBody": "m"}))?;
     let took = operator.now().saturating_sub(began);
     ensure!(took < LEADER_LEASE.get(), "a leader that refuses connections was replaced only after {took:?}");
-    let (counting, receiving) = (operator.begin(old, count()), operator.begin(old, receive()));
-    let (counts, received) = ([operator.finish(counting)?], operator.finish(receiving)?);
+    let counting = operator.begin(old, count());
+    let receiving = operator.begin(old, receive());
+    let counts = [operator.finish(counting)?];
+    let received = operator.finish(receiving)?;
     Ok(violations_of(&mut operator, &counts, &received))
 }
 
@@ -107,7 +109,8 @@ fn after_late_replies(seed: u64) -> anyhow::Result<Vec<String>> {
     operator.set_links(&[old], LinkRule::passing(Passage::Held));
     operator.contact = followers[0];
     operator.sqs("SendMessage", "empty", json!({"MessageBody": "m"}))?;
-    let (at_old, at_other) = (operator.begin(old, count()), operator.begin(followers[1], count()));
+    let at_old = operator.begin(old, count());
+    let at_other = operator.begin(followers[1], count());
     for follower in &followers {
         set_replies(&operator, *follower, Passage::Open);
         operator.pass(pause())?;

@@ -103,7 +103,8 @@ impl Operator {
         let sim = run::simulation(seed);
         let mut cluster = Cluster::start(sim, seed, size, layout, 1, Builds::Newest, recorder);
         let host = cluster.clients().first().context("no host for clients")?;
-        let (name, network) = (host.name.clone(), SimNetwork::new(&cluster.fabric, host.ip));
+        let name = host.name.clone();
+        let network = SimNetwork::new(&cluster.fabric, host.ip);
         let (orders, waiting) = mpsc::unbounded_channel();
         let serving = serve(network, waiting);
         cluster.sim.client(name, serving);
@@ -366,7 +367,8 @@ pub(super) fn arn(service: &str, name: &str) -> String {
 
 async fn serve(network: SimNetwork, mut orders: mpsc::UnboundedReceiver<Order>) -> turmoil::Result {
     while let Some(Order { node, request, credentials, mut reply }) = orders.recv().await {
-        let (network, is_receive) = (network.clone(), matches!(request, Request::Sqs("ReceiveMessage", _)));
+        let network = network.clone();
+        let is_receive = matches!(request, Request::Sqs("ReceiveMessage", _));
         let response = async move {
             let mut client = Client::new(network.clone(), vec![node], 0, credentials);
             Ok(match request {

@@ -49,7 +49,8 @@ pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
         host.world.clock().jump(6_000);
     }
     operator.pass(Duration::from_secs(2))?;
-    let (queue, hidden_at) = (&queues[0], operator.now());
+    let queue = &queues[0];
+    let hidden_at = operator.now();
     let hide = json!({"VisibilityTimeout": HIDDEN.as_secs(), "WaitTimeSeconds": 20});
     operator.sqs("ReceiveMessage", queue, hide.clone())?;
     operator.restart(&operator.cluster.indexes().collect::<Vec<_>>(), Duration::from_secs(1))?;

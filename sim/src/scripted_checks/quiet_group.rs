@@ -26,7 +26,8 @@ pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
     let layout = Layout { queue_groups: 3, ..store.into() };
     let mut operator = Operator::start(seed, Size::default(), layout)?;
     let random = SimRandom::new(seed, "quiet group");
-    let (busy, quiet) = (operator.name_in(GroupId(1))?, operator.name_in(GroupId(2))?);
+    let busy = operator.name_in(GroupId(1))?;
+    let quiet = operator.name_in(GroupId(2))?;
     for queue in [&busy, &quiet] {
         operator.sqs("CreateQueue", queue, json!({}))?;
     }

@@ -25,11 +25,13 @@ pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
         random.draw(|rng| hosts.shuffle(rng));
         hosts
     };
-    let (mut lost, mut unharmed) = (hosts_of(SENDER), hosts_of(RECEIVER));
+    let mut lost = hosts_of(SENDER);
+    let mut unharmed = hosts_of(RECEIVER);
     let survivor = lost.pop().context("the group has no voters")?;
     operator.contact = unharmed.pop().context("the group has no voters")?;
 
-    let (topic, queue) = (operator.name_in(SENDER)?, operator.name_in(RECEIVER)?);
+    let topic = operator.name_in(SENDER)?;
+    let queue = operator.name_in(RECEIVER)?;
 
     operator.sqs("CreateQueue", &queue, json!({}))?;
     let to_topic = operator.subscribe(&topic, &queue)?;

@@ -98,7 +98,8 @@ fn slow_zone(operator: &mut Operator, near: LinkRule, slow: LinkRule) -> anyhow:
 /// queue group must stay there although its wanted leader is near.
 fn hub(operator: &mut Operator) -> anyhow::Result<()> {
     let group = GroupId(1);
-    let (hosts, wanted) = (operator.hosts_of(group), operator.cluster.leader_of(group));
+    let hosts = operator.hosts_of(group);
+    let wanted = operator.cluster.leader_of(group);
     let Some(&hub) = hosts.iter().find(|it| Some(**it) != wanted).filter(|_| hosts.len() == 5) else {
         return Ok(());
     };

@@ -66,7 +66,8 @@ fn waiting_receivers(operator: &mut Operator, queue: &str) -> anyhow::Result<()>
 /// Sends to a partition that cannot commit keep at most one waiting receiver from the messages of the other partition.
 fn group_stalled(operator: &mut Operator, queue: &str) -> anyhow::Result<()> {
     let leader_of = |group| operator.cluster.leader_of(group).context("there is no leader");
-    let (stalled, healthy) = (leader_of(HOME)?, leader_of(OTHER)?);
+    let stalled = leader_of(HOME)?;
+    let healthy = leader_of(OTHER)?;
     let input = json!({"WaitTimeSeconds": 20, "VisibilityTimeout": 43_200});
     let receive = |host| operator.begin(host, sqs("ReceiveMessage", queue, input.clone()));
     let mut receivers: Vec<Pending> = operator.hosts_of(OTHER).into_iter().map(receive).collect();
@@ -220,7 +221,8 @@ impl Fifo {
             operator.pass(10 * SECOND)?;
             operator.settle()?;
         }
-        let (mut others, of_other) = (operator.hosts_of(OTHER).into_iter(), leader(operator, OTHER)?);
+        let mut others = operator.hosts_of(OTHER).into_iter();
+        let of_other = leader(operator, OTHER)?;
         let stale = others.find(|it| *it != of_other).context("the group has no follower")?;
         let link = [stale, leader(operator, GroupId::CLUSTER)?];
         operator.set_link(link, LinkRule::passing(Passage::Held));

@@ -118,7 +118,8 @@ fn run(program: &Path, arguments: &str) -> Option<Outcome> {
 fn print_results(detections: &[Detection]) -> ExitCode {
     println!("{:<32} {:<24} {:>6}  caught by", "bug", "scenario", "seeds");
     for Detection { bug, caught, failed_controls } in detections {
-        let (name, scenario) = (bug.as_str(), scenario_for(*bug));
+        let name = bug.as_str();
+        let scenario = scenario_for(*bug);
         match caught {
             Some((seed, violation)) => println!("{name:<32} {scenario:<24} {seed:>6}  {violation}"),
             None => println!("{name:<32} {scenario:<24}      -  it got away"),

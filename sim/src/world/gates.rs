@@ -163,7 +163,9 @@ impl Gate {
 
     /// Takes bytes that have arrived. Returns those that pass, and their additional latency.
     pub(super) fn arrived(&mut self, bytes: &[u8]) -> (Bytes, Duration) {
-        let (mut state, mut passed, mut latency) = (self.gates.0.lock(), Vec::new(), Duration::ZERO);
+        let mut state = self.gates.0.lock();
+        let mut passed = Vec::new();
+        let mut latency = Duration::ZERO;
         for mut frame in self.tap.arrived(bytes) {
             match frame.message {
                 Some(RaftMessage::Entries { last, .. }) if last <= state.setup_until => {

@@ -196,7 +196,8 @@ impl SimStream {
         while !self.has_ended && self.inbox_bytes < INBOX_BYTES {
             let is_lost = self.gate.is_some()
                 && (self.is_dumb || self.fabric.rule(self.peer, self.me).passage == Passage::Swallowed);
-            let (mut buffer, mut latency) = (ReadBuf::new(&mut self.space), Duration::ZERO);
+            let mut buffer = ReadBuf::new(&mut self.space);
+            let mut latency = Duration::ZERO;
             let arrival = match Pin::new(&mut self.inner).poll_read(context, &mut buffer) {
                 Poll::Pending => return,
                 Poll::Ready(Err(error)) => Arrival::End(Err(error)),
@@ -299,7 +300,9 @@ impl AsyncRead for SimStream {
         this.take_arrivals(context);
         if this.remote.is_some_and(|it| this.fabric.state.lock().reset.remove(&it)) {
             // Nothing is retransmitted, not even the reset. This end learns of it when it writes.
-            (this.inbox, this.inbox_bytes, this.is_dumb) = (VecDeque::new(), 0, true);
+            this.inbox = VecDeque::new();
+            this.inbox_bytes = 0;
+            this.is_dumb = true;
         }
         if this.is_reset(context.waker()) {
             return Poll::Ready(Err(io::ErrorKind::ConnectionReset.into()));

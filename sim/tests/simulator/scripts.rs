@@ -270,7 +270,8 @@ fn power_loss_erases_the_entries_that_were_only_in_memory_at_once() {
             let position = step["recording"]["progress"].as_array().unwrap().iter().rfind(|it| it["node"] == 0);
             ["last", "durable"].map(|key| position.unwrap()[key].as_u64().unwrap())
         };
-        let ([sent, on_disk], [left, _]) = (last(&steps[0]), last(&steps[1]));
+        let [sent, on_disk] = last(&steps[0]);
+        let [left, _] = last(&steps[1]);
         assert_eq!((on_disk == sent, left), (kept, on_disk));
     }
 }

@@ -29,7 +29,8 @@ fn each_likely_mistake_is_broken_by_a_decision_within_the_steps_of_its_counterex
         ("commit", &COMMIT.replace("> nodes / 2", ">= 2"), "no loss"),
     ] {
         let story = judged(1, key, rule, "");
-        let (found, decision) = (&story["rule"], &story["rule"]["decision"]);
+        let found = &story["rule"];
+        let decision = &story["rule"]["decision"];
         assert_eq!(found["guarantee"], guarantee, "{rule}: {found}");
         let step = usize::try_from(decision["step"].as_u64().unwrap()).unwrap();
         let end = story["steps"][step - 1]["recording"]["end"].as_u64().unwrap();
@@ -60,7 +61,8 @@ fn rule_that_differs_without_harm_is_neither_broken_nor_graded_right() {
         ("commit", "100 * copies / nodes >= 55 && entry_term == current_term", "copies = 6, nodes = 11"),
         ("commit", &format!("{COMMIT} && nodes != 33"), "nodes = 33"),
     ] {
-        let (file, exercise) = (format!("{key}_rule = '{rule}'"), format!("{key}-rule"));
+        let file = format!("{key}_rule = '{rule}'");
+        let exercise = format!("{key}-rule");
         let text = simulate_file(1, "play", &file, &["--exercise", &exercise]);
         assert!(text.contains("\ndiffers: ") && text.contains(input), "{text}");
     }

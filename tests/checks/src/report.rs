@@ -52,7 +52,8 @@ impl Report {
 
     /// Prints the verdict, and returns whether all targets were met. A report without results fails.
     pub fn end(&self) -> bool {
-        let (figures, missed) = (self.figures, self.missed.len());
+        let figures = self.figures;
+        let missed = self.missed.len();
         if missed == 0 && figures > 0 {
             println!("All {figures} figures hold.");
         } else {

@@ -22,7 +22,8 @@ async fn requests_for_functions_are_not_taken_for_those_of_the_command() {
 async fn deletion_of_listed_failures_is_reported_once_for_all_runs() {
     let port = Port::new();
     let (folder, file) = queue_file(&format!("functions.charge = {{ url = '{}', queue = 'orders' }}", port.url));
-    let (mut function, called) = (port.serve(), folder.path().join("called"));
+    let mut function = port.serve();
+    let called = folder.path().join("called");
     let script = format!(
         r#"rm -f {0}; curl -sf "$AWS_ENDPOINT_URL_SQS/000000000000/orders" -d 'Action=SendMessage&MessageBody=shoes' &&
            until [ -e {0} ]; do sleep 0.1; done"#,

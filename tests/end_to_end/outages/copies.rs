@@ -33,10 +33,12 @@ async fn copy_of_76_mib_survives_ten_changes_of_leader_in_little_more_space() {
 
     cluster.stdout(&["member", "add", "--zone", "d"]);
     cluster.stdout(&["fault", "slow-disk", "n5", "--fsync", "150ms", "--no-watch"]);
-    let (mut most, mut interrupted) = (0, 0);
+    let mut most = 0;
+    let mut interrupted = 0;
     for _ in 0..10 {
         let written = async || metric(&cluster, 5, "zonemq_log_written_bytes_total").await.unwrap_or(0.0);
-        let (leader, before) = (cluster.leader().await, written().await);
+        let leader = cluster.leader().await;
+        let before = written().await;
         until("the copy goes on", async || written().await > before + 4e6 || has_copy(5)(&cluster.status())).await;
         interrupted += u32::from(!has_copy(5)(&cluster.status()));
         cluster.fault("pause", &format!("n{leader}"));

@@ -62,7 +62,8 @@ async fn follow_advice(cluster: &TestCluster) -> Vec<String> {
 async fn advice_of_status_makes_six_nodes_whole_within_five_commands_after_two_are_destroyed() {
     let (mut cluster, queues) = six_nodes().await;
     cluster.down();
-    let (data, saved) = (cluster.data(), cluster.data().with_extension("saved"));
+    let data = cluster.data();
+    let saved = cluster.data().with_extension("saved");
     fs::rename(&data, &saved).expect("the folder can be moved");
     let mut pairs = vec![[1, 4], [1, 2], [5, 6], [3, 4]];
     if std::env::var_os("ZONEMQ_ALL_PAIRS").is_some() {

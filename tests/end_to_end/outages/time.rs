@@ -53,7 +53,8 @@ async fn fifo_publish_is_not_dropped_because_an_earlier_one_has_waited_in_a_chan
     let cluster = TestCluster::start_with(&["--queue-groups", "6"]);
     let queues = queue_in_each_group(&cluster, ".fifo").await;
     grow_to_six(&cluster).await;
-    let (queue, topics) = (&queues[0], Api::of(&cluster, 1));
+    let queue = &queues[0];
+    let topics = Api::of(&cluster, 1);
     let topic = topics.create_topic(name(&queues[5]), &[("FifoTopic", "true")]).await;
     topics.subscribe_raw(&topic, &queue.arn().await).await;
     let publish = async |body| {

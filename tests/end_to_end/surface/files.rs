@@ -66,7 +66,8 @@ pub(super) fn keys() -> BTreeSet<String> {
 fn refusal_of_queues(folder: &Path, file: &str, text: &str) -> String {
     let path = folder.join(file);
     fs::write(&path, text).expect("a file");
-    let (path, data) = (path.display(), folder.join("data"));
+    let path = path.display();
+    let data = folder.join("data");
     let words = format!("up --port 0 --queues {path} --data {}", data.display());
     let output = binary::run(&words.split(' ').collect::<Vec<_>>());
     assert!(!output.status.success(), "{text} is accepted");

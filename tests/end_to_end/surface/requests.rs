@@ -224,7 +224,8 @@ enum Answer {
 }
 
 async fn read(mut response: Response) -> Answer {
-    let (url, status) = (response.url().clone(), response.status());
+    let url = response.url().clone();
+    let status = response.status();
     let kind = response.headers().get(CONTENT_TYPE);
     let kind = kind.map_or("nothing", |kind| kind.to_str().expect("text"));
     let kind = kind.split(';').next().unwrap_or(kind).to_owned();

@@ -94,7 +94,8 @@ impl Nats {
         for _ in 0..self.connections.min(load.in_flight) {
             connections.push(self.connect(leader).await?);
         }
-        let (mut publishers, mut receivers) = (Vec::new(), Vec::new());
+        let mut publishers = Vec::new();
+        let mut receivers = Vec::new();
         for (client, jetstream) in (0..load.in_flight).zip(connections.iter().cycle()) {
             let stream = load.queue_of(client);
             if client < load.senders() {

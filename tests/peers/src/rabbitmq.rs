@@ -95,7 +95,8 @@ impl RabbitMq {
             channel.basic_qos(1, BasicQosOptions::default()).await?;
             connections.push((connection, channel));
         }
-        let (mut publishers, mut receivers) = (Vec::new(), Vec::new());
+        let mut publishers = Vec::new();
+        let mut receivers = Vec::new();
         for (client, (connection, channel)) in (0..load.in_flight).zip(connections.iter().cycle()) {
             let queue = load.queue_of(client).into();
             if client < load.senders() {
@@ -170,7 +171,8 @@ struct Publisher {
 
 impl Sender for Publisher {
     async fn send(&mut self, body: Bytes, batch: usize) -> anyhow::Result<()> {
-        let (this, body) = (&*self, &body);
+        let this = &*self;
+        let body = &body;
         let publishes = (0..batch).map(|_| async move {
             let properties = BasicProperties::default().with_delivery_mode(PERSISTENT);
             let options = BasicPublishOptions::default();

@@ -173,7 +173,8 @@ impl Brokers {
 
     /// Gives each broker its bad day, and stops it afterwards.
     pub(crate) async fn bad_days(self, kills: u32, messages: u64) -> anyhow::Result<Vec<BadDay>> {
-        let (mut days, body) = (Vec::new(), Bytes::from(self.body));
+        let mut days = Vec::new();
+        let body = Bytes::from(self.body);
         for (Subject { name, .. }, cluster) in self.subjects.into_iter().zip(self.clusters) {
             eprintln!("{name}");
             let body = body.clone();

@@ -82,7 +82,8 @@ impl Broker for Zonemq {
     }
 
     async fn waiting(&self) -> anyhow::Result<u64> {
-        let (client, url) = (self.clients[0].clone(), QUEUE.to_owned());
+        let client = self.clients[0].clone();
+        let url = QUEUE.to_owned();
         let counts = Queue { client, url }.try_counts().await;
         Ok(counts.context("zonemq does not answer")?.visible)
     }
@@ -119,7 +120,8 @@ impl Sender for Client {
 }
 
 async fn bench(load: &Load, mut options: Options) -> anyhow::Result<Results> {
-    (options.queues, options.rate) = (load.queues, load.rate);
+    options.queues = load.queues;
+    options.rate = load.rate;
     let results = zonemq_bench::run(&options, pending(), |_| ()).await;
     results.context("zonemq could not be measured")
 }

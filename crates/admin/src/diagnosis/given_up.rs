@@ -52,7 +52,8 @@ impl GivenUp {
 /// Sentences for the operator.
 impl fmt::Display for GivenUp {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (nodes, count) = (names(&self.damaged), self.entries);
+        let nodes = names(&self.damaged);
+        let count = self.entries;
         let entries = if count == 1 { "entry" } else { "entries" };
         write!(f, "The log is damaged on {nodes}: this gives up {count} {entries}")?;
         if self.intact_entries > 0 {

@@ -219,7 +219,8 @@ impl Voters {
                 voters.paused.push(*node);
             }
         }
-        let (has, wanted) = (members.all_voters().len(), reports.wanted(group).len());
+        let has = members.all_voters().len();
+        let wanted = reports.wanted(group).len();
         if has < wanted {
             voters.others.push(format!("it has {has} of {wanted} voters"));
         } else if has < SAFE_COPIES && reports.was_replicated() {

@@ -86,7 +86,8 @@ pub(super) fn pending_changes(reports: &Reports<'_>, groups: &[GroupDiagnosis]) 
 impl fmt::Display for UnavailablePartitions {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let SomeQueues { queues, queue_names } = &self.queues;
-        let (down, all) = (self.groups.len(), self.partitions);
+        let down = self.groups.len();
+        let all = self.partitions;
         let names = first_names(queue_names, *queues as u64);
         if down == all && self.is_certain {
             return write!(f, "Unavailable spread queues: {names}. None of their partitions is available.");

@@ -52,7 +52,8 @@ fn cluster(groups: &[&[u64]], zones: u64) -> Vec<Status> {
 
 fn replicas(statuses: &mut [Status], group: u32) -> impl Iterator<Item = (u64, &mut Replica)> {
     statuses.iter_mut().flat_map(move |status| {
-        let (id, all) = (status.id, status.replicas.iter_mut().flatten());
+        let id = status.id;
+        let all = status.replicas.iter_mut().flatten();
         all.filter(move |it| it.group == group).map(move |it| (id, it))
     })
 }
@@ -211,7 +212,8 @@ fn recovered_cluster_needs_a_node_for_each_missing_zone() {
 fn original_is_not_blamed_for_a_restored_node_at_one_of_its_addresses() {
     let mut statuses = cluster(&[&[1, 2, 3]], 3);
     for status in &mut statuses {
-        (status.is_restored, status.cluster_fingerprint) = (status.id == 1, Some(u32::from(status.id == 1)));
+        status.is_restored = status.id == 1;
+        status.cluster_fingerprint = Some(u32::from(status.id == 1));
     }
     let step = NextStep::Separate { restored: [1].into(), original: [2, 3].into() };
     assert_eq!(diagnose(&statuses).next_steps, [step]);

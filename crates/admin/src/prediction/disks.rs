@@ -12,7 +12,8 @@ pub(super) fn accepts_sends(after: &ClusterView) -> bool {
 
 pub(super) fn describe_throttled_disks(after: &ClusterView) -> Option<String> {
     let limits = || after.ids().filter_map(|id| after.disk_bytes_per_second(id));
-    let (least, most) = (limits().min()?, limits().max()?);
+    let least = limits().min()?;
+    let most = limits().max()?;
     let those: Vec<u64> = after.ids().filter(|id| after.disk_bytes_per_second(*id).is_some()).collect();
     let limit = if least == most { most.to_string() } else { format!("{least} to {most}") };
     Some(format!(

@@ -40,7 +40,8 @@ pub fn describe_groups(after: &ClusterView, restarted: &[u64], groups: &[GroupVi
         Some(it) => format!("This is about queue group {about}, whose voters are {}.", names(&it.voters)),
         None => "This is about the cluster's own group, not its queue groups.".to_owned(),
     }];
-    let (mut electing, mut unavailable) = (Vec::new(), Vec::new());
+    let mut electing = Vec::new();
+    let mut unavailable = Vec::new();
     for other in groups.iter().filter(|it| it.group != about) {
         match leadership(&other.seen_in(after), restarted) {
             Leadership::Changes { .. } => electing.push(other.group.to_string()),

@@ -18,15 +18,16 @@ pub(super) fn check(messages: &Messages<'_>, report: &mut Report) {
         let (Some(given @ [_, ..]), Some(repeated)) = (received(first), received(again)) else {
             continue;
         };
-        let is_equal = (given.iter().map(|it| &it.handle)).eq(repeated.iter().map(|it| &it.handle));
-        let (since, until) = (first.invoked_at, again.ended_at);
+        let is_equal = given.iter().map(|it| &it.handle).eq(repeated.iter().map(|it| &it.handle));
+        let since = first.invoked_at;
+        let until = again.ended_at;
         let visibility = messages.settings(queue).visibility_millis * 1000;
         let longest = until - since + messages.advanced_between(since, until);
         let is_untouched = |it: &Delivery| {
             let deletes = messages.deletes.get(it.handle.as_str()).into_iter();
             let changes = messages.changes.get(it.handle.as_str()).into_iter();
             let deletes = deletes.flatten().map(|delete| delete.call);
-            (deletes.chain(changes.flatten().copied())).all(|call| call.invoked_at > until)
+            deletes.chain(changes.flatten().copied()).all(|call| call.invoked_at > until)
         };
         // A partition without a majority is skipped.
         let is_asked = !messages.history.may_have_partitions(queue) || messages.history.reaches_all_groups(again);

@@ -52,14 +52,14 @@ pub(super) fn may_repeat_another_body(messages: &Messages<'_>, message: &Message
     // The response to a direct send names a message of the queue, which must not vanish whichever body it has.
     let is_accounted_for = |other: &Message<'_>, first: &Send<'_>| {
         messages.is_published(send)
-            || (other.sends.iter()).any(|it| it.accepted.is_some() && may_have_same_id(it, send))
+            || other.sends.iter().any(|it| it.accepted.is_some() && may_have_same_id(it, send))
             || is_delivered_with_id_of(other, send)
             || may_have_left(messages, other, first, u64::MAX)
     };
     // A message that was delivered is no duplicate, unless it was purged before its retry.
     let reachable = messages.reachable_from(send.queue);
-    let may_be_purged = |since| (reachable.iter()).any(|it| messages.may_be_purged(it, since, u64::MAX));
-    (message.deliveries.iter()).all(|it| may_be_purged(it.call.invoked_at))
+    let may_be_purged = |since| reachable.iter().any(|it| messages.may_be_purged(it, since, u64::MAX));
+    message.deliveries.iter().all(|it| may_be_purged(it.call.invoked_at))
         && messages.sharing_id_with(send).any(|(other, first)| {
             attempts_at_queue(messages, message, send).any(|it| may_follow(it, other, first))
                 && is_accounted_for(other, first)
@@ -86,7 +86,7 @@ fn may_have_same_id(one: &Send<'_>, other: &Send<'_>) -> bool {
 }
 
 fn is_delivered_with_id_of(message: &Message<'_>, send: &Send<'_>) -> bool {
-    (message.deliveries.iter()).any(|it| send.message_id() == Some(&it.delivery.message_id))
+    message.deliveries.iter().any(|it| send.message_id() == Some(&it.delivery.message_id))
 }
 
 /// The attempts that can have reached the queue for `send`: itself, and the publishes for which the topic may drop it.
@@ -103,7 +103,8 @@ fn attempts_at_queue<'m, 'h>(
 
 /// Whether the topic or the queue may still remember the id of `first`, accepted by this time, when `send` repeats it.
 fn may_repeat(messages: &Messages<'_>, send: &Send<'_>, first: &Send<'_>, accepted_by: u64) -> bool {
-    let (id, sent_at) = (&send.message.deduplication_id, send.call.invoked_at);
+    let id = &send.message.deduplication_id;
+    let sent_at = send.call.invoked_at;
     let is_same = first.queue == send.queue && first.message.deduplication_id == *id;
     if id.is_none() || !is_same || first.is_refused {
         return false;
@@ -119,7 +120,7 @@ fn may_repeat(messages: &Messages<'_>, send: &Send<'_>, first: &Send<'_>, accept
     let by_topic = messages.is_published(first) && messages.is_published(send);
     let by_queue = settings.fifo
         && (!settings.deduplicates_by_group || first.message.group == send.message.group)
-        && !(messages.purges.iter()).any(|it| it.queue == send.queue && is_between(it.call));
+        && !messages.purges.iter().any(|it| it.queue == send.queue && is_between(it.call));
     !has_expired && (by_topic || by_queue)
 }
 
@@ -144,10 +145,11 @@ fn may_arrive_later(messages: &Messages<'_>, send: &Send<'_>) -> bool {
 fn may_have_left(messages: &Messages<'_>, message: &Message<'_>, attempt: &Send<'_>, until: u64) -> bool {
     let policy = messages.settings(attempt.queue).dead_letters;
     let max_receives = policy.map_or(u64::MAX, |it| it.max_receives);
-    let last_deliveries = (message.deliveries.iter())
-        .filter(|it| it.delivery.receive_count >= max_receives)
-        .map(|it| (it.queue, it.call));
-    let lost_receives = (messages.lost_receives.iter())
+    let last_deliveries =
+        message.deliveries.iter().filter(|it| it.delivery.receive_count >= max_receives).map(|it| (it.queue, it.call));
+    let lost_receives = messages
+        .lost_receives
+        .iter()
         .filter(|it| it.call.logged_by >= attempt.call.invoked_at)
         .map(|it| (it.queue, it.call));
     let moves = messages.moves.iter().map(|it| (it.source, it.call));

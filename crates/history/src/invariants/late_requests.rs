@@ -22,7 +22,8 @@ fn check_receives(messages: &Messages<'_>, body: &str, message: &Message<'_>, re
         return;
     };
     for delivered in &message.deliveries {
-        let (count, until) = (delivered.delivery.receive_count, delivered.call.ended_at);
+        let count = delivered.delivery.receive_count;
+        let until = delivered.call.ended_at;
         let earlier = message.deliveries.iter().filter(|it| it.delivery.receive_count < count);
         if count <= 1 || earlier.clone().any(|it| it.delivery.receive_count == count - 1) {
             continue;
@@ -49,7 +50,8 @@ fn check_receives(messages: &Messages<'_>, body: &str, message: &Message<'_>, re
 /// A FIFO message is not behind one of its group that was first sent after all its own sends had expired.
 fn check_sends(messages: &Messages<'_>, report: &mut Report) {
     let numbered = messages.by_body.iter().filter_map(|(body, message)| {
-        let (send, first) = (message.sends.first()?, message.deliveries.first()?);
+        let send = message.sends.first()?;
+        let first = message.deliveries.first()?;
         let number: u128 = first.delivery.sequence_number.as_ref()?.parse().ok()?;
         let is_direct = first.queue == send.queue
             && !messages.settings(send.queue).subscribed

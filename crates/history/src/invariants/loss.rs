@@ -60,7 +60,7 @@ fn is_excused(messages: &Messages<'_>, message: &Message<'_>, send: &Send<'_>) -
     let is_purged = |queue: &str| messages.may_be_purged(queue, send.call.invoked_at, u64::MAX);
     may_expire
         || messages.may_be_deleted_before(message, u64::MAX)
-        || (messages.reachable_from(send.queue).iter()).any(|queue| is_purged(queue))
+        || messages.reachable_from(send.queue).iter().any(|queue| is_purged(queue))
         || duplicates::may_repeat_purged_attempt(messages, message, send)
         || duplicates::may_repeat_another_body(messages, message, send)
 }

@@ -29,7 +29,7 @@ pub(super) fn check_answers(messages: &Messages<'_>, report: &mut Report) {
         let due = call.invoked_at + wait_millis * 1000 + ANSWER_MICROS;
         let certain_at = due.min(call.returned_at);
         let history = messages.history;
-        if call.ended_at > due && (history.has_been(Health::Healthy, call.invoked_at, certain_at)).is_some() {
+        if call.ended_at > due && history.has_been(Health::Healthy, call.invoked_at, certain_at).is_some() {
             // The clock of a scenario stands at zero until its queues exist.
             let when = match (call.invoked_at, certain_at) {
                 (0, 0) => "had no result while the queues were set up".to_owned(),
@@ -69,7 +69,8 @@ pub(super) fn check_empty_receives<'h>(messages: &Messages<'h>, report: &mut Rep
         else {
             continue;
         };
-        let (began, to) = (poll.invoked_at, poll.ended_at);
+        let began = poll.invoked_at;
+        let to = poll.ended_at;
         let from = began.max(to.saturating_sub(TRANSIT_MICROS));
         let settled = messages.history.has_been(Health::Connected, began, to);
         let Some(settled_at) = settled.filter(|_| got.is_empty()) else {
@@ -119,7 +120,8 @@ fn repeated_attempts(messages: &Messages<'_>) -> BTreeSet<u64> {
 }
 
 fn untouched<'h>(messages: &Messages<'h>, message: &Message<'h>, repeated: &BTreeSet<u64>) -> Option<Untouched<'h>> {
-    let (send, first) = (*message.acknowledged()?, message.deliveries.first()?);
+    let send = *message.acknowledged()?;
+    let first = message.deliveries.first()?;
     let is_the_same = match send.message_id() {
         Some(id) => id == first.delivery.message_id,
         None => message.sends.len() == 1 && !messages.may_be_moved_to(send.queue, first.call.ended_at),
@@ -132,7 +134,8 @@ fn untouched<'h>(messages: &Messages<'h>, message: &Message<'h>, repeated: &BTre
 /// The latest time at which a message becomes visible. Channels have caught up when the cluster has settled.
 fn visible_at(messages: &Messages<'_>, send: &Send<'_>, settled_at: u64) -> u64 {
     let mut arrived_at = send.call.ended_at;
-    let (history, began) = (messages.history, send.call.invoked_at);
+    let history = messages.history;
+    let began = send.call.invoked_at;
     let was_awaited = history.keeps(AWAITING_RULES, send.call)
         && history.has_been(Health::Healthy, began, arrived_at).is_some()
         && arrived_at - began < AWAITED_MICROS;

@@ -66,7 +66,7 @@ fn place_of<'h>(messages: &Messages<'h>, message: &Message<'h>) -> Option<Placed
         let first = message.deliveries.first()?;
         let may_be_back =
             messages.may_be_moved_to(send.queue, first.call.ended_at) || first.delivery.dead_letter_source.is_some();
-        (first.number()).filter(|_| first.queue == send.queue && !may_be_back)?
+        first.number().filter(|_| first.queue == send.queue && !may_be_back)?
     };
     Some(Placed { send, number })
 }

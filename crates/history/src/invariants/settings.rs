@@ -17,7 +17,8 @@ pub(super) fn check(messages: &Messages<'_>, report: &mut Report) {
             continue;
         };
         let changes_to = |on: bool| {
-            let (queue, setting) = (queue.clone(), setting.clone());
+            let queue = queue.clone();
+            let setting = setting.clone();
             let wanted = Operation::Change { queue, setting, on };
             let all = changes.iter();
             all.filter(move |it| it.operation == wanted && it.may_have_effect())

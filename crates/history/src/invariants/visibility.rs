@@ -67,5 +67,5 @@ fn overlap(messages: &Messages<'_>, one: &Delivered<'_>, other: &Delivered<'_>, 
         && !messages.may_be_purged(one.queue, earliest, latest)
         && !is_apart(one, other)
         && !is_apart(other, one)
-        && !(older_changes.iter().rev()).any(|it| it.invoked_at < latest && it.logged_by >= earliest)
+        && !older_changes.iter().rev().any(|it| it.invoked_at < latest && it.logged_by >= earliest)
 }

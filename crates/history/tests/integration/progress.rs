@@ -55,7 +55,8 @@ fn empty_receive_is_a_violation_if_a_message_was_available_and_all_nodes_were_co
 fn empty_long_poll_is_a_violation_if_a_message_arrived_a_second_before_its_end() {
     let with_rest_of = |millis: u64| {
         by_state(&standard(), |it| {
-            let (client, call) = ("waiting".to_owned(), u64::MAX);
+            let client = "waiting".to_owned();
+            let call = u64::MAX;
             let operation = Operation::Receive {
                 queue: "q".to_owned(),
                 visibility_millis: None,
@@ -97,9 +98,11 @@ fn acknowledged_change_of_a_setting_holds_and_one_without_a_result_may() {
             it.send("q", "first", "1");
             it.consume("q", "first", "1", 1);
             it.event(EventKind::Health { state: Health::Faulty });
-            let (queue, setting) = ("q".to_owned(), "permission".to_owned());
+            let queue = "q".to_owned();
+            let setting = "permission".to_owned();
             for (on, outcome) in [(true, Some(Outcome::Done)), (false, revoked.clone())] {
-                let (queue, setting) = (queue.clone(), setting.clone());
+                let queue = queue.clone();
+                let setting = setting.clone();
                 it.call(Operation::Change { queue, setting, on }, outcome);
             }
             let seen = Outcome::Probed { on: true };

@@ -323,7 +323,8 @@ impl Authenticator {
         let key = claim.signing_key(root.secret.expose());
         let is_for_sqs = claim.service() == "sqs";
         let service = if is_for_sqs { "sqs" } else { OWN_SERVICE };
-        let (public_url, now) = (self.config.public_url.as_deref(), self.now().for_claim(&claim));
+        let public_url = self.config.public_url.as_deref();
+        let now = self.now().for_claim(&claim);
         let signer = claim.check(&key, request, public_url, service, now);
         signer.map(drop).map_err(|refusal| refusal.to_string())
     }

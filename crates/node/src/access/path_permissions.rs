@@ -193,8 +193,10 @@ async fn check_monitoring(
     caller: SocketAddr,
     request: Request<Body>,
 ) -> Result<Request<Body>, String> {
-    let (config, authenticator) = (&node.config, &node.authenticator);
-    let (headers, ip) = (request.headers(), caller.ip().to_canonical());
+    let config = &node.config;
+    let authenticator = &node.authenticator;
+    let headers = request.headers();
+    let ip = caller.ip().to_canonical();
     let is_open = !authenticator.requires_signatures() && authenticator.check_routed(&request).is_ok();
     if (is_open && config.metrics_from.is_empty())
         || authenticator.console.is_read(request.method(), headers, authenticator.now())
@@ -228,7 +230,9 @@ async fn check_operator_or_local(
     caller: SocketAddr,
     request: Request<Body>,
 ) -> Result<Request<Body>, String> {
-    let (method, uri, headers) = (request.method(), request.uri(), request.headers());
+    let method = request.method();
+    let uri = request.uri();
+    let headers = request.headers();
     let console = &node.authenticator.console;
     if console.is_call(headers, node.authenticator.now()) || console.is_read(method, headers, node.authenticator.now())
     {

@@ -125,7 +125,8 @@ impl Chosen {
         let here = |replica| keys_in(node, replica, queue.clone(), ids.clone());
         let routes = node.groups.routes_to_partitions(&queue);
         let parts = join_all(routes.iter().map(|route| question.ask(&node.router, route, &here))).await;
-        let (mut messages, mut left_out) = (Vec::new(), LeftOut::none_of(routes.len()));
+        let mut messages = Vec::new();
+        let mut left_out = LeftOut::none_of(routes.len());
         for (route, part) in routes.iter().zip(parts) {
             match part {
                 _ if routes.len() == 1 => messages.extend(part?),

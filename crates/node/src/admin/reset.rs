@@ -129,7 +129,8 @@ async fn delete_all(node: &ApiContext) -> Result<(usize, usize), String> {
         let reply = node.router.execute(command, None).await;
         reply.map(drop).map_err(|unavailable| unavailable.to_string())
     };
-    let (mut queues, mut topics) = (Vec::<QueueKey>::new(), Vec::<TopicKey>::new());
+    let mut queues = Vec::<QueueKey>::new();
+    let mut topics = Vec::<TopicKey>::new();
     for part in GroupQuery::Names.ask_all(&node.router, |replicas| names_in(&node.router, replicas)).await {
         let (its_queues, its_topics) = part.map_err(|unanswered| unanswered.to_string())??;
         queues.extend(its_queues);

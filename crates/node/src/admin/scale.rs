@@ -50,7 +50,8 @@ fn accepted(node: &AdminContext, result: Result<Reply, Unavailable>) -> Result<(
 fn in_progress(node: &AdminContext, what: &str) -> Refusal {
     let groups = node.groups.queue_groups().iter();
     let led = groups.filter(|it| it.leadership.borrow().leader.is_some());
-    let (led, all) = (led.count(), node.groups.members().placement().len());
+    let led = led.count();
+    let all = node.groups.members().placement().len();
     Refusal::unavailable(format!("{what}; {led} of {all} queue groups have a leader"))
         .with_code(RefusalCode::InProgress, [])
 }

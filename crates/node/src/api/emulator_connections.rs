@@ -90,7 +90,8 @@ mod tests {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap().to_string().parse().unwrap();
         tokio::spawn(emulator(listener));
-        let (world, pool) = (AnyWorld::new(RealWorld::new()), EmulatorConnections::default());
+        let world = AnyWorld::new(RealWorld::new());
+        let pool = EmulatorConnections::default();
         let mut responses = Vec::new();
         for path in ["/", "/open", "/", "/"] {
             let request = Request::get(path).body(Body::empty()).unwrap();

@@ -156,7 +156,8 @@ pub(super) async fn answer_in(
         && let Some(queue) = command.queue()
         && may_mean_no_queue(error, requester.as_deref())
     {
-        let (queue, error) = (queue.clone(), error.clone());
+        let queue = queue.clone();
+        let error = error.clone();
         return Err(Box::new(Missed { queue, call, error }));
     }
     if let Ok(Err(error)) = &reply

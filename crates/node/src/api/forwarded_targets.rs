@@ -82,7 +82,8 @@ impl TargetWatch {
 
     /// The warning if the call refers to a queue or topic.
     pub(super) fn warning(&self, is_localstack: bool) -> Option<String> {
-        let (resource, body) = (self.resource, self.body.lock());
+        let resource = self.resource;
+        let body = self.body.lock();
         let target = if resource == "a function" {
             let input: Value = json_size::parse(&body)?;
             TARGETS_OF_FUNCTIONS.iter().find_map(|it| target_in(input.pointer(it)?.as_str()?))

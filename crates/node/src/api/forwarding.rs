@@ -53,7 +53,8 @@ fn head_of<B>(request: &Request<B>) -> Request<Bytes> {
 /// Whether the headers of a request show that it is for another AWS service. That can be so even for one of the node's own
 /// paths, since an S3 bucket may be called `health`.
 pub(crate) fn is_for_other_service<B>(to: &OtherServices, request: &Request<B>) -> bool {
-    let (head, path) = (head_of(request), request.uri().path());
+    let head = head_of(request);
+    let path = request.uri().path();
     !to.is_only_for_sts
         && if is_own_path(path) {
             only_resembles_own_path(path) || (OtherService::is_certain(&head) && OtherService::is_signed(&head))
@@ -99,7 +100,7 @@ impl<'a> Forwarding<'a> {
             connections: &node.emulator_connections,
             origin_check: &node.origin_check,
             plain_http: node.config.plain_http,
-            failing: (node.config.faults.as_ref()).map_or_default(ActiveFaults::failing_services),
+            failing: node.config.faults.as_ref().map_or_default(ActiveFaults::failing_services),
         })
     }
 
@@ -183,7 +184,8 @@ impl<'a> Forwarding<'a> {
         if self.to.awaits_first_call.load(Ordering::Relaxed) {
             return Ok(Some(bridge::health_before_start()));
         }
-        let (address, limit) = (&self.to.address, if method == Method::GET { READ_TIMEOUT } else { CHANGE_TIMEOUT });
+        let address = &self.to.address;
+        let limit = if method == Method::GET { READ_TIMEOUT } else { CHANGE_TIMEOUT };
         let mut request = json_request(address, method, path, Bytes::new())?.map(Full::new);
         let header =
             if path.starts_with(bridge::OWN_PATHS) { bridge::HEADER_OF_OWN_PATHS } else { bridge::HEADER_OF_CALLS };
@@ -211,7 +213,7 @@ impl<'a> Forwarding<'a> {
         *request.uri_mut() = path.parse()?;
         remove_hop_headers(request.headers_mut());
         self.to.add_secret(bridge::HEADER_OF_CALLS, request.headers_mut());
-        let sending = (self.connections).send(self.world, &self.to.address, request);
+        let sending = self.connections.send(self.world, &self.to.address, request);
         let mut response = sending.await?.map(Body::new);
         remove_hop_headers(response.headers_mut());
         // The HTTP version belongs to each hop, so the emulator's version is not passed on.

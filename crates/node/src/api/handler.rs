@@ -138,7 +138,8 @@ async fn serve<'a>(
         allow_origin(origin.clone(), answer.headers_mut());
         return Ok(answer);
     }
-    let (mut queue, mut reserved) = (None, None);
+    let mut queue = None;
+    let mut reserved = None;
     let (operation, mut response) = match read(node, caller, request, &mut reserved).await {
         Ok(decoded) => {
             let call = &decoded.call;
@@ -285,7 +286,8 @@ fn check_link(node: &ApiContext, request: &Request<Bytes>, call: &Call) -> Resul
         return Ok(());
     }
     check_page_is_named(request.headers()).map_err(|error| {
-        let (denial, why) = (Denial::Access, error.to_string());
+        let denial = Denial::Access;
+        let why = error.to_string();
         Failure::denied(request, Denied { denial, why })
     })
 }

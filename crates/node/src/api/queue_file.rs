@@ -175,7 +175,9 @@ async fn apply_topics(node: &ApiContext, topics: &BTreeMap<String, TopicDefiniti
         region: node.defaults.region.clone(),
         name: name.to_owned(),
     };
-    let (mut creations, mut subscriptions, mut confirmations) = (vec![], vec![], vec![]);
+    let mut creations = vec![];
+    let mut subscriptions = vec![];
+    let mut confirmations = vec![];
     for (name, topic) in topics {
         creations.push(async move {
             let created = create_topic(node, &key(name), &topic.attributes).await;
@@ -201,7 +203,8 @@ async fn apply_topics(node: &ApiContext, topics: &BTreeMap<String, TopicDefiniti
 async fn create_topic(node: &ApiContext, key: &TopicKey, attributes: &Attributes) -> Result<(), Refusal> {
     match sns(node, "CreateTopic", &[("Name", &key.name)], attributes).await {
         Err(refusal) if refusal.is_for_other_attributes => {
-            let (arn, mut attributes) = (arn_of_topic(key), attributes.clone());
+            let arn = arn_of_topic(key);
+            let mut attributes = attributes.clone();
             attributes.remove("FifoTopic");
             set_each(node, "SetTopicAttributes", ("TopicArn", &arn), &attributes).await
         }
@@ -240,7 +243,8 @@ async fn confirm_endpoints(node: &ApiContext, key: &TopicKey, topic: &TopicDefin
     })?;
     for endpoint in stored.into_iter().filter_map(|it| it.http_endpoint) {
         if topic.subscribers.contains_key(&endpoint.url) && !endpoint.confirmation.is_given() {
-            let (arn, token) = (arn_of_topic(key), endpoint.token.to_string());
+            let arn = arn_of_topic(key);
+            let token = endpoint.token.to_string();
             let input = [("TopicArn", arn.as_str()), ("Token", &token)];
             sns(node, "ConfirmSubscription", &input, &Attributes::new()).await?;
         }
@@ -275,7 +279,8 @@ async fn set_each(
     resource: (&str, &str),
     attributes: &Attributes,
 ) -> Result<(), Refusal> {
-    let (mut refused, no_others) = (Vec::new(), Attributes::new());
+    let mut refused = Vec::new();
+    let no_others = Attributes::new();
     for (name, value) in attributes {
         let input = [resource, ("AttributeName", name), ("AttributeValue", value)];
         if sns(node, action, &input, &no_others).await.is_err() {

@@ -175,7 +175,8 @@ async fn queues_named(node: &ApiContext, name: &str) -> Vec<Result<Vec<QueueKey>
 
 /// Lists one page of the queues in the caller's region, merged with the ElasticMQ file's queues in the default region.
 async fn list_with_file(node: &ApiContext, list: &Command) -> Result<Reply, Unavailable> {
-    let (mut of_file, mut page_size) = (list.clone(), 0);
+    let mut of_file = list.clone();
+    let mut page_size = 0;
     if let Command::ListQueues { region, limit, .. } = &mut of_file {
         region.clone_from(&node.defaults.region);
         page_size = usize::from(std::mem::replace(limit, u16::MAX));

@@ -122,7 +122,8 @@ impl MetricsRequest<'_> {
     async fn samples_of(&self, queue: &QueueKey, seconds: u64, peers: &[Member]) -> (Vec<Sample>, Vec<u64>) {
         let groups = &self.node.groups;
         let now = groups.cluster().time().now();
-        let (mut replicas, mut silent) = (groups.periods_of(queue, seconds), Vec::new());
+        let mut replicas = groups.periods_of(queue, seconds);
+        let mut silent = Vec::new();
         let query = Inspection::QueuePeriods(queue.clone(), seconds);
         let answers = peers.iter().map(|it| self.node.peer_client.query_peer(it, &query));
         for (peer, answer) in peers.iter().zip(join_all(answers).await) {

@@ -52,7 +52,8 @@ pub(super) async fn create_with_dead_letter_queue(
     };
     // The queue exists with other attributes. In a chain of dead-letter queues, the request for the previous queue has
     // created it with default settings, so apply the requested ones.
-    let (queue, changes) = (queue.clone(), attributes.clone());
+    let queue = queue.clone();
+    let changes = attributes.clone();
     let set = Command::SetQueueAttributes { queue, changes };
     drop(node.router.execute_borrowed(&set, by).await?);
     node.router.execute_borrowed(command, by).await

@@ -79,7 +79,8 @@ async fn backup(State(node): State<Arc<BackupContext>>) -> Result<Response, Refu
 }
 
 fn header_of(node: &BackupContext, cut: &Cut) -> BackupHeader {
-    let (config, captured) = (&node.config, || cut.iter().map(|(_, it)| it));
+    let config = &node.config;
+    let captured = || cut.iter().map(|(_, it)| it);
     let missing = node.keyring.missing_key(config.last_key.as_ref());
     let mut key_fingerprints = node.keyring.fingerprints();
     key_fingerprints.extend(missing.and_then(|key| key.fingerprint));

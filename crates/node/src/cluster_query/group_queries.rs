@@ -195,7 +195,8 @@ impl GroupQuery {
         let leader = route.leader().filter(|_| has_leader);
         let here = route.local_service().map(|_| router.me);
         let any_voter = || {
-            let (report, running) = (route.last_report()?, router.reports.disks());
+            let report = route.last_report()?;
+            let running = router.reports.disks();
             report.members.all_voters().into_iter().find(|it| running.contains_key(it))
         };
         let asks_leader = self.is_for_leaders() && router.groups.is_sharded();
@@ -210,7 +211,8 @@ impl GroupQuery {
     ) -> Result<T, Unanswered> {
         let groups: Vec<u32> = asked.iter().map(|route| route.id.0).collect();
         let answer = async {
-            let (holder, request) = (holder?, serde_json::to_vec(&(&groups, self)).ok()?);
+            let holder = holder?;
+            let request = serde_json::to_vec(&(&groups, self)).ok()?;
             let asked = router.peers.inspect(holder, Query::Groups.id(), request.into());
             serde_json::from_slice(&timeout(self.timeout(), asked).await.ok()?.ok()?).ok()
         };

@@ -25,7 +25,8 @@ const SHORTEST_NAME: usize = 4;
 
 /// The queues and topics of some groups, including all that were created before this call.
 pub(crate) async fn names_in(router: &Router, replicas: Replicas) -> Result<(Vec<QueueKey>, Vec<TopicKey>), String> {
-    let (mut queues, mut topics) = (Vec::new(), Vec::new());
+    let mut queues = Vec::new();
+    let mut topics = Vec::new();
     for replica in replicas {
         let current = router.until_current(&replica).await;
         current.map_err(|unavailable| unavailable.to_string())?;
@@ -41,7 +42,8 @@ pub(crate) async fn names_in(router: &Router, replicas: Replicas) -> Result<(Vec
 /// returned. Groups that do not answer within [`SEARCH_TIMEOUT`] are left out.
 pub(crate) async fn nearest(router: &Router, wanted: &Named, except: Option<&Named>) -> Option<Named> {
     // Each group is asked on its own, because a node answers for all groups of a query at once.
-    let (question, mut asked) = (GroupQuery::Names, Vec::new());
+    let question = GroupQuery::Names;
+    let mut asked = Vec::new();
     for route in router.groups.routes_to_queues() {
         let names = question.ask(router, route, |replica| names_in(router, vec![replica]));
         asked.push(timeout(SEARCH_TIMEOUT, names));

@@ -23,7 +23,8 @@ pub(crate) type Preview = (Vec<Notified>, Vec<MessageState>);
 /// The oldest messages of a queue, up to [`MAX_MESSAGES`], and about [`MAX_BYTES`]. Each replica first
 /// catches up with its leader. `None` if the queue does not exist.
 pub(crate) async fn preview(router: &Router, queue: &QueueKey, query: PreviewQuery) -> Result<Option<Preview>, String> {
-    let (question, mut all) = (GroupQuery::Preview(queue.clone(), query), None::<Vec<_>>);
+    let question = GroupQuery::Preview(queue.clone(), query);
+    let mut all = None::<Vec<_>>;
     let partitions = router.groups.routes_to_partitions(queue);
     for route in &partitions {
         let asked = question.ask(router, route, |replica| preview_in(router, replica, queue, query));
@@ -70,7 +71,9 @@ pub(crate) async fn preview_in(
     let Some(stored) = group.read(Clone::clone).preview(queue, is_wanted, MAX_MESSAGES) else {
         return Ok(None);
     };
-    let (mut messages, mut states, mut bytes) = (Vec::new(), Vec::new(), 0);
+    let mut messages = Vec::new();
+    let mut states = Vec::new();
+    let mut bytes = 0;
     for (Notified { message, notification }, state) in stored {
         let content = replica.content_of(message.content).await;
         let content = content.map_err(|why| format!("message {} cannot be read: {why}", message.id))?;

@@ -31,13 +31,15 @@ pub(crate) async fn queue_named(
     name: &str,
     uri: &Uri,
 ) -> Result<QueueKey, Refusal> {
-    let (account, region) = (text_in(uri, "account"), text_in(uri, "region"));
+    let account = text_in(uri, "account");
+    let region = text_in(uri, "region");
     let preferred = QueueKey {
         account: account.as_ref().unwrap_or(&config.account).clone(),
         region: region.as_ref().unwrap_or(&config.region).clone(),
         name: name.to_owned(),
     };
-    let (route, question) = (router.groups.route_to_queue(&preferred), GroupQuery::QueuesNamed(name.to_owned()));
+    let route = router.groups.route_to_queue(&preferred);
+    let question = GroupQuery::QueuesNamed(name.to_owned());
     let has_it = |state: &State| state.statistics_of(&preferred).is_some();
     let exists = match route.local_service() {
         Some(replica) => {

@@ -263,7 +263,8 @@ mod tests {
     async fn encrypted_bodies_carry_the_deduplication_digests_of_the_rules_version() {
         let digests = |by, id| {
             let mut two = [content("text", id), content("text", id)];
-            let (key, all) = (cluster_master_key(), two.iter_mut());
+            let key = cluster_master_key();
+            let all = two.iter_mut();
             let done = cipher(None).encrypt(&key, "", Comparable::Yes, by, all);
             done.expect("encrypted");
             let [one, other] = two.map(|it| {

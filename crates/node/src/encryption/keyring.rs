@@ -56,7 +56,8 @@ impl Keyring {
 
     /// The fingerprints of this node's cluster keys that can unwrap the secrets key, newest first.
     pub(crate) fn fingerprints(&self) -> Vec<String> {
-        let (wrapped_keys, keys) = (self.wrapped_keys(), self.cluster.iter().zip(&self.fingerprints));
+        let wrapped_keys = self.wrapped_keys();
+        let keys = self.cluster.iter().zip(&self.fingerprints);
         let fitting = keys.filter(|(sealer, _)| unwraps(sealer, &wrapped_keys));
         fitting.map(|(_, fingerprint)| fingerprint.clone()).collect()
     }

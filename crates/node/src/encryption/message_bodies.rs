@@ -84,7 +84,8 @@ impl Encryption {
         };
         // A FIFO queue or topic may derive deduplication ids from bodies.
         let comparable = if is_fifo { Comparable::Yes } else { Comparable::No };
-        let (by, bodies) = (self.compared_by(group), bodies.into_iter());
+        let by = self.compared_by(group);
+        let bodies = bodies.into_iter();
         self.cipher.encrypt(cluster_master_key, &named, comparable, by, bodies)
     }
 

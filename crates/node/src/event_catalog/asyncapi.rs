@@ -46,7 +46,9 @@ pub(super) struct Document {
 }
 
 pub(super) fn document(system: &System<'_>) -> Document {
-    let (mut channels, mut operations, mut messages) = (ById::new(), ById::new(), ById::new());
+    let mut channels = ById::new();
+    let mut operations = ById::new();
+    let mut messages = ById::new();
     let ids = Ids::of(system);
     for topic in system.topics {
         let id = ids.of_topic(&topic.key);
@@ -104,7 +106,7 @@ impl<'s> Ids<'s> {
     }
 
     fn id(&self, kind: &str, region: &str, account: &str, name: &str) -> String {
-        let is_unique = (self.regions.get(&(kind, name))).is_none_or(|all| all.len() == 1);
+        let is_unique = self.regions.get(&(kind, name)).is_none_or(|all| all.len() == 1);
         if is_default(account) && is_unique {
             format!("{kind}.{name}")
         } else {

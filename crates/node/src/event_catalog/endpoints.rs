@@ -36,8 +36,8 @@ pub(crate) fn routes(node: &Arc<CatalogContext>) -> Router {
 async fn events(State(node): State<Arc<CatalogContext>>) -> Result<Json<Document>, Refusal> {
     let parts = GroupQuery::Catalog.ask_all(&node.router, |replicas| ready(catalog_in(&replicas)));
     let (topics, queues): (Vec<_>, Vec<_>) = complete(parts.await)?.into_iter().unzip();
-    let (mut topics, mut queues) =
-        (topics.into_iter().flatten().collect::<Vec<_>>(), queues.into_iter().flatten().collect::<Vec<_>>());
+    let mut topics = topics.into_iter().flatten().collect::<Vec<_>>();
+    let mut queues = queues.into_iter().flatten().collect::<Vec<_>>();
     topics.sort_by(|one, other| one.key.cmp(&other.key));
     queues.sort_by(|(one, _), (other, _)| one.cmp(other));
     let config = &node.config;
@@ -53,7 +53,8 @@ async fn events(State(node): State<Arc<CatalogContext>>) -> Result<Json<Document
 
 /// The topics and queues of some groups.
 pub(crate) fn catalog_in(replicas: &[Arc<LeaderService>]) -> (Vec<TopicDetails>, Vec<(QueueKey, QueueDescription)>) {
-    let (mut topics, mut queues) = (Vec::new(), Vec::new());
+    let mut topics = Vec::new();
+    let mut queues = Vec::new();
     // Read clones of the states, so that requests are not blocked. Cloning is cheap, since clones share their memory.
     for state in replicas.iter().map(|it| it.group.read(Clone::clone)) {
         topics.extend(state.topics().details());

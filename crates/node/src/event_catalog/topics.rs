@@ -151,7 +151,8 @@ fn first_topics(replica: &LeaderService) -> FirstTopics {
     // Read a clone of the state, so that requests are not blocked. Cloning is cheap, since clones share their memory.
     let state = replica.group.read(Clone::clone);
     let topics = state.topics().details().take(MAX_TOPICS + 1).map(|topic| {
-        let (traffic, now) = (replica.topic_counts.of(&topic.key), replica.group.time().now());
+        let traffic = replica.topic_counts.of(&topic.key);
+        let now = replica.group.time().now();
         let contract = topic.attributes.get("Contract");
         let subscribers = topic.subscribers.into_iter().map(|subscriber| {
             let queue = &subscriber.subscription.queue;
@@ -264,16 +265,20 @@ pub(super) async fn recipients(
 
 /// The ids of the subscriptions that would receive a message, or `None` if the topic does not exist.
 pub(crate) async fn recipients_in(replica: Arc<LeaderService>, event: &TestMessage) -> Option<Vec<String>> {
-    let (topic, content) = (event.topic.key(), event.content());
-    let (state, bytes) = (replica.group.read(Clone::clone), content.size_bytes());
+    let topic = event.topic.key();
+    let content = event.content();
+    let state = replica.group.read(Clone::clone);
+    let bytes = content.size_bytes();
     let evaluate = move || state.recipients_of(&topic, &content);
     let recipients = replica.filters.on_another_thread(bytes, evaluate).await??;
     Some(recipients.iter().map(ToString::to_string).collect())
 }
 
 pub(crate) async fn omissions_in(replica: Arc<LeaderService>, event: &TestMessage) -> BTreeMap<String, String> {
-    let (topic, content) = (event.topic.key(), event.content());
-    let (state, bytes) = (replica.group.read(Clone::clone), content.size_bytes());
+    let topic = event.topic.key();
+    let content = event.content();
+    let state = replica.group.read(Clone::clone);
+    let bytes = content.size_bytes();
     let evaluate = move || state.omissions_of(&topic, &content);
     let omissions = replica.filters.on_another_thread(bytes, evaluate).await;
     let omissions = omissions.into_iter().flatten();

@@ -94,7 +94,8 @@ impl ActiveFaults {
 
     /// Makes a change. If that concerns routers, it returns when they apply it too.
     pub(super) async fn change<T>(&self, change: impl FnOnce() -> T) -> T {
-        let (before, result) = (self.for_routers(), change());
+        let before = self.for_routers();
+        let result = change();
         if self.for_routers() != before {
             self.probes.until_routers_know().await;
         }

@@ -117,7 +117,8 @@ impl Coordinator {
         if self.group.led_term().is_none() {
             return CHECK_PAUSES[1];
         }
-        let (refuses_sends, has_paused_followers) = (plan.refuses_sends, !plan.paused.is_empty());
+        let refuses_sends = plan.refuses_sends;
+        let has_paused_followers = !plan.paused.is_empty();
         let full = lead.disks.iter().filter(|(_, disk)| disk.is_full);
         let decision = LeaderDecision {
             refuses_sends,

@@ -108,7 +108,8 @@ impl Check {
     /// Checks the memory once, and publishes the result. Returns the time until the next check.
     fn run(&mut self) -> Duration {
         let groups: Vec<Arc<Group>> = self.router.groups.replicas().map(|it| it.group.clone()).collect();
-        let (me, mut own) = (self.router.me, self.measure(&groups));
+        let me = self.router.me;
+        let mut own = self.measure(&groups);
         let mut reports = self.monitor.reports.lock().clone();
         reports.insert(me, own.clone());
         let levels = reports.iter().map(|(node, it)| (*node, self.level(*node, it, &groups)));
@@ -196,7 +197,8 @@ impl Check {
         let me = self.router.me;
         // The partitions of a spread queue count together.
         let mut queues: BTreeMap<QueueKey, Candidate> = BTreeMap::new();
-        let (mut topics, mut group_levels) = (Vec::new(), Vec::new());
+        let mut topics = Vec::new();
+        let mut group_levels = Vec::new();
         for group in groups {
             let leads = group.led_term().is_some();
             let responds = |node| !leads || node == me || group.answers(node);

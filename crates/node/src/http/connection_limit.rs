@@ -116,7 +116,8 @@ mod tests {
     #[tokio::test]
     async fn connections_are_asked_to_close_while_a_client_waits_at_the_limit() {
         let mut connections = ConnectionLimit::new(1);
-        let (clients_waiting, usage) = (connections.clients_waiting(), connections.usage());
+        let clients_waiting = connections.clients_waiting();
+        let usage = connections.usage();
         assert_eq!((usage.open(), usage.limit()), (0, 1));
         let open = connections.acquire().await;
         assert_eq!(usage.open(), 1);

@@ -92,7 +92,8 @@ impl<S> TimeoutStream<S> {
             self.completed = begun;
             self.in_header = false;
             let now = Instant::now();
-            (self.deadline, self.check_at) = (now + IDLE_TIMEOUT, now + CHECK_EVERY);
+            self.deadline = now + IDLE_TIMEOUT;
+            self.check_at = now + CHECK_EVERY;
         }
         if has_read {
             if !self.in_header {

@@ -57,7 +57,8 @@ impl StallDetector {
     }
 
     fn tick(&self) {
-        let (mut progress, now) = (self.0.lock(), Instant::now());
+        let mut progress = self.0.lock();
+        let now = Instant::now();
         if now - progress.last > STALL_AFTER {
             progress.catches_up_until = now + GRACE;
         }
@@ -124,7 +125,8 @@ impl GuardedReader {
     }
 
     fn poll_end(&mut self, context: &mut Context<'_>) -> Poll<()> {
-        let (now, end) = (Instant::now(), self.last_byte + GRACE);
+        let now = Instant::now();
+        let end = self.last_byte + GRACE;
         let mut guarded = self.guards.0.lock();
         if !guarded.has_guard || now >= end || self.stalls.has_stalled(now) {
             return Poll::Ready(());

@@ -28,7 +28,8 @@ pub(crate) async fn listen_as_node(
     world: &AnyWorld,
     config: &NodeConfig,
 ) -> Result<(LocalhostListener, AnyListener), StartError> {
-    let (own, network) = (config.own(), world.network());
+    let own = config.own();
+    let network = world.network();
     let name = |address: &Address| matches!(address.host, Host::Name(_)).then(|| address.clone());
     let api_name = own.and_then(|it| name(&it.api)).filter(|_| config.chosen.api);
     let peer_name = own.and_then(|it| name(&it.peer)).filter(|_| config.chosen.peers);
@@ -111,7 +112,8 @@ struct NamedListener {
 impl NamedListener {
     fn of(ipv4: AnyListener, name: Address, network: &AnyNetwork) -> NamedListener {
         let (bound, ipv6) = watch::channel(None);
-        let (network, mut lookup) = (network.clone(), JoinSet::new());
+        let network = network.clone();
+        let mut lookup = JoinSet::new();
         lookup.spawn(async move {
             bound.send_replace(Some(Arc::new(bind_ipv6_for(&name, &network).await)));
         });
@@ -145,7 +147,8 @@ impl Listener for NamedListener {
 
 /// Waits until the name has an IPv6 address, and its port can be bound.
 async fn bind_ipv6_for(name: &Address, network: &AnyNetwork) -> AnyListener {
-    let (mut pause, mut has_warned) = (LOOKUP_PAUSES[0], false);
+    let mut pause = LOOKUP_PAUSES[0];
+    let mut has_warned = false;
     loop {
         let found = network.look_up(name).await.unwrap_or_default();
         if found.iter().any(SocketAddr::is_ipv6) {

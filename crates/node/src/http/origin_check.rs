@@ -218,7 +218,8 @@ fn is_below(name: &str, domain: &str) -> bool {
     let Some(begins) = name.len().checked_sub(domain.len()) else {
         return false;
     };
-    let (front, back) = (name.get(..begins), name.get(begins..));
+    let front = name.get(..begins);
+    let back = name.get(begins..);
     back.is_some_and(|back| back.eq_ignore_ascii_case(domain))
         && front.is_some_and(|front| front.is_empty() || front.ends_with('.'))
 }
@@ -308,7 +309,8 @@ mod tests {
             let checked = origin_check("0.0.0.0").check_browser(&request.body(()).unwrap());
             checked.is_ok()
         };
-        let (mozilla, language) = (("user-agent", "Mozilla/5.0"), ("accept-language", "en"));
+        let mozilla = ("user-agent", "Mozilla/5.0");
+        let language = ("accept-language", "en");
         for (method, headers) in [
             ("POST", &[("origin", "http://site.example:9324")][..]),
             ("GET", &[("sec-fetch-site", "same-origin")]),

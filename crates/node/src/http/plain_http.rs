@@ -38,8 +38,10 @@ mod tests {
 
     #[test]
     fn if_tls_is_required_only_local_callers_may_use_plain_http() {
-        let (here, elsewhere) = ([127, 0, 0, 1], [10, 0, 0, 1]);
-        let (plain, mut tls) = (Extensions::new(), Extensions::new());
+        let here = [127, 0, 0, 1];
+        let elsewhere = [10, 0, 0, 1];
+        let plain = Extensions::new();
+        let mut tls = Extensions::new();
         tls.insert(Transport::Tls);
         for (from, request, strict) in [
             (here, &plain, Ok(())),

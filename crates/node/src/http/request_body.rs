@@ -99,8 +99,10 @@ impl RequestBodies {
     ) -> Result<(Bytes, Option<Reservation>), NotRead> {
         let known = body.size_hint().upper().and_then(|it| usize::try_from(it).ok());
         let length = known.unwrap_or(UNKNOWN_LENGTH_BYTES).min(MAX_BODY_BYTES);
-        let (mut whole, mut reserved) = (Vec::new(), None);
-        let (mut deadline, mut _arriving) = (Instant::now() + BODY_TIMEOUT, None);
+        let mut whole = Vec::new();
+        let mut reserved = None;
+        let mut deadline = Instant::now() + BODY_TIMEOUT;
+        let mut _arriving = None;
         while let Some(part) = timeout_at(deadline, self.next_part(body, reserved.is_some()))
             .await
             .unwrap_or(Err(Unreadable::TooSlow))
@@ -136,7 +138,8 @@ impl RequestBodies {
     /// may last for [`BODY_TIMEOUT`]. Otherwise it ends after [`MEMORY_TIMEOUT`].
     async fn reserve(&self, bytes: u64) -> Result<Reservation, NotRead> {
         let mut reserving = pin!(self.memory.reserve(bytes));
-        let (began, mut overloaded) = (Instant::now(), Duration::ZERO);
+        let began = Instant::now();
+        let mut overloaded = Duration::ZERO;
         while overloaded < MEMORY_TIMEOUT && began.elapsed() < BODY_TIMEOUT {
             match timeout(MEMORY_CHECK, &mut reserving).await {
                 Ok(reserved) => return Ok(reserved),

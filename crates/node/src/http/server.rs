@@ -88,8 +88,10 @@ pub(crate) async fn serve<L, A, F, B>(
                     Accepted { stream: Box::new(stream), requests: requests.clone(), usage: usage.clone(), permit };
                 // Boxed, so that the task stays small afterwards.
                 let opening = Box::pin(open(protocols.clone(), accepted, stopping.clone()));
-                let (answer, server) = (answer.clone(), server.clone());
-                let (watcher, admission) = (graceful.watcher(), admission.clone());
+                let answer = answer.clone();
+                let server = server.clone();
+                let watcher = graceful.watcher();
+                let admission = admission.clone();
                 let stalls = stalls.clone();
                 tokio::spawn(async move {
                     let Some((stream, transport, _permit)) = opening.await else {
@@ -104,7 +106,8 @@ pub(crate) async fn serve<L, A, F, B>(
                         if transport == Transport::Tls {
                             request.extensions_mut().insert(transport);
                         }
-                        let (pending, usage) = (requests.begin(), usage.clone());
+                        let pending = requests.begin();
+                        let usage = usage.clone();
                         // `map` is used because an `async` block would be twice as large as its inner future, and thousands
                         // of waiting receives keep this future in memory.
                         answer(caller, request, guards.for_request()).map(move |mut answer| {
@@ -341,7 +344,8 @@ mod tests {
             let body = http_body_util::Full::new(counted.count(vec![0; 1 << 20].into()));
             std::future::ready(Response::new(body))
         };
-        let (listener, limit) = (InMemory(Mutex::new(connections)), ConnectionLimit::new(1));
+        let listener = InMemory(Mutex::new(connections));
+        let limit = ConnectionLimit::new(1);
         tokio::spawn(serve(listener, Protocols::default(), answer, limit, memory.clone(), Ticks::start(), stopping));
         let mut client = connect(&server).await;
         say(&mut client, "GET / HTTP/1.1\r\n\r\n").await;

@@ -45,7 +45,9 @@ pub(crate) async fn waiting_in(
             continue;
         }
         // Search a clone of the state, so that requests are not blocked.
-        let (state, queue, now) = (group.read(Clone::clone), queue.clone(), group.time().now());
+        let state = group.read(Clone::clone);
+        let queue = queue.clone();
+        let now = group.time().now();
         let search = move || overdue(&state, &queue, now).take(limit).collect::<Vec<_>>();
         for (mut message, place) in node.world.compute(search).await.unwrap_or_default() {
             let content = replica.content_of(place).await.ok();

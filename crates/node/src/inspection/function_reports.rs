@@ -53,7 +53,8 @@ fn bounded(text: &str) -> String {
 
 impl KeptCall {
     fn of(call: &ReportedCall, now: Millis) -> KeptCall {
-        let (function, error) = (title(&bounded(&call.function)), bounded(&call.error));
+        let function = title(&bounded(&call.function));
+        let error = bounded(&call.error);
         let ids = call.message_ids.iter();
         let failed = |end: &str| {
             let says = format!("failed in the {function}{end}: {error}");
@@ -165,7 +166,8 @@ mod tests {
 
     #[test]
     fn failed_calls_take_bounded_memory_and_the_latest_stay() {
-        let (reports, error) = (FunctionReports::default(), "é".repeat(1_000));
+        let reports = FunctionReports::default();
+        let error = "é".repeat(1_000);
         for id in 0..10_000 {
             reports.add(&failure(id, &error), Millis(500));
         }

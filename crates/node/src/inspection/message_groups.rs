@@ -22,7 +22,8 @@ pub(super) fn count(
     let mut messages = state.peek(queue, after, most + 1)?;
     let is_complete = messages.len() <= most;
     messages.truncate(most);
-    let (mut groups, mut places) = (Vec::new(), BTreeMap::new());
+    let mut groups = Vec::new();
+    let mut places = BTreeMap::new();
     for message in &messages {
         let name = message.message_group.as_deref().unwrap_or_default();
         let place = *places.entry(name).or_insert_with(|| {

@@ -34,7 +34,8 @@ pub(super) fn timeline_of(
     let mut life = Vec::new();
     // When the current visibility timeout ends, and in which queue.
     let mut hidden: Option<(Millis, &QueueKey)> = None;
-    let (mut was_sent, mut deliveries) = (false, 0);
+    let mut was_sent = false;
+    let mut deliveries = 0;
     for event in &history.events {
         let MessageEvent { at, queue, kind } = event;
         let Some(queue) = queue.as_deref() else {

@@ -91,7 +91,8 @@ pub(crate) async fn message_in(node: &InspectionContext, replicas: Replicas, id:
     let content = replica.content_of(message.content).await;
     let links = node.config.links(None);
     let mut shown = json!(with_content(now, &message, content, Some(&links)));
-    (shown["queue_arn"], shown["group"]) = (json!(queue.arn()), json!(group.id().0));
+    shown["queue_arn"] = json!(queue.arn());
+    shown["group"] = json!(group.id().0);
     Some(shown)
 }
 
@@ -206,9 +207,11 @@ async fn events_in_all_groups(node: &InspectionContext, id: MessageId, is_held: 
         (names, waits_for)
     };
     let (names, waits_for) = node.world.compute(search).await.unwrap_or_default();
-    let (mut life, mut since) = (Vec::new(), node.started);
+    let mut life = Vec::new();
+    let mut since = node.started;
     for replica in replicas {
-        let (group, message_counters) = (&replica.group, &replica.message_counters);
+        let group = &replica.group;
+        let message_counters = &replica.message_counters;
         let history = message_counters.events.of(id);
 
         let held_at = is_held.then(|| group.time().now());

@@ -68,7 +68,8 @@ async fn peek_all(node: &InspectionContext, queue: &QueueKey, query: &PeekQuery)
     let mut routes = node.groups.routes_to_partitions(queue);
     let first = query.after.and_then(MessageKey::partition);
     let first = routes.iter().position(|it| first.is_some_and(|first| it.id.0 == first.0));
-    let (mut all, mut rest) = (None::<Value>, query.clone());
+    let mut all = None::<Value>;
+    let mut rest = query.clone();
     let mut left_out = LeftOut::none_of(routes.len());
     let mut tally = None::<Tally>;
     let mut routes = routes.split_off(first.unwrap_or(0)).into_iter();
@@ -100,7 +101,8 @@ async fn peek_all(node: &InspectionContext, queue: &QueueKey, query: &PeekQuery)
             messages.extend(found);
         }
         all["searched"] = json!(before + searched(&part));
-        (all["more"], all["last"]) = (part["more"].take(), part["last"].take());
+        all["more"] = part["more"].take();
+        all["last"] = part["last"].take();
         // The position in this partition is before all keys of the next one.
         rest.after = all["last"].as_u64().map(MessageKey);
         if all["more"] == true {
@@ -132,27 +134,35 @@ pub(crate) async fn peek_in(
     if lacks_partition(&node.groups, &replica, queue) {
         return None;
     }
-    let (group, limit, mut last) = (&replica.group, query.limit, query.after);
+    let group = &replica.group;
+    let limit = query.limit;
+    let mut last = query.after;
     let search = query.search.clone().map(Search::new);
     let applied_index = group.status().applied_index;
     let now = group.time().now();
     let now = group.read(|state| state.queue_time(now));
     let next = |after, limit| group.read(|state| state.peek(queue, after, limit));
     let links = query.envelope.then(|| node.config.links(None));
-    let (mut messages, mut tally) = (Vec::new(), Tally::default());
-    let (mut searched, mut read_bytes, mut body_bytes_shown) = (0, 0, 0);
+    let mut messages = Vec::new();
+    let mut tally = Tally::default();
+    let mut searched = 0;
+    let mut read_bytes = 0;
+    let mut body_bytes_shown = 0;
     // A search goes on when its page is full, to count the other matches.
-    let (most, mut counted_until) = (search.as_ref().map_or(limit, |_| MAX_SEARCHED), last);
+    let most = search.as_ref().map_or(limit, |_| MAX_SEARCHED);
+    let mut counted_until = last;
     'all: while tally.messages < most {
         let seen = next(counted_until, MAX_MESSAGES.min(most - tally.messages))?;
         if seen.is_empty() {
             break;
         }
         for message in seen {
-            (tally.messages, counted_until) = (tally.messages + 1, Some(message.key));
+            tally.messages = tally.messages + 1;
+            counted_until = Some(message.key);
             let is_on_page = messages.len() < limit;
             if is_on_page {
-                (searched, last) = (tally.messages, counted_until);
+                searched = tally.messages;
+                last = counted_until;
             }
             let mut content = if body_bytes_shown < BODIES_BYTES || search.is_some() {
                 replica.content_of(message.content).await
@@ -180,7 +190,9 @@ pub(crate) async fn peek_in(
     let tally = if search.is_some() {
         Some(tally)
     } else if queue.is_fifo() {
-        let (state, queue, after) = (group.read(Clone::clone), queue.clone(), query.after);
+        let state = group.read(Clone::clone);
+        let queue = queue.clone();
+        let after = query.after;
         let count = move || message_groups::count(&state, &queue, after, MAX_SEARCHED, now);
         node.world.compute(count).await.flatten()
     } else {

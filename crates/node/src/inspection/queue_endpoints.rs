@@ -93,7 +93,9 @@ pub(super) async fn report(
     match report {
         Ok(Some(report)) => Ok(Json(report).into_response()),
         _ if is_home_down && is_spread(&node.groups, &queue) => {
-            let (node, queue, homes) = (&*node, &queue, [route.id.0]);
+            let node = &*node;
+            let queue = &queue;
+            let homes = [route.id.0];
             let here =
                 |replica: Arc<LeaderService>| async move { QueueReport::detailed_in(node, &replica, queue).await };
             let question = GroupQuery::PartitionReport(queue.clone());
@@ -137,7 +139,8 @@ pub(super) async fn history(
     let leader = route.leader().unwrap_or(node.config.id);
     let mut asked = Vec::new();
     for member in node.member_list.current().iter().cloned() {
-        let (node, query) = (node.clone(), query.clone());
+        let node = node.clone();
+        let query = query.clone();
         let id = member.id;
         let asking = tokio::spawn(async move { query_node(&node, &member, &query).await });
         asked.push((id, asking));

@@ -125,7 +125,8 @@ fn all_queues(node: &InspectionContext, elsewhere: &Sources) -> Arc<Vec<Ranked>>
 /// The queues of some groups that a query asks for, as this node sees them.
 pub(crate) async fn part_in(node: &InspectionContext, replicas: Replicas, query: &QueueQuery) -> PagePart {
     let elsewhere = dead_letter_sources::elsewhere(node).await;
-    let (here, directory) = (all_queues(node, &elsewhere), node.groups.directory());
+    let here = all_queues(node, &elsewhere);
+    let directory = node.groups.directory();
     let all = here.iter().filter_map(|queue| {
         let group = directory.group_of_queue(&queue.reading.key);
         Some((queue, replicas.iter().find(|it| it.group.id().0 == group.0)?))
@@ -151,7 +152,8 @@ pub(crate) async fn part_for_homes(
         return None;
     }
     let elsewhere = dead_letter_sources::elsewhere(node).await;
-    let (state, directory) = (replica.group.read(Clone::clone), node.groups.directory());
+    let state = replica.group.read(Clone::clone);
+    let directory = node.groups.directory();
     let queues = state.spread_queues().map(|(queue, _)| queue);
     let queues = queues.filter(|queue| homes.contains(&directory.group_of_queue(queue).0));
     let queues = queues.filter_map(|queue| Some(ranked(&replica, read_queue(&replica, queue)?, &elsewhere)));
@@ -208,7 +210,8 @@ pub(super) fn curves_here(node: &InspectionContext, queue: &QueueKey, window: Wi
 
 /// Merges parts, and keeps `limit` queues after the first `offset`.
 pub(super) fn page_of(node: u64, parts: Vec<PagePart>, offset: usize, limit: usize) -> QueuePage {
-    let (mut counts, mut queues) = (QueueCounts::default(), Vec::new());
+    let mut counts = QueueCounts::default();
+    let mut queues = Vec::new();
     for part in parts {
         counts.all += part.counts.all;
         counts.attention += part.counts.attention;

@@ -70,8 +70,10 @@ struct PartitionReport {
 
 /// Gathers the facts that explain a queue's backlog. `elsewhere` has the sources that its replica lacks.
 pub(super) fn backlog_of(leader: &LeaderService, reading: &QueueReading, elsewhere: &Sources) -> Backlog {
-    let (key, holds) = (&reading.key, reading.holds);
-    let (now, status) = (leader.group.time().now(), leader.group.status());
+    let key = &reading.key;
+    let holds = reading.holds;
+    let now = leader.group.time().now();
+    let status = leader.group.status();
     let mut backlog = Backlog {
         is_unavailable: !status.has_working_leader(),
         visible: holds.visible,
@@ -117,7 +119,8 @@ pub(super) fn backlog_of(leader: &LeaderService, reading: &QueueReading, elsewhe
 
 impl QueueReport {
     pub(super) fn of(replica: &LeaderService, reading: &QueueReading, elsewhere: &Sources) -> QueueReport {
-        let (key, holds) = (&reading.key, reading.holds);
+        let key = &reading.key;
+        let holds = reading.holds;
         let backlog = backlog_of(replica, reading, elsewhere);
         let DeadLetterLinks { target, mut sources } =
             replica.group.read(|state| state.dead_letter_links(key, MAX_SOURCES));

@@ -55,7 +55,8 @@ impl SubscriberNames {
 
 impl Endpoint {
     fn of(endpoint: &HttpEndpoint, id: String) -> Endpoint {
-        let (address, is_function) = (endpoint.address(), endpoint.is_function());
+        let address = endpoint.address();
+        let is_function = endpoint.is_function();
         let subscriber = if let Some((_, name)) = address.split_once(":function:").filter(|_| is_function) {
             Subscriber::function(name, id)
         } else {

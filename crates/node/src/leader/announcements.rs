@@ -48,7 +48,8 @@ pub(crate) struct Announcement {
 impl Announcements {
     /// Announces a send that is about to be proposed, if that is allowed now.
     pub(crate) fn make(&self, queue: &QueueKey) -> Option<Announcement> {
-        let (made, mut open) = (Instant::now(), self.0.lock());
+        let made = Instant::now();
+        let mut open = self.0.lock();
         if open.by_queue.contains_key(queue) || open.paused_until.is_some_and(|it| made < it) {
             return None;
         }
@@ -76,7 +77,8 @@ impl Announcements {
 
 impl Drop for Announcement {
     fn drop(&mut self) {
-        let (now, mut open) = (Instant::now(), self.all.0.lock());
+        let now = Instant::now();
+        let mut open = self.all.0.lock();
         open.by_queue.remove(&self.queue);
         if now - self.made >= STALL_THRESHOLD {
             open.paused_until = Some(now + PAUSE_AFTER_STALL);
@@ -96,7 +98,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn one_receiver_follows_an_announced_send_however_many_wait() {
-        let (all, queue) = (Announcements::default(), &queue());
+        let all = Announcements::default();
+        let queue = &queue();
         let first = all.make(queue);
         assert!(first.is_some() && all.make(queue).is_none());
         assert!(!all.follow(queue), "nobody was told yet");
@@ -108,7 +111,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn group_announces_nothing_for_a_while_after_a_send_has_stalled() {
-        let (all, queue) = (Announcements::default(), &queue());
+        let all = Announcements::default();
+        let queue = &queue();
         let stalled = all.make(queue);
         advance(STALL_THRESHOLD).await;
         drop(stalled);

@@ -71,7 +71,8 @@ mod tests {
     #[test]
     fn idle_fifo_queues_and_topics_drop_their_expired_deduplication_ids() {
         let mut logged = LoggedState::new(RulesVersion::NEWEST);
-        let (queue, topic) = (testing::queue_key("q.fifo"), testing::topic_key("t.fifo"));
+        let queue = testing::queue_key("q.fifo");
+        let topic = testing::topic_key("t.fifo");
         let mut message = testing::message("body");
         message.content.deduplication_id = Some("id".to_owned());
         let create =

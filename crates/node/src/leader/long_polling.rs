@@ -411,7 +411,8 @@ mod tests {
 
     #[test]
     fn alarms_continue_past_deleted_messages_and_leaving_receivers_until_the_queue_is_deleted() {
-        let (waiters, queue) = (Waiters::default(), queue_key("a"));
+        let waiters = Waiters::default();
+        let queue = queue_key("a");
         let [mut first, mut second, _third] = [(); 3].map(|()| waiters.join(&queue, None));
         let next = || waiters.locked().alarms.earliest();
         waiters.wake_at(Millis(10), &queue);

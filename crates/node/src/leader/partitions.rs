@@ -80,7 +80,8 @@ impl LeaderService {
 
     /// Spreads a queue of this group, and waits a moment for its partitions.
     pub(crate) async fn spread(&self, queue: QueueKey) -> Result<(), ProposeError> {
-        let (ticket, name) = (self.session.begin(), queue.name.clone());
+        let ticket = self.session.begin();
+        let name = queue.name.clone();
         let command = Command::Group(Box::new(GroupCommand::Spread(queue)));
         let reply = self.group.propose(ticket.request(command)).await?;
         if matches!(reply, Ok(Outcome::Sending(_))) {

@@ -60,7 +60,8 @@ impl LeaderService {
             return Vec::new();
         };
         self.group.read(|state| {
-            let (topics, topic) = (state.topics(), &*report.topic);
+            let topics = state.topics();
+            let topic = &*report.topic;
             if topics.subscriptions_to(topic).count() == publish.subscriptions {
                 return Vec::new();
             }

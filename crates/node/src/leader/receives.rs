@@ -154,7 +154,8 @@ impl LeaderService {
     /// entry. If messages remain and receivers still wait, it also announces the send.
     pub(super) fn waiting_receives(&self, request: &Request) -> (Vec<Attached>, Vec<Announcement>) {
         let command = &request.command;
-        let (mut receives, mut offers_left) = (Vec::new(), MAX_OFFERS);
+        let mut receives = Vec::new();
+        let mut offers_left = MAX_OFFERS;
         let mut announcements = Vec::new();
         let mut attach = |queue: &QueueKey, mut messages: usize| {
             while messages > 0

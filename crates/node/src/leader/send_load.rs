@@ -112,7 +112,8 @@ mod tests {
 
     #[test]
     fn a_queue_is_spread_after_ten_busy_periods_in_a_row() {
-        let (mut streaks, load) = (Streaks::default(), [("busy", 64), ("calm", 63)]);
+        let mut streaks = Streaks::default();
+        let load = [("busy", 64), ("calm", 63)];
         for _ in 0..9 {
             assert_matches!(judge(&mut streaks, &load, false)[..], []);
         }

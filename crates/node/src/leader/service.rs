@@ -274,7 +274,8 @@ impl LeaderService {
                 self.topic_counts.count(events, now, &self.mistakes);
             }
         };
-        let (waiters, time) = (self.waiters.clone(), self.group.time().clone());
+        let waiters = self.waiters.clone();
+        let time = self.group.time().clone();
         let readiness = |queue: &_| self.readiness(queue);
         waiters.run(time, events, count, readiness).await;
     }

@@ -73,7 +73,8 @@ impl ContractChecker {
     pub(crate) async fn check(&self, topic: &TopicKey, contract: String, messages: &[Publication]) -> Option<String> {
         // The semaphore is never closed, so this cannot fail.
         let _permit = self.checking.acquire().await;
-        let (contracts, messages) = (self.contracts.clone(), messages.to_vec());
+        let contracts = self.contracts.clone();
+        let messages = messages.to_vec();
         // On another thread, since a large message and a long schema take a while.
         let check = move || contracts.breaches(&contract, &messages);
         let breaches = self.world.compute(check).await.unwrap_or_default();

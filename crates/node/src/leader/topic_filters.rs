@@ -50,7 +50,8 @@ struct Reasons {
 impl Reasons {
     fn add(&mut self, request: RequestId, each: Vec<Omissions>) {
         if self.added >= REASONS_PER_GENERATION {
-            (self.older, self.added) = (std::mem::take(&mut self.newer), 0);
+            self.older = std::mem::take(&mut self.newer);
+            self.added = 0;
         }
         for (at, omissions) in each.into_iter().enumerate() {
             self.added += omissions.len().max(1);
@@ -93,7 +94,8 @@ impl FilterEvaluator {
             filters.evaluate(messages, || false)?
         } else {
             // The receiver is dropped with this future, so an evaluation ends when its request is given up.
-            let ((caller, _waiting), messages) = (oneshot::channel::<()>(), messages.to_vec());
+            let (caller, _waiting) = oneshot::channel::<()>();
+            let messages = messages.to_vec();
             let evaluate = move || filters.evaluate(&messages, || caller.is_closed());
             self.on_another_thread(bytes, evaluate).await??
         };

@@ -21,7 +21,9 @@ const PAUSE: Duration = Duration::from_millis(200);
 pub(crate) async fn run(node: Arc<MembershipContext>) {
     node.member_list.until_distrusted().await;
     tracing::info!("the data may be a copy: only the nodes in --member are called, until it has a leader");
-    let (disk, data, group) = (node.world.disk(), &node.config.data, node.groups.cluster());
+    let disk = node.world.disk();
+    let data = &node.config.data;
+    let group = node.groups.cluster();
     if let Err(error) = FolderMark::Copied.set(disk, data).await {
         tracing::warn!(%error, "the data folder cannot be marked as a copy");
     }
@@ -42,7 +44,8 @@ pub(crate) async fn run(node: Arc<MembershipContext>) {
 
 /// Erases the addresses of the original cluster, and records this node's own. Returns `None` if that must be retried.
 async fn reset(node: &MembershipContext) -> Option<()> {
-    let (me, configured) = (node.config.own()?, &node.config.members);
+    let me = node.config.own()?;
+    let configured = &node.config.members;
     node.router.until_cluster_is_current().await.ok()?;
     let members = node.groups.members();
     // Another node leads, and has kept the addresses up to date or has replaced them already.

@@ -96,7 +96,8 @@ pub(super) fn plan(nodes: &[MemberStatus], change: Change) -> Result<Plan, PlanE
         }
     };
     let before: Vec<&MemberStatus> = nodes.iter().filter(|it| it.wanted == NodeRole::Voter).collect();
-    let (answering, voters) = (answering(&before), before.len());
+    let answering = answering(&before);
+    let voters = before.len();
     if answering * 2 <= voters {
         return Err(PlanError::NoMajority { answering, voters });
     }
@@ -172,7 +173,8 @@ fn answering(nodes: &[&MemberStatus]) -> usize {
 }
 
 fn check(before: &[&MemberStatus], after: &[&MemberStatus]) -> Result<(), PlanError> {
-    let (answering, voters) = (answering(after), after.len());
+    let answering = answering(after);
+    let voters = after.len();
     if answering * 2 <= voters {
         return Err(PlanError::NoMajorityLeft { answering, voters });
     }
@@ -336,7 +338,8 @@ mod tests {
 
     #[test]
     fn an_undrained_node_may_vote_again() {
-        let (id, drained) = (4, 2);
+        let id = 4;
+        let drained = 2;
         let refused = voters("1a 2b- 3c 4b", Change::Drain(id));
         assert_eq!(refused, Err(PlanError::OnlyDrained { id, drained }));
         let back = plan(&nodes("1a 2b- 3c 4b"), Change::Undrain(2)).unwrap();

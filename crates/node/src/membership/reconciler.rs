@@ -130,7 +130,8 @@ impl Reconciler {
     }
 
     async fn take_next_step(&mut self, node: &MembershipContext, desired: &Members) -> Round {
-        let (group, wanted) = (node.groups.cluster(), &desired_members(desired));
+        let group = node.groups.cluster();
+        let wanted = &desired_members(desired);
         let now = Instant::now();
         let length = group.status().last_log_index;
         self.catch_up.record(now, length, &group.durable_indexes());

@@ -90,7 +90,8 @@ impl Snapshot {
         if all.iter().map(Queue::series_bytes).sum::<usize>() > max_bytes {
             // The sort is stable, so the same queues are selected each time among equally busy ones.
             all.sort_by_cached_key(|queue| (!named.contain(&queue.key.name), Reverse(queue.weight())));
-            let (mut bytes, mut ranked) = (0, Vec::with_capacity(all.len()));
+            let mut bytes = 0;
+            let mut ranked = Vec::with_capacity(all.len());
             for queue in all {
                 bytes += queue.series_bytes();
                 let is_named = named.contain(&queue.key.name);

@@ -134,7 +134,8 @@ mod tests {
 
     #[tokio::test]
     async fn scrapes_that_arrive_during_rendering_share_the_next_response() {
-        let (limiter, made) = (ScrapeLimiter::default(), Made::default());
+        let limiter = ScrapeLimiter::default();
+        let made = Made::default();
         let all = join_all((0..MAX_WAITING).map(|_| made.render(&limiter))).await;
         // The first rendering may have begun before the others asked.
         for text in &all {
@@ -146,7 +147,8 @@ mod tests {
 
     #[tokio::test]
     async fn scrapes_for_different_queues_get_separate_responses() {
-        let (limiter, made) = (ScrapeLimiter::default(), Made::default());
+        let limiter = ScrapeLimiter::default();
+        let made = Made::default();
         let queries = ["queue=a", "queue=b", "queue=a*"];
         let all = join_all(queries.map(|query| made.render_with(&limiter, query))).await;
         let texts: BTreeSet<Bytes> = all.into_iter().map(|text| text.expect("a text")).collect();
@@ -155,7 +157,8 @@ mod tests {
 
     #[tokio::test]
     async fn metrics_scrapes_above_the_limit_are_asked_to_retry() {
-        let (limiter, made) = (ScrapeLimiter::default(), Made::default());
+        let limiter = ScrapeLimiter::default();
+        let made = Made::default();
         // While a text is rendered, no caller can finish and make room.
         let rendering = limiter.last.lock().await;
         let mut waiting: Vec<_> = (0..MAX_WAITING).map(|_| Box::pin(made.render(&limiter))).collect();

@@ -64,7 +64,8 @@ impl TopicMetrics {
         });
         self.published.clear();
         self.copies.clear();
-        let (mut bytes, mut left_out) = (0, 0);
+        let mut bytes = 0;
+        let mut left_out = 0;
         for (topic, published, subscription) in all {
             let series = subscription.map_or(1, |(_, counts)| by_result(counts).len());
             bytes += series * (EMPTY_SERIES_BYTES + topic.account.len() + topic.region.len() + topic.name.len());

@@ -15,7 +15,8 @@ use crate::status::survey;
 use crate::webhooks::workers;
 
 pub(super) fn start(node: &Contexts, settled: watch::Sender<bool>, background: &mut JoinSet<()>) {
-    let (membership, router) = (&node.membership, &node.membership.router);
+    let membership = &node.membership;
+    let router = &node.membership.router;
     background.spawn(rules_upgrade(&membership.config, settled).run(membership.clone()));
     background.spawn(reconciler::run(membership.clone()));
     background.spawn(address_reset::run(membership.clone()));

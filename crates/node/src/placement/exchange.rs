@@ -20,7 +20,8 @@ const DETOUR_PAUSE: Duration = Duration::from_millis(500);
 
 /// Sends reports to all other nodes, until this node stops.
 pub(super) async fn run(node: Arc<PlacementContext>) {
-    let (mut news, mut placed) = (node.groups.news.subscribe(), node.groups.placed.subscribe());
+    let mut news = node.groups.news.subscribe();
+    let mut placed = node.groups.placed.subscribe();
     loop {
         news.mark_unchanged();
         placed.mark_unchanged();
@@ -48,7 +49,8 @@ pub(super) async fn run(node: Arc<PlacementContext>) {
 /// are then sent only while this node hears no leader. The answers show whether another node does, and can relay its
 /// requests (a detour).
 pub(super) async fn look_for_detours(node: Arc<PlacementContext>) {
-    let (groups, config) = (&node.groups, &node.config);
+    let groups = &node.groups;
+    let config = &node.config;
     while config.takes_detours && !groups.is_sharded() {
         let is_wanted = !groups.cluster().status().has_working_leader()
             && !config.faults.as_ref().is_some_and(ActiveFaults::forbid_detours);
@@ -56,7 +58,8 @@ pub(super) async fn look_for_detours(node: Arc<PlacementContext>) {
             let encoded = node.router.reports.encoded();
             let others = node.member_list.replicas(&groups.cluster().members());
             for other in others.into_iter().filter(|it| *it != config.id) {
-                let (node, encoded) = (node.clone(), encoded.clone());
+                let node = node.clone();
+                let encoded = encoded.clone();
                 tokio::spawn(timeout(REPORT_TTL, async move {
                     send_report(&node, other, encoded).await;
                 }));

@@ -44,7 +44,7 @@ async fn check(node: &PlacementContext, service: &LeaderService) {
         return hand_over(node, service, awaited).await;
     }
     // This replica is current now. If the awaited entry is still missing, a recovery has removed it, so stop waiting.
-    let _ = (service.awaited_entry).compare_exchange(awaited, 0, Relaxed, Relaxed);
+    let _ = service.awaited_entry.compare_exchange(awaited, 0, Relaxed, Relaxed);
     let (_, known) = service.revisions(node.groups.cluster());
     if known.keys < required.keys {
         tracing::warn!(
@@ -63,7 +63,8 @@ fn lacks_entry(node: &PlacementContext, index: u64) -> bool {
 /// Transfers leadership to a node whose replica of the cluster's own group is recent enough. `awaited` is the index in that
 /// group which a change of keys waits for.
 async fn hand_over(node: &PlacementContext, service: &LeaderService, awaited: u64) {
-    let (mut statuses, group) = (survey::ask_all(&node.status).await, &service.group);
+    let mut statuses = survey::ask_all(&node.status).await;
+    let group = &service.group;
     if !service.waits_for_cluster() {
         // This leader still serves, so interrupt the clients only for a node that has the awaited entry.
         statuses.retain(|it| lacks_entry(node, awaited) && it.applied_index >= awaited);

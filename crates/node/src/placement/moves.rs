@@ -46,7 +46,8 @@ struct Mover<'m> {
 
 impl Mover<'_> {
     async fn lead(&self) {
-        let (router, group) = (self.router, self.group);
+        let router = self.router;
+        let group = self.group;
         let mut placed = router.groups.placed.subscribe();
         let mut catch_up = CatchUp::default();
         loop {
@@ -81,7 +82,8 @@ impl Mover<'_> {
     }
 
     fn next_step(&self, members: &Members, keeps_up: impl Fn(u64) -> bool) -> Step {
-        let (me, now) = (self.router.me, self.group.members());
+        let me = self.router.me;
+        let now = self.group.members();
         let placed: BTreeSet<u64> = wanted_voters(members, self.group.id()).iter().copied().collect();
         let zone_of = |id| Some(members.nodes().get(&id)?.addresses.zone.as_str());
         let is_silent = |id| id != me && !self.group.answers(id);
@@ -97,7 +99,8 @@ impl Mover<'_> {
     /// Takes a step that was planned from `revision` of the placement. First checks that this is still the latest revision,
     /// because this node's replica of the cluster's own group may lag.
     async fn take(&self, step: Step, revision: u64) {
-        let (router, id) = (self.router, self.group.id().0);
+        let router = self.router;
+        let id = self.group.id().0;
         if !matches!(step, Step::EndJoint(_)) {
             let is_current = router.until_cluster_is_current().await.is_ok();
             if !is_current || router.groups.members().revision() != revision {

@@ -138,7 +138,8 @@ impl Plan<'_> {
     /// The nodes in between keep their number of groups. Each transfer is a group and the position of its next leader.
     fn leader_transfers(&self, busy: u64) -> Option<Vec<(usize, usize)>> {
         let most = self.led_by(busy).checked_sub(2)?;
-        let (mut reached, mut chains) = (BTreeSet::from([busy]), VecDeque::from([(busy, Vec::new())]));
+        let mut reached = BTreeSet::from([busy]);
+        let mut chains = VecDeque::from([(busy, Vec::new())]);
         while let Some((node, chain)) = chains.pop_front() {
             if self.led_by(node) <= most {
                 return Some(chain);
@@ -224,7 +225,8 @@ mod tests {
     fn a_node_that_is_down_keeps_its_replicas_and_gets_no_more() {
         let mut nodes = nodes(1..=7);
         let before = found(6, &nodes[..6]);
-        (nodes[1].is_ready, nodes[6].is_ready) = (false, false);
+        nodes[1].is_ready = false;
+        nodes[6].is_ready = false;
         assert_eq!(plan(&before, &nodes, 3), before);
     }
 

@@ -25,7 +25,8 @@ const BOOTSTRAP_PAUSE: Duration = Duration::from_millis(50);
 
 /// Publishes and updates the placement, until the node stops.
 pub(crate) async fn run(node: Arc<PlacementContext>) {
-    let (mut pause, warnings) = (SHORTEST_PAUSE, LogThrottle::default());
+    let mut pause = SHORTEST_PAUSE;
+    let warnings = LogThrottle::default();
     loop {
         let members = node.groups.members();
         if publish(&node, &members) {
@@ -48,7 +49,8 @@ pub(crate) async fn run(node: Arc<PlacementContext>) {
 
 /// Publishes the placement to the other tasks of this node if it has changed. Returns whether it has.
 fn publish(node: &PlacementContext, members: &Members) -> bool {
-    let (groups, wanted) = (members.placement().len(), node.config.queue_groups as usize);
+    let groups = members.placement().len();
+    let wanted = node.config.queue_groups as usize;
     let before = node.groups.placed.borrow().revision();
     // Compare the contents, because a recovery can bring back an earlier revision number.
     if groups == 0 || **node.groups.placed.borrow() == *members {

@@ -46,7 +46,8 @@ impl Replicas {
         let is_stored = |(id, _): &(GroupId, _)| self.stored.contains_key(id);
         let stored = leaders.clone().filter(is_stored).map(|(id, _)| id.0 as usize);
         let stored = stored.max().unwrap_or(0);
-        let (mut tasks, mut detours) = (JoinSet::new(), JoinSet::new());
+        let mut tasks = JoinSet::new();
+        let mut detours = JoinSet::new();
         detours.spawn(exchange::look_for_detours(node.clone()));
         loop {
             let groups = placed.borrow_and_update().placement().len().max(stored);
@@ -55,7 +56,8 @@ impl Replicas {
             }
             while let Some((id, leader)) = leaders.next_if(|(id, _)| id.0 as usize <= groups) {
                 let supervisor = ReplicaSupervisor { node: node.clone(), host: self.host.clone(), id, leader };
-                let (log, ended) = (self.stored.remove(&id).unwrap_or_default(), self.ended.clone());
+                let log = self.stored.remove(&id).unwrap_or_default();
+                let ended = self.ended.clone();
                 tasks.spawn(async move { drop(ended.send_replace(Some(supervisor.run(log).await))) });
             }
             // The wait cannot fail, because the sender lives as long as the node.
@@ -89,7 +91,8 @@ impl ReplicaSupervisor {
     /// Waits until the group belongs here, runs its replica until the group has moved away, and removes the replica.
     /// Returns what is left of its log.
     async fn hold(&self, log: RecoveredGroup) -> Result<RecoveredGroup, StopReason> {
-        let (node, route) = (&self.node, self.route());
+        let node = &self.node;
+        let route = self.route();
         let (events, applied) = mpsc::channel(WAITING_EVENTS);
         let group = tokio::select! { biased; group = self.start_or_begin_anew(log, events) => Arc::new(group?),
             never = self.publish_leader(None) => match never {},
@@ -207,7 +210,8 @@ impl ReplicaSupervisor {
             // Use only a current report. An old one may be from a lost group, which this replica is starting anew.
             let report = self.route().current_report();
             if let Some(report) = report.filter(|it| it.members.standing(me).is_none()) {
-                let (own, placed) = (group.status(), self.node.groups.placed.borrow().clone());
+                let own = group.status();
+                let placed = self.node.groups.placed.borrow().clone();
                 let is_later = report.term >= own.term && report.committed_index >= own.last_log_index;
                 let is_placed = wanted_voters(&placed, self.id).contains(&me);
                 if is_later && !is_placed && report.settled_at >= Some(placed.revision()) {

@@ -367,7 +367,8 @@ fn refusal(by: &Requester, who: &VerifiedIdentity, requested: &RequestedAction<'
     } else if *who == VerifiedIdentity::Anonymous {
         format!("Access to the resource {} is denied.", requested.resource)
     } else {
-        let (arn, action) = (arn(by, who, requested), display_name(&requested.action));
+        let arn = arn(by, who, requested);
+        let action = display_name(&requested.action);
         let resource = &requested.resource;
         format!("User: {arn} is not authorized to perform: {action} on resource: {resource} {why}")
     };

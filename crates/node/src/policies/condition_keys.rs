@@ -38,7 +38,8 @@ pub(super) struct RequestContext<'r> {
 impl RequestContext<'_> {
     /// The value of a condition key, for one of the actions that the request needs.
     pub(super) fn value(&self, requested: &RequestedAction<'_>, key: &ConditionKey) -> Option<ContextValue> {
-        let (by, who) = (self.by, self.who);
+        let by = self.by;
+        let who = self.who;
         let is_signed = *who != VerifiedIdentity::Anonymous;
         match key {
             ConditionKey::PrincipalAccount | ConditionKey::UserId if !is_signed => Some(ANONYMOUS.into()),

@@ -65,7 +65,8 @@ impl Identity {
 
     /// The inverse of [`to_numbers`](Self::to_numbers). No request has the sequence number 0.
     pub(super) fn from_numbers([session, sequence, earlier, time]: [u64; 4]) -> Option<Identity> {
-        let (session, time) = (SessionId(session), Duration::from_millis(time));
+        let session = SessionId(session);
+        let time = Duration::from_millis(time);
         let id = RequestId { session, sequence };
         if id.is_resumable() {
             return (earlier <= Resumable::MAX_MOVES).then_some(Identity::Receive(Resumable {
@@ -107,9 +108,9 @@ impl Caller {
             Transport::Plain => "plain",
         };
         let mut claim = format!("{} {transport} {}", self.address, self.port);
-        let grant = (self.grant).map(|it| [it.lease, it.at_millis, it.valid_millis]);
+        let grant = self.grant.map(|it| [it.lease, it.at_millis, it.valid_millis]);
         let identity = self.grant.and(self.identity).map(Identity::to_numbers);
-        let numbers = (grant.into_iter().flatten()).chain(identity.into_iter().flatten());
+        let numbers = grant.into_iter().flatten().chain(identity.into_iter().flatten());
         for number in numbers {
             // Writing to a string cannot fail.
             let _ = write!(claim, " {number}");

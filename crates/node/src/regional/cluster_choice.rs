@@ -57,7 +57,8 @@ impl ClusterChoice {
         let Some(best) = answers().max_by_key(|it| (votes(it), **it != Identity::Unnamed)) else {
             return false;
         };
-        let (most, all) = (votes(best), self.configured.len());
+        let most = votes(best);
+        let all = self.configured.len();
         let is_ahead = answers().all(|it| it == best || *it == Identity::Unnamed || votes(it) < most);
         let wins = match &self.chosen {
             None => 2 * most > all || (self.latest.len() == all && is_ahead),

@@ -106,7 +106,7 @@ impl Forwarder {
             Err(why) => {
                 let denial = Denial::Undecided;
                 let failure = Failure::denied(&request, Denied { denial, why });
-                (failure.into_response(&request_id(self.world.random()))).map(Content::Whole)
+                failure.into_response(&request_id(self.world.random())).map(Content::Whole)
             }
         };
         let whole = match response.body() {
@@ -138,7 +138,7 @@ impl Forwarder {
         let mut failure: Option<String> = None;
         let mut failed_node = None;
         loop {
-            let connected = (self.nodes.connect(needed, may_use_link, failed_node.as_ref())).await;
+            let connected = self.nodes.connect(needed, may_use_link, failed_node.as_ref()).await;
             let (node, way) = connected.map_err(|why| failure.take().unwrap_or(why))?;
             let identity = attempts.as_ref().map(Attempts::identity);
             let caller =

@@ -104,7 +104,8 @@ mod tests {
         let grant = |lease, at_millis| leases.renew(RouterGrant { lease, at_millis, valid_millis: 500 });
         let sent = leases.clock_millis();
         *clock.0.lock() += Duration::from_secs(2);
-        let (late, now) = (grant(1, sent), leases.clock_millis());
+        let late = grant(1, sent);
+        let now = leases.clock_millis();
         for (lease, at) in [(2, now), (1, 7), (1, u64::MAX)] {
             grant(lease, at);
             assert!(!late.is_valid());

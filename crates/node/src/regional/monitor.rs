@@ -76,12 +76,14 @@ impl Monitor {
     /// Probes the nodes and publishes the choice, until it is dropped.
     pub(super) async fn run(self) {
         let (observe, mut observations) = mpsc::channel(MAX_MEMBERS);
-        let (mut ranking, mut probes) = (Ranking::default(), JoinSet::new());
-        let (mut nodes, ticks) = (Nodes::new(), self.ticks);
-        let (mut members, mut cluster) = (Vec::new(), ClusterChoice::new(self.first_nodes.clone()));
+        let mut ranking = Ranking::default();
+        let mut probes = JoinSet::new();
+        let mut nodes = Nodes::new();
+        let ticks = self.ticks;
+        let mut members = Vec::new();
+        let mut cluster = ClusterChoice::new(self.first_nodes.clone());
         loop {
-            let wanted: BTreeSet<&Address> =
-                (self.first_nodes.iter()).chain(members.iter().take(MAX_MEMBERS)).collect();
+            let wanted: BTreeSet<&Address> = self.first_nodes.iter().chain(members.iter().take(MAX_MEMBERS)).collect();
             for (_, (node, tasks)) in nodes.extract_if(.., |it, _| !wanted.contains(it)) {
                 tasks.iter().for_each(AbortHandle::abort);
                 node.set_left(Some(Reach::Nowhere));
@@ -95,9 +97,11 @@ impl Monitor {
                         address.clone(),
                         self.world.random().next_u64(),
                     ));
-                    let (keys, standby) = (self.keys.clone(), self.standby.clone());
+                    let keys = self.keys.clone();
+                    let standby = self.standby.clone();
                     let probing = keep_probing(node.clone(), keys, standby, ticks, observe.clone());
-                    let (linked, keys) = (node.clone(), self.keys.clone());
+                    let linked = node.clone();
+                    let keys = self.keys.clone();
                     // A task of its own, so that the frames of a busy link do not poll the probe.
                     let linking = async move { linked.keep_link(&keys).await };
                     (node, [probes.spawn(linking), probes.spawn(probing)])
@@ -124,17 +128,18 @@ impl Monitor {
     }
 
     fn publish(&self, ranking: &Ranking, nodes: &Nodes) {
-        let (order, now) = (ranking.order(), Instant::now());
+        let order = ranking.order();
+        let now = Instant::now();
         let first = order.first().copied();
         let report = first.and_then(|it| ranking.report_of(it));
         let choice = Choice {
-            nodes: (order.iter().filter_map(|it| Some(nodes.get(*it)?.0.clone()))).collect(),
+            nodes: order.iter().filter_map(|it| Some(nodes.get(*it)?.0.clone())).collect(),
             problems: ranking.problems(),
             failing_services: report.map_or_default(|it| it.failing_services.clone()),
             has_chaos: report.is_some_and(|it| it.has_chaos),
         };
         let has_started = ranking.len() >= nodes.len();
-        (self.standby).all_but(ranking.undisputed_leader().filter(|_| has_started));
+        self.standby.all_but(ranking.undisputed_leader().filter(|_| has_started));
         // Publish the new order before requests are given up below, so that a client which retries at once gets another
         // node.
         let before = self.choice.send_replace(choice);
@@ -223,7 +228,7 @@ async fn get<T: DeserializeOwned>(
 ) -> Result<(T, HeaderMap), Observation> {
     let request = Request::get(path).body(Full::default());
     let mut request = request.map_err(|error| Observation::Refused(error.to_string()))?;
-    (request.headers_mut()).insert(HOST, HeaderValue::from_static("localhost"));
+    request.headers_mut().insert(HOST, HeaderValue::from_static("localhost"));
     // The probe names a caller whose address has no privileges. It claims TLS, so that a node which requires TLS answers.
     let unprivileged = Caller {
         address: SocketAddr::from((Ipv4Addr::UNSPECIFIED, 0)),
@@ -259,11 +264,13 @@ pub(super) async fn fetch_certificate(
 ) {
     let query =
         form_urlencoded::Serializer::new(String::new()).extend_pairs(names.iter().map(|it| ("name", it))).finish();
-    let (path, mut logged) = (format!("{CERTIFICATE_PATH}?{query}"), None);
+    let path = format!("{CERTIFICATE_PATH}?{query}");
+    let mut logged = None;
     loop {
         let first = choice.borrow().nodes.first().cloned();
         if let Some(node) = first {
-            let (mut connection, key) = (None, keys.get(node.key()).map(RouterKey::new));
+            let mut connection = None;
+            let key = keys.get(node.key()).map(RouterKey::new);
             let asking = get(&node, &mut connection, key.as_ref(), &path);
             let sealed: Result<(SealedCertificate, _), _> = tokio::select! {
                 sealed = asking => sealed,

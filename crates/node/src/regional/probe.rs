@@ -93,13 +93,15 @@ pub(crate) fn routes(status: &Arc<StatusContext>, secrets: &Arc<SecretsContext>,
 /// clients whose retries they are meant to test.
 async fn report(State((node, leases)): State<(Arc<StatusContext>, Arc<RouterLeases>)>) -> impl IntoResponse {
     apply_request_faults(node.config.faults.as_ref()).await;
-    let (status, members) = (node.groups.cluster().status(), node.groups.cluster().members());
+    let status = node.groups.cluster().status();
+    let members = node.groups.cluster().members();
     let answers = |id: &u64| node.router.peers.answers_pings(*id, PING_TIMEOUT);
     let mut reached = members.all_voters();
     reached.retain(|id| *id == node.config.id || answers(id));
-    let (current, leaving) = (node.member_list.current(), node.member_list.leaving());
+    let current = node.member_list.current();
+    let leaving = node.member_list.leaving();
     let addresses = current.iter().chain(&leaving).map(|it| it.api.to_string());
-    let (failing_services, has_chaos) = (node.config.faults.as_ref()).map_or_default(ActiveFaults::for_probe);
+    let (failing_services, has_chaos) = node.config.faults.as_ref().map_or_default(ActiveFaults::for_probe);
     let report = Report {
         reaches_majority: members.is_majority(|id| reached.contains(&id)),
         can_serve: health::can_serve(&node, &status),

@@ -85,7 +85,8 @@ impl RegionalRouter {
         let listener = LocalhostListener::of(listener, world.network()).await;
         let (publish, choice) = watch::channel(Choice::default());
         let keys: Arc<[_]> = config.keys.iter().map(RouterKey::new).collect();
-        let (standby, ticks) = (Arc::<Standby>::default(), Ticks::start());
+        let standby = Arc::<Standby>::default();
+        let ticks = Ticks::start();
         let monitor = Monitor {
             world: world.clone(),
             first_nodes: config.nodes,

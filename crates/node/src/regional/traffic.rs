@@ -59,7 +59,8 @@ impl Pending {
 
     fn take(&mut self, response: Option<(StatusCode, Bytes)>) -> Option<Traffic> {
         let mut exchange = self.exchange.take()?;
-        (exchange.took, exchange.response) = (exchange.began.elapsed(), response);
+        exchange.took = exchange.began.elapsed();
+        exchange.response = response;
         Some(Traffic::Ended(exchange))
     }
 

@@ -202,7 +202,7 @@ impl Upstream {
     /// Records whether the router has left the node. Returns whether that has changed; only then are waiting requests
     /// woken.
     pub(super) fn set_left(&self, reach: Option<Reach>) -> bool {
-        let is_news = (self.left).send_if_modified(|left| std::mem::replace(left, reach) != reach);
+        let is_news = self.left.send_if_modified(|left| std::mem::replace(left, reach) != reach);
         if is_news && reach == Some(Reach::Nowhere) {
             // End the lease. An unreachable node may have missed the TCP reset of a receiver that hung up, and a reset is
             // never retransmitted.

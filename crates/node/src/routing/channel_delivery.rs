@@ -57,7 +57,8 @@ enum Stalled {
 
 /// Serves the channels from one group once the cluster has queue groups, until the group ends.
 pub(crate) async fn run(router: Router, from: Arc<LeaderService>) {
-    let (router, from) = (&router, &*from);
+    let router = &router;
+    let from = &*from;
     let directory = router.groups.until_directory().await;
     // A group also has a channel to itself, for messages that it passes on to its own partition of a spread queue.
     let channels = directory.all_groups().map(|to| Channel { router, from, to });
@@ -103,10 +104,13 @@ impl Channel<'_> {
     /// Delivers the items of the channel, one delivery at a time. After a quick delivery, the size limit is at least
     /// twice its size. After a slow one, it is half its size, because no client's request can overtake a delivery.
     async fn run(&self) {
-        let (group, to, arrivals) = (&self.from.group, self.to, &self.from.arrivals);
+        let group = &self.from.group;
+        let to = self.to;
+        let arrivals = &self.from.arrivals;
         let mut last_progress = Instant::now();
         let mut delayed: Option<DelayedAcknowledgement> = None;
-        let (mut max_bytes, mut unreadable_since) = (usize::MAX, None);
+        let mut max_bytes = usize::MAX;
+        let mut unreadable_since = None;
         loop {
             if let Some(delayed) = delayed.as_mut().filter(|_| group.are_channels_held()) {
                 delayed.due = Instant::now() + ACKNOWLEDGEMENT_DELAY;
@@ -133,7 +137,8 @@ impl Channel<'_> {
                 continue;
             };
             next.truncate(max_bytes);
-            let (began, bytes) = (Instant::now(), next.size_bytes());
+            let began = Instant::now();
+            let bytes = next.size_bytes();
             let result = tokio::select! {
                 biased;
                 result = self.deliver(next, &mut unreadable_since) => result,
@@ -146,7 +151,8 @@ impl Channel<'_> {
             };
             match result {
                 Ok(answer) => {
-                    (last_progress, unreadable_since) = (Instant::now(), None);
+                    last_progress = Instant::now();
+                    unreadable_since = None;
                     let due = delayed.map_or(last_progress + ACKNOWLEDGEMENT_DELAY, |it| it.due);
                     delayed = answer.map(|answer| DelayedAcknowledgement { answer, due });
                 }

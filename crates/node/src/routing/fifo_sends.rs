@@ -77,7 +77,8 @@ impl Partitions<'_> {
         if parts.len() > 1 && unfinished.exist_for(self.queue) {
             return Ok(vec![Err(CommandError::Overloaded)]);
         }
-        let (end, refused) = (Instant::now() + self.router.request_timeout / 2, &AtomicUsize::new(0));
+        let end = Instant::now() + self.router.request_timeout / 2;
+        let refused = &AtomicUsize::new(0);
         let sends = parts.iter().map(|(owner, messages)| async move {
             loop {
                 let reply = self.send_to_owner(owner, messages.clone()).await?;

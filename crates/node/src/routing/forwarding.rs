@@ -72,7 +72,8 @@ async fn relay(groups: &Groups, peers: &Peers, encoded: &[u8]) -> Result<LeaderR
         poll.node = groups.cluster().me();
     }
     let mut leadership = route.leadership.clone();
-    let (leader, via) = (leadership.borrow_and_update().leader, route.detour.borrow().map(|it| it.via));
+    let leader = leadership.borrow_and_update().leader;
+    let via = route.detour.borrow().map(|it| it.via);
     tokio::select! {
         biased;
         reply = to_leader((groups, peers), route, leader, request, relays) => reply,

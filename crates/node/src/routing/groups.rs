@@ -58,7 +58,8 @@ impl Groups {
         let session = &cluster.session;
         let own = Route::new(GroupId::CLUSTER, session.clone(), cluster.group.leadership());
         own.set_replica(Some(cluster.clone()));
-        let (mut routes, mut leaders) = (vec![own], Vec::new());
+        let mut routes = vec![own];
+        let mut leaders = Vec::new();
         for id in (1..=MAX_QUEUE_GROUPS).map(GroupId) {
             let (leader, leadership) = watch::channel(Leadership::default());
             routes.push(Route::new(id, Arc::new(session.for_another_group()), leadership));

@@ -61,7 +61,8 @@ impl Lines {
         });
         let mut waits = JoinSet::new();
         for &group in signals.found_empty.keys() {
-            let (signals, until_ready) = (signals.clone(), until_ready.clone());
+            let signals = signals.clone();
+            let until_ready = until_ready.clone();
             waits.spawn(async move {
                 loop {
                     until_ready(group).await;

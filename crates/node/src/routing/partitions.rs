@@ -65,7 +65,8 @@ impl<'r> Partitions<'r> {
     /// earlier attempt may still take effect. A receive without an earlier attempt gets `NothingYet` instead: a missing
     /// partition has no messages, and under overload it can take longer to arrive than a receive may last.
     pub(super) async fn attempt(self, route: &Route, command: &Command) -> Result<LeaderReply, Unavailable> {
-        let (router, since) = (self.router, Instant::now());
+        let router = self.router;
+        let since = Instant::now();
         let request = RoutedRequest::ToPartition(self.spread, command, self.by, route.session.begin());
         loop {
             match router.retry_until_reply(route, &request).await? {

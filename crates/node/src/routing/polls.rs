@@ -154,7 +154,8 @@ impl<'r> Partitions<'r> {
     }
 
     async fn long_poll(self, command: &Command, deadline: Instant) -> Result<Reply, Unavailable> {
-        let (router, mut stopping) = (self.router, self.router.stopping.clone());
+        let router = self.router;
+        let mut stopping = self.router.stopping.clone();
         let shared = Arc::new((router.clone(), self.queue.clone()));
         let place =
             router.groups.polls.join(self.queue, router.groups.directory().partitions_of(self.queue), move |group| {

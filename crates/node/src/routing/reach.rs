@@ -55,11 +55,13 @@ impl Groups {
 
     /// A [`Way`] for each group that this node reaches, for its report.
     pub(crate) fn own_ways(&self) -> Vec<Way> {
-        let (ways, me) = (self.ways.lock(), self.cluster().me());
+        let ways = self.ways.lock();
+        let me = self.cluster().me();
         let way_to = |route: &Route| {
             let group = route.id.0;
             let (next, links, since) = if self.is_direct(route, &ways) {
-                let (leader, report) = (route.leader()?, route.report.borrow());
+                let leader = route.leader()?;
+                let report = route.report.borrow();
                 // The cluster's own group does not report.
                 let since = report.as_ref().map_or_else(Instant::now, |(at, _)| *at);
                 (leader, u8::from(leader != me), since)
@@ -81,7 +83,8 @@ impl Groups {
     /// Stores which groups `node` reaches and which of them lag, and chooses the detours anew. `is_answer` means that
     /// its report answers one of this node.
     pub(crate) fn store_ways(&self, node: u64, heard: &[Way], is_answer: bool) {
-        let (now, mut is_news) = (Instant::now(), false);
+        let now = Instant::now();
+        let mut is_news = false;
         for way in heard.iter().filter(|it| it.lags) {
             self.lagging.send_modify(|all| {
                 let before = all.insert(way.group, now + LAG_TTL);
@@ -122,7 +125,8 @@ impl Groups {
 
     /// The groups whose channels may lag. Just after its start, a node assumes that all of them do.
     pub(super) fn lagging_routes(&self) -> Vec<&Route> {
-        let (now, known) = (Instant::now(), self.lagging.borrow());
+        let now = Instant::now();
+        let known = self.lagging.borrow();
         let lags = |it: &&Route| now < *known.get(&it.id.0).unwrap_or(&(self.started + LAG_TTL));
         self.routes_to_queues().filter(lags).collect()
     }

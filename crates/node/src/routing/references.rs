@@ -90,7 +90,8 @@ impl Router {
     }
 
     async fn exists(&self, queue: &QueueKey) -> Result<bool, Unavailable> {
-        let (route, queue) = (self.groups.route_to_queue(queue), queue.clone());
+        let route = self.groups.route_to_queue(queue);
+        let queue = queue.clone();
         let question = Command::GetQueueUrl { queue };
         Ok(self.execute_single_group(route, &question, None).await?.is_ok())
     }

@@ -84,9 +84,11 @@ impl Reports {
 
     fn own(&self) -> NodeReport {
         let members = self.groups.placed.borrow().clone();
-        let (mut complete, mut led) = (BTreeSet::new(), Vec::new());
+        let mut complete = BTreeSet::new();
+        let mut led = Vec::new();
         for replica in self.groups.replicas().skip(1) {
-            let (id, status) = (replica.group.id(), replica.group.status());
+            let id = replica.group.id();
+            let status = replica.group.status();
             if replica.is_complete() {
                 complete.insert(id.0);
             }
@@ -108,7 +110,8 @@ impl Reports {
 
     /// The report on a group that this node leads. Members that lack the entry `required_index` are listed as behind.
     fn of_group(&self, replica: &LeaderService, members: &Members, required_index: u64) -> GroupReport {
-        let (group, status) = (&replica.group, replica.group.status());
+        let group = &replica.group;
+        let status = replica.group.status();
         let placed = wanted_voters(members, group.id());
         let placed = GroupMembers { voters: vec![placed.iter().copied().collect()], learners: BTreeSet::new() };
         let is_settled = group.committed_members() == Some(placed);
@@ -210,7 +213,8 @@ mod tests {
 
     #[test]
     fn member_is_behind_only_if_it_lacks_what_was_committed_a_second_ago() {
-        let (start, mut commits) = (Instant::now(), Commits::default());
+        let start = Instant::now();
+        let mut commits = Commits::default();
         let required = [(0, 10), (5, 11), (999, 20), (1_000, 21), (1_005, 22), (2_000, 30)]
             .map(|(millis, committed)| commits.required_index(start + Duration::from_millis(millis), committed));
         assert_eq!(required, [0, 0, 0, 10, 10, 21]);

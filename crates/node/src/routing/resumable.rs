@@ -59,7 +59,8 @@ impl Resumable {
     /// When the first attempt of the running request began, or now if it is not resumable. Valid only just after its
     /// arrival.
     pub(super) fn start() -> Instant {
-        let (now, waited) = (Instant::now(), Resumable::current().map(|it| it.waited));
+        let now = Instant::now();
+        let waited = Resumable::current().map(|it| it.waited);
         waited.and_then(|it| now.checked_sub(it)).unwrap_or(now)
     }
 
@@ -73,7 +74,8 @@ impl Resumable {
         let execute = &execute;
         let fence = |attempt, route| async move {
             for _ in 0..MAX_FENCES {
-                let (queue, handles) = (queue.clone(), Vec::new());
+                let queue = queue.clone();
+                let handles = Vec::new();
                 let command = Command::DeleteMessages { queue, handles };
                 match Resumable::scope(Some(attempt), execute(route, command)).await? {
                     Ok(Outcome::Exists) => return Ok(Some((attempt, route))),
@@ -121,7 +123,8 @@ impl Resumable {
             }
             && !is_injected(Bug::ResumedUnderANewId)
         {
-            (request.id, request.finished_below) = (id, id.sequence);
+            request.id = id;
+            request.finished_below = id.sequence;
             request.id.sequence += moves * Resumable::IDS_PER_ATTEMPT;
         }
     }

@@ -31,7 +31,8 @@ impl Router {
     ) -> Result<LeaderReply, Unavailable> {
         let deadline = Instant::now() + self.request_timeout + routed.extra_time();
         let mut leadership = route.leadership.clone();
-        let (mut last_error, mut reserved) = (None, None);
+        let mut last_error = None;
+        let mut reserved = None;
         loop {
             let leader = leadership.borrow_and_update().leader;
             let via = route.detour.borrow().map(|it| it.via);

@@ -127,7 +127,7 @@ impl Route {
     }
 
     pub(super) fn current_detour(&self) -> Option<Detour> {
-        (self.detour.borrow()).filter(|it| it.since.elapsed() < REPORT_TTL)
+        self.detour.borrow().filter(|it| it.since.elapsed() < REPORT_TTL)
     }
 
     /// Resolves when the next node of the detour is no longer `via`.

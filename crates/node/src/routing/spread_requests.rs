@@ -119,7 +119,8 @@ impl Router {
         let Command::StartMessageMoveTask { source, .. } = command else {
             return Ok(false);
         };
-        let (source, limit) = (source.clone(), 1);
+        let source = source.clone();
+        let limit = 1;
         let list = Command::ListMessageMoveTasks { source, limit };
         let Some(spread) = self.known_spread(&list) else {
             return Ok(false);
@@ -159,7 +160,8 @@ impl Router {
         });
         // `join_all`, so that the available partitions finish their parts even if another one fails.
         let replies: Vec<Reply> = join_all(replies).await.into_iter().collect::<Result<_, _>>()?;
-        let (mut each, mut merged) = (vec![Ok(()); keys.len()], None::<Outcome>);
+        let mut each = vec![Ok(()); keys.len()];
+        let mut merged = None::<Outcome>;
         for (reply, positions) in replies.into_iter().zip(parts.values()) {
             match (reply, &mut merged) {
                 (Err(error), _) => return Ok(Err(error)),
@@ -261,7 +263,8 @@ impl Partitions<'_> {
     async fn delete(self, command: &Command) -> Result<Reply, Unavailable> {
         let reply = self.router.execute_single_group(self.home(), command, self.by).await?;
         if reply == Err(CommandError::CopiesPending) {
-            let (allowed, purge) = (Partitions { by: None, ..self }, self.purge_of_part());
+            let allowed = Partitions { by: None, ..self };
+            let purge = self.purge_of_part();
             let purges = self.all().skip(1).map(|it| allowed.execute(it, &purge));
             // The reply already says that the deletion is not complete.
             let _ = timeout(LONGEST_WAIT, join_all(purges)).await;
@@ -279,7 +282,8 @@ impl Partitions<'_> {
             return Ok(replies.swap_remove(0));
         }
         // Parts that had ended have moved messages as well.
-        let (source, limit) = (source.clone(), 1);
+        let source = source.clone();
+        let limit = 1;
         let list = Command::ListMessageMoveTasks { source, limit };
         let allowed = Partitions { by: None, ..self };
         let mut moved = 0;

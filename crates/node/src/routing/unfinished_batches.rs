@@ -18,7 +18,8 @@ pub(super) struct UnfinishedBatches(Mutex<BTreeMap<QueueKey, Instant>>);
 
 impl UnfinishedBatches {
     pub(super) fn note(&self, queue: &QueueKey) {
-        let (now, mut all) = (Instant::now(), self.0.lock());
+        let now = Instant::now();
+        let mut all = self.0.lock();
         all.retain(|_, until| now < *until);
         all.insert(queue.clone(), now + 2 * REPEAT_PAUSE);
     }

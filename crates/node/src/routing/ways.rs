@@ -82,7 +82,8 @@ mod tests {
 
     #[test]
     fn detour_is_the_shortest_recent_way_through_a_node_that_answers() {
-        let (mut ways, start) = (Ways::default(), Instant::now() + REPORT_TTL);
+        let mut ways = Ways::default();
+        let start = Instant::now() + REPORT_TTL;
         for (node, links, age_millis, is_answer) in [(1, 0, 0, false), (2, 1, 2_500, true), (3, 2, 0, true)] {
             let way = Way { group: 7, age_millis, links, lags: false };
             ways.store(node, &[way], is_answer, start);

@@ -26,7 +26,8 @@ pub(super) async fn of(node: &ApiContext, file: &Definitions) -> Result<Vec<Stri
     for (name, topic) in &file.topics {
         lines.extend(of_topic(node, name, topic).await?);
     }
-    let (account, region) = (&node.defaults.account, &node.defaults.region);
+    let account = &node.defaults.account;
+    let region = &node.defaults.region;
     let queues = Command::ListQueues {
         account: account.clone(),
         region: region.clone(),
@@ -86,7 +87,8 @@ async fn of_topic(node: &ApiContext, name: &str, wanted: &TopicDefinition) -> Re
         region: node.defaults.region.clone(),
         name: name.to_owned(),
     };
-    let (mut left, mut lines) = (Vec::new(), Vec::new());
+    let mut left = Vec::new();
+    let mut lines = Vec::new();
     let describe = TopicCommand::Describe { topic: topic.clone() };
     if let Some(TopicOutcome::Described { attributes, .. }) = ask_topics(node, describe).await? {
         let names = attributes.into_keys();

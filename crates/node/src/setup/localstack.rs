@@ -61,7 +61,8 @@ async fn health_with_services(State((status, api)): Contexts) -> Response {
     if !api.config.setup.replaces_localstack || !own.status().is_success() {
         return own;
     }
-    let ((head, own), others) = (own.into_parts(), services(State((status, api))).await);
+    let (head, own) = own.into_parts();
+    let others = services(State((status, api))).await;
     let both = own.into_data_stream().chain(others.into_body().into_data_stream());
     Response::from_parts(head, Body::from_stream(both))
 }
@@ -93,7 +94,8 @@ async fn services(State((status, api)): Contexts) -> Response {
     let spellings = is_healthy.then(|| spaced("available") + &spaced("running"));
     let error = others.as_ref().err().map(|why| format!(r#","error":{}"#, json!(why)));
     let rest: String = spellings.into_iter().chain(error).collect();
-    let (services, version) = (json!(services), env!("CARGO_PKG_VERSION"));
+    let services = json!(services);
+    let version = env!("CARGO_PKG_VERSION");
     let members = format!(r#""edition":"zonemq","services":{services},"version":"{version}""#);
     document(is_healthy, format!("{{{members}{rest}}}"))
 }
@@ -122,10 +124,12 @@ async fn init(State((node, api)): Contexts, completed: fn(bool) -> String) -> Re
         && health(State(node)).await.status().is_success()
         && of_other_emulator(&api, "/_localstack/init/ready").await.is_ok_and(|it| it["completed"] != false);
     let scripts = scripts.iter().map(|(name, state)| {
-        let (name, state) = (json!(name), json!(state));
+        let name = json!(name);
+        let state = json!(state);
         format!(r#"{{"stage": "READY", "name": {name}, "state": {state}}}"#)
     });
-    let (completed, scripts) = (completed(is_ready), scripts.collect::<Vec<_>>().join(", "));
+    let completed = completed(is_ready);
+    let scripts = scripts.collect::<Vec<_>>().join(", ");
     document(is_ready, format!(r#"{{"completed": {completed}, "scripts": [{scripts}]}}"#))
 }
 

@@ -78,7 +78,8 @@ impl Term {
         group: &Group,
         chosen: &[(Arc<Group>, Successor)],
     ) -> Option<Successor> {
-        let (now, members) = (Instant::now(), group.members());
+        let now = Instant::now();
+        let members = group.members();
         let required = std::mem::replace(&mut self.last_log_index, group.status().last_log_index);
         let peers = &node.router.peers;
         let round_trip = peers.round_trip_to_majority(&members, |it| it.mean(now));
@@ -141,7 +142,8 @@ impl SlowZonesContext {
         if !self.is_on() || is_injected(Bug::ReturnsToSlowZone) {
             return true;
         }
-        let (members, now) = (group.members(), Instant::now());
+        let members = group.members();
+        let now = Instant::now();
         let voters = Voters { group: group.id().0, members: &members, times: &self.survey(&members.all_voters()) };
         let link = self.router.peers.round_trips(wanted, |it| it.range(now));
         let is_near = link.is_some_and(|it| it.worst.max(self.router.peers.large_round_trip(wanted)) < NEAR_ROUND_TRIP);

@@ -39,7 +39,8 @@ impl Syncs {
         let count = times.buckets.iter().map(|(_, count)| count).sum::<u64>();
         if let Ok(new @ 1..) = u32::try_from(count.saturating_sub(self.count)) {
             self.mean = times.total.saturating_sub(self.total) / new;
-            (self.count, self.total) = (count, times.total);
+            self.count = count;
+            self.total = times.total;
         }
         self.mean
     }
@@ -47,8 +48,10 @@ impl Syncs {
 
 /// Samples the latencies and sends pings, until the node stops.
 pub(crate) async fn run(node: Arc<SlowZonesContext>, log: Arc<Stats>) {
-    let (router, mut syncs) = (&node.router, Syncs::default());
-    let (mut due, mut large_due) = (Instant::now(), Instant::now());
+    let router = &node.router;
+    let mut syncs = Syncs::default();
+    let mut due = Instant::now();
+    let mut large_due = Instant::now();
     loop {
         let now = Instant::now();
         let is_wanted = {
@@ -71,7 +74,7 @@ pub(crate) async fn run(node: Arc<SlowZonesContext>, log: Arc<Stats>) {
                 router.peers.measure_large_round_trip(voter);
             }
         }
-        due = (router.peers.ticks()).next(if is_wanted { SHORT_PAUSE } else { PAUSE });
+        due = router.peers.ticks().next(if is_wanted { SHORT_PAUSE } else { PAUSE });
         sleep_until(due).await;
     }
 }
@@ -80,8 +83,10 @@ impl SlowZonesContext {
     /// Returns this node's measurements for a leader, and measures frequently for the next [`WANTED_FOR`]. The results are
     /// complete once a leader has kept asking for a whole window.
     pub(crate) fn own_times(&self) -> NodeTimes {
-        let (now, router) = (Instant::now(), &self.router);
-        let (peers, groups) = (&router.peers, &router.groups);
+        let now = Instant::now();
+        let router = &self.router;
+        let peers = &router.peers;
+        let groups = &router.groups;
         let round_trip = |node| {
             let (small, large) = (peers.round_trips(node, |it| it.range(now))?, peers.large_round_trip(node));
             Some((node, TimeRange { best: small.best.max(large), worst: small.worst.max(large), ..small }))

@@ -20,7 +20,8 @@ const ANSWER_TTL: Duration = Duration::from_secs(5);
 impl SlowZonesContext {
     /// Returns the measurements of this node, and of those in `nodes` that have answered lately. Also asks them again.
     pub(super) fn survey(self: &Arc<Self>, nodes: &BTreeSet<u64>) -> BTreeMap<u64, NodeTimes> {
-        let (now, me) = (Instant::now(), self.config.id);
+        let now = Instant::now();
+        let me = self.config.id;
         let own = self.own_times();
         let mut asked = self.answers.asked.lock();
         asked.retain(|_, at| now - *at < ASK_PAUSE);
@@ -37,7 +38,7 @@ impl SlowZonesContext {
     }
 
     async fn ask(self: Arc<Self>, node: u64, asked: Instant) {
-        let answer = (self.router.peers).inspect(node, Query::Times.id(), Bytes::new());
+        let answer = self.router.peers.inspect(node, Query::Times.id(), Bytes::new());
         if let Ok(Ok(times)) = answer.await.map(|it| serde_json::from_slice(&it)) {
             self.answers.latest.lock().insert(node, (asked, times));
         }

@@ -71,7 +71,8 @@ impl SigningKey {
     pub(super) fn sign(&self, version: SignatureVersion, text: &str) -> Result<String, KeyError> {
         let signature = match version {
             SignatureVersion::Sha1 => {
-                let (scheme, digest) = (Pkcs1v15Sign::new::<Sha1>(), Sha1::digest(text));
+                let scheme = Pkcs1v15Sign::new::<Sha1>();
+                let digest = Sha1::digest(text);
                 // Without blinding, which would take twice as long: the exponentiation takes constant time.
                 // `.deny.toml` explains why RUSTSEC-2023-0071 is accepted.
                 self.for_sha1.sign(scheme, &digest)?

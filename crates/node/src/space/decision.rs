@@ -199,7 +199,8 @@ mod tests {
 
     #[test]
     fn unresponsive_node_counts_as_having_a_full_disk() {
-        let (full, plenty) = (Some(Full), Some(Ample));
+        let full = Some(Full);
+        let plenty = Some(Ample);
         assert_eq!(decided(&[plenty, full, None]), Decision::RefuseSends);
         // If no disk is full, missing voters are no matter of space.
         assert_eq!(decided(&[plenty, None, None]), Decision::AcceptSends);

@@ -220,7 +220,8 @@ impl DiskMonitor {
         let is_full = free_bytes < needed;
         let disk = DiskSpace { free_bytes, reserve_bytes, is_full };
         if self.disk.send_replace(disk).is_full != is_full {
-            let (free, reserve) = (free_bytes >> 20, reserve_bytes >> 20);
+            let free = free_bytes >> 20;
+            let reserve = reserve_bytes >> 20;
             if is_full {
                 tracing::warn!(
                     free,

@@ -85,7 +85,8 @@ impl Levels {
     /// the majority counts as too small only if it would certainly run out of memory. One that keeps up has shown that
     /// it does not.
     pub(super) fn is_too_small(&self, node: u64, leader: u64, is_needed: bool) -> bool {
-        let (Level { now, peak, held }, own) = (self.of(node), self.of(leader).peak);
+        let Level { now, peak, held } = self.of(node);
+        let own = self.of(leader).peak;
         // A follower keeps up if the level that it reports is near the peak, or near the level of the current state.
         let keeps_up = !is_much_fuller(peak, held) || now.abs_diff(held) <= KEEPS_UP_POINTS + now / 4;
         is_much_fuller(peak, own)

@@ -108,7 +108,9 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn sends_wait_for_a_second_and_those_beyond_the_bound_are_refused_at_once() {
         let slowdown = Slowdown::new(MemoryBudget(256 << 20), Duration::from_secs(10));
-        let (large, waits, refused) = (send(1 << 20), (true, SEND_DELAY), (false, Duration::ZERO));
+        let large = send(1 << 20);
+        let waits = (true, SEND_DELAY);
+        let refused = (false, Duration::ZERO);
         for _ in 0..2 {
             let began = Instant::now();
             let sends = (0..4).map(async |_| (slowdown.wait(&large).await, began.elapsed()));

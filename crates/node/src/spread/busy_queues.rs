@@ -20,10 +20,12 @@ const QUEUES_PER_PERIOD: usize = 100;
 
 /// Runs once the cluster has queue groups, until the group ends.
 pub(crate) async fn run(router: Router, service: Arc<LeaderService>) {
-    let (groups, load) = (&router.groups, &service.send_load);
+    let groups = &router.groups;
+    let load = &service.send_load;
     groups.until_directory().await;
     let watch = || async {
-        let (mut streaks, mut empty_since) = (Streaks::default(), BTreeMap::new());
+        let mut streaks = Streaks::default();
+        let mut empty_since = BTreeMap::new();
         loop {
             let is_watched = service.spreading() == Spreading::Busy && groups.is_large() && groups.have_leaders();
             load.is_watched.store(is_watched, Relaxed);

@@ -33,7 +33,9 @@ pub(crate) async fn run(router: Router) {
     router.groups.until_directory().await;
     let lead = || async {
         // A new leader compares once even if its node knows no spread queue: it may be the one that has forgotten.
-        let (mut is_due, mut before, mut pauses) = (true, BTreeMap::new(), 1);
+        let mut is_due = true;
+        let mut before = BTreeMap::new();
+        let mut pauses = 1;
         loop {
             // Look again sooner after a difference, because a home group that was set back serves nothing until it is
             // repaired.

@@ -159,7 +159,8 @@ impl MessageEvents {
     /// Records that a FIFO topic has dropped a duplicate of a message.
     pub(crate) fn record_duplicate(&self, at: Millis, original: MessageId) {
         let mut buffer = self.0.lock();
-        let (queue, kind) = (None, EventKind::PublishedAgain(original));
+        let queue = None;
+        let kind = EventKind::PublishedAgain(original);
         let most = buffer.limit.unwrap_or(MAX_EVENTS);
         buffer.push(MessageEvent { at, queue, kind }, most);
     }
@@ -167,7 +168,8 @@ impl MessageEvents {
     /// Records a publish, and the subscribers that get no copy of it. A report leaves out the subscriptions that are
     /// `pending`, which are given by their outboxes.
     pub(crate) fn record_report(&self, at: Millis, report: &DeliveryReport, pending: Vec<(Arc<QueueKey>, Miss)>) {
-        let (message, results) = (report.message, report.results.iter().map(|(_, it)| it));
+        let message = report.message;
+        let results = report.results.iter().map(|(_, it)| it);
         let mut buffer = self.0.lock();
         let most = buffer.limit.unwrap_or(MAX_EVENTS);
         if let Some(publish) = &report.published {
@@ -183,7 +185,8 @@ impl MessageEvents {
             buffer.push(MessageEvent { at, queue, kind }, most);
         }
         for (queue, why) in pending {
-            let (original, queue) = (message, Some(queue));
+            let original = message;
+            let queue = Some(queue);
             let kind = EventKind::NotCopied { original, why };
             buffer.push(MessageEvent { at, queue, kind }, most);
         }
@@ -198,7 +201,8 @@ impl MessageEvents {
                 CopyResult::Duplicate(queue) => (queue, Miss::Duplicate),
                 _ => continue,
             };
-            let (original, queue) = (message, Some(Arc::clone(queue)));
+            let original = message;
+            let queue = Some(Arc::clone(queue));
             let kind = EventKind::NotCopied { original, why };
             buffer.push(MessageEvent { at, queue, kind }, most);
         }
@@ -321,7 +325,8 @@ mod tests {
     #[test]
     fn the_history_of_a_message_includes_requests_that_name_it_by_its_handle() {
         let events = MessageEvents::default();
-        let (orders, other) = (queue("orders"), queue("other"));
+        let orders = queue("orders");
+        let other = queue("other");
         events.record(Millis(10), &orders, [EventKind::Sent(ID), EventKind::Sent(MessageId(8))]);
         events.record(Millis(20), &other, [received(MessageId(9), KEY)]);
         events.record(Millis(30), &orders, [received(ID, KEY)]);
@@ -356,7 +361,8 @@ mod tests {
 
     #[test]
     fn events_are_freed_after_an_hour_without_new_ones() {
-        let (events, queue) = (MessageEvents::default(), Arc::new(queue_key("a")));
+        let events = MessageEvents::default();
+        let queue = Arc::new(queue_key("a"));
         let sent = (0..100).map(|id| EventKind::Sent(MessageId(id)));
         events.record(Millis(0), &queue, sent);
         events.expire(Millis(RETENTION_MILLIS));

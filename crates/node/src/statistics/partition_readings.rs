@@ -99,7 +99,8 @@ mod tests {
 
     #[test]
     fn partition_counts_as_last_seen_only_if_its_group_has_ever_answered() {
-        let (readings, queue) = (PartitionReadings::default(), queue_key("orders"));
+        let readings = PartitionReadings::default();
+        let queue = queue_key("orders");
         let known = || {
             let known = readings.of(&queue, 2);
             (known.is_available, known.is_counted)

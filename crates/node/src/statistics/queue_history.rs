@@ -160,7 +160,8 @@ impl QueueHistory {
     /// Begins a run. Must be called first. `is_new` says that the replica's log is empty, so no earlier counts are missing.
     pub(crate) fn begin(&self, run: u64, is_new: bool) {
         let mut all = self.0.lock();
-        (all.run, all.standing.first_term) = (run, is_new.then_some(0));
+        all.run = run;
+        all.standing.first_term = is_new.then_some(0);
     }
 
     /// Notes the current term, and whether this node leads in it.
@@ -244,7 +245,9 @@ impl History {
         let mut changed = Vec::new();
         for record in queues {
             let reading = &record.reading;
-            let (holds, moved, duplicates) = (Holds::of(record), reading.moved, record.duplicates);
+            let holds = Holds::of(record);
+            let moved = reading.moved;
+            let duplicates = record.duplicates;
             let known = if let Some(known) = self.queues.get_mut(&reading.key) {
                 known
             } else {
@@ -265,7 +268,9 @@ impl History {
                 deleted: since(moved.deleted, known.moved.deleted),
                 duplicates: since(duplicates, known.duplicates),
             });
-            (known.holds, known.moved, known.duplicates) = (holds, moved, duplicates);
+            known.holds = holds;
+            known.moved = moved;
+            known.duplicates = duplicates;
         }
         if self.queues.len() > queues.len() {
             let is_there = |key: &QueueKey| queues.binary_search_by(|it| it.reading.key.cmp(key)).is_ok();

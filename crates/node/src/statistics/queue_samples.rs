@@ -109,7 +109,8 @@ fn of_runs(replicas: &[ReplicaPeriods], group: u32, start: u64) -> Vec<&Period> 
 /// The period after `start..end`, from the runs that have recorded `start..end` to its end. In any other run, the next
 /// period may contain counts of this one.
 fn following(replicas: &[ReplicaPeriods], group: u32, start: u64, end: u64) -> Vec<&Period> {
-    let (this, mut next) = (by_run(replicas, group, start), by_run(replicas, group, end));
+    let this = by_run(replicas, group, start);
+    let mut next = by_run(replicas, group, end);
     next.retain(|run, _| this.get(run).is_some_and(|it| it.until >= end * 1000));
     next.into_values().collect()
 }
@@ -262,7 +263,8 @@ mod tests {
         for is_last in [false, true] {
             let mut ended = replica(Some(1), 1, &[1], 3);
             let period = ended.periods.get_mut(&0).unwrap();
-            (period.until, period.standing.is_last) = (55_000, is_last);
+            period.until = 55_000;
+            period.standing.is_last = is_last;
             assert_eq!(sent(&[ended]), Some((3, is_last)));
         }
     }

@@ -120,7 +120,8 @@ impl TopicTraffic {
             CopyResult::Delivered => {
                 self.delivered.add_one(now);
                 it.counts.delivered += 1;
-                (it.failure, it.is_filtered_since_delivery) = (None, false);
+                it.failure = None;
+                it.is_filtered_since_delivery = false;
             }
             CopyResult::Filtered(_) => {
                 it.counts.filtered += 1;

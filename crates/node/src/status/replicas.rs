@@ -116,7 +116,9 @@ fn pending_changes(service: &LeaderService, names: QueueNames) -> PendingChanges
 }
 
 fn running(config: &NodeConfig, service: &LeaderService, names: QueueNames) -> Replica {
-    let (me, group, status) = (config.id, &service.group, service.group.status());
+    let me = config.id;
+    let group = &service.group;
+    let status = service.group.status();
     let last_log = group.last_log_position();
     let leader = match (status.hears_majority, status.hears_leader) {
         (Some(true), _) => Some(me),

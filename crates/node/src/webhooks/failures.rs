@@ -32,7 +32,8 @@ pub(super) struct Failures {
 
 impl Failures {
     pub(super) fn succeeded(&mut self, now: Moment) {
-        (self.last_call, self.failing_millis) = (Some(now), None);
+        self.last_call = Some(now);
+        self.failing_millis = None;
     }
 
     /// Records a failed call that ran from `began` to `now`, and adds the time since the previous failure.

@@ -265,7 +265,8 @@ mod tests {
     }
 
     async fn post(host: &Host, address: SocketAddr) -> Result<StatusCode, String> {
-        let (world, authorities) = (AnyWorld::new(RealWorld::new()), Authorities::default());
+        let world = AnyWorld::new(RealWorld::new());
+        let authorities = Authorities::default();
         let request = Request::new(Bytes::new());
         host.post(&world, &authorities, Server::at(address), request).await
     }

@@ -49,12 +49,14 @@ pub(super) struct Server {
 
 impl Server {
     pub(super) async fn find(node: &WebhookContext, url: &str) -> Result<Server, AddressError> {
-        let (world, config) = (&node.world, &node.config);
+        let world = &node.world;
+        let config = &node.config;
         let no_url = || AddressError::NoUrl(without_password(url));
         if let Some(arn) = function_in(url) {
             let ministack = config.other_services.as_ref().filter(|it| it.is_bridge());
             let ministack = ministack.ok_or(AddressError::NoFunctions)?;
-            let (address, mut headers) = (ministack.address.clone(), HeaderMap::new());
+            let address = ministack.address.clone();
+            let mut headers = HeaderMap::new();
             ministack.add_secret(bridge::HEADER_OF_OWN_PATHS, &mut headers);
             let uri = format!("http://{address}{}function/{arn}", bridge::OWN_PATHS);
             return Ok(Server { address, tls_name: None, uri: uri.parse().map_err(|_| no_url())?, headers });

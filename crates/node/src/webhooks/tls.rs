@@ -21,7 +21,8 @@ pub(super) struct Tls(OnceCell<TlsConnector>);
 impl Tls {
     pub(super) async fn connector(&self, world: &AnyWorld, extra: &Authorities) -> Result<&TlsConnector, String> {
         let find = async || {
-            let (own_world, extra) = (world.clone(), extra.clone());
+            let own_world = world.clone();
+            let extra = extra.clone();
             let trusted = world.compute(move || trusted(&own_world, extra)).await;
             let trusted = trusted.ok_or("the certificates of this machine cannot be read")?;
             let config = builder(world, trusted).map_err(|why| why.to_string())?;
@@ -87,7 +88,8 @@ mod tests {
 
     #[tokio::test]
     async fn webhook_server_needs_a_certificate_for_its_name_from_a_trusted_ca() {
-        let (own_world, another) = (certified(), certified());
+        let own_world = certified();
+        let another = certified();
         let acceptor = acceptor(&own_world);
         for (authority, name, is_believed) in
             [(&own_world, "localhost", true), (&own_world, "elsewhere.example", false), (&another, "localhost", false)]

@@ -131,7 +131,8 @@ impl Worker {
                 return;
             };
             for (message, permit) in received {
-                let (worker, settings) = (worker.clone(), settings.clone());
+                let worker = worker.clone();
+                let settings = settings.clone();
                 deliveries.spawn(async move {
                     // If the cluster is unavailable, the message returns after its visibility timeout.
                     let _ = worker.deliver(message, &settings, permit).await;
@@ -154,7 +155,8 @@ impl Worker {
     /// Sends the endpoint a `SubscriptionConfirmation`. If it subscribes again, a new worker sends another one.
     async fn ask_to_confirm(&self, settings: &DeliverySettings) {
         let (id, now) = self.new_id_and_time();
-        let (topic, token) = (&self.topic, settings.server.token);
+        let topic = &self.topic;
+        let token = settings.server.token;
         let confirmation = |links: &Links| Confirmation::of_subscription(topic, token, id, now, links);
         let what = "was not asked to confirm its subscription";
         self.notify(&settings.server, &settings.policy, confirmation, what).await;
@@ -193,10 +195,11 @@ impl Worker {
                 return;
             };
             self.log_failure(server, what, &why);
-            let (delay, url) = (policy.delay_after(tries), without_credentials(&server.url));
+            let delay = policy.delay_after(tries);
+            let url = without_credentials(&server.url);
             let next = delay.map_or("That was the last try", |_| "It is tried again");
             let hint = format!("{url} {what}: {why}. {next}");
-            (self.service.mistakes).note(Mistake::NotNotified(self.topic.clone(), hint));
+            self.service.mistakes.note(Mistake::NotNotified(self.topic.clone(), hint));
             match delay {
                 Some(delay) => sleep(delay).await,
                 None => return,
@@ -268,7 +271,8 @@ impl Worker {
 
     /// The request that delivers a message, unless the message is not for this endpoint.
     async fn request(&self, message: &Notified, settings: &DeliverySettings) -> Option<Request<Bytes>> {
-        let (id, mut form) = (self.subscription, settings.subscriber.subscription.form);
+        let id = self.subscription;
+        let mut form = settings.subscriber.subscription.form;
         if settings.server.is_function() {
             form = DeliveryFormat::Envelope;
         }
@@ -289,12 +293,15 @@ impl Worker {
 
     /// Adds an event to the history of a published message.
     fn record(&self, settings: &DeliverySettings, event: EventKind) {
-        let (now, outbox) = (self.service.group.time().now(), &settings.subscriber.subscription.queue);
+        let now = self.service.group.time().now();
+        let outbox = &settings.subscriber.subscription.queue;
         self.service.message_counters.events.record(now, outbox, [event]);
     }
 
     fn count(&self, result: &CopyResult) {
-        let (topic, id, now) = (&self.topic, self.subscription, self.service.group.time().now());
+        let topic = &self.topic;
+        let id = self.subscription;
+        let now = self.service.group.time().now();
         self.service.topic_counts.count_for_endpoint(topic, id, result, now);
         if *result == CopyResult::Dropped {
             self.node.dropped_messages.inc();
@@ -304,7 +311,8 @@ impl Worker {
     }
 
     fn log_failure(&self, server: &HttpEndpoint, what: &str, why: &str) {
-        let (url, topic) = (without_credentials(server.address()), &self.topic.name);
+        let url = without_credentials(server.address());
+        let topic = &self.topic.name;
         let sentence = format!("{url}, subscribed to {topic}, {what}: {why}");
         if self.node.router.failures.admits(&sentence) {
             tracing::warn!("{sentence}");

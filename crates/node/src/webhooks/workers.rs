@@ -28,7 +28,8 @@ type Workers = BTreeMap<(TopicKey, SubscriptionId), (Confirmation, AbortHandle)>
 
 /// Starts and stops workers while this node leads any group. Runs until the cluster's own Raft group has stopped.
 pub(crate) async fn run(node: Arc<WebhookContext>) {
-    let (mut leadership, mut news) = (node.groups.cluster().leadership(), node.groups.news.subscribe());
+    let mut leadership = node.groups.cluster().leadership();
+    let mut news = node.groups.news.subscribe();
     let tls = Arc::new(Tls::default());
     loop {
         let hosts = Hosts::new(node.config.open_files, node.config.memory_budget, tls.clone());
@@ -76,7 +77,8 @@ fn is_paused(node: &WebhookContext, url: &str) -> bool {
 
 /// Whether the queue file has made this subscription, which it then confirms too. Unlike a client, it has called no address.
 fn is_of_queue_file(node: &WebhookContext, service: &LeaderService, subscriber: &Subscriber, url: &str) -> bool {
-    let (file, topic) = (node.config.setup.file.as_ref(), &subscriber.topic);
+    let file = node.config.setup.file.as_ref();
+    let topic = &subscriber.topic;
     let definition = file.and_then(|it| it.topics.get(&topic.name));
     let has_no_caller = |state: &State| state.topics().called_at(topic, subscriber.id).is_none();
     definition.is_some_and(|it| it.subscribers.contains_key(url)) && service.group.read(has_no_caller)

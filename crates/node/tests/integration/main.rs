@@ -244,7 +244,8 @@ async fn new_cluster_still_requires_signatures_after_queue_groups_are_bootstrapp
 
 #[tokio::test(flavor = "multi_thread")]
 async fn subscription_token_is_accepted_with_a_topic_arn_of_another_queue_group() {
-    let (topic, missing) = ("news", "fruit");
+    let topic = "news";
+    let missing = "fruit";
     let cluster = Cluster::start(&[(topic, missing)]).await;
     cluster.sns("CreateTopic", &[("Name", topic)]).await.unwrap();
     let endpoint = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
@@ -265,7 +266,8 @@ async fn subscription_token_is_accepted_with_a_topic_arn_of_another_queue_group(
 
 #[tokio::test(flavor = "multi_thread")]
 async fn metrics_of_many_queues_do_not_wait_for_one_commit_each() {
-    let (cluster, mut queries) = (Cluster::start(&[]).await, Vec::new());
+    let cluster = Cluster::start(&[]).await;
+    let mut queries = Vec::new();
     for name in (0..100).map(|number| format!("q{number}")) {
         cluster.create(&name, json!({})).await.unwrap();
         let metric = json!({

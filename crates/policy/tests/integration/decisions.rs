@@ -73,7 +73,8 @@ fn not_principal_exempts_a_user_only_if_its_account_is_listed_too() {
     let root = Caller::Root { account: OTHER };
     let neighbour = Caller::User { account: OTHER, name: "neighbour" };
     let other_user = Caller::User { account: OWNER, name: "billing" };
-    let (account, user) = ("arn:aws:iam::222222222222:root", "arn:aws:iam::222222222222:user/billing");
+    let account = "arn:aws:iam::222222222222:root";
+    let user = "arn:aws:iam::222222222222:user/billing";
     for (excepted, let_through, earlier_let_through) in [
         (vec![account, user], vec![USER, root], vec![USER, root]),
         (vec![user], vec![], vec![USER]),

@@ -41,11 +41,11 @@ impl State {
 
     /// For each channel, the number of its last message for a queue, plus one. Scans all items.
     pub fn channel_ends_of_queue(&self, queue: &QueueKey) -> BTreeMap<GroupId, u64> {
-        (self.channels).ends_of(|item| item.destinations().any(|it| **it == *queue))
+        self.channels.ends_of(|item| item.destinations().any(|it| **it == *queue))
     }
 
     /// For each channel, the number of its last copy of a spread queue's settings, plus one. Scans all items.
     pub fn channel_ends_of_copies(&self, queue: &QueueKey) -> BTreeMap<GroupId, u64> {
-        (self.channels).ends_of(|item| matches!(&item.kind, Kind::Copy(it) if it.0 == *queue))
+        self.channels.ends_of(|item| matches!(&item.kind, Kind::Copy(it) if it.0 == *queue))
     }
 }

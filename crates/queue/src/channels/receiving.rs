@@ -52,7 +52,7 @@ impl State {
     fn reason_to_refuse(&self, offered: Offered) -> Option<Reason> {
         match offered {
             Offered::Taken => None,
-            Offered::Duplicate => (self.cluster.rules.acknowledge_duplicates()).then_some(Reason::Duplicate),
+            Offered::Duplicate => self.cluster.rules.acknowledge_duplicates().then_some(Reason::Duplicate),
             Offered::Denied => Some(Reason::Denied),
             Offered::Rejected => Some(Reason::Rejected),
             Offered::PassedOn(_) => Some(Reason::PassedOn),

@@ -35,7 +35,8 @@ impl State {
     pub fn next_delivery(&self, to: GroupId, taken: u64) -> Option<Delivery<ContentLocation>> {
         let channel = self.channels.outgoing.get(&to)?;
         let first = channel.first().max(taken);
-        let (mut bytes, mut items) = (0, Vec::new());
+        let mut bytes = 0;
+        let mut items = Vec::new();
         // A group without disk space takes a delivery only if it has no messages. So if the first item is a change of a
         // spread queue, the delivery ends before the next message.
         let only_copies = channel.items.get(&first)?.content().is_none();
@@ -86,7 +87,8 @@ impl State {
             let Kind::Published(published, recipients) = &channel?.items.get(&refusal.item)?.kind else {
                 return None;
             };
-            let (topic, to) = (&*published.topic, recipients.get(refusal.recipient as usize)?);
+            let topic = &*published.topic;
+            let to = recipients.get(refusal.recipient as usize)?;
             Some((topic, self.topics.dead_letter_queue(topic, to.subscription)?))
         })
     }

@@ -84,7 +84,8 @@ impl Channels {
     pub(crate) fn restore(&mut self, part: ChannelsPart) -> Option<()> {
         match part {
             ChannelsPart::Directory(group, queue_groups) => {
-                (self.group, self.directory.queue_groups) = (group, queue_groups);
+                self.group = group;
+                self.directory.queue_groups = queue_groups;
             }
             ChannelsPart::PinnedNames(hashes) => {
                 Arc::make_mut(&mut self.directory.pinned_names).extend(hashes);

@@ -210,7 +210,9 @@ mod tests {
 
     #[test]
     fn existing_policies_keep_their_old_semantics_until_they_are_set_again() {
-        let (orders, mail, topic) = (queue("orders"), queue("mail"), topic());
+        let orders = queue("orders");
+        let mail = queue("mail");
+        let topic = topic();
         let mut state = State::default();
         for to in 2..=7 {
             apply(&mut state, Command::RaiseRules { to: RulesVersion(to) });

@@ -319,7 +319,8 @@ impl Members {
     pub(crate) fn restore(&mut self, part: MembersPart) -> Option<()> {
         match part {
             MembersPart::Head { last_id, revision } => {
-                (self.last_id, self.revision) = (last_id, revision);
+                self.last_id = last_id;
+                self.revision = revision;
                 Some(())
             }
             MembersPart::Member(node, member) => {
@@ -327,7 +328,8 @@ impl Members {
                 before.is_none().then_some(())
             }
             MembersPart::Placement { placement, is_bootstrapping } => {
-                (self.placement, self.is_bootstrapping) = (placement, is_bootstrapping);
+                self.placement = placement;
+                self.is_bootstrapping = is_bootstrapping;
                 Some(())
             }
         }

@@ -39,7 +39,8 @@ impl<const N: usize> Columns<N> {
             any.iter_mut().zip(row).for_each(|(any, it)| *any |= it);
         }
         let used = (0..N).fold(0, |used, at| used | u32::from(any[at] != 0) << at);
-        let (mut bases, mut widths) = ([0; N], [0; N]);
+        let mut bases = [0; N];
+        let mut widths = [0; N];
         let mut bits = 0;
         for column in set_bits(used) {
             let values = rows.iter().map(|row| row[column].cast_signed());
@@ -51,7 +52,8 @@ impl<const N: usize> Columns<N> {
         }
         let mut words = Vec::with_capacity(bits.div_ceil(64));
         words.extend(set_bits(used).map(|column| bases[column]));
-        let (mut word, mut filled) = (0, 0);
+        let mut word = 0;
+        let mut filled = 0;
         for column in set_bits(used).filter(|column| widths[*column] > 0) {
             let width = u32::from(widths[column]);
             for row in rows {
@@ -93,7 +95,8 @@ impl<const N: usize> Columns<N> {
     }
 
     pub(crate) fn row(&self, row: usize) -> [u64; N] {
-        let (mut values, mut start) = ([0; N], self.first_bit());
+        let mut values = [0; N];
+        let mut start = self.first_bit();
         for (column, base) in set_bits(self.used).zip(&self.words) {
             let width = self.widths[column];
             values[column] = base.wrapping_add(self.read(start, row, width));
@@ -115,7 +118,8 @@ impl<const N: usize> Columns<N> {
         }
         let width = usize::from(width);
         let first = start + row * width;
-        let (word, shift) = (first / 64, first % 64);
+        let word = first / 64;
+        let shift = first % 64;
         let mut value = self.words[word] >> shift;
         if shift + width > 64 {
             value |= self.words[word + 1] << (64 - shift);

@@ -92,7 +92,8 @@ impl State {
         letters: impl IntoIterator<Item = Removed>,
         context: &mut Context<'_>,
     ) -> Result<(), CommandError> {
-        let (now, rules) = (self.clock.now(), self.cluster.rules);
+        let now = self.clock.now();
+        let rules = self.cluster.rules;
         let messages = &mut self.maintained_partition(to, context)?.messages;
         for letter in letters {
             let letter = messages.adopt(letter);

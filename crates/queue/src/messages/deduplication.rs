@@ -164,7 +164,8 @@ impl Deduplication {
             && !oldest.is_within_the_window(now)
             && budget.take_step()
         {
-            let (number, digest) = (*number, oldest.key.digest());
+            let number = *number;
+            let digest = oldest.key.digest();
             self.memory.subtract(oldest.key.memory_bytes());
             debug_assert!(self.numbers.contains(&(digest, number)), "each remembered message is indexed by its digest");
             self.accepted.remove(&number);
@@ -233,7 +234,8 @@ impl Deduplication {
     /// if it is older than five minutes and not dropped yet.
     fn insert(&mut self, at: Millis, key: HashedKey, id: MessageId, number: SequenceNumber) -> bool {
         self.numbers.insert((key.digest, number));
-        let (key, id) = (key.key, id.0.to_le_bytes());
+        let key = key.key;
+        let id = id.0.to_le_bytes();
         self.memory.add(key.memory_bytes());
         self.accepted.insert(number, Entry { at, key, id }).is_none()
     }

@@ -138,7 +138,8 @@ mod tests {
     #[test]
     fn new_messages_do_not_overtake_messages_whose_delay_has_ended() {
         let queue = QueueKey { account: "0".to_owned(), region: "r".to_owned(), name: "q.fifo".to_owned() };
-        let (now, rules) = (Millis(0), RulesVersion::NEWEST);
+        let now = Millis(0);
+        let rules = RulesVersion::NEWEST;
         let mut messages = Messages::new(&queue);
         let send = |messages: &mut Messages, delay| {
             let logged = LoggedMessage {

@@ -195,7 +195,8 @@ mod tests {
     }
 
     fn all_digests() -> [(BodyDigests, Vec<u8>); 6] {
-        let (sha256, fingerprint) = (Some([8; 32]), Some([9; 32]));
+        let sha256 = Some([8; 32]);
+        let fingerprint = Some([9; 32]);
         let v2 = |sha256, fingerprint| BodyDigests::V2 { sha256, fingerprint };
         [
             (BodyDigests::V1 { fingerprint: None }, vec![0]),

@@ -113,7 +113,8 @@ impl FifoOrder {
 
     /// Updates the count for a message of the group that becomes delayed (`change` is 1), or stops being delayed (-1).
     pub(crate) fn count_delayed(&mut self, group: Arc<str>, change: i64) {
-        let (name, groups) = (arc_bytes(group.len()), self.delayed.len());
+        let name = arc_bytes(group.len());
+        let groups = self.delayed.len();
         self.delayed.change(Some(group), change);
         self.memory.replace(groups * name, self.delayed.len() * name);
     }

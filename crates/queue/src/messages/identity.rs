@@ -29,7 +29,8 @@ impl Identity {
     /// Derives the ids of message number `ordinal` in request number `request` of a batch, as the SHA-256 of both numbers
     /// and the batch's random `nonce`.
     pub fn derived(nonce: u128, request: usize, ordinal: usize) -> Identity {
-        let (request, ordinal) = (request as u64, ordinal as u64);
+        let request = request as u64;
+        let ordinal = ordinal as u64;
         let parts = [&nonce.to_be_bytes()[..], &request.to_be_bytes(), &ordinal.to_be_bytes()];
         let digest = sha256(&parts.concat());
         let id = u128::from(u64_at(&digest, 0)) << 64 | u128::from(u64_at(&digest, 8));

@@ -104,7 +104,9 @@ impl State {
             return Ok(Outcome::MessagesMoved { count: 0 });
         }
         let parts = if id.is_of_spread_queue() { self.directory().partitions_of(source).count() } else { 1 };
-        let (mut count, mut arrived, mut end) = (0, 0, None);
+        let mut count = 0;
+        let mut arrived = 0;
+        let mut end = None;
         // No more messages than there were at the start, since some may return as dead letters in the meantime.
         for ordinal in 0..messages_due(&task, parts, self.channels.in_transit(id), now) {
             match self.move_first(source, &task, ordinal, context) {
@@ -207,7 +209,8 @@ impl State {
         let Some(message) = taken else {
             return Ok(Step::NothingLeft);
         };
-        let (from, from_id) = (Arc::new(from.clone()), partition.queue);
+        let from = Arc::new(from.clone());
+        let from_id = partition.queue;
         let Some(group) = group else {
             let identity = Identity::derived(context.nonce, context.ordinal, ordinal);
             self.add_moved(&from, &to, message, identity, context)?;
@@ -228,7 +231,8 @@ impl State {
         identity: Identity,
         context: &mut Context<'_>,
     ) -> Result<(), CommandError> {
-        let (now, id) = (self.clock.now(), message.id());
+        let now = self.clock.now();
+        let id = message.id();
         let messages = &mut self.maintained_partition(to, context)?.messages;
         messages.send_moved(now, identity, message);
         context.events.push(Event::Moved(Moved {

@@ -66,7 +66,8 @@ impl Messages {
     /// A message as [`take`](Self::take) returns it, without removing it from the queue.
     pub(super) fn copy(&self, key: MessageKey) -> Option<Removed> {
         let mut message = self.by_key.get(key)?.into_owned();
-        let (history, retention_start) = (message.history(), message.sent_at);
+        let history = message.history();
+        let retention_start = message.sent_at;
         let notification = message.notification().map(StoredNotification::unpacked);
         // In the next queue, the original send time counts.
         message.sent_at = message.first_sent_at();
@@ -87,7 +88,9 @@ impl Messages {
     /// Makes a message visible again under its old key. In a FIFO queue, it thus precedes the later messages of its
     /// group.
     pub(crate) fn put_back(&mut self, now: Millis, removed: Removed) {
-        let (key, history, retention_start) = (removed.key, removed.history, removed.retention_start);
+        let key = removed.key;
+        let history = removed.history;
+        let retention_start = removed.retention_start;
         let mut message = self.adopt(removed);
         message.sent_at = retention_start;
         if let Some(history) = history {

@@ -40,7 +40,8 @@ impl State {
     /// Ends delays and timeouts that are due, and drops expired data. Returns the partition, and whether it still has
     /// expired messages.
     fn maintain(&mut self, key: &QueueKey, context: &mut Context<'_>) -> Result<(&mut Partition, bool), CommandError> {
-        let (now, rules) = (self.clock.now(), self.cluster.rules);
+        let now = self.clock.now();
+        let rules = self.cluster.rules;
         let partition = self.partitions.find_mut(key)?;
         let messages = &mut partition.messages;
         let holds_expired = messages.advance(now, &partition.attributes, &self.skipped, context.budget, rules);
@@ -55,7 +56,8 @@ impl State {
         messages: &[NewMessage],
         context: &mut Context<'_>,
     ) -> Reply<ContentLocation> {
-        let (clock, rules) = (self.clock, self.cluster.rules);
+        let clock = self.clock;
+        let rules = self.cluster.rules;
         let now = clock.now();
         // The home of a spread FIFO queue declines messages that belong to the owners of their message groups.
         let mut passed_on = self.passed_on(key, messages).into_iter();
@@ -151,9 +153,11 @@ impl State {
         handles: &[ReceiptHandle],
         context: &mut Context<'_>,
     ) -> Reply<ContentLocation> {
-        let (now, rules) = (self.clock.now(), self.cluster.rules);
+        let now = self.clock.now();
+        let rules = self.cluster.rules;
         let partition = self.maintained_partition(key, context)?;
-        let (messages, queue) = (&mut partition.messages, partition.queue);
+        let messages = &mut partition.messages;
+        let queue = partition.queue;
         let could_not_receive = messages.is_at_in_flight_limit();
         let each = handles.iter().map(|handle| messages.delete(queue, now, handle, rules)).collect();
         if is_injected(Bug::DeduplicationForgottenOnDelete) {
@@ -183,7 +187,8 @@ impl State {
         changes: &[(ReceiptHandle, Seconds)],
         context: &mut Context<'_>,
     ) -> Reply<ContentLocation> {
-        let (clock, rules) = (self.clock, self.cluster.rules);
+        let clock = self.clock;
+        let rules = self.cluster.rules;
         let partition = self.maintained_partition(key, context)?;
         let mut each = Vec::with_capacity(changes.len());
         for (handle, timeout) in changes {

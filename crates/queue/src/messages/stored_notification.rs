@@ -53,7 +53,8 @@ impl StoredNotification {
 
     /// The envelope data for one subscription's copy of a published message.
     pub(super) fn of_copy(published: &Published, subscription: SubscriptionId, origins: &mut Interner<Origin>) -> Self {
-        let (topic, heading) = (Arc::clone(&published.topic), &published.heading);
+        let topic = Arc::clone(&published.topic);
+        let heading = &published.heading;
         StoredNotification {
             origin: origins.intern(&Origin { subscription, topic }),
             id: published.id.0.to_le_bytes(),

@@ -51,7 +51,8 @@ impl State {
         changes: &AttributeChanges,
         context: &mut Context<'_>,
     ) -> Reply<ContentLocation> {
-        let (clock, rules) = (self.clock, self.cluster.rules);
+        let clock = self.clock;
+        let rules = self.cluster.rules;
         self.maintained_partition(key, context)?;
         self.catalog.set_attributes(clock.now(), key, changes, &self.channels)?;
         self.channels.note_changes(changes);

@@ -184,7 +184,8 @@ impl State {
     /// Updates the queue in this group, or creates it with `first` as its first message key. Existing messages stay, even
     /// if a recovery has given the queue another id.
     fn take_settings(&mut self, queue: &QueueKey, settings: &Settings, first: MessageKey, context: &mut Context<'_>) {
-        let (id, attributes) = (settings.entry.id, &settings.entry.attributes);
+        let id = settings.entry.id;
+        let attributes = &settings.entry.attributes;
         let changes_policy = self.queue_policy(queue) != Some(attributes.policy.as_deref());
         self.catalog.put(queue, settings.entry.clone());
         // A home that a recovery has set back learns of a change only from these settings.
@@ -194,7 +195,8 @@ impl State {
         // The home may have sent these settings before its own rules guarded the queue.
         self.guard_if_denying(queue);
         if let Ok(partition) = self.maintained_partition(queue, context) {
-            (partition.queue, partition.attributes) = (id, Arc::clone(attributes));
+            partition.queue = id;
+            partition.attributes = Arc::clone(attributes);
         } else {
             let mut partition = Partition::new(queue, id, Arc::clone(attributes));
             partition.messages.begin_at(first);

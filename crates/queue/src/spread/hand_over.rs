@@ -36,7 +36,8 @@ impl State {
     /// The owner of a message group, if this is the home of a spread FIFO queue and must pass that group's messages on.
     pub(crate) fn passes_on(&self, queue: &QueueKey, group: Option<&str>) -> Option<GroupId> {
         self.spread_of(queue).filter(|_| queue.is_fifo() && self.is_home_of(queue))?;
-        let (group, partition) = (group.unwrap_or_default(), self.partitions.find(queue).ok()?);
+        let group = group.unwrap_or_default();
+        let partition = self.partitions.find(queue).ok()?;
         let owner = self.directory().owner_of(group);
         let stays = owner == self.channels.group()
             || partition.messages.has_group(group)

@@ -190,7 +190,8 @@ impl State {
     /// with the number of accounts and regions, and not with the number of queues.
     pub fn queues_named(&self, name: &str) -> Vec<QueueKey> {
         let next = |after: Option<&QueueKey>| Some(self.partitions.after(after).next()?.0.clone());
-        let (mut found, mut first) = (Vec::new(), next(None));
+        let mut found = Vec::new();
+        let mut first = next(None);
         while let Some(mut queue) = first {
             name.clone_into(&mut queue.name);
             if !queue.is_outbox() && self.partitions.find(&queue).is_ok() && self.is_home_of(&queue) {

@@ -100,7 +100,8 @@ impl State {
     /// Queues in which delays, timeouts or retention periods have ended since the last command. Their counts are
     /// outdated, and expired messages still take up disk space.
     pub fn queues_with_due_maintenance(&self, stamp: Millis) -> impl Iterator<Item = &QueueKey> {
-        let (now, rules) = (self.clock.at(stamp), self.cluster.rules);
+        let now = self.clock.at(stamp);
+        let rules = self.cluster.rules;
         let partitions = self.partitions.iter();
         let behind = partitions.filter(move |(_, partition)| {
             let attributes = &partition.attributes;

@@ -26,7 +26,8 @@ impl State {
     /// Whether time alone may have changed the counts of a queue since its last command.
     fn are_counts_outdated(&self, queue: &QueueKey, stamp: Millis) -> bool {
         self.partitions.find(queue).is_ok_and(|it| {
-            let (now, rules) = (self.clock.at(stamp), self.cluster.rules);
+            let now = self.clock.at(stamp);
+            let rules = self.cluster.rules;
             it.messages.noisy_groups() > 0 || it.messages.is_behind(now, &it.attributes, &self.skipped, rules)
         })
     }

@@ -160,7 +160,8 @@ impl State {
         fan_out: &mut FanOut,
         context: &mut Context<'_>,
     ) -> bool {
-        let (topic, subscription) = (&published.topic, refused_by.subscription);
+        let topic = &published.topic;
+        let subscription = refused_by.subscription;
         let queue = self.topics.dead_letter_queue(topic, subscription).cloned();
         if !refused_by.is_last_resort {
             fan_out.note(subscription, CopyResult::Rejected(Arc::clone(&refused_by.queue), why));
@@ -201,7 +202,8 @@ impl State {
         ordinal: usize,
         context: &mut Context<'_>,
     ) -> Option<Offered> {
-        let (clock, rules) = (self.clock, self.cluster.rules);
+        let clock = self.clock;
+        let rules = self.cluster.rules;
         let now = clock.now();
         let owner = self.passes_on(&to.queue, published.message_group.as_deref());
         let partition = self.maintained_partition(&to.queue, context).ok()?;
@@ -233,7 +235,8 @@ impl State {
 impl Partition {
     /// Whether the message is a duplicate in this FIFO queue. `None` if the queue rejects it.
     fn has_seen(&self, published: &Published) -> Option<bool> {
-        let (fifo, group) = (self.attributes.fifo?, published.message_group.as_deref());
+        let fifo = self.attributes.fifo?;
+        let group = published.message_group.as_deref();
         let key = DeduplicationKey::of(fifo, group, published.deduplication.clone()?);
         let seen = &self.deduplication;
         Some(seen.find(published.at, &key).is_some() && !seen.is_used_again(published.at, &key))
@@ -248,7 +251,8 @@ impl Partition {
         envelope_of: Option<SubscriptionId>,
         rules: RulesVersion,
     ) -> Option<bool> {
-        let (group, delay) = (published.message_group.as_deref(), self.attributes.delay);
+        let group = published.message_group.as_deref();
+        let delay = self.attributes.delay;
         let notification = envelope_of.map(|subscription| (published, subscription));
         let messages = &mut self.messages;
         let Some(fifo) = self.attributes.fifo else {

@@ -69,7 +69,8 @@ impl TopicFilters {
     ) -> Option<(FilterResults, Vec<Omissions>)> {
         let of_message = |publication: &Publication| {
             let view = FilterView::of(&publication.message.content, self.rules);
-            let (mut matched, mut omissions) = (BTreeSet::new(), Omissions::new());
+            let mut matched = BTreeSet::new();
+            let mut omissions = Omissions::new();
             for (id, filter) in self.iter() {
                 if is_cancelled() {
                     return None;

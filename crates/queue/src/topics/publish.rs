@@ -41,7 +41,8 @@ impl State {
         let ids = fifo.map(|fifo| deduplication_ids(fifo, publications));
         let ids = ids.transpose()?.unwrap_or_default();
         let results = self.filter_results(key, publications, context.decisions)?;
-        let (subscriptions, results) = (self.recipients(key), results.as_deref());
+        let subscriptions = self.recipients(key);
+        let results = results.as_deref();
         self.check_channels(key, &subscriptions, publications, results)?;
         if key.is_fifo() {
             self.topics.order_of(key).advance(now, context.budget);
@@ -97,7 +98,8 @@ impl State {
                     has_envelope: subscription.form == DeliveryFormat::Envelope || queue.is_outbox(),
                     is_last_resort: false,
                 };
-                let (text, ordinal) = (self.text_for(key, *id, texts), fan_out.next_ordinal());
+                let text = self.text_for(key, *id, texts);
+                let ordinal = fan_out.next_ordinal();
                 let attributes = texts[text].0.message.content.attributes.len();
                 if to.has_envelope || attributes <= MAX_ATTRIBUTES {
                     self.offer_copy(&versions[text], to, ordinal, &mut fan_out, context);

@@ -82,7 +82,8 @@ impl State {
 
     /// The result of a command that only reads. `None` for all others.
     pub(crate) fn query_topics(&self, command: &TopicCommand) -> Option<Result<Outcome<ContentLocation>, TopicError>> {
-        let (topics, wrap) = (&self.topics, |outcome| Outcome::Topic(Box::new(outcome)));
+        let topics = &self.topics;
+        let wrap = |outcome| Outcome::Topic(Box::new(outcome));
         Some(match command {
             TopicCommand::List { account, region, after, limit } => {
                 Ok(wrap(topics.list(account, region, after.as_deref(), *limit)))
@@ -133,7 +134,8 @@ impl State {
         context: &Context<'_>,
     ) -> Reply<ContentLocation> {
         let random_id = |ordinal| Identity::derived(context.nonce, context.ordinal, ordinal).id;
-        let (id, token) = (SubscriptionId(random_id(0).0), Token(random_id(1).0));
+        let id = SubscriptionId(random_id(0).0);
+        let token = Token(random_id(1).0);
         let now = self.clock.now();
         let mut outcome = self.topics.subscribe(topic, id, token, now, new)?;
         // A function needs no confirmation, so it gets the very next publish.

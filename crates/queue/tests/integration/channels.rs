@@ -110,7 +110,8 @@ impl Cluster {
         for queue in SUBSCRIBERS {
             cluster.execute(subscribe(&topic, &cluster.name(queue), None)).unwrap();
         }
-        let (missing, undelivered) = (cluster.name("absent"), cluster.name(UNDELIVERED));
+        let missing = cluster.name("absent");
+        let undelivered = cluster.name(UNDELIVERED);
         cluster.execute(subscribe(&topic, &missing, Some(&undelivered))).unwrap();
         cluster
     }
@@ -163,7 +164,8 @@ impl Cluster {
             }
             Step::Move => self.move_back(),
             Step::Purge(queue) => {
-                let (queue, cooldown) = (queue_key(&self.name(CHAIN[queue.index(CHAIN.len())])), Cooldown::Off);
+                let queue = queue_key(&self.name(CHAIN[queue.index(CHAIN.len())]));
+                let cooldown = Cooldown::Off;
                 self.execute(Command::PurgeQueue { queue, cooldown }).unwrap();
             }
             Step::Pass { millis } => self.now.0 += millis,

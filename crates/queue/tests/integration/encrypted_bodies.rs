@@ -86,13 +86,15 @@ impl Fixture {
     }
 
     fn send(&mut self, form: Form) -> SentMessage {
-        let (queue, messages) = (queue(), vec![form.message()]);
+        let queue = queue();
+        let messages = vec![form.message()];
         self.accepted(Command::SendMessages { queue, messages })
     }
 
     fn publish(&mut self, form: Form) -> SentMessage {
         let message = Publication { message: form.message(), part: Part::Message };
-        let (topic, messages) = (Box::new(topic()), vec![message]);
+        let topic = Box::new(topic());
+        let messages = vec![message];
         self.accepted(Command::Publish { topic, messages })
     }
 

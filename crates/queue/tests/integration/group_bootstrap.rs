@@ -93,7 +93,8 @@ fn voters_are_fixed_during_bootstrap_and_the_number_of_groups_never_changes() {
     cluster.place(vec![vec![1, 2, 3]; 2]).unwrap();
     let bootstrapping = Err(MemberError::Bootstrapping.into());
     assert_eq!(cluster.place(vec![vec![2, 3, 1]; 2]), bootstrapping);
-    let (revision, wanted) = (cluster.0.state.members().revision(), vec![(1, Some(NodeRole::Drained))]);
+    let revision = cluster.0.state.members().revision();
+    let wanted = vec![(1, Some(NodeRole::Drained))];
     assert_eq!(cluster.member(MemberCommand::Change { revision, wanted }), bootstrapping);
 
     cluster.begin_directory();

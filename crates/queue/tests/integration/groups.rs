@@ -55,7 +55,9 @@ impl Groups {
             return 0;
         };
         drop(channels);
-        let (from, to, items) = (delivery.from, delivery.to, delivery.items.len());
+        let from = delivery.from;
+        let to = delivery.to;
+        let items = delivery.items.len();
         let (reply, _) = self.apply(to, now, (0, 0), Command::Deliver(Box::new(delivery)));
         let Ok(Outcome::Delivered(answer)) = reply else {
             panic!("a delivery was answered with {reply:?}");

@@ -11,7 +11,8 @@ use crate::groups::Groups;
 
 #[test]
 fn change_is_pending_from_its_time_until_all_queue_groups_have_acknowledged_it() {
-    let (mut groups, queue) = (Groups::new(RulesVersion::NEWEST, 3), queue_key("orders"));
+    let mut groups = Groups::new(RulesVersion::NEWEST, 3);
+    let queue = queue_key("orders");
     let home = groups.directory.group_of_queue(&queue);
     let others: Vec<_> = groups.directory.partitions_of(&queue).skip(1).collect();
     let pending = |groups: &Groups, before| -> Vec<_> {

@@ -8,7 +8,8 @@ use zonemq_queue::testing::{LoggedState, create_queue, message, queue_key, recei
 
 #[test]
 fn receive_stops_before_its_limit_in_bytes_but_takes_at_least_one_message() {
-    let (mut logged, queue) = (LoggedState::new(RulesVersion::NEWEST), queue_key("q"));
+    let mut logged = LoggedState::new(RulesVersion::NEWEST);
+    let queue = queue_key("q");
     logged.execute(create_queue(queue.clone())).unwrap();
     let messages = [1, 1_000, 1_000, 1_000, 5_000, 1].map(|size| message("x".repeat(size)));
     let send = Command::SendMessages { queue: queue.clone(), messages: messages.into() };

@@ -25,7 +25,8 @@ const HASHES: &str = "tests/replay/hashes.txt";
 
 /// Applies a log to groups that begin with these rules. `None` if the log switches to rules that can still change.
 fn hash_of_replay(log: &[Entry], rules: RulesVersion) -> Option<String> {
-    let (mut groups, mut hasher) = (BTreeMap::new(), StableHasher::default());
+    let mut groups = BTreeMap::new();
+    let mut hasher = StableHasher::default();
     for entry in log {
         match entry {
             Entry::Found(group) => drop(groups.insert(*group, LoggedState::new(rules))),
@@ -73,7 +74,8 @@ fn logs_of_all_released_rules_give_their_recorded_states() {
         let hashes = released().map_while(|rules| hash_of_replay(&case(rules).log, rules));
         found.insert((*name).to_owned(), hashes.collect());
     }
-    let (recorded, mut all) = (fs::read_to_string(HASHES).unwrap(), String::new());
+    let recorded = fs::read_to_string(HASHES).unwrap();
+    let mut all = String::new();
     for line in recorded.lines() {
         let (name, hashes) = line.split_once(' ').expect("a name and hashes");
         for ((rules, hash), now) in released().zip(hashes.split(' ')).zip(&found[name]) {

@@ -157,7 +157,8 @@ fn filters(rules: RulesVersion) -> Groups {
 
 /// A topic in the home of a spread FIFO queue fills the channel to an owner. Then the queue changes.
 fn full_channel(rules: RulesVersion) -> Groups {
-    let (mut groups, queue) = (Groups::new(rules, 2), queue_key("basket.fifo"));
+    let mut groups = Groups::new(rules, 2);
+    let queue = queue_key("basket.fifo");
     let high_throughput = AttributeChanges {
         deduplication_scope: Some(DeduplicationScope::MessageGroup),
         fifo_throughput_limit: Some(FifoThroughputLimit::PerMessageGroupId),
@@ -199,7 +200,8 @@ fn functions(rules: RulesVersion) -> Groups {
 
 /// An endpoint confirms with the name of a topic in its own group, and in another one. Then it leaves.
 fn http_endpoints(rules: RulesVersion) -> Groups {
-    let (mut groups, topic) = (Groups::new(rules, 2), topic_key("news"));
+    let mut groups = Groups::new(rules, 2);
+    let topic = topic_key("news");
     let home = groups.home_of(&create_topic("news"));
     apply(&mut groups, create_topic("news"));
     for number in 0..6 {
@@ -213,7 +215,8 @@ fn http_endpoints(rules: RulesVersion) -> Groups {
             let confirm = TopicCommand::ConfirmWith { topic: named, token, authenticated_by: None };
             apply_in(&mut groups, home, about_topic(confirm));
         }
-        let (topic, subscription) = (topic.clone(), subscriber.id);
+        let topic = topic.clone();
+        let subscription = subscriber.id;
         let leave = TopicCommand::Unsubscribe { topic, subscription };
         apply(&mut groups, about_topic(leave));
     }

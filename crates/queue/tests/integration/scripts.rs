@@ -43,7 +43,8 @@ pub(crate) fn logs() -> Vec<(String, Vec<Entry>)> {
     let copy = concat!(env!("CARGO_TARGET_TMPDIR"), "/script.txt");
     let files = std::fs::read_dir("tests/rules").unwrap();
     let logs = files.map(|file| {
-        let (path, mut script) = (file.unwrap().path(), Script::new(RulesVersion::OLDEST_SERVED));
+        let path = file.unwrap().path();
+        let mut script = Script::new(RulesVersion::OLDEST_SERVED);
         std::fs::copy(&path, copy).unwrap();
         walk(copy, |file| {
             file.run(|step| Ok::<_, Infallible>(script.step(step)));
@@ -117,7 +118,8 @@ impl Script {
                 self.apply_in(self.group_of(&queue(step)), Command::Group(Box::new(found)))
             }
             "spread" | "restore" => {
-                let (queue, from) = (queue(step), number(step, "from").map(GroupId));
+                let queue = queue(step);
+                let from = number(step, "from").map(GroupId);
                 let known = from.and_then(|it| self.groups.by_number[&it].state.settings_of(&queue));
                 let command = match step.directive.as_str() {
                     "spread" => GroupCommand::Spread(queue.clone()),

@@ -49,7 +49,8 @@ fn withdrawn_statements_outlast_later_changes_and_snapshots_but_not_their_queue(
     set(&mut logged, &[("Allow", "b"), ("Deny", "c")]);
     set(&mut logged, &[("Allow", "b")]);
     assert_eq!(withdrawn(&logged).as_deref(), Some("a"));
-    let (queue, label) = (queue_key("q"), "b".to_owned());
+    let queue = queue_key("q");
+    let label = "b".to_owned();
     logged.execute(Command::RemovePermission { queue, label }).unwrap();
     logged.restore_from_snapshot();
     assert_eq!(withdrawn(&logged).as_deref(), Some("ab"));

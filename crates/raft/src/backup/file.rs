@@ -241,7 +241,8 @@ impl BackupReader {
         let Some(mut header) = self.buffer.get(..RECORD_HEADER_BYTES) else {
             return Ok(None);
         };
-        let (length, checksum) = (header.get_u32_le() as usize, header.get_u32_le());
+        let length = header.get_u32_le() as usize;
+        let checksum = header.get_u32_le();
         if length > MAX_RECORD_BYTES {
             return Err(self.damaged(&"a record is too long"));
         }

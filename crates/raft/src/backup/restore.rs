@@ -89,7 +89,8 @@ impl<F: DiskFile> CheckedBackup<F> {
     /// Reads the whole file, and changes nothing. Needs the memory that a node needs for these messages.
     pub async fn read(file: F, progress: &Progress) -> Result<CheckedBackup<F>, BackupError> {
         let mut pass = Pass::begin(&file, progress).await?;
-        let (mut groups, mut assembly) = (Vec::new(), Assembly::default());
+        let mut groups = Vec::new();
+        let mut assembly = Assembly::default();
         let mut bodies = LocationList::default();
         while let Some((_, part)) = pass.next().await? {
             let reader = &pass.reader;

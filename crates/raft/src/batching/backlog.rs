@@ -253,8 +253,10 @@ impl Backlog {
 
     fn is_in_time(&self, tag: u64, is_first: bool) -> bool {
         let tenths = if is_first { TENTHS_TO_STAY } else { TENTHS_TO_JOIN };
-        let (allowed, all) = (self.allowed_ahead(tenths, Duration::ZERO), self.size.work());
-        let (place, work) = ((tag, u64::MAX), |(_, it): (_, &Queued)| it.request.size.work());
+        let allowed = self.allowed_ahead(tenths, Duration::ZERO);
+        let all = self.size.work();
+        let place = (tag, u64::MAX);
+        let work = |(_, it): (_, &Queued)| it.request.size.work();
         // Sum from the nearer end: the first send of a flow is usually near the front, and any other near the back.
         let ahead = || {
             if is_first {
@@ -276,7 +278,8 @@ impl Backlog {
     /// Removes the requests whose callers have gone, and refuses those that would be late by the latest measurement, or
     /// have exceeded the `longest_wait`.
     fn review(&mut self, now: Instant, longest_wait: Duration) {
-        (self.reviewed, self.size) = (now, Size::default());
+        self.reviewed = now;
+        self.size = Size::default();
         self.flows.clear();
         for (place, queued) in std::mem::take(&mut self.queued) {
             let waited = now - queued.since;

@@ -270,7 +270,8 @@ impl InFlight {
     /// Whether an entry of the size `next` should be proposed now. `round_trip` is the time to a majority and back. The
     /// module's documentation has the rules.
     pub(crate) fn has_room_for(&self, next: Size, round_trip: Duration) -> bool {
-        let (entries, requests) = (self.entries.len(), next.requests);
+        let entries = self.entries.len();
+        let requests = next.requests;
         let outnumbers_by_half = 2 * requests >= 3 * self.size.requests;
         let is_worth_an_entry = entries < ENTRIES_IN_FLIGHT
             && self.size.copies < MAX_COPIES_IN_FLIGHT
@@ -299,7 +300,8 @@ impl InFlight {
     pub(crate) async fn completed(&mut self) -> Option<Completed> {
         match self.entries.join_next().await? {
             Ok(entry) => {
-                let (took, total_in_flight) = (entry.at - entry.proposed, entry.total_in_flight);
+                let took = entry.at - entry.proposed;
+                let total_in_flight = entry.total_in_flight;
                 self.commit_time = (self.commit_time * (COMMIT_TIME_SMOOTHING - 1) + took) / COMMIT_TIME_SMOOTHING;
                 self.size -= entry.size;
                 debug_assert!(

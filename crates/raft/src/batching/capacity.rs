@@ -155,9 +155,11 @@ impl Window {
         let window_for = |took| extrapolate(work, took, target).min(work * MAX_GROWTH).max(MIN_WINDOW);
         let by_slowest = window_for(self.recent.into_iter().fold(took, Duration::max));
         if by_slowest >= self.work {
-            (self.work, self.confirmed) = (by_slowest, now);
+            self.work = by_slowest;
+            self.confirmed = now;
         } else if took > target || (!self.is_probing && now - self.confirmed > WINDOW_REFRESH) {
-            (self.work, self.confirmed) = (window_for(took).min(self.work), now);
+            self.work = window_for(took).min(self.work);
+            self.confirmed = now;
         }
     }
 
@@ -199,7 +201,8 @@ impl Window {
             self.progressed = now;
         }
         if now - self.progressed > self.target() || (is_idle && now - self.confirmed > WINDOW_TTL) {
-            (self.work, self.last_alone) = (MIN_WINDOW, None);
+            self.work = MIN_WINDOW;
+            self.last_alone = None;
         }
     }
 }
@@ -251,7 +254,8 @@ impl Throughput {
             self.periods.pop_front();
         }
         self.periods.push_back((*done, now - *since));
-        (self.current, self.measured) = (Some((now, 0)), Some(now));
+        self.current = Some((now, 0));
+        self.measured = Some(now);
         true
     }
 
@@ -278,7 +282,8 @@ mod tests {
 
     /// The window and the time of its commit, after it was filled again and again.
     fn settled(latency_millis: u64, bytes_per_second: u64) -> (usize, Duration) {
-        let (mut window, mut now) = (Window::new(Duration::from_secs(10)), Instant::now());
+        let mut window = Window::new(Duration::from_secs(10));
+        let mut now = Instant::now();
         let mut took = Duration::ZERO;
         for _ in 0..40 {
             let work = window.work();
@@ -297,7 +302,8 @@ mod tests {
 
     #[test]
     fn one_quick_commit_among_slow_ones_does_not_widen_the_window() {
-        let (mut window, now) = (Window::new(Duration::from_secs(10)), Instant::now());
+        let mut window = Window::new(Duration::from_secs(10));
+        let now = Instant::now();
         window.committed(now, Duration::from_millis(250), 1 << 20, false);
         window.committed(now, Duration::from_millis(50), 1 << 20, false);
         assert_eq!(window.work(), 1 << 20);
@@ -324,7 +330,8 @@ mod tests {
     #[test]
     fn window_starts_small_again_after_an_idle_time_or_an_overdue_commit() {
         let is_small = |millis, is_idle| {
-            let (mut window, now) = (Window::new(Duration::from_secs(10)), Instant::now());
+            let mut window = Window::new(Duration::from_secs(10));
+            let now = Instant::now();
             window.committed(now, Duration::from_millis(10), 1 << 20, false);
             window.expire(now + Duration::from_millis(millis), is_idle);
             window.work() == MIN_WINDOW

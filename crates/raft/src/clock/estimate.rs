@@ -80,7 +80,8 @@ impl Estimate {
     /// covers all earlier terms, so replaying their entries does not set the estimate back.
     pub(super) fn follow(&mut self, term: u64, time: Duration, elapsed: Duration) {
         if term > self.term {
-            (self.term, self.latest) = (term, time);
+            self.term = term;
+            self.latest = time;
             self.set(time, elapsed);
         } else if term == self.term {
             self.settle(term, time, elapsed);

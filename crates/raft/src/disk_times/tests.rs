@@ -42,7 +42,8 @@ fn disk_rollback_is_detected_if_a_peer_knows_a_timestamp_that_the_disk_lacks() {
 
 #[tokio::test]
 async fn disk_rollback_is_reported_after_restarts_until_every_group_has_recorded_it() {
-    let (world, folder) = (RealWorld::new(), tempfile::tempdir().unwrap());
+    let world = RealWorld::new();
+    let folder = tempfile::tempdir().unwrap();
     let groups = [GroupId(0), GroupId(1)];
     let start = async |heard| {
         let options = Options {

@@ -213,7 +213,8 @@ mod tests {
         let at = |index| Some(LogId::new_term_index(7, index));
         let mut metrics = RaftMetrics::new_initial(3);
         metrics.last_log_index = Some(9);
-        (metrics.last_applied, metrics.local_committed) = (at(5), at(5));
+        metrics.last_applied = at(5);
+        metrics.local_committed = at(5);
         metrics.cluster_committed = at(8);
         assert!(!is_behind(&metrics));
         metrics.local_committed = at(8);

@@ -35,7 +35,8 @@ impl Elections {
         let group = self.guard.group;
         self.machine.update(Machine::begin_leading);
         let mut last_sent = Instant::now();
-        let (mut last_entry, mut last_entry_since) = (None, Instant::now());
+        let mut last_entry = None;
+        let mut last_entry_since = Instant::now();
         let mut stalled = pin!(Fuse::terminated());
         loop {
             if leadership.borrow_and_update().leader != Some(self.membership.me) {
@@ -49,7 +50,8 @@ impl Elections {
             }
             let now_last = self.log.last();
             if now_last != last_entry {
-                (last_entry, last_entry_since) = (now_last, Instant::now());
+                last_entry = now_last;
+                last_entry_since = Instant::now();
             }
             let is_idle = last_entry_since.elapsed() >= IDLE_AFTER;
             let delegation = self.delegation(&node_heartbeats, last_sent, is_idle);
@@ -122,7 +124,8 @@ impl Elections {
             let last = data_status::ask(&self.peers, node, self.guard.group).await?.last_index();
             (last > committed.map(|it| it.index)).then_some(node)
         });
-        let (ahead, me) = (join_all(asked).await, self.membership.me);
+        let ahead = join_all(asked).await;
+        let me = self.membership.me;
         self.membership.now().is_majority(|node| node == me || ahead.contains(&Some(node)))
     }
 

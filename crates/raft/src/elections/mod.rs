@@ -92,7 +92,8 @@ impl Elections {
 
     /// Lets the machine decide on the current state of this node.
     fn decide<T>(&self, decide: impl FnOnce(&mut Machine, &View) -> T) -> T {
-        let (members, last_log) = (self.membership.now(), self.log.last());
+        let members = self.membership.now();
+        let last_log = self.log.last();
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();
         let leader = metrics.current_leader;

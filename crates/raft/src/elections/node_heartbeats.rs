@@ -118,7 +118,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn groups_that_were_elected_at_different_times_send_heartbeats_together() {
-        let (heartbeats, started) = (NodeHeartbeats::new(), Instant::now());
+        let heartbeats = NodeHeartbeats::new();
+        let started = Instant::now();
         advance(HEARTBEAT_INTERVAL.get() * 7).await;
         for _ in 0..8 {
             assert_eq!(heartbeats.next(1), started + HEARTBEAT_INTERVAL.get() * 8);
@@ -130,7 +131,8 @@ mod tests {
 
     #[test]
     fn heartbeats_of_busy_groups_are_combined_into_one_for_each_peer() {
-        let (heartbeats, started) = (NodeHeartbeats::new(), Instant::now());
+        let heartbeats = NodeHeartbeats::new();
+        let started = Instant::now();
         let at = |beat| started + HEARTBEAT_INTERVAL.get() * beat;
         let vote = Vote::new_committed(7, 1);
         for (group, followers, until) in [(1, vec![2, 3], 5), (2, vec![3, 4], 2), (IDLE, vec![2, 5], 5)] {

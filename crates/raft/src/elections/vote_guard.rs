@@ -241,8 +241,8 @@ impl VoteGuard {
     }
 
     fn log_rollback(&self) {
-        let (group, next) =
-            (self.group.0, "The node waits until the others have a leader, and fetches the lost data from there");
+        let group = self.group.0;
+        let next = "The node waits until the others have a leader, and fetches the lost data from there";
         if self.wal.had_unknown_loss() {
             tracing::error!(group, "the log is damaged, and it is unknown how much of it is lost. {next}");
         } else {

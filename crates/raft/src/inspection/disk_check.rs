@@ -72,7 +72,8 @@ impl Group {
             let problem = match entry::intact_content(read) {
                 Ok(bytes) => {
                     found.contents += 1;
-                    let (index, offset) = (location.index.to_le_bytes(), location.offset.to_le_bytes());
+                    let index = location.index.to_le_bytes();
+                    let offset = location.offset.to_le_bytes();
                     for part in [&index[..], &offset, &bytes] {
                         found.contents_hash = crc32c::crc32c_append(found.contents_hash, part);
                     }
@@ -80,7 +81,8 @@ impl Group {
                 }
                 Err(problem) => problem,
             };
-            let (index, offset) = (location.index, location.offset);
+            let index = location.index;
+            let offset = location.offset;
             found.problems.push(format!("content at {offset} of entry {index}: {problem}"));
         }
     }

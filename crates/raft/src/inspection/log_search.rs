@@ -72,7 +72,8 @@ impl Group {
         let mut bytes = 0;
         while until > oldest && bytes < MAX_BYTES && search.found.len() < most {
             let start = until.saturating_sub(ENTRIES_AT_ONCE).max(oldest);
-            let (mut next, mut chunk) = (start, LogSearch::default());
+            let mut next = start;
+            let mut chunk = LogSearch::default();
             while next < until {
                 let entries = log.limited_get_log_entries(next, until).await?;
                 let Some(last) = entries.last() else { break };

@@ -93,6 +93,6 @@ impl Group {
     /// Whether this node's transfer of leadership in `term` has timed out. It then accepts no more writes, and since it
     /// sends no heartbeats, it does not learn which followers are left.
     pub(crate) fn has_failed_to_hand_over(&self, term: u64) -> bool {
-        (self.transfer.borrow()).is_some_and(|(its, since)| its == term && since.elapsed() >= HAND_OVER_TIMEOUT)
+        self.transfer.borrow().is_some_and(|(its, since)| its == term && since.elapsed() >= HAND_OVER_TIMEOUT)
     }
 }

@@ -25,14 +25,16 @@ impl Group {
     /// Stops the replica and drops its data. The group must have committed a membership without this node, and all
     /// entries up to the index `committed`. Returns the log with which the group can be started again.
     pub async fn remove_replica(&self, committed: u64) -> io::Result<RecoveredGroup> {
-        let (group, host) = (self.id(), self.host());
+        let group = self.id();
+        let host = self.host();
         host.served.set(group, None);
         self.service().guard.close().await;
         self.stop().await;
         let last = self.service().log.last().map_or(0, |last| last.index);
         // The entry's term is not known. With term 0, every later snapshot replaces it.
         let purged = LogId::new_term_index(0, committed.max(last));
-        let (index, payload) = (purged.index, codec::encode(&purged).into());
+        let index = purged.index;
+        let payload = codec::encode(&purged).into();
         let records = vec![
             // A damaged log may have further entries after a gap.
             Record::TruncateAfter { group, index: Some(index) },

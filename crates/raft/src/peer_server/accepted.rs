@@ -49,7 +49,8 @@ mod tests {
 
     /// Which of the connections from these peers is ended.
     async fn ended(peers: &[Option<NodeId>]) -> usize {
-        let (mut tasks, mut accepted) = (JoinSet::new(), Accepted::default());
+        let mut tasks = JoinSet::new();
+        let mut accepted = Accepted::default();
         let mut ids = Vec::new();
         for peer in peers {
             let task = tasks.spawn(std::future::pending::<()>());
@@ -63,7 +64,8 @@ mod tests {
 
     #[tokio::test]
     async fn connection_that_a_peer_has_replaced_gives_way_to_a_new_one() {
-        let (one, two) = (Some(1), Some(2));
+        let one = Some(1);
+        let two = Some(2);
         assert_eq!(ended(&[one, two, two, two, two, two, None]).await, 1);
     }
 

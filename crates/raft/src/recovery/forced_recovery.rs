@@ -43,7 +43,9 @@ impl Group {
     /// were acknowledged. If this is interrupted, it can be repeated.
     pub async fn continue_alone(&self, how: Continuation) -> Result<(), ContinueError> {
         let _only_call = self.recovering.try_lock().map_err(|_| ContinueError::Busy)?;
-        let (raft, service, status) = (self.raft(), self.service(), self.status());
+        let raft = self.raft();
+        let service = self.service();
+        let status = self.status();
         service.guard.known_completeness().await;
         if status.copy == crate::CopyState::Complete && self.confirm_leadership().await {
             return Err(ContinueError::HasLeader);

@@ -26,7 +26,9 @@ const REPLY_TIMEOUT: Duration = Duration::from_secs(2);
 /// Sends the reports until the log fails.
 pub(crate) async fn run(peers: Peers, wal: Wal) {
     let times = &peers.me.disk_times;
-    let (mut met, mut rollbacks, informed) = (times.met(), times.rollbacks(), times.informed());
+    let mut met = times.met();
+    let mut rollbacks = times.rollbacks();
+    let informed = times.informed();
     loop {
         let entries = wal.stats().written_entries();
         let mut due = met.borrow_and_update().clone();

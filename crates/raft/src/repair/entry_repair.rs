@@ -47,7 +47,8 @@ pub(crate) type EntriesReply = Vec<(u64, Bytes)>;
 
 /// Reads entries for a peer's [`EntriesRequest`], including entries that follow a gap in this node's log.
 pub(crate) async fn read(wal: &Wal, group: GroupId, indexes: Range<u64>) -> EntriesReply {
-    let (mut reply, mut bytes) = (Vec::new(), 0);
+    let mut reply = Vec::new();
+    let mut bytes = 0;
     for index in indexes {
         let read = wal.read_entries(group, index, index + 1, 0).await;
         let Some(entry) = read.ok().and_then(|mut entries| entries.pop()) else {
@@ -73,7 +74,9 @@ pub(crate) struct EntryRepair<'r> {
 impl EntryRepair<'_> {
     /// Purges the damaged entries that this node's own snapshot covers, so that the entries after them count again.
     pub(crate) async fn skip_to(&mut self, snapshot: LogId) -> Result<(), WalFailed> {
-        let (group, term, index) = (self.group, snapshot.leader_id.term, snapshot.index);
+        let group = self.group;
+        let term = snapshot.leader_id.term;
+        let index = snapshot.index;
         if index < self.first_missing() || !self.log.should_have(EntryId { term, index }) {
             return Ok(());
         }
@@ -111,8 +114,10 @@ impl EntryRepair<'_> {
     /// All entries from the first gap up to `last`, from this node and its peers. `None` if one is not found, or they
     /// exceed `limit` bytes.
     async fn collect(&self, last: u64, limit: u64) -> Option<Vec<Record>> {
-        let (group, intact) = (self.group, &self.log.after_gap);
-        let (mut records, mut bytes) = (Vec::new(), 0);
+        let group = self.group;
+        let intact = &self.log.after_gap;
+        let mut records = Vec::new();
+        let mut bytes = 0;
         let mut index = self.first_missing();
         while index <= last {
             let next_intact = intact.get(intact.partition_point(|it| it.index < index));

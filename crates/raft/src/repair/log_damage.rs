@@ -58,7 +58,8 @@ impl DamagedLog {
         snapshots: &Path,
         kept_files: &Arc<KeptFiles>,
     ) -> Option<DamagedLog> {
-        let (wal, last) = (&repair.wal, repair.log.last());
+        let wal = &repair.wal;
+        let last = repair.log.last();
         let missing_bodies = if wal.had_damage() { repair.count_missing() } else { 0 };
         let is_end_unknown = wal.had_unknown_loss() && (last.is_some() || log.lost.is_some());
         let last_index = log.lost.map(|it| it.index).or(last.map(|it| it.index));

@@ -198,7 +198,8 @@ impl RaftNetworkV2<TypeConfig> for PeerClient {
             let target = self.target;
             let client = &*self;
             let requests = async move {
-                let (mut next, window) = (Some(first), SendWindow::new());
+                let mut next = Some(first);
+                let window = SendWindow::new();
                 while let Some(request) = next {
                     if network.peers.are_entries_paused(target, network.group) {
                         return Err(has_no_space(target));

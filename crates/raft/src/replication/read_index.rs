@@ -95,7 +95,8 @@ impl ReadIndex {
     }
 
     async fn majority_accepts(&self, vote: Vote) -> bool {
-        let (members, me) = (self.membership.now(), self.membership.me);
+        let members = self.membership.now();
+        let me = self.membership.me;
         let others = members.all_voters().into_iter().filter(|it| *it != me);
         let heartbeats = others.map(|node| self.heartbeat(node, vote));
         let mut replies: FuturesUnordered<_> = heartbeats.collect();
@@ -115,7 +116,8 @@ impl ReadIndex {
         let window = Arc::clone(self.windows.lock().entry(follower).or_insert_with(new_window));
         let permit = window.acquire_owned().await.ok()?;
         let request = AppendRequest { vote, prev_log_id: None, entries: Vec::new(), leader_commit: None };
-        let (peers, group) = (self.peers.clone(), self.group);
+        let peers = self.peers.clone();
+        let group = self.group;
         let recorder = peers.me.recorder_of(group);
         message_summary::about_append(&recorder, follower, Service::Heartbeat, &request);
         let message = append_entries::encode(request).concat().into();

@@ -66,7 +66,8 @@ impl ReadRounds {
 
     async fn run_with<F: Future<Output = bool>>(&self, confirm: impl Fn() -> F) {
         let mut in_flight = FuturesUnordered::new();
-        let (mut began, mut took) = (Instant::now(), Duration::ZERO);
+        let mut began = Instant::now();
+        let mut took = Duration::ZERO;
         loop {
             let interval = (took / OVERLAPS).max(SHORTEST_INTERVAL);
             let not_before = (!in_flight.is_empty()).then_some(began + interval);
@@ -129,7 +130,9 @@ mod tests {
     /// Runs requests, each with the time of its arrival and its delay, against rounds of 80 ms. Returns when the rounds
     /// began, and when the requests were answered. All times are milliseconds.
     async fn times_of(requests: &[(u64, u64)]) -> (Vec<u64>, Vec<u64>) {
-        let (rounds, start, began) = (ReadRounds::default(), Instant::now(), Mutex::new(vec![]));
+        let rounds = ReadRounds::default();
+        let start = Instant::now();
+        let began = Mutex::new(vec![]);
         let confirm = || async {
             began.lock().push(millis(start.elapsed()));
             sleep(Duration::from_millis(80)).await;

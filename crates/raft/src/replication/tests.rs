@@ -36,9 +36,11 @@ async fn snapshot_of_term_2() -> Snapshot {
 /// Otherwise, hidden messages would become visible too early if this node leads next.
 #[tokio::test]
 async fn queue_time_goes_back_with_a_leader_that_is_known_only_from_a_snapshot() {
-    let (node, snapshot) = (TestNode::start().await, snapshot_of_term_2().await);
+    let node = TestNode::start().await;
+    let snapshot = snapshot_of_term_2().await;
     let mut store = node.store().await;
-    let (began, ahead) = (Instant::now(), Duration::from_hours(500_000));
+    let began = Instant::now();
+    let ahead = Duration::from_hours(500_000);
     store.time.settle(1, Millis(millis(ahead)));
     let installed = store.machine.install_snapshot(&snapshot.meta, snapshot.snapshot);
     installed.await.unwrap();

@@ -128,7 +128,8 @@ impl Capture {
         // Encoding the state never waits, so without this yield it would keep heartbeats from being sent.
         tokio::task::yield_now().await;
         let part = parts.next().await.map_err(|error| error.to_string())?;
-        let (part, support) = (part.unwrap_or_default(), &self.support);
+        let part = part.unwrap_or_default();
+        let support = &self.support;
         let written = support.repair.wal.stats().written_bytes();
         if std::mem::replace(&mut self.written_bytes, written) != written {
             support.pace.pause(time_to_copy(part.len())).await;

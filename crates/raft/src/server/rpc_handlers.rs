@@ -84,7 +84,8 @@ impl GroupService {
             Service::TransferLeader => {
                 let request: TransferLeaderRequest<TypeConfig> = codec::decode(&message).map_err(refusal)?;
                 if *request.to_node_id() == self.elections.membership.me {
-                    let (machine, took) = (&self.elections.machine, self.elections.log.vote_took());
+                    let machine = &self.elections.machine;
+                    let took = self.elections.log.vote_took();
                     machine.update(|it, now| it.await_transfer(now, took));
                 }
                 let handled = raft.handle_transfer_leader(request).await;

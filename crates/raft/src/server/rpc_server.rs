@@ -283,7 +283,9 @@ impl RunningRpcs {
         if let Some(RunningRpc::Stream { service, group, messages: Some(messages), received, .. }) =
             self.by_number.get_mut(&rpc_id)
         {
-            let (service, group, number) = (*service, *group, (rpc_id, *received));
+            let service = *service;
+            let group = *group;
+            let number = (rpc_id, *received);
             *received = received.wrapping_add(1);
             let messages = messages.clone();
             self.note_request(service, group, number);
@@ -372,7 +374,8 @@ mod tests {
         drop(passed_on.recv().await.unwrap());
         let refused = refusal(written.recv().await.unwrap());
         assert!(refused.contains("shutting down"), "{refused}");
-        let (message, service) = (Bytes::new(), Service::StateHash);
+        let message = Bytes::new();
+        let service = Service::StateHash;
         rpcs.ask(8, service, GROUP, message).await;
         let refused = refusal(written.recv().await.unwrap());
         assert!(refused.contains("no group 0"), "{refused}");

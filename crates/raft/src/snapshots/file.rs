@@ -299,14 +299,16 @@ mod tests {
 
     #[tokio::test]
     async fn a_snapshot_that_is_cut_zeroed_or_flipped_anywhere_is_reported_as_damaged() {
-        let (world, folder) = (RealWorld::new(), tempfile::tempdir().unwrap());
+        let world = RealWorld::new();
+        let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("snapshot");
         let file = world.disk().open(&path, OpenMode::CreateNew).await.unwrap();
         write(&file, 7, AppliedState::default()).await.unwrap();
         read(&file, &Progress::default()).await.unwrap();
         let intact = std::fs::read(&path).unwrap();
         for at in 0..intact.len() {
-            let (mut zeroed, mut flipped) = (intact.clone(), intact.clone());
+            let mut zeroed = intact.clone();
+            let mut flipped = intact.clone();
             zeroed[at..].fill(0);
             flipped[at] ^= 1 << (at % 8);
             for damaged in [&intact[..at], &zeroed, &flipped] {

@@ -133,7 +133,8 @@ impl ReceivedBodies {
     /// bodies from the entries that were delivered. If it is older, it may, but only those of messages whose deletion
     /// is committed.
     fn continue_with(&mut self, info: &SnapshotInfo) {
-        let ((id, before), next) = (self.snapshot, info.meta.last_log_id);
+        let (id, before) = self.snapshot;
+        let next = info.meta.last_log_id;
         // A later term without a later index follows a recovery, and has different entries at the same indexes.
         let is_set_back = before.zip(next).is_some_and(|(before, next)| next > before && next.index <= before.index);
         if is_set_back || (is_injected(Bug::CopyStartsOver) && id != info.id) {

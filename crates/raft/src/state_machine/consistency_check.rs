@@ -116,7 +116,9 @@ async fn find_own_difference<F: Future<Output = Verdict>>(
     hashes: &Hashes,
     compare: impl Fn(u64, u64) -> F,
 ) -> Option<u64> {
-    let (mut undecided, mut pause, mut reported) = (None, FIRST_PAUSE, None);
+    let mut undecided = None;
+    let mut pause = FIRST_PAUSE;
+    let mut reported = None;
     loop {
         let newer = tokio::select! {
             biased;
@@ -223,7 +225,8 @@ impl ComparisonTask {
     }
 
     async fn ask(&self, index: u64) -> Vec<u64> {
-        let (others, request) = (self.membership.others(), &HashRequest { index });
+        let others = self.membership.others();
+        let request = &HashRequest { index };
         let asked = others.iter().map(|node| async move {
             let asked = self.peers.ask(*node, Service::StateHash, self.group, request);
             let reply: HashReply = timeout(REPLY_TIMEOUT, asked).await.ok()??;
@@ -266,7 +269,8 @@ mod tests {
 
     /// Compares `count` states, which come at this interval, with two peers that differ and know each hash only `late`.
     async fn difference(count: u64, interval: Duration, late: Duration) -> Option<u64> {
-        let ((states, waiting), began) = (mpsc::channel(1), tokio::time::Instant::now());
+        let (states, waiting) = mpsc::channel(1);
+        let began = tokio::time::Instant::now();
         let compare = |index, mine: u64| {
             let is_known = began.elapsed() >= interval * u32::try_from(index).unwrap() + late;
             let others = is_known.then_some([!mine; 2]);
@@ -284,7 +288,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn replica_that_differs_finds_out_however_late_its_peers_have_their_hashes() {
-        let (idle, busy) = (Duration::from_hours(1), FIRST_PAUSE / 2);
+        let idle = Duration::from_hours(1);
+        let busy = FIRST_PAUSE / 2;
         assert_eq!(difference(1, idle, idle / 2).await, Some(0));
         assert_eq!(difference(5, busy, busy / 2).await, Some(0));
     }

@@ -86,7 +86,8 @@ impl Compactor {
             taken,
             pauses: watch::Sender::default(),
         };
-        let (next, pauses) = (Arc::clone(&compactor.next), compactor.pauses.clone());
+        let next = Arc::clone(&compactor.next);
+        let pauses = compactor.pauses.clone();
         let work = CompactionTask {
             group: repair.group,
             wal: repair.wal.clone(),
@@ -188,7 +189,8 @@ impl CompactionTask {
 
     /// Reads message bodies, from the peers if necessary.
     async fn read(&self, locations: &[ContentLocation]) -> Vec<ReadBody> {
-        let (mut found, mut unreadable) = (Restored::new(), Vec::new());
+        let mut found = Restored::new();
+        let mut unreadable = Vec::new();
         for (location, read) in locations.iter().zip(self.log.contents(locations).await) {
             match read.ok().filter(|bytes| entry::is_content(bytes)) {
                 Some(bytes) => drop(found.insert(*location, Some(bytes))),
@@ -206,7 +208,8 @@ impl CompactionTask {
 
     /// Copies these message bodies, which are sorted. Returns whether all of them could be copied.
     async fn copy(&self, locations: LocationList) -> bool {
-        let (mut entries, mut is_complete) = (locations.into_entries(), true);
+        let mut entries = locations.into_entries();
+        let mut is_complete = true;
         while let Some(locations) = whole_entries(&mut entries, COPY_BYTES) {
             let found = self.read(&locations).await;
             let (kept, is_all) = to_rewrite(&locations, found);
@@ -246,7 +249,8 @@ fn to_rewrite(locations: &[ContentLocation], found: Vec<ReadBody>) -> (Vec<(u64,
     debug_assert!(locations.is_sorted(), "a second record for an entry would replace the first");
     let mut lacking = BTreeSet::new();
     for (location, found) in locations.iter().zip(found) {
-        let (index, offset) = (location.index, location.offset);
+        let index = location.index;
+        let offset = location.offset;
         match found {
             ReadBody::Content(bytes) => {
                 let part = Part { offset, bytes };

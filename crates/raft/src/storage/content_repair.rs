@@ -98,7 +98,8 @@ impl ContentRepair {
         let wanted = self.wanted_in_entries(locations.iter().copied());
         let damaged = wanted.into_entries().filter(|entry| entry.iter().any(|it| asked.contains(it)));
         let damaged: LocationList = damaged.flatten().collect();
-        let (mut restored, mut damaged) = (Restored::new(), damaged.into_entries());
+        let mut restored = Restored::new();
+        let mut damaged = damaged.into_entries();
         while let Some(batch) = next_batch(&mut damaged) {
             let fetched = self.fetch(&batch).await;
             restored.extend(fetched.into_iter().filter(|(it, _)| asked.contains(it)));
@@ -158,7 +159,8 @@ impl ContentRepair {
     pub(crate) async fn restore_missing(&self, missing: LocationList) -> usize {
         let mut wanted = self.wanted_in_entries(missing.into_iter()).into_entries();
         let mut scanned = Instant::now();
-        let (mut fetched, mut not_found) = (0, LocationList::default());
+        let mut fetched = 0;
+        let mut not_found = LocationList::default();
         while let Some(batch) = next_batch(&mut wanted) {
             tracing::debug!(place = ?batch[0], "fetching the contents of messages");
             let found = self.fetch(&batch).await;
@@ -224,7 +226,8 @@ impl ContentRepair {
             return None;
         }
         let parts = entry.iter().filter_map(|location| {
-            let (offset, bytes) = (location.offset, fetched.get(location)?.clone()?);
+            let offset = location.offset;
+            let bytes = fetched.get(location)?.clone()?;
             Some(Part { offset, bytes })
         });
         let parts: Vec<Part> = parts.collect();
@@ -283,7 +286,8 @@ mod tests {
         let mut logged = LoggedState::new(RulesVersion::NEWEST);
         logged.execute(create_queue(queue_key("q"))).unwrap();
         for _ in 0..100 {
-            let (queue, messages) = (queue_key("q"), vec![message("a"), message("b")]);
+            let queue = queue_key("q");
+            let messages = vec![message("a"), message("b")];
             logged.execute(Command::SendMessages { queue, messages }).unwrap();
         }
         repair.applied.write().state = logged.state;

@@ -300,7 +300,8 @@ pub(crate) fn decode_batch(payload: &Payload, index: u64) -> Result<(Batch, Vec<
     };
     let mut requests = Vec::with_capacity(head.requests.len());
     for (ordinal, request) in head.requests.into_iter().enumerate() {
-        let (mut requester, mut max_bytes) = (None, None);
+        let mut requester = None;
+        let mut max_bytes = None;
         let (decisions, command) = match request.command {
             CommandHead::Decided(decisions, command) => (Some(decisions), *command),
             command => (None, command),

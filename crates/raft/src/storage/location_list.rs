@@ -120,7 +120,8 @@ pub(crate) struct Locations {
 impl Locations {
     fn number(&mut self) -> u64 {
         debug_assert!(self.at < self.block.len(), "no location is split between two blocks");
-        let (mut number, mut shift) = (0, 0);
+        let mut number = 0;
+        let mut shift = 0;
         loop {
             let byte = self.block[self.at];
             self.at += 1;
@@ -139,7 +140,8 @@ impl Iterator for Locations {
     #[expect(clippy::cast_possible_truncation, reason = "written from 32 bits")]
     fn next(&mut self) -> Option<ContentLocation> {
         while self.at == self.block.len() {
-            (self.block, self.at) = (self.blocks.next()?, 0);
+            self.block = self.blocks.next()?;
+            self.at = 0;
         }
         let previous = self.previous;
         let index = previous.index.wrapping_add(self.number());
@@ -308,7 +310,8 @@ mod tests {
 
     /// Bodies of 200 to 2,000 bytes, as senders leave them in the log.
     fn backlog(count: u64, per_entry: u64) -> Vec<ContentLocation> {
-        let (mut below, mut end) = (random(per_entry), 0);
+        let mut below = random(per_entry);
+        let mut end = 0;
         let one = |body| {
             let offset = if body % per_entry == 0 { 150 } else { end + 40 };
             let length = 200 + below(1_800);

@@ -70,7 +70,8 @@ fn appended(first: LogId, last: LogId) -> EventKind {
 
 /// Records a vote for a candidate. openraft also stores the leaders that a node follows as votes.
 fn record_vote(recorder: &Recorder, vote: &Vote) {
-    let (term, candidate) = (vote.leader_id.term, vote.leader_id.voted_for);
+    let term = vote.leader_id.term;
+    let candidate = vote.leader_id.voted_for;
     if !vote.committed && candidate != NO_NODE {
         recorder.record(EventKind::Election(term, ElectionStep::Votes { candidate }));
     }
@@ -399,7 +400,8 @@ impl RaftLogStorage<TypeConfig> for LogStore {
     async fn purge(&mut self, log_id: LogId) -> Result<(), io::Error> {
         if self.last().is_none_or(|last| last.index < log_id.index) {
             // Entries after a damaged one may be of another leader than this snapshot, and must not follow it.
-            let (group, index) = (self.group, Some(log_id.index));
+            let group = self.group;
+            let index = Some(log_id.index);
             self.append_without_waiting(Record::TruncateAfter { group, index });
         }
         self.locked().purge_through(log_id);

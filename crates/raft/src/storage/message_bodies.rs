@@ -46,7 +46,8 @@ impl MessageBodies {
     /// Reads bodies, and repairs damaged ones. Also returns an error if a body is missing although its message still
     /// exists. Bodies of deleted messages can be missing when an old reply is repeated.
     async fn read(&self, locations: &[ContentLocation]) -> (Vec<Option<Content>>, Result<(), Unreadable>) {
-        let (mut contents, mut problems) = (Vec::with_capacity(locations.len()), Vec::new());
+        let mut contents = Vec::with_capacity(locations.len());
+        let mut problems = Vec::new();
         for (at, read) in self.log.contents(locations).await.into_iter().enumerate() {
             contents.push(decoded(read).map_err(|it| problems.push((at, it))).ok());
         }

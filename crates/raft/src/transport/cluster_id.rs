@@ -67,7 +67,9 @@ impl OwnClusterId {
 
     fn replace(&self, cluster_id: Option<ClusterId>, is_mine: bool, is_empty: bool) {
         self.0.send_modify(|it| {
-            (it.cluster_id, it.is_mine, it.is_empty) = (cluster_id, is_mine, is_empty);
+            it.cluster_id = cluster_id;
+            it.is_mine = is_mine;
+            it.is_empty = is_empty;
         });
     }
 
@@ -108,7 +110,8 @@ impl OwnClusterId {
     /// Adds this node's cluster id to a greeting, and whether the node is empty.
     pub(crate) fn add_to(&self, greeting: &mut Greeting) {
         let known = self.0.borrow();
-        (greeting.cluster_id, greeting.is_empty) = (known.cluster_id, known.is_empty);
+        greeting.cluster_id = known.cluster_id;
+        greeting.is_empty = known.is_empty;
     }
 
     /// Whether a peer belongs to another cluster, or one of the two is restored and the other may be its original.
@@ -139,12 +142,14 @@ mod tests {
     #[test]
     fn only_a_restored_cluster_refuses_a_node_that_has_data_and_no_id() {
         let refuses = |ours, theirs: &OwnClusterId| {
-            let (own, mut greeting) = (OwnClusterId::default(), Greeting::new("name", 2, 1));
+            let own = OwnClusterId::default();
+            let mut greeting = Greeting::new("name", 2, 1);
             own.set(Some(ours));
             theirs.add_to(&mut greeting);
             own.differs_from(&Greeting::decode(&greeting.encode()).unwrap())
         };
-        let (restored, peer) = (for_restored(7), OwnClusterId::default());
+        let restored = for_restored(7);
+        let peer = OwnClusterId::default();
         assert!(!refuses(7, &peer));
         assert!(refuses(restored, &peer));
         peer.set_empty();

@@ -121,7 +121,8 @@ impl<N: Network> Connector<N> {
                 FrameContent::Clock => self.reach.note_clock(frame.rpc_id),
                 FrameContent::Greeting(answer) => {
                     let greeting = Greeting::decode(&answer).map_err(io::Error::other)?;
-                    let (cluster, me) = (self.greeting.cluster(), self.greeting.from);
+                    let cluster = self.greeting.cluster();
+                    let me = self.greeting.from;
                     greeting.check(cluster, me).map_err(io::Error::other)?;
                     // Checked before the member status, because another cluster cannot remove this node.
                     if self.cluster_id.differs_from(&greeting) {

@@ -208,10 +208,17 @@ impl Greeting {
         let newest = bytes.try_get_u16().map_err(malformed)?;
         let length = bytes.try_get_u32().map_err(malformed)? as usize;
         let mut fields = bytes.get(..length).ok_or(GreetingError::Malformed)?;
-        let (mut cluster, mut from, mut to) = (None, None, None);
+        let mut cluster = None;
+        let mut from = None;
+        let mut to = None;
         let mut status = MemberStatus::Member;
-        let (mut at, mut known_at, mut incarnation) = (None, None, None);
-        let (mut cluster_id, mut heard, mut is_empty, mut connection) = (None, None, false, None);
+        let mut at = None;
+        let mut known_at = None;
+        let mut incarnation = None;
+        let mut cluster_id = None;
+        let mut heard = None;
+        let mut is_empty = false;
+        let mut connection = None;
         while !fields.is_empty() {
             let tag = fields.try_get_u16().map_err(malformed)?;
             let length = fields.try_get_u32().map_err(malformed)? as usize;

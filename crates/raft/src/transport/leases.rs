@@ -63,7 +63,8 @@ impl Leases {
 
     /// Stores the grant for the next calls. Returns a reading of the connection's clock, if the caller is due for one.
     pub(crate) fn take_grant(&self, at_millis: u64, valid_millis: u32) -> Option<u64> {
-        let (now, mut state) = (self.clock.elapsed(), self.state.lock());
+        let now = self.clock.elapsed();
+        let mut state = self.state.lock();
         let uptime = now.saturating_sub(self.origin);
         let reading = FIRST_READING + millis(uptime);
         let age = Duration::from_millis(reading.saturating_sub(at_millis)).min(Lease::LIMIT);
@@ -80,7 +81,8 @@ impl Leases {
     /// The lease of a call that has just arrived.
     pub(crate) fn begin(&self, rpc_id: u64) -> Option<Lease> {
         let mut state = self.state.lock();
-        let (grant, lease) = (state.grant?, Lease::new(self.clock.clone()));
+        let grant = state.grant?;
+        let lease = Lease::new(self.clock.clone());
         lease.renew(grant);
         if state.calls.is_empty() {
             self.has_calls.notify_one();
@@ -102,7 +104,8 @@ impl Leases {
             sleep(RENEWAL_PAUSE + extra).await;
             let (ids, leases) = self.due_for_renewal();
             extra = PAUSE_PER_CALL.saturating_mul(ids.len().try_into().unwrap_or(u32::MAX)).min(MAX_EXTRA_PAUSE);
-            let (asked, began) = (self.clock.elapsed(), Instant::now());
+            let asked = self.clock.elapsed();
+            let began = Instant::now();
             if !ids.is_empty()
                 && let Ok(Some(grants)) = timeout(Lease::LIMIT, ask((self.connection, ids))).await
             {

@@ -81,9 +81,12 @@ impl Peers {
     pub fn new<W: World>(world: &W, me: &NodeIdentity) -> Peers {
         let peer_report = watch::Sender::default();
         let me = NodeIdentity { incarnation: Some(Incarnation(world.random().next_u64())), ..me.clone() };
-        let (network, identity) = (world.network().clone(), me.clone());
+        let network = world.network().clone();
+        let identity = me.clone();
         let runs_at = move |address| duplicate_node::at(network.clone(), identity.clone(), address).boxed();
-        let (network, identity, reports) = (world.network().clone(), me.clone(), peer_report.clone());
+        let network = world.network().clone();
+        let identity = me.clone();
+        let reports = peer_report.clone();
         let start_client = move |node, class, peer_addresses| {
             RpcClient::start(network.clone(), &identity, node, class, peer_addresses, reports.clone())
         };

@@ -22,7 +22,7 @@ impl ReplySink {
     /// The age of this RPC's [grant](crate::lease::Grant), and how long that is valid, both in milliseconds.
     pub(crate) fn grant(&self) -> (u64, u64) {
         let (age, valid_for) = match self {
-            ReplySink::Call(_, Some(lease)) => (lease.age_and_validity()).unwrap_or((Lease::LIMIT, Duration::ZERO)),
+            ReplySink::Call(_, Some(lease)) => lease.age_and_validity().unwrap_or((Lease::LIMIT, Duration::ZERO)),
             _ => (Duration::ZERO, Lease::SHORTEST),
         };
         (millis(age), millis(valid_for))

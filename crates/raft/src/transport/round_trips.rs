@@ -27,7 +27,8 @@ impl RoundTrips {
 
     /// Whether the caller should send a ping now.
     pub(crate) fn take_turn(&self) -> bool {
-        let (now, mut next) = (Instant::now(), self.next.lock());
+        let now = Instant::now();
+        let mut next = self.next.lock();
         let is_due = now >= *next;
         if is_due {
             *next = now + MIN_PAUSE;

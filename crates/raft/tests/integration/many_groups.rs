@@ -34,7 +34,8 @@ impl Cluster {
     }
 
     async fn start(&mut self, ids: &[u64]) {
-        let (site, name) = (&self.site, self.site.cluster());
+        let site = &self.site;
+        let name = self.site.cluster();
         for id in ids {
             let folder = site.folder_of(*id);
             let node = start_node(GROUPS, *id, &site.addresses, &name, &folder);
@@ -97,7 +98,8 @@ impl Cluster {
             let body = vec![b'x'; usize::try_from(SEGMENT_BYTES / 4).unwrap()];
             self.send(0, body.into()).await;
         }
-        let (queue, cooldown) = (queue(), Cooldown::Off);
+        let queue = queue();
+        let cooldown = Cooldown::Off;
         self.execute(0, Command::PurgeQueue { queue, cooldown }).await;
     }
 
@@ -160,7 +162,8 @@ async fn the_space_of_a_few_large_messages_is_freed_without_further_writes() {
     for replica in cluster.replicas(1) {
         replica.wait_for(|now| now.snapshot_index >= sent).await;
     }
-    let (queue, cooldown) = (queue(), Cooldown::Off);
+    let queue = queue();
+    let cooldown = Cooldown::Off;
     cluster.execute(1, Command::PurgeQueue { queue, cooldown }).await;
     // The latest four segments are kept for followers.
     let is_freed = |node: &TestNode| {

@@ -15,7 +15,8 @@ async fn entries_do_not_wake_a_task_that_waits_for_the_end_of_a_follower() {
     let (_site, nodes) = Site::with_queue().await;
     let follower = &nodes[&(leader_known_to(&nodes[&1]).await % 3 + 1)].group;
     {
-        let (polls, mut ended) = (Cell::new(0), pin!(follower.ended()));
+        let polls = Cell::new(0);
+        let mut ended = pin!(follower.ended());
         // It polls a future only after that has been woken.
         let mut waiting = FuturesUnordered::from_iter([poll_fn(|context| {
             polls.set(polls.get() + 1);

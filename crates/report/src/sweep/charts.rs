@@ -157,7 +157,8 @@ impl Sweep {
 
     /// A curve of medians for each combination of the keys after the first.
     fn curves(&self, subject: Option<&str>, value: &Value<'_>) -> Vec<Curve> {
-        let (names, numbers) = (self.distinct(SweepRun::x), self.numbers());
+        let names = self.distinct(SweepRun::x);
+        let numbers = self.numbers();
         let positions = numbers.clone();
         let positions = positions.unwrap_or_else(|| (0..names.len() as u64).map(float).collect());
         let curve = |values: &[String]| {

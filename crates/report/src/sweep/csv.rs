@@ -17,7 +17,7 @@ impl Sweep {
         let has_due = self.runs.iter().any(|run| run.measurements.due.is_some());
         let due = if has_due { &DUE[..] } else { &[] };
         let by_zone = of_zones(due);
-        let by_zone = || (by_zone.iter()).flat_map(|it| zones.iter().map(move |zone| (it, zone)));
+        let by_zone = || by_zone.iter().flat_map(|it| zones.iter().map(move |zone| (it, zone)));
         let mut header = self.keys.clone();
         header.extend(["seed", "verdict"].map(str::to_owned));
         // Programs may read columns by position, so new ones come last.

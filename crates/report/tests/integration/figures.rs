@@ -87,7 +87,8 @@ fn failover_lasts_from_the_fault_of_a_leader_to_the_first_acknowledgement_under_
 #[test]
 fn distribution_rises_by_one_step_for_each_run() {
     let mut sweep = sweep(&["key"], &[(&["x"], 30), (&["x"], 0), (&["x"], 10), (&["x"], 10)]);
-    (sweep.plot, sweep.figures) = (Plot::Distributions, vec!["longest_gap_millis".to_owned()]);
+    sweep.plot = Plot::Distributions;
+    sweep.figures = vec!["longest_gap_millis".to_owned()];
     let svg = sweep.svg();
     let (_, rest) = svg.split_once("\"key: x\" points=\"").expect("a curve");
     // The area is 800 wide from x = 56, and 180 high down to y = 240.

@@ -11,7 +11,8 @@ const END: u64 = 20 * SECOND;
 
 /// Ten messages arrive in each second. One worker needs 50 ms for each, and is stopped during the fault.
 fn stopped_from(from: u64, to: u64) -> Timeline {
-    let (mut log, mut free) = (MessageLog::default(), 0);
+    let mut log = MessageLog::default();
+    let mut free = 0;
     for number in 0..200 {
         let sent = number * SECOND / 10;
         log.sent(number, number, sent);

@@ -242,7 +242,8 @@ fn proxied(path: &str, host: &'static str, added: &[(&'static str, &'static str)
 
 #[test]
 fn signatures_are_verified_with_the_headers_of_a_proxy() {
-    let (whole, stripped) = ("/sqs/000000000000/orders", "/000000000000/orders");
+    let whole = "/sqs/000000000000/orders";
+    let stripped = "/000000000000/orders";
     for (path, host, added) in [
         (whole, "queues.example:8443", &[][..]),
         (whole, "queues.example", &[("x-forwarded-port", "8443")]),

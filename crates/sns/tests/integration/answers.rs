@@ -11,7 +11,8 @@ fn error_responses_equal_the_recorded_ones() {
     server.ok("CreateTopic", &[("Name", "t")]);
     let fifo = [("Name", "f.fifo"), ("Attributes.entry.1.key", "FifoTopic"), ("Attributes.entry.1.value", "true")];
     server.ok("CreateTopic", &fifo);
-    let (topics, queues) = (format!("arn:aws:sns:{ACCOUNT}"), format!("arn:aws:sqs:{ACCOUNT}"));
+    let topics = format!("arn:aws:sns:{ACCOUNT}");
+    let queues = format!("arn:aws:sqs:{ACCOUNT}");
     let subscription = server.subscribe(&format!("{topics}t"), "sqs", &format!("{queues}q"), &[]);
     let mut lines = ANSWERS.lines().filter(|it| !it.is_empty() && !it.starts_with('#'));
     let mut checked = 0;

@@ -59,7 +59,8 @@ fn invalid_retry_policies_are_rejected() {
         for (name, value) in change.as_object().expect("an object") {
             retries[name] = value.clone();
         }
-        let (of_topic, own) = ("http.defaultHealthyRetryPolicy", "healthyRetryPolicy");
+        let of_topic = "http.defaultHealthyRetryPolicy";
+        let own = "healthyRetryPolicy";
         let expected = [of_topic, of_topic, own, own].map(|path| Some(error.replace("PATH", path)));
         assert_eq!(errors(&retries), expected);
     }

@@ -53,7 +53,8 @@ fn a_publish_reaches_all_queues_raw_or_in_an_envelope() {
 fn a_subject_has_up_to_a_hundred_characters() {
     let mut server = server_with_a_topic();
     let publish = |subject| [("TopicArn", TOPIC), ("Message", "m"), ("Subject", subject)];
-    let (longest, longer) = ("\u{e9}".repeat(100), "x".repeat(101));
+    let longest = "\u{e9}".repeat(100);
+    let longer = "x".repeat(101);
     server.ok("Publish", &publish(&longest));
     let refused = (400, "InvalidParameter", "Invalid parameter: Subject");
     server.refuses("Publish", &publish(&longer), refused);

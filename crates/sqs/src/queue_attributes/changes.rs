@@ -250,7 +250,8 @@ fn over_limit(message: impl Into<String>) -> Error {
 
 /// Removes whitespace between the elements of JSON. Keys keep their order.
 fn minified(json: &str) -> String {
-    let (mut in_text, mut is_escaped) = (false, false);
+    let mut in_text = false;
+    let mut is_escaped = false;
     let is_part = |character: &char| {
         let ends = *character == '"' && !is_escaped;
         is_escaped = in_text && *character == '\\' && !is_escaped;

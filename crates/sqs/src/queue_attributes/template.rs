@@ -30,7 +30,8 @@ pub(crate) fn remove_properties(attributes: &mut QueueAttributesInput<'_>, name:
     let is_standard = name.strip_suffix(".fifo").is_none();
     let mut ignored = Ignored::Name;
     attributes.retain(|property, value| {
-        let (property, value) = (property.as_str(), value.as_str());
+        let property = property.as_str();
+        let value = value.as_str();
         let is_lost = match QueueAttribute::named(property) {
             None if property == "QueueName" => return false,
             None => property == "Tags",

@@ -254,12 +254,11 @@ fn tags_can_be_added_changed_removed_and_listed() {
         server.refuses_value("TagQueue", &many, "Too many tags added for queue q.");
         let longest = json!({"k".repeat(128): "v".repeat(256), "Größe 1": "a_.:/=+-@ 数"});
         server.ok("TagQueue", &json!({"QueueUrl": queue, "Tags": longest}));
-        let (key_length, value_length, reserved, characters) = (
-            "Tag keys must be between 1 and 128 characters in length.",
-            "Tag values must be between 0 and 256 characters in length.",
-            "Caller is an end user and not allowed to mutate system tags",
-            "may only contain unicode letters, digits, whitespace, or one of these symbols: _ . : / = + - @",
-        );
+        let key_length = "Tag keys must be between 1 and 128 characters in length.";
+        let value_length = "Tag values must be between 0 and 256 characters in length.";
+        let reserved = "Caller is an end user and not allowed to mutate system tags";
+        let characters =
+            "may only contain unicode letters, digits, whitespace, or one of these symbols: _ . : / = + - @";
         for (key, value, answer) in [
             ("", "v", key_length),
             (&*"k".repeat(129), "v", key_length),

@@ -115,7 +115,8 @@ fn changing_an_expired_visibility_timeout_succeeds() {
 #[test]
 fn batch_entries_have_short_errors_for_invalid_handles() {
     over_both(|server| {
-        let (queue, other) = (server.queue("q", &json!({})), server.queue("o", &json!({})));
+        let queue = server.queue("q", &json!({}));
+        let other = server.queue("o", &json!({}));
         let fifo = server.fifo("f", &json!({"VisibilityTimeout": "5"}));
         let handle_of = |server: &mut Server, queue: &str, more: &Value| {
             server.send_with(queue, more);

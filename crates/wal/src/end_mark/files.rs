@@ -24,7 +24,8 @@ const MAX_BYTES: usize = 16 << 20;
 
 /// Reads the latest valid mark, and its sequence number.
 pub(crate) async fn load(disk: &impl Disk, directory: &Path) -> Result<Option<(u64, EndMark)>, DiskError> {
-    let (mut marks, mut failure) = (Vec::new(), None);
+    let mut marks = Vec::new();
+    let mut failure = None;
     for path in END_MARK_FILES.map(|name| directory.join(name)) {
         let read = async {
             let file = disk.open(&path, OpenMode::Read).await?;

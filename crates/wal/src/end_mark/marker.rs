@@ -83,7 +83,8 @@ async fn run(
     mut requests: mpsc::Receiver<Reply>,
 ) -> Option<DiskError> {
     let mut due = Instant::now() + INTERVAL;
-    let (mut written, mut lacks_space) = (None, false);
+    let mut written = None;
+    let mut lacks_space = false;
     loop {
         let changed = async {
             sleep_until(due).await;

@@ -185,9 +185,11 @@ mod tests {
             };
             let width = [40, 3 * BLOCK][usize::from(seed % 2 == 0)];
             let first = [0, BLOCK - 20, u64::MAX - width][(seed % 3) as usize];
-            let (mut retained, mut model) = (RetainedIndex::default(), BTreeMap::new());
+            let mut retained = RetainedIndex::default();
+            let mut model = BTreeMap::new();
             for _ in 0..1_000 {
-                let (index, segment) = (first + below(width + 1), below(4));
+                let index = first + below(width + 1);
+                let segment = below(4);
                 match below(50) {
                     0 => {
                         retained.remove_segment(SegmentId(segment));

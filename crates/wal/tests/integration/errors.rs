@@ -73,7 +73,8 @@ fn writes_wait_for_disk_space_and_survive_power_loss() {
     run(async {
         let steps = steps();
         let states = states(&steps);
-        let (mut went_on, mut copied) = (0, 0);
+        let mut went_on = 0;
+        let mut copied = 0;
         for operation in 0..operations(&steps).await {
             // Never, or in the middle of the following operations.
             for power in [None, Some(1 + operation % 14)] {

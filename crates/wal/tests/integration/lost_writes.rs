@@ -67,10 +67,13 @@ fn marks() -> [PathBuf; 2] {
 /// Damages one place of any file, and says how.
 fn damage(world: &FakeWorld, random: &RandomSource) -> (PathBuf, String) {
     let below = |limit: usize| usize::try_from(random.next_u64() % limit.max(1) as u64).unwrap();
-    let (disk, mut paths) = (world.fake_disk(), world.fake_disk().paths());
+    let disk = world.fake_disk();
+    let mut paths = world.fake_disk().paths();
     paths.extend(vec![newest(world); 4]);
     let path = paths.swap_remove(below(paths.len()));
-    let (at, size, kind) = (below(end_of_data(world, &path)), [512, 4096][below(2)], below(7));
+    let at = below(end_of_data(world, &path));
+    let size = [512, 4096][below(2)];
+    let kind = below(7);
     disk.edit(&path, |bytes| {
         let block = at / size * size..bytes.len().min((at / size + 1) * size);
         match kind {
@@ -108,7 +111,8 @@ fn assert_accounted_for((recovered, held): &(Recovered, Groups), expected: &Grou
 #[test]
 fn any_damage_to_one_file_keeps_the_votes_and_reports_the_lost_entries() {
     run(async {
-        let (all, mut losses) = (steps(), 0);
+        let all = steps();
+        let mut losses = 0;
         for (count, (marking, after)) in (1..=all.len()).flat_map(|count| {
             [(Marking::Background, WINDOW), (Marking::EachWrite, Duration::ZERO)].map(|it| (count, it))
         }) {
@@ -156,7 +160,8 @@ fn a_log_with_several_damaged_places_is_refused_or_can_be_continued() {
         let intact = FakeWorld::new(1);
         written(&intact, &steps()).await;
         for seed in 0..1_000 {
-            let (world, random) = (intact.with_disk(intact.fake_disk().copy()), RandomSource::new(seed));
+            let world = intact.with_disk(intact.fake_disk().copy());
+            let random = RandomSource::new(seed);
             if seed % 2 == 0 {
                 for path in marks() {
                     world.fake_disk().forget(&path);
@@ -182,7 +187,8 @@ fn a_short_or_missing_segment_is_noticed_even_if_no_mark_covers_its_writes() {
         {
             let world = FakeWorld::new(1);
             written(&world, &entries(1, 0..25)).await;
-            let (path, end) = (newest(&world), end_of_data(&world, &newest(&world)));
+            let path = newest(&world);
+            let end = end_of_data(&world, &newest(&world));
             let world = crashed(&world, &entries(1, 25..26), Marking::Background, Duration::ZERO).await;
             let disk = world.fake_disk();
             for path in marks().iter().filter(|_| !has_mark) {
@@ -215,7 +221,8 @@ fn a_new_segment_is_marked_before_its_first_write_is_acknowledged() {
 fn a_segment_that_is_put_back_makes_the_log_whole() {
     run(async {
         let world = crashed(&FakeWorld::new(1), &entries(1, 0..9), Marking::Background, Duration::ZERO).await;
-        let (disk, path) = (world.fake_disk(), newest(&world));
+        let disk = world.fake_disk();
+        let path = newest(&world);
         let original = disk.edit(&path, std::mem::take);
         disk.forget(&path);
         assert!(opened(&world).await.unwrap().0.has_unknown_loss);
@@ -231,7 +238,8 @@ fn damage_to_the_newest_segment_does_not_excuse_a_missing_older_one() {
     run(async {
         let world = FakeWorld::new(1);
         written(&world, &entries(1, 0..70)).await;
-        let (disk, older) = (world.fake_disk(), world.fake_disk().segments().remove(1));
+        let disk = world.fake_disk();
+        let older = world.fake_disk().segments().remove(1);
         disk.forget(&older);
         disk.forget(&newest(&world));
         assert_matches!(opened(&world).await, Err(OpenError::SegmentMissing { path }) if path == older
@@ -245,7 +253,8 @@ fn a_power_cut_while_a_damaged_log_is_opened_does_not_hide_the_loss() {
         let intact = FakeWorld::new(1);
         written(&intact, &entries(1, 0..9)).await;
         for (operations, variant) in (0..80).flat_map(|it| (0..4).map(move |variant| (it, variant))) {
-            let (is_cut, keeps_unsynced) = (variant < 2, variant % 2 == 0);
+            let is_cut = variant < 2;
+            let keeps_unsynced = variant % 2 == 0;
             let world = intact.with_disk(intact.fake_disk().copy());
             let disk = world.fake_disk();
             disk.edit(&newest(&world), |bytes| {
@@ -268,7 +277,8 @@ fn a_power_cut_while_a_damaged_log_is_opened_does_not_hide_the_loss() {
 #[test]
 fn a_segment_of_another_log_is_refused() {
     run(async {
-        let (own, other) = (FakeWorld::new(1), FakeWorld::new(2));
+        let own = FakeWorld::new(1);
+        let other = FakeWorld::new(2);
         written(&own, &entries(1, 0..3)).await;
         written(&other, &entries(1, 0..3)).await;
         let foreign = other.fake_disk().edit(&newest(&other), std::mem::take);
@@ -283,9 +293,11 @@ fn entries_whose_truncation_is_lost_do_not_return() {
         for has_mark in [true, false] {
             let world = FakeWorld::new(1);
             written(&world, &entries(1, 0..3)).await;
-            let (disk, path) = (world.fake_disk(), newest(&world));
+            let disk = world.fake_disk();
+            let path = newest(&world);
             let from = end_of_data(&world, &path);
-            let (group, index) = (GROUP, Some(1));
+            let group = GROUP;
+            let index = Some(1);
             let replaced = vec![Record::TruncateAfter { group, index }, entry(GROUP, 2, 2, b"new")];
             written(&world, &[Step::Append(replaced)]).await;
             let until = end_of_data(&world, &path);
@@ -306,9 +318,12 @@ fn entries_whose_truncation_is_lost_do_not_return() {
 
 /// A log of two segments in which the last entry of a quiet group is zeroed. Returns the damaged segment.
 async fn with_a_quiet_group_damaged(world: &FakeWorld) -> PathBuf {
-    let (group, index, payload) = (OTHER, 4, "purged".into());
+    let group = OTHER;
+    let index = 4;
+    let payload = "purged".into();
     written(world, &[Step::Append(vec![vote(GROUP, "n1"), Record::PurgeThrough { group, index, payload }])]).await;
-    let (path, from) = (newest(world), end_of_data(world, &newest(world)));
+    let path = newest(world);
+    let from = end_of_data(world, &newest(world));
     written(world, &[Step::Append(vec![entry(OTHER, 1, 5, b"quiet")])]).await;
     let until = end_of_data(world, &path);
     written(world, &entries(1, 0..30)).await;
@@ -321,7 +336,9 @@ fn a_damaged_segment_is_not_removed_before_its_group_is_repaired() {
     run(async {
         let world = FakeWorld::new(1);
         let path = with_a_quiet_group_damaged(&world).await;
-        let (group, index, payload) = (GROUP, 29, "purged".into());
+        let group = GROUP;
+        let index = 29;
+        let payload = "purged".into();
         // Otherwise, retiring would keep the segment of entry 2.
         let moved = Record::Retained { group, index: 2, parts: Vec::new() };
         let purge = Step::Append(vec![moved, Record::PurgeThrough { group, index, payload }]);

@@ -148,7 +148,8 @@ async fn recovery_skips_the_records_of_a_purged_segment() {
     for index in 100..120 {
         append(&wal, vec![entry(index, 4_000)]).await;
     }
-    let (first, sealed) = (wal.segment_of(GROUP, 0), wal.sealed_segments(GROUP));
+    let first = wal.segment_of(GROUP, 0);
+    let sealed = wal.sealed_segments(GROUP);
     wal.close().await;
 
     // Damage is not noticed in a segment that is not read.

@@ -58,7 +58,9 @@ fn torn_writes_are_removed_and_nothing_else_is_lost() {
         let (world, _) = interrupted(&steps, u64::MAX).await;
         let all = world.fake_disk().operations();
         let random = RandomSource::new(11);
-        let (mut cuts, mut subsets, mut whole) = (0, 0, 0);
+        let mut cuts = 0;
+        let mut subsets = 0;
+        let mut whole = 0;
         for operations in 0..all {
             let (world, acknowledged) = interrupted(&steps, operations).await;
             let expected = Expected { states: &states, acknowledged };

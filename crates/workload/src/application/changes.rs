@@ -67,7 +67,7 @@ impl<N: Network> ApplicationClient<N> {
         for _ in 0..ATTEMPTS {
             let attempt = format!("{} attempt", client.name);
             let attempt = recorder.invoke(&attempt, change.operation.clone());
-            let result = (client.client.call(change.action, &change.input, CALL_TIMEOUT)).await;
+            let result = client.client.call(change.action, &change.input, CALL_TIMEOUT).await;
             match &result {
                 // This attempt may take effect even after a later one.
                 Err(CallError::Unknown(why)) => recorder.unknown(attempt, why.clone()),
@@ -89,9 +89,10 @@ impl<N: Network> ApplicationClient<N> {
 
     /// Records the beginning of a probe. It is a part of the next request, and so has a client name of its own.
     fn begin_probe(&self, queue: &DrawnQueue, setting: &str) -> u64 {
-        let (queue, setting) = (queue.name.clone(), setting.to_owned());
+        let queue = queue.name.clone();
+        let setting = setting.to_owned();
         let client = format!("{} probing", self.client.name);
-        (self.client.recorder).invoke(&client, Operation::Probe { queue, setting })
+        self.client.recorder.invoke(&client, Operation::Probe { queue, setting })
     }
 
     /// The request succeeds if the setting is `on_if_done`, and otherwise fails with this text.

@@ -51,7 +51,8 @@ impl JobBoard {
     /// A sentence for each queue whose workers have lost much of their capacity to slow requests, and have needed it.
     pub(crate) fn capacity_warnings(&self) -> Vec<String> {
         let warning = |(queue, effort): (&WorkQueue, &Effort)| {
-            let (work, busy) = (effort.work, effort.work + effort.requests);
+            let work = effort.work;
+            let busy = effort.work + effort.requests;
             let workers = u32::try_from(queue.workers.count).map_or(0.0, f64::from);
             let utilisation = busy.div_duration_f64(self.length) / workers;
             let is_cut = queue.workers.work_millis > 0
@@ -75,8 +76,10 @@ impl JobBoard {
 
     /// A sentence for each way in which the senders have not offered what the scenario says.
     pub(crate) fn warnings(&self) -> Vec<String> {
-        let (state, jobs) = (self.state(), self.plan.len());
-        let (skipped, late) = (state.skipped, state.late);
+        let state = self.state();
+        let jobs = self.plan.len();
+        let skipped = state.skipped;
+        let late = state.late;
         let warnings = [
             (skipped > 0).then(|| {
                 format!(

@@ -52,7 +52,8 @@ pub(crate) async fn send_jobs<N: Network, C: Random>(
 
 impl<N: Network, C: Random> Sender<N, C> {
     async fn submit(self: Arc<Self>, number: usize) {
-        let (board, arrivals) = (&self.board, &self.board.settings.arrivals);
+        let board = &self.board;
+        let arrivals = &self.board.settings.arrivals;
         let mut backoff = Duration::from_millis(arrivals.backoff_millis);
         for attempt in 1..=arrivals.attempts {
             let deadline = board.recorder.elapsed() + Duration::from_millis(arrivals.timeout_millis);

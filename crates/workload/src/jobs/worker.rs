@@ -21,14 +21,16 @@ pub(crate) async fn work<N: Network, C: Random>(
     position: usize,
     zone: &str,
 ) {
-    let (paces, queue) = (Paces::of(&board.faults, zone), &board.settings.queues[position]);
+    let paces = Paces::of(&board.faults, zone);
+    let queue = &board.settings.queues[position];
     let workers = &queue.workers;
     // Only the time of the run counts, and not that in which its faults are undone.
     let now = || board.recorder.elapsed().min(board.length);
     while board.works_until(paces.next_start(board.recorder.elapsed())).await {
         let asked = now();
         for message in receive(client, &queue.name, 1).await {
-            let (number, received) = (board.number_of(&message.body), now());
+            let number = board.number_of(&message.body);
+            let received = now();
             let job = number.map(|it| &board.plan[it]);
             let work = job.map_or(Duration::ZERO, |it| workers.time_for(it));
             let end = paces.end_of(board.recorder.elapsed(), work);

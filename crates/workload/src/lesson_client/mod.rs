@@ -107,7 +107,8 @@ impl<N: Network> LessonClient<N> {
     }
 
     fn client(&mut self, at: SocketAddr) -> &mut Client<N> {
-        let (network, credentials) = (&self.network, &self.credentials);
+        let network = &self.network;
+        let credentials = &self.credentials;
         self.clients.entry(at).or_insert_with(|| Client::new(network.clone(), vec![at], 0, credentials.clone()))
     }
 
@@ -214,7 +215,8 @@ impl<N: Network> LessonClient<N> {
             input["MessageAttributes"] = json!({ LABEL: { "DataType": "String", "StringValue": new.body } });
         }
         if queue == Queue::Fifo {
-            (new.group, new.deduplication_id) = (Some(MESSAGE_GROUP.to_owned()), Some(deduplication_id(&body)));
+            new.group = Some(MESSAGE_GROUP.to_owned());
+            new.deduplication_id = Some(deduplication_id(&body));
             input["MessageGroupId"] = json!(new.group);
             input["MessageDeduplicationId"] = json!(new.deduplication_id);
         }

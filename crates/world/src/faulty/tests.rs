@@ -251,7 +251,8 @@ async fn fsyncs_are_delayed_while_a_slow_disk_fault_is_active() {
 
 #[tokio::test(start_paused = true)]
 async fn syncs_of_a_throttled_disk_share_its_bandwidth_and_zeros_are_free() {
-    let (faults, backlog) = (SharedFaultRules::new(), disk::Backlog::default());
+    let faults = SharedFaultRules::new();
+    let backlog = disk::Backlog::default();
     let mut rules = FaultRules::default();
     rules.disk.bytes_per_second = std::num::NonZero::new(1_000);
     faults.set(rules);

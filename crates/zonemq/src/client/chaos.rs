@@ -43,7 +43,8 @@ pub(crate) async fn switch_on(folder: &DataFolder, cluster: &Cluster, behaviour:
 
 /// The reports of all nodes that respond, together, and whether all do. A test may have stopped some.
 pub(crate) async fn report(folder: &DataFolder, cluster: &Cluster) -> (Report, bool) {
-    let (client, mut reports) = (local_client(folder), Vec::new());
+    let client = local_client(folder);
+    let mut reports = Vec::new();
     for node in &cluster.nodes {
         let response = client.get(&http::url(node.api, "/admin/chaos")).await;
         reports.extend(response.and_then(|response| response.json::<Report>()).ok());

@@ -27,7 +27,8 @@ pub(crate) fn key_for_node(process: u32, key_file: Option<&Path>) -> Option<Acce
 fn key_of(process: u32) -> Option<PathBuf> {
     let process = Path::new("/proc").join(process.to_string());
     let read = |name| fs::read(process.join(name)).ok();
-    let (words, variables) = (read("cmdline")?, read("environ")?);
+    let words = read("cmdline")?;
+    let variables = read("environ")?;
     let mut words = words.split(|byte| *byte == 0);
     let is_node = words.next()?.ends_with(b"zonemq") && words.next()? == b"node";
     let named = cluster_key_option(words).or_else(|| {

@@ -213,7 +213,8 @@ async fn ask_others(view: &View, statuses: &[Status]) -> Vec<Status> {
     let others: BTreeMap<u64, &str> = others.map(|member| (member.id, member.api.as_str())).collect();
     let mut asked = JoinSet::new();
     for (id, api) in others {
-        let (client, api) = (view.client.clone(), api.to_owned());
+        let client = view.client.clone();
+        let api = api.to_owned();
         asked.spawn(async move { client.status(api).await.ok().filter(|status| status.id == id) });
     }
     asked.join_all().await.into_iter().flatten().collect()

@@ -24,7 +24,8 @@ fn give_all(folder: &Path) -> io::Result<()> {
     reading.read(true).custom_flags(O_NOFOLLOW);
     for entry in fs::read_dir(folder)? {
         let entry = entry?;
-        let (path, kind) = (entry.path(), entry.file_type()?);
+        let path = entry.path();
+        let kind = entry.file_type()?;
         if kind.is_file() || kind.is_dir() {
             give_to_folder_owner(reading.open(&path)?, &path);
         }

@@ -51,7 +51,8 @@ pub(super) async fn run(
     }
     // A mistake of the teacher must not look like one of each student.
     grade(&Script::empty()?, exercise).await?;
-    let (mut rows, progress) = (Vec::new(), ProgressBar::new(answers.len() as u64));
+    let mut rows = Vec::new();
+    let progress = ProgressBar::new(answers.len() as u64);
     for Answer { name, mut scripts } in answers {
         // The link that the teacher has handed out may stand beside the answer.
         let is_blank = |it: &String| Script::read(it).is_ok_and(|it| it.is_blank());

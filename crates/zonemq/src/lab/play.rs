@@ -185,7 +185,7 @@ impl Script {
     pub(super) async fn record(&self, without: Option<Rule>) -> Result<String, Failure> {
         let without = without.map(|rule| format!("--without={}", rule.name()));
         // A written rule is tried only in these steps.
-        let trial = (self.lesson.written_rule.as_ref()).map(|_| "--trial=0".to_owned());
+        let trial = self.lesson.written_rule.as_ref().map(|_| "--trial=0".to_owned());
         self.capture("--json", without.into_iter().chain(trial)).await
     }
 

@@ -86,7 +86,8 @@ pub(super) async fn with_cause(failure: Failure) -> Failure {
 
 async fn other_version() -> Option<String> {
     let printed = command("--version").ok()?.output().await.ok()?.stdout;
-    let (printed, own) = (String::from_utf8_lossy(&printed), env!("CARGO_PKG_VERSION"));
+    let printed = String::from_utf8_lossy(&printed);
+    let own = env!("CARGO_PKG_VERSION");
     let version = printed.split_whitespace().nth(1).unwrap_or("unknown");
     let program = find().filter(|_| version != own)?;
     Some(format!(

@@ -24,7 +24,8 @@ impl Children {
         let mut processes = JoinSet::new();
         for node in &cluster.nodes {
             let mut child = launch::start(folder, cluster, node, lifetime, &[])?;
-            let (node, mut may_live) = (node.clone(), let_live.subscribe());
+            let node = node.clone();
+            let mut may_live = let_live.subscribe();
             processes.spawn(async move {
                 let ended = tokio::select! {
                     ended = child.wait() => ended,

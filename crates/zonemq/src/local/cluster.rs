@@ -267,7 +267,8 @@ impl Cluster {
             Some(Credentials { key, .. }) => (key.id, key.secret.expose().clone()),
             None => (ANY_KEY.to_owned(), ANY_KEY.to_owned()),
         };
-        let (region, endpoint) = (&self.service.region, self.endpoint(address));
+        let region = &self.service.region;
+        let endpoint = self.endpoint(address);
         let mut variables = vec![
             ("AWS_ENDPOINT_URL_SQS", endpoint.clone()),
             ("AWS_ENDPOINT_URL_SNS", endpoint.clone()),

@@ -66,7 +66,8 @@ fn print_new(log: &Path, position: &mut u64, printed: &mut BTreeSet<String>) -> 
         *position = 0;
     }
     file.seek(SeekFrom::Start(*position))?;
-    let (mut line, marker) = (Vec::new(), format!(" WARN {HINT_TARGET}: "));
+    let mut line = Vec::new();
+    let marker = format!(" WARN {HINT_TARGET}: ");
     while file.read_until(b'\n', &mut line)? > 0 && line.ends_with(b"\n") {
         *position += line.len() as u64;
         if printed.len() == MAX_REMEMBERED {

@@ -115,7 +115,8 @@ impl Launch {
         if !cluster.other_services.starts_ministack() {
             return Ok(None);
         }
-        let (mut command, home) = (Command::new(python()?), folder.ministack_folder());
+        let mut command = Command::new(python()?);
+        let home = folder.ministack_folder();
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0));
         let listener = listener.context("no port is free for MiniStack")?;
         let address = listener.local_addr().context("MiniStack has no port")?;
@@ -318,7 +319,8 @@ mod tests {
 
     #[test]
     fn image_and_manual_name_the_tested_version() {
-        let (pin, full) = (format!("ministack=={VERSION}"), format!("ministack[full]=={VERSION}"));
+        let pin = format!("ministack=={VERSION}");
+        let full = format!("ministack[full]=={VERSION}");
         assert!(include_str!("../../../../packaging/localstack/ministack.txt").contains(&pin));
         assert!(include_str!("../../../../docs/emulators.md").contains(&full));
     }

@@ -36,7 +36,7 @@ pub(crate) fn running(folder: &DataFolder, cluster: &Cluster) -> Option<SocketAd
 
 /// Whether a node has this port, or may get it when it joins.
 fn is_of_nodes(cluster: &Cluster, port: u16) -> bool {
-    let mut distances = (cluster.nodes.iter()).filter_map(|it| port.checked_sub(it.api.port()));
+    let mut distances = cluster.nodes.iter().filter_map(|it| port.checked_sub(it.api.port()));
     distances.any(|distance| distance < 2 * PEER_PORT_OFFSET)
 }
 
@@ -159,7 +159,8 @@ pub(crate) async fn start_here(
 }
 
 async fn until_it_serves(address: SocketAddr) -> anyhow::Result<()> {
-    let (client, url) = (Client::default(), http::url(address, "/health/live"));
+    let client = Client::default();
+    let url = http::url(address, "/health/live");
     let asking = async {
         while !client.get(&url).await.is_ok_and(|it| it.status.is_success()) {
             tokio::time::sleep(POLL_INTERVAL).await;

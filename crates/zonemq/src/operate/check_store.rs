@@ -129,7 +129,8 @@ pub(crate) async fn read(store: PathBuf) -> anyhow::Result<Result<Stored, OpenEr
     let progress = Progress::default();
     let (done, result) = oneshot::channel();
     let reading = {
-        let (world, progress) = (world.clone(), progress.clone());
+        let world = world.clone();
+        let progress = progress.clone();
         async move { drop(done.send(Stored::read(&world, &store, &progress).await)) }
     };
     let spawned = world.disk().spawn("check-store", Urgency::Foreground, reading);

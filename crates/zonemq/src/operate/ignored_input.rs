@@ -115,8 +115,10 @@ impl Parsed<'_> {
 
     fn of_variable(&self, name: &str, known: &BTreeSet<&str>) -> Option<String> {
         let upper = name.to_ascii_uppercase();
-        let (short, value) = (upper.strip_prefix(PREFIX)?, value_of(name)?);
-        let (command, long) = (self.command.get_name(), short.to_ascii_lowercase().replace('_', "-"));
+        let short = upper.strip_prefix(PREFIX)?;
+        let value = value_of(name)?;
+        let command = self.command.get_name();
+        let long = short.to_ascii_lowercase().replace('_', "-");
         let mut options = self.command.get_arguments();
         if let Some(option) = options.find(|it| it.get_env().is_some_and(|it| it == name)) {
             let is_overruled = self.source(option.get_id().as_str()) < Some(ValueSource::EnvVariable);
@@ -154,7 +156,8 @@ impl Parsed<'_> {
     }
 
     fn of_options(&self) -> Vec<String> {
-        let (command, workload) = (self.command.get_name(), self.text("workload"));
+        let command = self.command.get_name();
+        let workload = self.text("workload");
         let is_plain = !self.text("endpoint").is_empty() && !self.text("endpoint").starts_with("https://");
         let runs_nothing = command == "run" && (self.is_typed("print") || !self.is_typed("scenario"));
         let unused: [(bool, &[&str], &str); _] = [

@@ -76,7 +76,8 @@ pub(crate) async fn run(args: PeekArgs) -> Result<(), Failure> {
                 Some(format!("&{name}={value}"))
             });
             let filters: Vec<String> = filters.collect();
-            let (limit, filters) = (args.limit, filters.concat());
+            let limit = args.limit;
+            let filters = filters.concat();
             let envelope = if args.envelope { "&envelope" } else { "" };
             let path = format!("/admin/queues/{queue}/messages?limit={limit}{filters}{envelope}");
             let answer = view.get_text(node, &path).await?;
@@ -157,7 +158,8 @@ fn render(queue: &str, peeked: &Peeked) -> String {
             one_line(text.map_or("", String::as_str), BODY_CHARS),
         ]);
     }
-    let (count, node) = (peeked.messages.len(), peeked.node);
+    let count = peeked.messages.len();
+    let node = peeked.node;
     let more = if peeked.more { "; --limit shows more" } else { "" };
     let plural = if count == 1 { "" } else { "s" };
     let incomplete = peeked.incomplete.as_ref();

@@ -64,7 +64,8 @@ pub(crate) async fn run(args: PolicyArgs) -> Result<(), Failure> {
         print_error!("warning: {warning}");
     }
     let explain = async |account: Option<String>, region: Option<String>| {
-        let (account, region) = (args.queue_account.clone().or(account), args.region.clone().or(region));
+        let account = args.queue_account.clone().or(account);
+        let region = args.region.clone().or(region);
         let question = PolicyQuestion {
             account: args.account.clone(),
             user: args.user.clone(),

@@ -94,7 +94,8 @@ pub(crate) async fn spread(args: SpreadArgs) -> Result<(), Failure> {
 /// Sends a request again for as long as the change that it has begun makes progress, and prints each step.
 async fn until_done(cluster: &ClusterArgs, request: &AdminRequest) -> Result<String, Failure> {
     let mut transport = cluster.transport()?;
-    let (mut steps, mut progressed) = (BTreeSet::new(), Instant::now());
+    let mut steps = BTreeSet::new();
+    let mut progressed = Instant::now();
     loop {
         let step = match transport.send(request).await? {
             Ok(answer) => return Ok(answer),

@@ -201,7 +201,9 @@ impl Service {
         form.extend(
             parameters.iter().map(|(name, value)| format!("{name}={}", utf8_percent_encode(value, NON_ALPHANUMERIC))),
         );
-        let (form, began, mut attempts) = (form.join("&"), std::time::Instant::now(), 0);
+        let form = form.join("&");
+        let began = std::time::Instant::now();
+        let mut attempts = 0;
         let response = loop {
             let response = self.client.call(&self.url, (self.name, &self.region), form.clone()).await;
             let response = response.map_err(|error| no_response(&self.url, error))?;

@@ -43,8 +43,9 @@ struct StatusOutput<'s> {
 }
 
 pub(crate) async fn run(args: StatusArgs) -> Result<(), Failure> {
-    let (local, data_option) = (DataFolder::named_by(&args.cluster), args.cluster.data.as_option());
-    let same_cluster = (args.cluster.endpoint.as_ref()).map_or(data_option, |it| format!(" --endpoint {it}"));
+    let local = DataFolder::named_by(&args.cluster);
+    let data_option = args.cluster.data.as_option();
+    let same_cluster = args.cluster.endpoint.as_ref().map_or(data_option, |it| format!(" --endpoint {it}"));
     let view = View::of(&args.cluster.into()).await?;
     let beside = async {
         let folder = local.as_ref().map(|(folder, _)| folder);
@@ -70,7 +71,8 @@ pub(crate) async fn run(args: StatusArgs) -> Result<(), Failure> {
         }
         print_line!("{}.", status.diagnosis.describe().summary);
         if !faults.is_empty() {
-            let (faults, heal) = (faults.join("; "), format!("zonemq fault heal{same_cluster}"));
+            let faults = faults.join("; ");
+            let heal = format!("zonemq fault heal{same_cluster}");
             print_line!("{}", for_terminal(&format!("Injected faults: {faults}. `{heal}` undoes them.")));
         }
         // A node that a fault has stopped needs no replacement, as long as it has its data.

@@ -205,7 +205,8 @@ fn story(nodes: &[NodeTrace]) -> Story {
 fn timeline(nodes: &[NodeTrace], title: &str) -> Option<String> {
     let traces = nodes.iter().filter_map(|node| node.trace.as_ref());
     let now = traces.map(|it| it.life_now_millis.unwrap_or(it.now_millis));
-    let (now, events) = (now.max()?, story(nodes).life);
+    let now = now.max()?;
+    let events = story(nodes).life;
     let mut table = table::with_header(["seconds ago", title]);
     for event in &events {
         let ago = Duration::from_millis(now.saturating_sub(event.at_millis));
@@ -234,7 +235,8 @@ fn now(trace: &Trace) -> String {
                 format!(" for {seconds} s")
             });
             let state = locked.map_or(&*message.state, |_| "group locked");
-            let (state, count) = (state.replace('_', " "), message.receive_count);
+            let state = state.replace('_', " ");
+            let count = message.receive_count;
             let left = left.unwrap_or_default();
             format!("{state}{left} in {queue}, received {count} times")
         }
@@ -257,7 +259,7 @@ fn summary(nodes: &[NodeTrace]) -> String {
     let traces = nodes.iter().filter_map(|node| node.trace.as_ref());
     let on_disk = traces.clone().filter_map(|trace| trace.entry.as_ref());
     let on_disk = on_disk.filter(|entry| entry.durable).count();
-    let message = (traces.clone()).find_map(|it| it.message.as_ref().zip(it.queue.as_ref()));
+    let message = traces.clone().find_map(|it| it.message.as_ref().zip(it.queue.as_ref()));
     let has_copies = traces.clone().any(|trace| !trace.copies.is_empty());
     let is_on_its_way = traces.clone().any(|trace| !trace.on_its_way_to.is_empty());
     let story = story(nodes);

@@ -149,7 +149,8 @@ fn read_input(args: &mut UpArgs) -> Result<SetupPlan, Failure> {
         && let Some(folder) = persistence::folder(plan.storage())?
     {
         print_error!("queues and messages are kept in {}", folder.display());
-        (args.data.data, args.temporary) = (folder, false);
+        args.data.data = folder;
+        args.temporary = false;
     }
     Ok(plan)
 }
@@ -340,7 +341,8 @@ async fn prepare_cluster(args: &UpArgs, plan: &SetupPlan, folder: &DataFolder) -
     detached::stop(folder).await?;
     ministack::stop(folder).await?;
     router::stop(folder).await?;
-    let (audience, mut service) = (args.audience(), args.service());
+    let audience = args.audience();
+    let mut service = args.service();
     let stored = existing.as_ref().filter(|it| it.formed && !args.fresh);
     let mut kms_keys = args.kms_keys.clone();
     if let Some(last) = stored.filter(|_| !audience.is_of_tests()) {
@@ -360,7 +362,7 @@ async fn prepare_cluster(args: &UpArgs, plan: &SetupPlan, folder: &DataFolder) -
     };
     router::check_port(&cluster, args.regional_port)?;
     let last = existing.as_ref().filter(|_| !audience.is_of_tests());
-    let other_services = (args.other_services.clone()).or_remembered(last.map(|it| &it.other_services));
+    let other_services = args.other_services.clone().or_remembered(last.map(|it| &it.other_services));
     other_services.check(Some(cluster.first_address().port()))?;
     if other_services.starts_ministack() {
         other_services::check(&service, args.temporary)?;

@@ -56,7 +56,8 @@ fn without_overruled(command: Command, matches: &ArgMatches) -> Command {
 /// If a comment in a variable has caused this error of clap, a sentence that says so.
 pub(crate) fn cause_of(error: &str) -> Option<String> {
     std::env::vars_os().find_map(|(name, value)| {
-        let (name, value) = (name.to_str()?, value.to_str()?);
+        let name = name.to_str()?;
+        let value = value.to_str()?;
         // Each item of a list is parsed by itself.
         let mut parts = value.split(',').filter(|part| has_comment(part));
         let is_cause = name.starts_with(PREFIX) && parts.any(|part| error.contains(part));

@@ -119,7 +119,8 @@ impl CertificateFiles {
     }
 
     fn refusal(&self, why: &str) -> String {
-        let (certificate, key) = (self.certificate.display(), self.key.display());
+        let certificate = self.certificate.display();
+        let key = self.key.display();
         format!("--tls-cert {certificate} and --tls-key {key} cannot be used: {why}")
     }
 }

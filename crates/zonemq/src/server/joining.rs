@@ -103,7 +103,8 @@ fn update_addresses(own: &mut PeerInfo, args: &NodeArgs) -> Result<(), Failure> 
     let configured = args.members.iter().find(|member| member.id == own.id);
     let given = configured.map(|it| (&it.api, &it.peer)).or(args.advertise.as_ref().map(|it| (&it.api, &it.peer)));
     if let Some((api, peer)) = given {
-        (own.api, own.peer) = (api.to_string(), peer.to_string());
+        own.api = api.to_string();
+        own.peer = peer.to_string();
         return Ok(());
     }
     for (address, listen) in [(&mut own.api, args.listen), (&mut own.peer, args.listen_peers)] {

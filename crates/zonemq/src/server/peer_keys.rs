@@ -84,7 +84,8 @@ pub(crate) fn of_itself(
 /// Keeps the fingerprint of the key that decrypts the data in the node's folder, so that a start with another key can
 /// name it.
 pub(crate) async fn note_fingerprint(node: &Node, folder: &Path) -> Infallible {
-    let (mut written, mut pause) = (last_key(folder), KEY_CHECK_PAUSES[0]);
+    let mut written = last_key(folder);
+    let mut pause = KEY_CHECK_PAUSES[0];
     loop {
         if let Some(fingerprint) = node.key_fingerprint().filter(|it| written.as_ref() != Some(it)) {
             let folder = folder.to_owned();

@@ -57,7 +57,8 @@ impl QueueFile {
     }
 
     fn warn_of_what_does_nothing(&self) {
-        let (shown, all) = (self.path.display(), self.definitions());
+        let shown = self.path.display();
+        let all = self.definitions();
         if all.queues.is_empty() && all.topics.is_empty() && all.templates.is_none() && self.functions().is_empty() {
             print_error!("warning: {shown} has no queues and no topics");
         }

@@ -47,7 +47,8 @@ async fn show<T>(doing: &str, line: impl Fn(u64, u64), progress: &Progress, work
             }
             _ = steps.tick() => {}
         }
-        let (read, of) = (progress.done_bytes(), progress.total_bytes());
+        let read = progress.done_bytes();
+        let of = progress.total_bytes();
         if io::stderr().is_terminal() {
             let bar = bar.get_or_insert_with(|| new_bar().with_message(doing.to_owned()));
             bar.set_length(of);

@@ -185,7 +185,8 @@ fn mark_as_test_data(file: &Path, args: &NodeArgs) -> anyhow::Result<()> {
         region: args.service.region.clone(),
         account: args.service.account.clone(),
     })?;
-    let (world, shown) = (RealWorld::new(), args.data.display());
+    let world = RealWorld::new();
+    let shown = args.data.display();
     let written = world.disk().create_folder(&args.data);
     let written = written.and_then(|()| durable_file::replace(world.disk(), file, &text));
     written.with_context(|| format!("{shown} cannot be written (the command `test` needs no data folder)"))

@@ -69,7 +69,7 @@ fn address(processes: &[Vec<String>], listen: Option<&str>) -> Option<SocketAddr
         // An emulator of another processor puts itself before the program, and may name that twice.
         let is_emulator = |it: &String| it.contains("qemu-") || it.ends_with("rosetta");
         let places = if words.first().is_some_and(is_emulator) { 3 } else { 1 };
-        let program = (words.iter().take(places)).rposition(|it| it.ends_with("zonemq"))?;
+        let program = words.iter().take(places).rposition(|it| it.ends_with("zonemq"))?;
         let [command, options @ ..] = &words[program + 1..] else {
             return None;
         };

@@ -60,10 +60,12 @@ impl Inputs {
     pub(super) fn table(rule: &WrittenRule) -> Vec<Inputs> {
         let own = own_numbers(&rule.text);
         let with_own = |usual: &[u64]| -> BTreeSet<u64> { usual.iter().chain(&own).copied().collect() };
-        let (mut table, terms) = (Vec::new(), with_own(&TERMS));
+        let mut table = Vec::new();
+        let terms = with_own(&TERMS);
         match rule.decision {
             Decision::Vote => {
-                let (mut logs, indexes) = (vec![(0, 0)], with_own(&INDEXES));
+                let mut logs = vec![(0, 0)];
+                let indexes = with_own(&INDEXES);
                 for &term in &terms {
                     logs.extend(indexes.iter().map(|&index| (term, index)));
                 }

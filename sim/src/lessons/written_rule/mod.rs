@@ -49,7 +49,8 @@ pub(super) const fn scripts(decision: Decision) -> &'static [&'static str] {
 /// Evaluates the rule on the whole table, and returns the verdict that it gets if no script shows harm.
 pub(super) fn verdict_without_harm(rule: &WrittenRule) -> Result<RuleVerdict, BadRule> {
     let expression = Expression::parse(rule)?;
-    let (table, scripts) = (Inputs::table(rule), scripts(rule.decision).len());
+    let table = Inputs::table(rule);
+    let scripts = scripts(rule.decision).len();
     let mut difference = None;
     for &inputs in &table {
         if expression.evaluate(inputs)? != inputs.by_paper() {
@@ -144,11 +145,13 @@ impl Trial {
 
 /// The bodies of the entries that steps have sent. A step whose sends and new entries differ in number names none.
 fn bodies(script: &Lesson, steps: &[RecordedStep<Recording>]) -> BTreeMap<EntryId, String> {
-    let (mut bodies, mut known) = (BTreeMap::new(), Vec::new());
+    let mut bodies = BTreeMap::new();
+    let mut known = Vec::new();
     for (step, recorded) in script.steps.iter().zip(steps) {
         let before = known.len();
         for entry in &recorded.recording.entries {
-            let (index, term) = (entry.index, entry.term);
+            let index = entry.index;
+            let term = entry.term;
             if entry.command.starts_with("SendMessages") && !known.contains(&EntryId { index, term }) {
                 known.push(EntryId { index, term });
             }

@@ -25,7 +25,8 @@ impl Outage {
         let end = self.operator.now() + WHOLE_WITHIN;
         while self.follow_one_step()? || !self.operator.is_settled() || self.crowded_group().is_some() {
             if self.operator.now() > end {
-                let (diagnosis, cluster) = (self.diagnose()?, &self.operator.cluster);
+                let diagnosis = self.diagnose()?;
+                let cluster = &self.operator.cluster;
                 let groups: Vec<String> = diagnosis.groups.iter().map(ToString::to_string).collect();
                 let unsettled = cluster.unsettled_queue_group(&self.operator.gone);
                 let unsettled = unsettled.or_else(|| self.crowded_group());
@@ -107,8 +108,9 @@ impl Outage {
 
     /// Runs `zonemq recover`. Returns the silent nodes if it is refused because they include further ones.
     fn recover(&mut self, request: &RecoveryRequest) -> anyhow::Result<Option<BTreeSet<u64>>> {
-        (request.destroyed.iter()).try_for_each(|node| self.ensure_destroyed(*node))?;
-        let (node, end) = (self.best_node()?, self.operator.now() + RECOVERED_WITHIN);
+        request.destroyed.iter().try_for_each(|node| self.ensure_destroyed(*node))?;
+        let node = self.best_node()?;
+        let end = self.operator.now() + RECOVERED_WITHIN;
         let mut continued_groups = BTreeSet::new();
         let recovered = recover(self, node, request, |outage, progress| {
             match progress {
@@ -174,7 +176,8 @@ impl Outage {
             // The group begins without the votes of former replicas.
             self.operator.emptied.extend(self.operator.cluster.indexes());
         }
-        let (cluster, recoveries) = (&self.operator.cluster, &mut self.recoveries);
+        let cluster = &self.operator.cluster;
+        let recoveries = &mut self.recoveries;
         let mut known = request.destroyed.clone();
         for (_, replica) in cluster.replicas() {
             let members = replica.members().all();

@@ -68,7 +68,8 @@ fn key_of(queue: &DrawnQueue) -> Option<QueueKey> {
 impl Application {
     pub(super) fn begin(operator: &mut Operator, seed: u64) -> anyhow::Result<Application> {
         let has_groups = operator.groups() != [GroupId::CLUSTER];
-        let (queues, names) = (application::draw(seed, has_groups, false).queues, Names::default());
+        let queues = application::draw(seed, has_groups, false).queues;
+        let names = Names::default();
         for queue in &queues {
             let mut input = names.creation_of(&queue.name, &queue.settings);
             input["tags"] = json!({"created": "first"});
@@ -99,7 +100,8 @@ impl Application {
         let (queue, choice, group) =
             self.random.draw(|rng| (self.queues.choose(rng), rng.random_range(0..20), rng.random_range(0..12)));
         let Some(queue) = queue else { return };
-        let (name, body) = (&queue.name, format!("a{}", self.requests));
+        let name = &queue.name;
+        let body = format!("a{}", self.requests);
         let message = NewMessage {
             group: queue.settings.fifo.then(|| format!("g{group}")),
             deduplication_id: queue.settings.fifo.then(|| body.clone()),
@@ -131,7 +133,7 @@ impl Application {
 
     /// Right after a failure: begins to add a permission to a spread queue, or repeats that as an SDK does.
     pub(super) fn add_permission(&mut self, operator: &Operator, host: HostIndex) {
-        let queue = (self.random).draw(|rng| self.queues.choose(rng).filter(|_| rng.random_bool(0.1)));
+        let queue = self.random.draw(|rng| self.queues.choose(rng).filter(|_| rng.random_bool(0.1)));
         if let Some(key) = queue.filter(|it| it.has(Feature::Spread)).and_then(key_of) {
             let input = json!({"Label": self.label(), "AWSAccountIds": [GUEST_ACCOUNT], "Actions": ["SendMessage"]});
             let pending = operator.begin(host, sqs("AddPermission", &key.name, input));
@@ -141,14 +143,15 @@ impl Application {
 
     /// After a failure: a violation if a response has said that a permission is there, and a queue group lacks it.
     pub(super) fn check_permissions(&mut self, operator: &Operator) -> Option<String> {
-        let (label, replicas) = (self.label(), operator.cluster.replicas());
+        let label = self.label();
+        let replicas = operator.cluster.replicas();
         self.failures += 1;
         let mut attempts = std::mem::take(&mut self.permissions).into_iter();
         attempts.find_map(|(key, mut pending)| {
-            if (pending.try_recv().ok()?).is_err_and(|it| !format!("{it:#}").contains("Already exists")) {
+            if pending.try_recv().ok()?.is_err_and(|it| !format!("{it:#}").contains("Already exists")) {
                 return None;
             }
-            let has_label = |state: &State| (state.queue_policy(&key).flatten()).is_some_and(|it| it.contains(&label));
+            let has_label = |state: &State| state.queue_policy(&key).flatten().is_some_and(|it| it.contains(&label));
             let mut groups = operator.groups().into_iter().filter(|it| *it != GroupId::CLUSTER);
             let group = groups.find(|group| !replicas.iter().any(|(_, it)| it.id() == *group && it.read(has_label)))?;
             Some(format!(
@@ -254,11 +257,12 @@ impl Application {
 
     /// Receives and deletes all messages.
     pub(super) fn drain(&self, operator: &mut Operator) -> anyhow::Result<Vec<Received>> {
-        let (end, mut received) = (operator.now() + DRAINED_WITHIN, Vec::new());
+        let end = operator.now() + DRAINED_WITHIN;
+        let mut received = Vec::new();
         let keys: Vec<QueueKey> = self.queues.iter().filter_map(key_of).collect();
         let holds_any =
             |state: &State| state.messages_in_channels() > 0 || keys.iter().any(|key| state.messages_in(key) > 0);
-        while (operator.cluster.replicas().iter()).any(|(_, it)| it.read(holds_any)) {
+        while operator.cluster.replicas().iter().any(|(_, it)| it.read(holds_any)) {
             ensure!(operator.now() < end, "the application's queues are not drained");
             for DrawnQueue { name, chain, .. } in &self.queues {
                 let input = json!({"MaxNumberOfMessages": 10});

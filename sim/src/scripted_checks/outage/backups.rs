@@ -89,7 +89,9 @@ impl Outage {
     /// Returns the file, and the bodies that were acknowledged before it was begun.
     fn back_up(&mut self, task: Option<&MoveTask>) -> anyhow::Result<(Vec<u8>, BTreeSet<String>)> {
         for attempt in 0..MAX_ATTEMPTS {
-            let (node, far, victim) = (self.any_node(), self.any_node(), self.any_node());
+            let node = self.any_node();
+            let far = self.any_node();
+            let victim = self.any_node();
             let sender = task.and_then(|task| task.leader(&self.operator));
             let far = sender.filter(|_| self.random.draw(|rng| rng.random_bool(0.7))).unwrap_or(far);
             // The hardest case: the messages keep moving while the backup waits for the capture of their sender.
@@ -103,7 +105,8 @@ impl Outage {
             let latency_millis = self.random.draw(|rng| rng.random_range(0..200)) * u64::from(is_faulty);
             self.operator.set_links(&[far], LinkRule { latency_millis, ..LinkRule::default() });
             self.send_for(500)?;
-            let (acknowledged, (to, mut file)) = (self.application.acknowledged(), oneshot::channel());
+            let acknowledged = self.application.acknowledged();
+            let (to, mut file) = oneshot::channel();
             self.note(&format!(
                 "a backup begins at {}; {} is {latency_millis} ms away",
                 self.name(node),
@@ -126,7 +129,8 @@ impl Outage {
             };
             self.operator.set_links(&[far], LinkRule::default());
             let checked = response.and_then(|_| {
-                let (file, mut reader) = (file.try_recv()?, BackupReader::default());
+                let file = file.try_recv()?;
+                let mut reader = BackupReader::default();
                 reader.check(&file)?;
                 Ok(reader.finish().map(|_| file)?)
             });
@@ -287,7 +291,8 @@ impl Outage {
 
     /// A node that restarts reads the old addresses again.
     fn send_and_restart_one(&mut self) -> anyhow::Result<()> {
-        let (host, pause) = (self.any_node(), self.random.draw(|rng| rng.random_range(0..2_000)));
+        let host = self.any_node();
+        let pause = self.random.draw(|rng| rng.random_range(0..2_000));
         self.operator.pass(Duration::from_millis(pause))?;
         self.operator.restart(&[host], Duration::ZERO)?;
         self.operator.wait_for("the node runs again", |it| it.cluster.group(host).is_some())?;
@@ -304,7 +309,8 @@ impl Outage {
 
     /// Fails if a node of the original hears from the one that is stopped.
     fn watch_original(&mut self, stopped: HostIndex) -> anyhow::Result<()> {
-        let (id, end) = (self.operator.cluster.host(stopped).id, self.operator.now() + WATCHED_FOR);
+        let id = self.operator.cluster.host(stopped).id;
+        let end = self.operator.now() + WATCHED_FOR;
         while self.operator.now() < end {
             self.work_for(STEP, true)?;
             let replicas = self.operator.cluster.replicas();

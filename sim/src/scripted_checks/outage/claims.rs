@@ -88,14 +88,16 @@ impl Outage {
     fn differences_of_tools(&mut self) -> anyhow::Result<Vec<String>> {
         let mut differences = Vec::new();
         let serving = |it: &Diagnosis| -> Vec<bool> { it.groups.iter().map(|group| group.state.serves()).collect() };
-        let (before, host) = (serving(&self.diagnose()?), self.best_node()?);
+        let before = serving(&self.diagnose()?);
+        let host = self.best_node()?;
         let get = |path| Request::Admin(AdminRequest::get(path));
         let metrics = self.operator.ask(host, get("/metrics"))??;
         let is_healthy = self.operator.ask(host, get("/health"))?.is_ok();
         if serving(&self.diagnose()?) != before {
             return Ok(differences);
         }
-        let (name, metrics) = (self.name(host), metrics.as_str().context("a response is text")?);
+        let name = self.name(host);
+        let metrics = metrics.as_str().context("a response is text")?;
         if is_healthy && !before.contains(&true) {
             differences.push(format!("health: {name} is healthy, although no group serves"));
         }

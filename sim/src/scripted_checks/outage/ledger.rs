@@ -159,7 +159,8 @@ impl Ledger {
             operator.sqs("CreateQueue", queue, json!({}))?;
         }
         self.send_to_each_group(operator)?;
-        let (mut received, mut violations) = (BTreeSet::new(), Vec::new());
+        let mut received = BTreeSet::new();
+        let mut violations = Vec::new();
         if self.has_spread_queue {
             // If its home has forgotten it, this may come before the repair. Its other partitions must be kept either way.
             operator.until_served(|| sqs("CreateQueue", SPREAD_QUEUE, json!({})))?;

@@ -140,7 +140,7 @@ impl Outage {
         let end = self.operator.now() + time;
         while self.operator.now() < end {
             let hosts: Vec<HostIndex> = self.operator.cluster.running().collect();
-            let (host, pause) = (self.random).draw(|rng| (hosts.choose(rng).copied(), rng.random_range(1..100)));
+            let (host, pause) = self.random.draw(|rng| (hosts.choose(rng).copied(), rng.random_range(1..100)));
             let host = host.unwrap_or(self.operator.contact);
             self.application.act(&self.operator, host);
             if with_ledger {

@@ -62,7 +62,8 @@ impl MoveTask {
         let found = bodies.len();
         bodies.sort();
         bodies.dedup();
-        let (distinct, sent) = (bodies.len(), 10 * BATCHES);
+        let distinct = bodies.len();
+        let sent = 10 * BATCHES;
         let violation = || {
             format!("backup: of {sent} messages that were being moved, it has {found}, and {distinct} different ones")
         };

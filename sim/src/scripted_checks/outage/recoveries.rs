@@ -53,7 +53,8 @@ mod tests {
 
     #[test]
     fn violation_is_excused_only_by_a_recovery_of_its_group() {
-        let (home, partition) = (GroupId(1), GroupId(2));
+        let home = GroupId(1);
+        let partition = GroupId(2);
         let partitions = [home, partition];
         for (broken, expected) in [
             (Broken::UndecidedMember, vec![0]),

@@ -135,7 +135,8 @@ impl Region {
     }
 
     fn set_link(&self, node: HostIndex, requests: Passage, responses: Passage) {
-        let (fabric, node) = (&self.operator.cluster.fabric, self.operator.cluster.host(node).ip);
+        let fabric = &self.operator.cluster.fabric;
+        let node = self.operator.cluster.host(node).ip;
         fabric.set(self.router.ip(), node, LinkRule::passing(requests));
         fabric.set(node, self.router.ip(), LinkRule::passing(responses));
     }
@@ -164,7 +165,8 @@ impl Region {
     }
 
     fn lost_response(&mut self) -> anyhow::Result<()> {
-        let (node, receiver) = (self.used_node()?, self.wait(20)?);
+        let node = self.used_node()?;
+        let receiver = self.wait(20)?;
         self.set_link(node, Passage::Open, Passage::Held);
         self.send_directly("first")?;
         self.send_directly("second")?;
@@ -201,7 +203,8 @@ impl Region {
             self.operator.sqs("SendMessage", "filler", input)?;
         }
         self.used_node()?;
-        let (next, receiver) = (self.operator.contact, self.wait(20)?);
+        let next = self.operator.contact;
+        let receiver = self.wait(20)?;
         let others = self.operator.cluster.others(next);
         for other in &others {
             self.set_link(*other, Passage::Open, Passage::Held);
@@ -221,7 +224,8 @@ impl Region {
 
     /// The first node never learns that its receiver has hung up. Unless that has moved before, only its lease stops it.
     fn lost_reset(&mut self, hangs_up_after: Duration) -> anyhow::Result<()> {
-        let (node, receiver) = (self.used_node()?, self.wait(20)?);
+        let node = self.used_node()?;
+        let receiver = self.wait(20)?;
         self.set_link(node, Passage::Held, Passage::Held);
         self.operator.pass(hangs_up_after)?;
         drop(receiver);
@@ -265,7 +269,8 @@ impl Region {
 
     /// The router leaves a node that was isolated for a moment, and whose lease is still valid when messages arrive.
     fn overlap(&mut self, isolated_for: Duration) -> anyhow::Result<()> {
-        let (node, receiver) = (self.used_node()?, self.wait(20)?);
+        let node = self.used_node()?;
+        let receiver = self.wait(20)?;
         self.operator.set_links(&[node], LinkRule::passing(Passage::Held));
         self.operator.pass(isolated_for)?;
         self.set_link(node, Passage::Held, Passage::Held);
@@ -343,7 +348,8 @@ impl Region {
 
     /// The first attempt has taken a message, and waits for a dead letter to arrive in a group that is down.
     fn pending_dead_letter(&mut self) -> anyhow::Result<()> {
-        let (node, operator) = (self.used_node()?, &mut self.operator);
+        let node = self.used_node()?;
+        let operator = &mut self.operator;
         let other = GroupId(if operator.is_home(GroupId(1), QUEUE) { 2 } else { 1 });
         let dead = operator.name_in(other)?;
         operator.create_queue(&dead, &json!({}))?;
@@ -363,7 +369,8 @@ impl Region {
     }
 
     fn failover(&mut self) -> anyhow::Result<()> {
-        let (node, receiver) = (self.used_node()?, self.wait(20)?);
+        let node = self.used_node()?;
+        let receiver = self.wait(20)?;
         self.operator.set_links(&[node], LinkRule::passing(Passage::Held));
         self.operator.pass(4 * SECOND)?;
         self.operator.kill(&[node]);

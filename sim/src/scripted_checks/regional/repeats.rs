@@ -22,7 +22,9 @@ pub(in crate::scripted_checks) fn check_repeats(seed: u64) -> anyhow::Result<Vec
     let delay = |most| Duration::from_millis(random.draw(|rng| rng.random_range(0..most)));
     let queue_groups = if seed.is_multiple_of(3) { 0 } else { 3 };
     let mut region = Region::start(Operator::in_three_zones(seed, 1, queue_groups)?, None)?;
-    let mut result = (region.lost_responses().context("lost responses"))
+    let mut result = region
+        .lost_responses()
+        .context("lost responses")
         .and_then(|()| region.lost_purge().context("lost purge"))
         .and_then(|()| region.cut_leader(delay(20)).context("cut leader"));
     if queue_groups > 0 {
@@ -52,7 +54,7 @@ fn is_undecided(response: &anyhow::Result<Value>) -> bool {
 
 impl Region {
     fn begin(&self, action: &'static str, input: Value) -> Pending {
-        (self.operator).begin_at(self.router, sqs(action, QUEUE, input))
+        self.operator.begin_at(self.router, sqs(action, QUEUE, input))
     }
 
     fn begin_send(&self, body: &str) -> Pending {
@@ -62,7 +64,7 @@ impl Region {
     /// Leaves the router with idle connections, so that a request on HTTP reaches a node whose responses are held.
     fn open_connections(&mut self) -> anyhow::Result<()> {
         let reads = [(); 8].map(|()| self.begin("GetQueueAttributes", json!({})));
-        (reads.into_iter()).try_for_each(|it| self.operator.finish(it)?.map(drop))
+        reads.into_iter().try_for_each(|it| self.operator.finish(it)?.map(drop))
     }
 
     /// The node executes each kind of request, and none of its responses arrives.
@@ -74,7 +76,8 @@ impl Region {
             let input = json!({"VisibilityTimeout": 2, "WaitTimeSeconds": 1});
             Ok(self.sqs("ReceiveMessage", input)?["Messages"][0]["ReceiptHandle"].take())
         };
-        let (deleted, hidden) = (handle_of("deleted")?, handle_of("hidden")?);
+        let deleted = handle_of("deleted")?;
+        let hidden = handle_of("hidden")?;
         self.open_connections()?;
         self.set_link(node, Passage::Open, Passage::Held);
         let entries = ["a", "b"].map(|it| json!({"Id": it, "MessageBody": it}));
@@ -122,7 +125,7 @@ impl Region {
         let mut sends = Vec::new();
         for body in &bodies {
             if sends.len() == bodies.len() / 2 {
-                (self.operator).set_links(&[node], LinkRule::passing(Passage::Held));
+                self.operator.set_links(&[node], LinkRule::passing(Passage::Held));
             }
             sends.push(self.begin_send(body));
             self.operator.pass(pause)?;
@@ -159,7 +162,7 @@ impl Region {
         }
         let responses = sends.into_iter().map(|it| self.operator.finish(it));
         let responses = responses.collect::<anyhow::Result<Vec<_>>>()?;
-        (self.operator).finish(spreading.context("no time was drawn")?)??;
+        self.operator.finish(spreading.context("no time was drawn")?)??;
         self.set_link(node, Passage::Open, Passage::Open);
         self.used_node()?;
         let stored = self.operator.receive_all(QUEUE)?;

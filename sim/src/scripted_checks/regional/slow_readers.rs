@@ -53,7 +53,8 @@ impl Region {
             self.operator.sqs("SendMessage", LARGE, input)?;
         }
         let whole_responses = self.start_slow_readers(readers, rate);
-        let (end, mut received) = (self.operator.now() + RUN, 0);
+        let end = self.operator.now() + RUN;
+        let mut received = 0;
         while self.operator.now() < end {
             let input = json!({"MessageBody": "q".repeat(QUIET_BYTES)});
             self.operator.sqs("SendMessage", QUEUE, input)?;
@@ -70,7 +71,8 @@ impl Region {
 
     /// Starts clients that receive the same messages again and again. Returns the count of their complete responses.
     fn start_slow_readers(&mut self, readers: usize, rate: usize) -> Arc<AtomicUsize> {
-        let (cluster, router) = (&mut self.operator.cluster, self.router);
+        let cluster = &mut self.operator.cluster;
+        let router = self.router;
         let host = cluster.sim.lookup("slow-readers");
         cluster.fabric.add_slow_reader(host, rate);
         let network = SimNetwork::new(&cluster.fabric, host);
@@ -78,12 +80,14 @@ impl Region {
         let Request::Sqs(action, input) = sqs("ReceiveMessage", LARGE, input) else {
             unreachable!("`sqs` makes a call of SQS");
         };
-        let (whole, credentials) = (Arc::<AtomicUsize>::default(), cluster.credentials.clone());
+        let whole = Arc::<AtomicUsize>::default();
+        let credentials = cluster.credentials.clone();
         let counted = whole.clone();
         cluster.sim.client("slow-readers", async move {
             let reading = (0..readers).map(|_| {
                 let mut client = Client::new(network.clone(), vec![router], 0, credentials.clone());
-                let (input, counted) = (input.clone(), counted.clone());
+                let input = input.clone();
+                let counted = counted.clone();
                 async move {
                     loop {
                         let response = client.call(action, &input, 3 * RUN).await;

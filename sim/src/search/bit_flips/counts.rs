@@ -117,7 +117,8 @@ impl fmt::Display for Counts {
             writeln!(f, "{tally}  {kind}{where_}")?;
         }
         let Tally { flipped, harmless, at_start, by_scrub, repaired, untold, lost, unrepaired, failures } = self.all;
-        let (reported_again, drained) = (self.reported_again, self.drained);
+        let reported_again = self.reported_again;
+        let drained = self.drained;
         let noticed = at_start + by_scrub;
         write!(
             f,

@@ -94,7 +94,8 @@ impl Fixture {
     /// Runs all steps of the setup with an election between them, and kills the node.
     pub(super) fn play(node: &str, seed: u64, observer: Observer) -> anyhow::Result<Fixture> {
         run::watch_panics();
-        let (sim, size) = (run::simulation(seed), Size::default());
+        let sim = run::simulation(seed);
+        let size = Size::default();
         let mut cluster = Cluster::start(sim, seed, size, STORE.into(), 1, Builds::Newest, recorder);
         let damaged = cluster
             .indexes()

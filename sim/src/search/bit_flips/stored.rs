@@ -198,7 +198,8 @@ impl Stored {
 
     pub(super) fn summary(&self, fixture: &Fixture) -> String {
         let files = self.files.iter().map(|file| {
-            let (bytes, path) = (file.bytes, file.path.display());
+            let bytes = file.bytes;
+            let path = file.path.display();
             let records = file.regions.iter().filter(|(_, kind)| {
                 !matches!(kind, DataKind::Header | DataKind::Head | DataKind::End | DataKind::Segments)
             });

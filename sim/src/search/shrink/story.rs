@@ -18,7 +18,8 @@ pub(super) fn of(case: &Case, events: &[Event], violation: &Violation) -> anyhow
     let healed = events.iter().position(|it| it.kind == EventKind::Healed);
     let healed = healed.map_or(u64::MAX, |at| events[at].at);
     let faults = planned_faults(case)?.into_iter().map(|it| {
-        let (fault, lasts) = (&it.fault, it.lasts.as_secs_f64());
+        let fault = &it.fault;
+        let lasts = it.lasts.as_secs_f64();
         (micros(it.at), format!("{} of {} for {lasts:.2} s", fault.kind, fault.target))
     });
     let mut calls = zonemq_workload::calls(events, &BTreeMap::new());

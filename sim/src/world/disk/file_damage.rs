@@ -148,7 +148,8 @@ impl DiskState {
 
     /// Says what has happened to the file; `None` if it is unchanged.
     fn damage(&mut self, kind: Kind, place: &Place, spared_after: Duration, rng: &mut impl RngExt) -> Option<String> {
-        let (path, byte) = (&place.path, place.byte);
+        let path = &place.path;
+        let byte = place.byte;
         let size = *BLOCK_BYTES.choose(rng)?;
         let block = byte - byte % u64::from(size);
         let (filling, content) = match kind {

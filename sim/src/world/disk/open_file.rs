@@ -29,13 +29,15 @@ impl SimFile {
 impl SimDisk {
     /// Whether a sync must wait for earlier writes. All syncs together spend each millisecond on them once.
     fn is_throttled(&self) -> bool {
-        let (mut state, now) = (self.locked(), crate::world::last_step());
+        let mut state = self.locked();
+        let now = crate::world::last_step();
         let Some(rate) = state.faults.bytes_per_second.filter(|_| state.backlog > 0) else {
             state.backlog = 0;
             return false;
         };
         if now > state.spent {
-            (state.spent, state.backlog) = (now, state.backlog.saturating_sub(rate.get()));
+            state.spent = now;
+            state.backlog = state.backlog.saturating_sub(rate.get());
             self.coverage.add("disk: milliseconds throttled", 1);
         }
         state.backlog > 0

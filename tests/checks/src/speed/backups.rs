@@ -63,7 +63,9 @@ fn begin(cluster: &TestCluster, folder: &Path) -> anyhow::Result<Child> {
 
 /// The seconds of a whole backup, and the peak memory of its command in MiB.
 async fn measure(cluster: &TestCluster) -> anyhow::Result<(f64, f64)> {
-    let (folder, started, mut peak) = (tempfile::tempdir()?, Instant::now(), 0);
+    let folder = tempfile::tempdir()?;
+    let started = Instant::now();
+    let mut peak = 0;
     let mut backup = begin(cluster, folder.path())?;
     loop {
         peak = peak_bytes_of(backup.id()).unwrap_or(peak);
@@ -79,7 +81,8 @@ async fn measure(cluster: &TestCluster) -> anyhow::Result<(f64, f64)> {
 async fn share_of_sends(cluster: &TestCluster, rounds: u32) -> anyhow::Result<f64> {
     let cases = compared_with_reference(&Scale { run: Duration::from_secs(4), ..Scale::full() });
     let case = cases.iter().find(|case| case.name == SEND_64).context("the case is in the set")?;
-    let (mut shares, mut runs) = (Vec::new(), 0);
+    let mut shares = Vec::new();
+    let mut runs = 0;
     for round in 0..rounds {
         let mut rates = [0.0; 2];
         for is_backed_up in [round % 2 == 0, round % 2 == 1] {

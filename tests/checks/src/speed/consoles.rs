@@ -57,7 +57,8 @@ pub async fn run(args: &ConsolesArgs, report: &mut Report) -> anyhow::Result<()>
     let mut watched = Duration::ZERO;
     let mut shares = Vec::new();
     for round in 1..=args.rounds {
-        let (mut without, mut with) = (0.0, 0.0);
+        let mut without = 0.0;
+        let mut with = 0.0;
         let order = if round % 2 == 0 {
             [(0, &mut without), (args.consoles, &mut with)]
         } else {

@@ -43,7 +43,8 @@ pub async fn run(args: &FailoversArgs, report: &mut Report) {
     let is_over = Arc::new(AtomicBool::new(false));
     let mut clients = JoinSet::new();
     for client in 0..args.clients {
-        let (load, acknowledged) = (load.clone(), acknowledged.clone());
+        let load = load.clone();
+        let acknowledged = acknowledged.clone();
         let is_over = is_over.clone();
         clients.spawn(async move {
             let mut turn = client;

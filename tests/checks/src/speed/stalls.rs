@@ -98,7 +98,8 @@ async fn share_out<Act: Future<Output = ()> + Send>(
     let next = Arc::new(AtomicU64::new(0));
     let mut clients = JoinSet::new();
     for _ in 0..CONNECTIONS {
-        let (next, act) = (next.clone(), act.clone());
+        let next = next.clone();
+        let act = act.clone();
         clients.spawn(async move {
             loop {
                 let first = next.fetch_add(at_a_time, Ordering::Relaxed);
@@ -125,7 +126,8 @@ pub(super) async fn create_many(api: &Arc<Api>, queues: u64) {
 async fn fill(api: &Arc<Api>, queue: &str, messages: u64, groups: Groups) {
     let (api, url) = (api.clone(), url(api, queue));
     share_out(messages, BATCH, move |first| {
-        let (api, url) = (api.clone(), url.clone());
+        let api = api.clone();
+        let url = url.clone();
         async move { send_batch(&api, &url, first, groups).await }
     })
     .await;
@@ -152,7 +154,8 @@ async fn send_batch(api: &Api, url: &str, first: u64, groups: Groups) {
 async fn longest_gap(api: &Arc<Api>, happens: impl Future<Output = ()>) -> f64 {
     let is_over = Arc::new(AtomicBool::new(false));
     let watched = {
-        let (api, is_over) = (api.clone(), is_over.clone());
+        let api = api.clone();
+        let is_over = is_over.clone();
         let request = json!({"QueueUrl": url(&api, WATCHED), "MessageBody": "still there"});
         tokio::spawn(async move {
             let mut longest = Duration::ZERO;

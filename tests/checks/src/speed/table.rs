@@ -20,7 +20,8 @@ pub fn render(record: &Record, before: Option<&Record>) -> String {
         record.figures.iter().map(|it| figure_row(it, before)),
     ));
     for run in record.runs.iter().filter(|run| run.is_invalid()) {
-        let (errors, first) = (run.results.error_count(), &run.results.first_error);
+        let errors = run.results.error_count();
+        let first = &run.results.first_error;
         lines.push(excluded(run.round, &run.case, errors, first.as_deref()));
     }
     lines.join("\n")

@@ -136,7 +136,8 @@ fn end_of_with(file: &Path) -> anyhow::Result<f64> {
         }
     });
     std::fs::write(file, format!("[functions.f]\nurl = '{url}'\nqueue = 'q'\n"))?;
-    let (queues, mut times) = (format!("--queues={}", file.display()), Vec::new());
+    let queues = format!("--queues={}", file.display());
+    let mut times = Vec::new();
     for _ in 0..ROUNDS {
         let output = binary::run(&["with", &queues, "--", "sh", "-c", "sleep 0.2; date +%s.%N"]);
         let ended: f64 = str::from_utf8(&output.stdout)?.trim().parse()?;

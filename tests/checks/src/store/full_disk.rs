@@ -204,7 +204,8 @@ async fn send_until_refused(load: &Load) -> Option<Refusals> {
     let (sender, mut results) = tokio::sync::mpsc::unbounded_channel();
     let mut senders = JoinSet::new();
     for turn in 0..SENDERS {
-        let (load, sender) = (load.clone(), sender.clone());
+        let load = load.clone();
+        let sender = sender.clone();
         senders.spawn(async move {
             loop {
                 let start = Instant::now();

@@ -113,7 +113,9 @@ impl Load {
         let progress = Arc::new(progress);
         let mut tasks = JoinSet::new();
         for connection in 0..CONNECTIONS {
-            let (load, step, progress) = (self.clone(), step.clone(), progress.clone());
+            let load = self.clone();
+            let step = step.clone();
+            let progress = progress.clone();
             tasks.spawn(async move {
                 let mut turn = connection;
                 while progress.borrow().done < goal {

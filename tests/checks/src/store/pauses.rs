@@ -96,7 +96,8 @@ async fn send(args: &PausesArgs, load: &Load) -> Vec<Sent> {
     let bar = load::bar("send", args.seconds);
     let mut tasks = JoinSet::new();
     for turn in 0..args.clients {
-        let (load, seen) = (load.clone(), seen.clone());
+        let load = load.clone();
+        let seen = seen.clone();
         tasks.spawn(async move {
             while Instant::now() < end {
                 let at = Instant::now();

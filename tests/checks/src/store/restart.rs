@@ -72,7 +72,8 @@ async fn start(cluster: &TestCluster, load: &Load, nodes: &[u64]) -> Vec<(u64, D
             let started = zonemq_tests::binary::run(&["fault", "restart", &target, "--data", &data]);
             assert!(started.status.success(), "{started:?}");
         });
-        let (load, turn) = (load.clone(), node_turn(node));
+        let load = load.clone();
+        let turn = node_turn(node);
         serving.spawn(async move {
             while !serves(&load, turn).await {
                 assert!(begin.elapsed() < TIMEOUT, "n{node} does not serve");

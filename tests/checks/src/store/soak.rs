@@ -78,7 +78,8 @@ pub async fn run(args: &SoakArgs, report: &mut Report) {
 fn work(args: &SoakArgs, load: &Load, end: Instant) -> JoinSet<()> {
     let mut tasks = JoinSet::new();
     for client in 0..CLIENTS {
-        let (load, backlog) = (load.clone(), args.backlog);
+        let load = load.clone();
+        let backlog = args.backlog;
         let mut random = StdRng::seed_from_u64(args.seed.wrapping_add(client as u64 + 1));
         tasks.spawn(async move {
             let slack = (backlog / 20).max(BATCH);

@@ -55,7 +55,8 @@ impl Duplicates {
             }
         }
         for number in 0..SENDS_PER_ROUND {
-            let (at, body) = (Instant::now(), format!("{number} of {when}"));
+            let at = Instant::now();
+            let body = format!("{number} of {when}");
             let id = send(&self.queue, &body).await;
             self.sent.push(Sent { body, at, id });
         }

@@ -191,7 +191,8 @@ async fn change_queues(cluster: &TestCluster, through: u64) {
 /// Waits until all nodes have applied an entry after which states are compared, and some more.
 async fn passes_comparison(cluster: &TestCluster, last: u64) {
     let next = last.next_multiple_of(COMPARED_EVERY);
-    let (mut reached, mut grown_at) = (0, Instant::now());
+    let mut reached = 0;
+    let mut grown_at = Instant::now();
     while reached <= next + COMPARED_EVERY / 16 {
         tokio::time::sleep(POLL_INTERVAL).await;
         let mut applied = u64::MAX;
@@ -200,7 +201,8 @@ async fn passes_comparison(cluster: &TestCluster, last: u64) {
             applied = applied.min(index.unwrap_or_default());
         }
         if applied > reached {
-            (reached, grown_at) = (applied, Instant::now());
+            reached = applied;
+            grown_at = Instant::now();
         }
         assert!(grown_at.elapsed() < GROWS_WITHIN, "the log has stopped at entry {reached}, on its way past {next}");
     }

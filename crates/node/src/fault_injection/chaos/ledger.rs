@@ -157,7 +157,8 @@ impl Ledger {
         let Some(traffic) = self.targets.get_mut(&request.target) else {
             return false;
         };
-        let (mut entries, mut has_failed) = (0, false);
+        let mut entries = 0;
+        let mut has_failed = false;
         for body in &request.bodies {
             if traffic.failed_entries.remove(body) {
                 entries += 1;

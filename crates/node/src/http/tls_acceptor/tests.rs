@@ -36,7 +36,8 @@ fn connect(port: &TlsServer) -> (DuplexStream, impl Future<Output = io::Result<(
         let requests = stream.requests();
         let accepted =
             Accepted { stream: Box::new(stream), requests, usage: ConnectionLimit::new(1).usage(), permit: None };
-        let (tls, links) = (Some(port), None);
+        let tls = Some(port);
+        let links = None;
         let opened = Protocols { tls, links }.open(accepted).await?;
         let (stream, transport, _) = opened.expect("it is no link");
         Ok((stream, transport))
@@ -67,7 +68,8 @@ async fn greet(
 async fn issued_certificates_are_valid_for_all_names_of_the_node() {
     let secret = Authority::make(CLUSTER).expect("an authority");
     // Each node reads it separately.
-    let (issues, trusted) = (authority(&secret), authority(&secret));
+    let issues = authority(&secret);
+    let trusted = authority(&secret);
     let port = port(&issues, &["localhost", "127.0.0.1", "[::1]", "zonemq-1"]);
     for (name, is_good) in
         [("localhost", true), ("127.0.0.1", true), ("::1", true), ("zonemq-1", true), ("zonemq-2", false)]
@@ -116,7 +118,8 @@ async fn a_handshake_times_out_after_ten_seconds() {
 
     let (client, accepted) = connect(&port);
     let (greeted, accepted) = tokio::join!(greet(client, &authority, "localhost"), accepted);
-    let (mut greeted, (mut heard, _)) = (greeted.expect("greeted"), accepted.expect("a client"));
+    let mut greeted = greeted.expect("greeted");
+    let (mut heard, _) = accepted.expect("a client");
     let (read, ()) = tokio::join!(heard.read_u8(), async {
         sleep(IDLE_TIMEOUT * 9 / 10).await;
         greeted.write_all(b"G").await.expect("written");

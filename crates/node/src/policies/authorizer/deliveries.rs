@@ -77,7 +77,8 @@ impl Authorizer {
             let texts = grants.policies.iter();
             texts.filter_map(|it| self.read(Kind::Resource, it, Age::Current))
         };
-        let (current, account) = (self.policy_for(delivery), &delivery.topic.account);
+        let current = self.policy_for(delivery);
+        let account = &delivery.topic.account;
         match current.as_ref().map(|it| delivery.decision_of(it)) {
             Some(Decision::Deny(_)) => true,
             Some(Decision::Allow(_)) => false,

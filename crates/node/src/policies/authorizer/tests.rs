@@ -47,7 +47,9 @@ fn state_by(rules: RulesVersion, policy: Option<&str>, own: Option<&str>) -> Sta
     let attributes =
         AttributeChanges { policy: policy.map(|policy| Change::Set(policy.to_owned())), ..AttributeChanges::default() };
     let create = create_queue_with(queue(), attributes);
-    let (id, user, account) = ("key".to_owned(), "somebody".to_owned(), OWNER.to_owned());
+    let id = "key".to_owned();
+    let user = "somebody".to_owned();
+    let account = OWNER.to_owned();
     let key = match own {
         None => AccessKeyCommand::Create { id, user, account, sealed_secret: Vec::new() },
         Some(policy) => AccessKeyCommand::CreateWithPolicy {
@@ -128,7 +130,8 @@ fn for_owners() -> Vec<Command> {
 fn each_operation_is_reserved_for_owners_or_can_be_allowed_to_other_accounts() {
     let authorizer = Authorizer::default();
     let everybody = r#"{"Statement": {"Effect": "Allow", "Principal": "*", "Action": "sqs:*"}}"#;
-    let (closed, open) = (state(None), state(Some(everybody)));
+    let closed = state(None);
+    let open = state(Some(everybody));
     let shared = shared().into_iter().map(|command| (command, true));
     let for_owners = for_owners().into_iter().map(|command| (command, false));
     for (command, is_shared) in shared.chain(for_owners) {
@@ -163,7 +166,8 @@ fn the_operator_can_repair_a_policy_that_is_invalid_or_denies_everything() {
 fn a_policy_can_deny_requests_over_plain_http() {
     let policy = r#"{"Statement": {"Effect": "Deny", "Principal": "*", "Action": "sqs:*",
         "Condition": {"Bool": {"aws:SecureTransport": "false"}}}}"#;
-    let (authorizer, state) = (Authorizer::default(), state(Some(policy)));
+    let authorizer = Authorizer::default();
+    let state = state(Some(policy));
     for (transport, may) in [(Transport::Plain, false), (Transport::Tls, true)] {
         // As reported by another node.
         let by = Requester::from(Vec::from(Requester { transport, ..by(OWNER, user()) }));
@@ -187,7 +191,8 @@ fn policy_explanation_names_the_deciding_statement() {
         {"Sid": "all", "Effect": "Allow", "Principal": "*", "Action": "*"},
         {"Sid": "no", "Effect": "Deny", "Principal": "*", "Action": "sqs:PurgeQueue"}
     ]}"#;
-    let (own, other) = (OWNER, "222222222222");
+    let own = OWNER;
+    let other = "222222222222";
     for (policy, account, action, part) in [
         (None, own, "sqs:SendMessage", "allowed: the queue is of the same account"),
         (None, other, "sqs:SendMessage", "denied: no statement allows it"),
@@ -213,7 +218,8 @@ fn policy_explanation_covers_each_access_key_of_a_user() {
         policy: no.to_owned(),
     };
     apply(&mut state, [Command::AccessKey(Box::new(second))]);
-    let (by, action) = (by(OWNER, user()), "sqs:SendMessage");
+    let by = by(OWNER, user());
+    let action = "sqs:SendMessage";
     let explanation = Authorizer::default().explain(&state, &by, action, &queue(), Millis(1));
     let wanted = "key: allowed: the queue is of the same account, and no statement denies it\n\
                   second: denied: the statement \"no\" of the access key's policy denies it";
@@ -229,14 +235,14 @@ const SILENT: &str = r#"{"Effect": "Allow", "Action": "sqs:ReceiveMessage", "Res
 #[test]
 fn within_an_account_either_policy_is_sufficient_and_across_accounts_both_are_needed() {
     let authorizer = Authorizer::default();
-    let (open, to_account, shut) = (
-        Some(r#""Effect": "Allow", "Principal": "*""#),
-        Some(r#""Effect": "Allow", "Principal": {"AWS": ["111111111111", "222222222222"]}"#),
-        Some(r#""Effect": "Deny", "Principal": "*""#),
-    );
-    let (allowed, by_own, by_queue) = ("", "no identity-based", "no resource-based");
-    let (own_denies, queue_denies) =
-        ("with an explicit deny in an identity-based policy", "with an explicit deny in a resource-based policy");
+    let open = Some(r#""Effect": "Allow", "Principal": "*""#);
+    let to_account = Some(r#""Effect": "Allow", "Principal": {"AWS": ["111111111111", "222222222222"]}"#);
+    let shut = Some(r#""Effect": "Deny", "Principal": "*""#);
+    let allowed = "";
+    let by_own = "no identity-based";
+    let by_queue = "no resource-based";
+    let own_denies = "with an explicit deny in an identity-based policy";
+    let queue_denies = "with an explicit deny in a resource-based policy";
     for (of_queue, own, in_account, in_other) in [
         (None, None, allowed, by_queue),
         (None, Some(ALLOW), allowed, by_queue),

@@ -194,7 +194,7 @@ impl Link {
         } else if !calls.open.is_empty() || calls.probes >= IDLE_PROBES {
             calls.pings += 1;
             drop(calls);
-            (self.outbox).send(Kind::Ping, 0, |bytes| frame::put_grant(bytes, grant));
+            self.outbox.send(Kind::Ping, 0, |bytes| frame::put_grant(bytes, grant));
         }
     }
 }
@@ -252,7 +252,8 @@ impl Driver {
             loop {
                 reader.fill().await?;
                 let mut calls = link.calls.lock();
-                (calls.probes, calls.pings) = (0, 0);
+                calls.probes = 0;
+                calls.pings = 0;
                 while let Some(frame) = reader.next()? {
                     calls.dispatch(frame)?;
                 }
@@ -317,7 +318,8 @@ mod tests {
     #[tokio::test]
     async fn calls_fail_if_the_node_answers_probes_but_no_pings() {
         let (link, driver, _silent) = open().await;
-        let (mut call, mut driver) = (pin!(call(&link)), pin!(driver.run()));
+        let mut call = pin!(call(&link));
+        let mut driver = pin!(driver.run());
         for _ in 0..=MAX_UNANSWERED_PINGS {
             assert!(call.as_mut().now_or_never().is_none());
             assert!(driver.as_mut().now_or_never().is_none());

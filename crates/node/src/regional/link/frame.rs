@@ -124,12 +124,13 @@ impl<S: AsyncRead + Unpin> FrameReader<S> {
         let mut prefix = &prefix[..];
         let length = prefix.get_u32() as usize;
         let kind = Kind::ALL.get(usize::from(prefix.get_u8()));
-        let kind = *(kind.filter(|_| length <= MAX_CONTENT_BYTES)).ok_or_else(malformed)?;
+        let kind = *kind.filter(|_| length <= MAX_CONTENT_BYTES).ok_or_else(malformed)?;
         let Some(content) = rest.get(..length) else {
             return Ok(None);
         };
         // The content is copied, or a long poll would keep the whole buffer in memory.
-        let (call, content) = (prefix.get_u64(), Bytes::copy_from_slice(content));
+        let call = prefix.get_u64();
+        let content = Bytes::copy_from_slice(content);
         self.buffer.advance(PREFIX_BYTES + length);
         Ok(Some(Frame { kind, call, content }))
     }
@@ -296,7 +297,8 @@ mod tests {
                         00000002 2f71 00000001 00000001 61 00000001 62 63";
         let expected = expected.replace(' ', "");
         assert_eq!(hex::encode(encoded(&request.unwrap())), expected);
-        let (response, mut bytes) = (Response::new("c".into()), Vec::new());
+        let response = Response::new("c".into());
+        let mut bytes = Vec::new();
         put(&mut bytes, Kind::Response, 1, |it| {
             put_response(it, &response);
         });

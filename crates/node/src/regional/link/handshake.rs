@@ -36,7 +36,8 @@ pub(crate) async fn verify(stream: &mut impl Stream, keys: &[RouterKey], challen
     stream.write_u128(challenge).await?;
     let mut signature = [0; 64];
     stream.read_exact(&mut signature).await?;
-    let (claim, signature) = (claim(challenge), String::from_utf8_lossy(&signature));
+    let claim = claim(challenge);
+    let signature = String::from_utf8_lossy(&signature);
     if !keys.iter().any(|key| key.has_signed(&claim, &signature)) {
         return Err(io::Error::other("it is not signed with the cluster key"));
     }

@@ -117,7 +117,8 @@ impl Outbox {
     /// Drops this half of the stream with all unwritten frames, although calls may still refer to the outbox.
     pub(crate) fn close(&self) {
         let mut unwritten = self.unwritten.lock();
-        (unwritten.stream, unwritten.bytes) = (None, Vec::new());
+        unwritten.stream = None;
+        unwritten.bytes = Vec::new();
         self.drained.notify_waiters();
     }
 }
@@ -139,7 +140,8 @@ mod tests {
             std::future::pending::<()>().await;
         };
         let reading = async {
-            let (mut reader, mut next) = (FrameReader::new(there), 0_u64);
+            let mut reader = FrameReader::new(there);
+            let mut next = 0_u64;
             while next < 1_000 {
                 reader.fill().await.unwrap();
                 while let Some(frame) = reader.next().unwrap() {

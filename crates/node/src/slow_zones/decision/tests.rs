@@ -147,7 +147,9 @@ fn wanted_leader_gets_its_group_back_only_well_below_the_time_at_which_it_leaves
         let returns = cluster.voters().is_fast_enough(1, 2);
         (returns, cluster.successor_of(N1).is_some())
     });
-    let (returns, rests, leaves) = ((true, false), (false, false), (false, true));
+    let returns = (true, false);
+    let rests = (false, false);
+    let leaves = (false, true);
     assert_eq!(outcomes, [returns, returns, rests, rests, leaves]);
     assert!(!Cluster::with_n1_at(range(20, 120)).voters().is_fast_enough(1, 2));
 }

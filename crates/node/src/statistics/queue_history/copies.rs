@@ -77,7 +77,9 @@ impl History {
         // A step has only the queues that have changed, so it must take over the changes of the steps that are left out.
         let before = cut.iter().flat_map(|_| &self.before);
         let mut changed: BTreeMap<u32, Point> = before.map(|(number, it)| unmoved(*number, *it)).collect();
-        let (mut steps, mut points, mut numbers) = (Vec::new(), 0, BTreeSet::new());
+        let mut steps = Vec::new();
+        let mut points = 0;
+        let mut numbers = BTreeSet::new();
         for step in self.steps.iter().filter(|it| it.number > after) {
             if !is_offered(step) {
                 changed.extend(step.changed.iter().map(|it| unmoved(it.number, it.holds)));

@@ -20,7 +20,8 @@ impl QueueHistory {
         created_at: Option<Millis>,
         seconds: u64,
     ) -> ReplicaPeriods {
-        let (all, seconds) = (self.0.lock(), seconds.max(STEP.as_secs()));
+        let all = self.0.lock();
+        let seconds = seconds.max(STEP.as_secs());
         let is_created = |step: &Step| created_at.is_some_and(|at| at <= step.queue_time);
         let copies = all.copies.iter().map(|(run, it)| (run, it.periods(queue, seconds, is_created)));
         let since = all.own.queues.get(queue).map(|it| it.since);
@@ -70,7 +71,8 @@ impl History {
                 let since = Some(u64::from(holds.waiting_since)).filter(|at| *at > 0);
                 let age = since.map_or(0, |at| (step.queue_time.0 / 1000).saturating_sub(at));
                 let values = [holds.visible.into(), holds.in_flight.into(), holds.delayed.into(), age];
-                (period.until, period.holds) = (step.at.0, exists(step).then_some(values));
+                period.until = step.at.0;
+                period.holds = exists(step).then_some(values);
             }
         }
         if let Some((_, at)) = self.cut {

@@ -121,6 +121,8 @@ impl Step {
         self.changed = points.as_slice().into();
         self.records += later.records;
         self.standing.extend(&later.standing);
-        (self.number, self.at, self.queue_time) = (later.number, later.at, later.queue_time);
+        self.number = later.number;
+        self.at = later.at;
+        self.queue_time = later.queue_time;
     }
 }

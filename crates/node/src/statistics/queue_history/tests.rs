@@ -92,8 +92,10 @@ fn default_time_window_covers_the_recorded_history() {
 
 #[test]
 fn seven_thousand_busy_queues_keep_an_hour_of_exact_minutes() {
-    let (share, queue) = (2 * MAX_POINTS / 7_000, &queue_key("a"));
-    let (mut merged, mut exact) = (History::default(), History::default());
+    let share = 2 * MAX_POINTS / 7_000;
+    let queue = &queue_key("a");
+    let mut merged = History::default();
+    let mut exact = History::default();
     for number in 1..=1_001 {
         let mut moment = moment(number);
         moment.standing.first_term = Some(number - 1);
@@ -107,7 +109,8 @@ fn seven_thousand_busy_queues_keep_an_hour_of_exact_minutes() {
     assert_eq!(merged.periods(queue, 60, |_| true).len(), 60);
     assert_eq!(merged.periods(queue, 60, |_| true), exact.periods(queue, 60, |_| true));
     for seconds in [5, 10, 20, 30] {
-        let (few, all) = (merged.periods(queue, seconds, |_| true), exact.periods(queue, seconds, |_| true));
+        let few = merged.periods(queue, seconds, |_| true);
+        let all = exact.periods(queue, seconds, |_| true);
         assert!(few.len() as u64 >= 60 / seconds);
         assert!(few.iter().all(|(start, period)| all[start] == *period));
     }

@@ -67,7 +67,8 @@ impl Worker {
         let handle = received.message.receipt_handle;
         if let Some(request) = self.request(&received, settings).await {
             let body = request.body().clone();
-            let (sent_at, id) = (received.message.sent_at, received.message.id);
+            let sent_at = received.message.sent_at;
+            let id = received.message.id;
             let given_up = self.given_up.lock().cause(sent_at, id);
             let next = if let Some(cause) = given_up {
                 drop(permit);
@@ -101,9 +102,11 @@ impl Worker {
         settings: &DeliverySettings,
         permit: Permit,
     ) -> Result<Option<Seconds>, GiveUpCause> {
-        let (server, chaos) = (&settings.server, self.node.config.chaos());
+        let server = &settings.server;
+        let chaos = self.node.config.chaos();
         let chaos = chaos.map(|chaos| (chaos, request.clone()));
-        let (begun, began_at) = (Instant::now(), self.now());
+        let begun = Instant::now();
+        let began_at = self.now();
         let response = self.post(server, request).await;
         let took = begun.elapsed();
         let Err(refusal) = &response else {
@@ -124,7 +127,7 @@ impl Worker {
             return Ok(None);
         };
         let now = self.now();
-        (self.failures.lock()).failed(began_at, now, refusal.status.is_some());
+        self.failures.lock().failed(began_at, now, refusal.status.is_some());
         permit.learn(match refusal.kind {
             RefusalKind::Overloaded => Load::Overloaded,
             RefusalKind::Temporary | RefusalKind::Permanent => Load::Answered(took),
@@ -168,7 +171,8 @@ impl Worker {
         let (status, failure) = match response {
             Ok(status) | Err(Refusal { status: Some(status), .. }) => (Some(*status), None),
             Err(Refusal { why, .. }) => {
-                let (events, now) = (&self.service.message_counters.events, self.service.group.time().now());
+                let events = &self.service.message_counters.events;
+                let now = self.service.group.time().now();
                 (None, events.explanation(now, why))
             }
         };

@@ -31,7 +31,8 @@ impl Worker {
         cause: GiveUpCause,
         settings: &DeliverySettings,
     ) -> Result<(), Unavailable> {
-        let (original, message) = (published_id(&received), received.message);
+        let original = published_id(&received);
+        let message = received.message;
         self.given_up.lock().insert(message.sent_at, message.id, cause);
         if self.give_up((original, cause), message.content, body, settings).await? {
             let queue = QueueKey::clone(&settings.subscriber.subscription.queue);
@@ -62,7 +63,7 @@ impl Worker {
         let settings = self.settings()?;
         let until = self.overdue_until(&settings.policy)?;
         let queue = QueueKey::clone(&settings.subscriber.subscription.queue);
-        let overdue = (self.service.group).read(|it| it.visible_sent_by(&queue, until, STEP_MESSAGES));
+        let overdue = self.service.group.read(|it| it.visible_sent_by(&queue, until, STEP_MESSAGES));
         let mut bytes = 0;
         let step = overdue.into_iter().take_while(|it| {
             let fits = bytes < STEP_BYTES;
@@ -106,7 +107,8 @@ impl Worker {
         let Some(request) = self.request(&message, settings).await else {
             return Some(true);
         };
-        let (content, body) = (message.message.content, request.into_body());
+        let content = message.message.content;
+        let body = request.into_body();
         self.give_up(why, content, body, settings).await.ok()
     }
 

@@ -85,7 +85,8 @@ fn at_index<T: ?Sized>(list: &[Arc<T>], index: u64) -> Option<Arc<T>> {
 
 #[allow(clippy::cast_possible_truncation, reason = "takes the two halves")]
 fn put_id(row: &mut Row, [high, low]: [usize; 2], id: u128) {
-    (row[high], row[low]) = ((id >> 64) as u64, id as u64);
+    row[high] = (id >> 64) as u64;
+    row[low] = id as u64;
 }
 
 fn id_of([high, low]: [u64; 2]) -> u128 {
@@ -103,8 +104,10 @@ fn content_of([index, offset, length]: [u64; 3]) -> ContentLocation {
 
 impl PackedMessages {
     pub(super) fn new<'m>(messages: impl Iterator<Item = (MessageKey, &'m StoredMessage)>) -> Self {
-        let (mut groups, mut sources) = (Vec::new(), Vec::new());
-        let (mut origins, mut headings) = (Vec::new(), Vec::new());
+        let mut groups = Vec::new();
+        let mut sources = Vec::new();
+        let mut origins = Vec::new();
+        let mut headings = Vec::new();
         let mut rows: Vec<Row> = Vec::with_capacity(64);
         for (key, message) in messages {
             let mut row = Row::default();

@@ -28,12 +28,15 @@ fn any_message() -> impl Strategy<Value = StoredMessage> {
     let numbers = prop::array::uniform8(prop_oneof![0..3_u64, any::<u64>()]);
     let others = (any::<[u128; 3]>(), any::<[u32; 4]>(), any::<[bool; 7]>());
     (numbers, others, 0..5_usize).prop_map(|(numbers, (ids, counts, has), state)| {
-        let (times, [index, secret]) = (numbers.map(Millis), [numbers[6], numbers[7]]);
-        let (id, [offset, length, ..]) = (MessageId(ids[0]), counts);
+        let times = numbers.map(Millis);
+        let [index, secret] = [numbers[6], numbers[7]];
+        let id = MessageId(ids[0]);
+        let [offset, length, ..] = counts;
         let content = ContentLocation { index, offset, length };
         let group = has[0].then(|| Arc::from(index.to_string()));
         let mut message = StoredMessage::new(times[0], Identity { id, secret }, content, group);
-        (message.first_received_at, message.last_received_at) = (times[1], times[2]);
+        message.first_received_at = times[1];
+        message.last_received_at = times[2];
         message.receive_count = counts[2];
         let states = [
             Visibility::Visible,
@@ -47,7 +50,8 @@ fn any_message() -> impl Strategy<Value = StoredMessage> {
             message.set_dead_letter_source(Arc::new(queue_key(&secret.to_string())));
         }
         if has[1] && has[2] {
-            let (receive_count, sent_at) = (counts[3], times[4]);
+            let receive_count = counts[3];
+            let sent_at = times[4];
             message.set_history(DeadLetterHistory { receive_count, sent_at });
         }
         if has[3] {
@@ -61,7 +65,8 @@ fn any_message() -> impl Strategy<Value = StoredMessage> {
                 heading: Heading::of(None, has[5].then(|| secret.to_string().into())),
                 published_at: times[5],
             };
-            let (origins, share) = (&mut Interner::default(), |it: &Heading| Arc::new(it.clone()));
+            let origins = &mut Interner::default();
+            let share = |it: &Heading| Arc::new(it.clone());
             message.set_notification(StoredNotification::new(&notification, origins, share));
         }
         if has[6] {

@@ -110,7 +110,8 @@ impl MoveTasks {
         }
         debug_assert!(self.latest(source).is_none_or(|it| !it.is_running()), "a queue has one running task");
         self.started += 1;
-        let (id, tasks) = (task.id, self.by_source.entry(source.clone()).or_default());
+        let id = task.id;
+        let tasks = self.by_source.entry(source.clone()).or_default();
         tasks.push_front(task);
         tasks.truncate(TASKS_PER_QUEUE);
         Some(id)

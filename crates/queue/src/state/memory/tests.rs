@@ -28,12 +28,14 @@ fn subscribed(topic: &str, queues: &[&str]) -> LoggedState {
 }
 
 fn publish(logged: &mut LoggedState, topic: &str, message: NewMessage, part: Part) {
-    let (topic, messages) = (Box::new(topic_key(topic)), vec![Publication { message, part }]);
+    let topic = Box::new(topic_key(topic));
+    let messages = vec![Publication { message, part }];
     logged.execute(Command::Publish { topic, messages }).unwrap();
 }
 
 fn send(logged: &mut LoggedState, queue: &str, message: NewMessage) {
-    let (queue, messages) = (queue_key(queue), vec![message]);
+    let queue = queue_key(queue);
+    let messages = vec![message];
     logged.execute(Command::SendMessages { queue, messages }).unwrap();
 }
 
@@ -199,7 +201,8 @@ fn notifications_share_their_topic_and_subject_also_after_a_restart() {
 #[test]
 fn a_queue_takes_no_memory_after_messages_in_all_states_have_expired() {
     for (topic, name) in [("t", "q"), ("t.fifo", "q.fifo")] {
-        let (mut logged, queue) = (subscribed(topic, &[name]), queue_key(name));
+        let mut logged = subscribed(topic, &[name]);
+        let queue = queue_key(name);
         for number in 0..500 {
             let mut message = named(number.to_string());
             message.message_group = Some((number % 150).to_string());

@@ -42,7 +42,9 @@ pub(crate) fn send_to(name: &str, sequence: usize, body_bytes: usize) -> Asked {
 #[test]
 fn entry_has_attached_requests_last_and_none_whose_caller_has_gone() {
     let mut next = PendingBatch::default();
-    let (first, second, attached) = (send(1, 1), send(2, 1), delete(3));
+    let first = send(1, 1);
+    let second = send(2, 1);
+    let attached = delete(3);
     next.push(first.0);
     next.attach(vec![Attached(attached.0), Attached(delete(4).0)]);
     next.push(send(5, 1).0);
@@ -175,7 +177,8 @@ async fn after_commits_of(time: Duration, entries: &[Size]) -> InFlight {
 
 #[tokio::test(start_paused = true)]
 async fn request_waits_for_earlier_entries_only_if_commits_take_three_round_trips() {
-    let (earlier, lone) = ([batch(100, 1)], batch(1, 1));
+    let earlier = [batch(100, 1)];
+    let lone = batch(1, 1);
     let distant = after_commits_of(ROUND_TRIP * 5 / 2, &earlier).await;
     assert!(distant.has_room_for(lone, ROUND_TRIP));
     assert!(!distant.has_room_for(batch(0, 1), ROUND_TRIP));

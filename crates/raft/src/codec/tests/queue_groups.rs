@@ -28,7 +28,8 @@ fn place(revision: u64) -> Command {
 
 #[test]
 fn encoding_of_commands_for_queue_groups_is_stable() {
-    let (group, directory) = (GroupId(2), Directory::new(6));
+    let group = GroupId(2);
+    let directory = Directory::new(6);
     let commands: [(Command, &[u8]); 11] = [
         (place(5), &[27, 4, 5, 1, 1, 1]),
         (of_group(GroupCommand::SetDirectory { group, directory }), &[29, 0, 2, 6, 0]),
@@ -114,8 +115,10 @@ pub(crate) fn dead_letter_on_its_way() -> (State, Command) {
 /// The dead-letter queue does not exist in the other group.
 #[test]
 fn snapshots_and_deliveries_of_queue_groups_are_stable() {
-    let ((mut sender, delivery), mut receiver) = (dead_letter_on_its_way(), State::default());
-    let (group, directory) = (GroupId(1), sender.directory().clone());
+    let (mut sender, delivery) = dead_letter_on_its_way();
+    let mut receiver = State::default();
+    let group = GroupId(1);
+    let directory = sender.directory().clone();
     let mut sums = vec![checksum(&sender), crc32c::crc32c(&encode(&delivery))];
     let begin = of_group(GroupCommand::SetDirectory { group, directory });
     let Outcome::Delivered(answer) = apply(&mut receiver, 3_000, vec![begin, delivery]) else {
@@ -130,12 +133,14 @@ fn snapshots_and_deliveries_of_queue_groups_are_stable() {
 
 #[test]
 fn snapshots_and_deliveries_of_spread_queues_are_stable() {
-    let (mut home, mut partition) = (dead_letter_on_its_way().0, State::default());
+    let mut home = dead_letter_on_its_way().0;
+    let mut partition = State::default();
     let raise = |to| Command::RaiseRules { to: RulesVersion(to) };
     let mut commands: Vec<Command> = (10..=12).map(raise).collect();
     commands.extend([of_group(GroupCommand::SetSpreading(Spreading::Busy)), of_group(GroupCommand::Spread(queue()))]);
     apply(&mut home, 3_000, commands);
-    let (group, directory) = (GroupId(1), home.directory().clone());
+    let group = GroupId(1);
+    let directory = home.directory().clone();
     let delivery = home.next_delivery(group, 0).unwrap().map_contents(|_| None);
     let delivery = Command::Deliver(Box::new(delivery));
     let mut sums = vec![checksum(&home), crc32c::crc32c(&encode(&delivery))];

@@ -46,7 +46,8 @@ fn subscriber() -> Box<NewSubscriber> {
 
 #[test]
 fn command_variant_numbers_are_stable() {
-    let (topic, id) = (topic(), SubscriptionId(1));
+    let topic = topic();
+    let id = SubscriptionId(1);
     let commands = [
         TopicCommand::Create { topic: topic.clone(), attributes: BTreeMap::new(), tags: BTreeMap::new() },
         TopicCommand::Delete { topic: topic.clone() },

@@ -77,7 +77,8 @@ impl Machine {
             // openraft's own election is that of the Raft paper: it begins the new term, and then asks for votes.
             return (Phase::TakingOver, Action::TakeOver(next_vote(view), round_lasts(0)));
         }
-        (self.heard_before, self.has_longer_log) = (self.last_heard, false);
+        self.heard_before = self.last_heard;
+        self.has_longer_log = false;
         let request = VoteRequest::new(next_vote(view), view.last_log);
         self.ask(view, Service::PreVote, request)
     }

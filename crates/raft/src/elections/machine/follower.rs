@@ -48,13 +48,15 @@ impl Machine {
 
     /// Records a message of a leader. That also ends any election to which this node has deferred.
     pub(crate) fn hear_leader(&mut self, now: Time) {
-        (self.last_heard, self.deferred_until) = (now, Time::ZERO);
+        self.last_heard = now;
+        self.deferred_until = Time::ZERO;
         self.forget_failure();
     }
 
     /// Forgets what this node has learned since its leader was last heard.
     fn forget_failure(&mut self) {
-        (self.is_leader_gone, self.has_longer_log) = (false, false);
+        self.is_leader_gone = false;
+        self.has_longer_log = false;
         self.refused.clear();
     }
 

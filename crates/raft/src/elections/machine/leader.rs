@@ -32,7 +32,8 @@ pub(crate) fn vote_to_leave(term: u64, mut others: impl Iterator<Item = NodeId>)
 impl Machine {
     /// Resets the leader's timers, because this node may have become the leader.
     pub(crate) fn begin_leading(&mut self, now: Time) {
-        (self.led_since, self.stall) = (now, Stall::default());
+        self.led_since = now;
+        self.stall = Stall::default();
     }
 
     /// Whether the next heartbeat is sent. A follower that hears a leader votes for no other node. With four voters or
@@ -63,7 +64,8 @@ impl Machine {
             self.stall = Stall::default();
             return false;
         }
-        let (last, committed) = (progress.last_index, progress.committed.map(|id| id.index));
+        let last = progress.last_index;
+        let committed = progress.committed.map(|id| id.index);
         let is_stalled = self.stall.lasts(view.now, last, committed, bytes_of) > STALL_LIMIT.get();
         if is_stalled {
             self.stall = Stall::default();

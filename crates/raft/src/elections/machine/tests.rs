@@ -75,7 +75,9 @@ impl Cluster {
     fn command(&mut self, step: &mut TestCase) -> String {
         let all: Vec<NodeId> = self.nodes.keys().copied().collect();
         let mut list = |name| step.try_take_args(name).unwrap().unwrap_or(all.clone());
-        let (nodes, from, to) = (list("node"), list("from"), list("to"));
+        let nodes = list("node");
+        let from = list("from");
+        let to = list("to");
         let links = from.iter().flat_map(|a| to.iter().map(|b| (*a, *b)));
         let links: BTreeSet<_> = links.collect();
         match step.directive.clone().as_str() {
@@ -177,7 +179,8 @@ impl Cluster {
         let is_lost = leader.is_none_or(|leader| self.is(leader, ["killed", "reconnecting", "refusing"]));
         let node = self.nodes.get_mut(&id).unwrap();
         let view = &mut node.view;
-        (view.now, view.is_leader_lost) = (START + Duration::from_millis(self.millis), is_lost);
+        view.now = START + Duration::from_millis(self.millis);
+        view.is_leader_lost = is_lost;
         let has_quorum = |at: &&Time| {
             let is_later = |other| node.answered.get(&other) >= Some(at);
             view.members.is_majority(|other| other == id || is_later(other))
@@ -231,8 +234,10 @@ impl Cluster {
                 self.step(id, Event::Done);
             }
             Action::Ask(service, request, until) => {
-                (node.timer, node.asked) = (Some(until), node.asked + 1);
-                let (asked, lasts) = (node.asked, until.saturating_sub(node.view.now));
+                node.timer = Some(until);
+                node.asked = node.asked + 1;
+                let asked = node.asked;
+                let lasts = until.saturating_sub(node.view.now);
                 let others: Vec<NodeId> = node.view.other_voters().collect();
                 let message = |to| (id, to, asked, Body::Request(service, request.clone()));
                 self.in_flight.extend(others.into_iter().map(message));
@@ -240,7 +245,8 @@ impl Cluster {
                 self.say(id, format!("asks for a {service:?} in term {term}, and waits {lasts:?}"));
             }
             Action::CastVote(vote) => {
-                let (term, other) = (vote.leader_id.term, vote.leader_id.voted_for);
+                let term = vote.leader_id.term;
+                let other = vote.leader_id.voted_for;
                 self.say(id, format!("moves to term {term} with a vote for n{other}"));
                 self.store_vote(id, vote);
                 self.step(id, Event::Done);

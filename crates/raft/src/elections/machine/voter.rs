@@ -68,7 +68,8 @@ impl Ballot {
 
 /// The reason for which Raft's own rules refuse a candidate, if any. `own` has this node's vote and the end of its log.
 fn objection_by_rules(own: &VoteResponse, request: &VoteRequest) -> Option<Objection> {
-    let (term, candidate) = (own.vote.leader_id.term, own.vote.leader_id.voted_for);
+    let term = own.vote.leader_id.term;
+    let candidate = own.vote.leader_id.voted_for;
     if request.vote >= own.vote {
         let is_newer = own.last_log_id > request.last_log_id && !is_injected(Bug::VoteIgnoresLog);
         own.last_log_id
@@ -164,7 +165,8 @@ impl Machine {
     /// Whether this node has voted for itself in the term in which another node asks for its vote.
     fn is_rival_of(&self, other: &Vote) -> bool {
         self.candidacy.as_ref().is_some_and(|own| {
-            let (own, other) = (own.request.vote.leader_id, other.leader_id);
+            let own = own.request.vote.leader_id;
+            let other = other.leader_id;
             own.term == other.term && own.voted_for != other.voted_for
         })
     }

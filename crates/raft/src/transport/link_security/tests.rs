@@ -103,7 +103,8 @@ async fn nodes_that_joined_after_startup_can_authenticate() {
 
 #[tokio::test]
 async fn a_server_with_the_identity_of_another_node_is_refused_by_its_name() {
-    let (from, other) = (node(1, &[OLD]), node(3, &[OLD]));
+    let from = node(1, &[OLD]);
+    let other = node(3, &[OLD]);
     let refused = dial(&from, &other).await.unwrap_err();
     assert!(refused.here.starts_with("n3 answers at its address"), "{refused:?}");
     assert_eq!(refused.there, SecurityError::OtherNodeExpected.to_string());

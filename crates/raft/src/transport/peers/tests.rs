@@ -15,7 +15,8 @@ fn peers() -> (Peers, mpsc::UnboundedReceiver<DuplexStream>) {
     let (accepted, connections) = mpsc::unbounded_channel();
     let me = NodeIdentity::new("test", 1, &[LinkKey::None]).unwrap();
     let peer_report = watch::Sender::default();
-    let (identity, reports) = (me.clone(), peer_report.clone());
+    let identity = me.clone();
+    let reports = peer_report.clone();
     let start_client = move |node, class, peer_addresses| {
         let network = ToTest { accepted: accepted.clone() };
         RpcClient::start(network, &identity, node, class, peer_addresses, reports.clone())

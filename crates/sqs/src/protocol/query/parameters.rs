@@ -32,7 +32,8 @@ pub(super) fn action(parameters: &[u8]) -> Result<Option<Cow<'_, str>>, Error> {
 /// Reads the parameters whose first segment is `known`. Others, such as `Version` and signatures, are decoded as
 /// well, then dropped.
 pub(super) fn read(parameters: &[u8], known: impl Fn(&str) -> bool) -> Result<Node, Error> {
-    let (mut root, mut segments) = (Node::default(), 0);
+    let mut root = Node::default();
+    let mut segments = 0;
     for (number, (name, value)) in pairs(parameters).enumerate() {
         if number == MAX_PARAMETERS {
             return Err(malformed(format!("A request can have at most {MAX_PARAMETERS} parameters.")));

@@ -19,7 +19,8 @@ fn old_damage_costs_nothing_when_the_marks_are_lost_or_the_file_is_put_back() {
     run(async {
         let world = FakeWorld::new(1);
         written(&world, &entries(1, 0..3)).await;
-        let (disk, path) = (world.fake_disk(), newest(&world));
+        let disk = world.fake_disk();
+        let path = newest(&world);
         let from = end_of_data(&world, &path);
         written(&world, &[Step::Append(vec![vote(GROUP, "lost")])]).await;
         let original = disk.edit(&path, |bytes| bytes.clone());
@@ -111,7 +112,8 @@ fn a_new_segment_that_loses_its_header_before_it_is_marked_is_an_unknown_loss() 
         let intact = with_unmarked_segment().await;
         for (operations, keeps_unsynced) in (0..80).flat_map(|it| [(it, false), (it, true)]) {
             let world = intact.with_disk(intact.fake_disk().copy());
-            let (disk, path) = (world.fake_disk(), newest(&world));
+            let disk = world.fake_disk();
+            let path = newest(&world);
             let records = || disk.edit(&path, |bytes| bytes[4096..].to_vec());
             let before = records();
             disk.edit(&path, |bytes| bytes[..4096].fill(0));
@@ -136,7 +138,8 @@ fn a_segment_that_lost_its_header_can_be_put_back_after_any_part_of_a_start() {
         let intact = with_unmarked_segment().await;
         for operations in 0..80 {
             let world = intact.with_disk(intact.fake_disk().copy());
-            let (disk, path) = (world.fake_disk(), newest(&world));
+            let disk = world.fake_disk();
+            let path = newest(&world);
             let original = disk.edit(&path, |bytes| bytes.clone());
             disk.edit(&path, |bytes| bytes[..4096].fill(0));
             disk.power_off_after(operations);

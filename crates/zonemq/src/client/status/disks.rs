@@ -7,7 +7,8 @@ impl ClusterStatus {
     pub(crate) fn disk_advice(&self) -> Vec<String> {
         let full = self.nodes.iter().filter_map(|node| {
             let disk = node.disk.filter(|disk| disk.is_full)?;
-            let (free, reserve) = (disk.free_bytes >> 20, disk.reserve_bytes >> 20);
+            let free = disk.free_bytes >> 20;
+            let reserve = disk.reserve_bytes >> 20;
             Some(format!(
                 "The disk of n{} is full: {free} MiB are left, and {reserve} MiB are reserved for deletes, votes and \
                  snapshots.",

@@ -14,13 +14,14 @@ use crate::local::stopped_nodes;
 pub(crate) async fn active(view: &View, folder: Option<&DataFolder>) -> Vec<String> {
     let nodes = view.nodes.iter().filter(|it| it.process != Process::Ended);
     let lists = nodes.map(|node| {
-        let (client, url) = (view.client.clone(), node.url("/admin/faults"));
+        let client = view.client.clone();
+        let url = node.url("/admin/faults");
         async move { client.get(&url).await.ok()?.json::<FaultList>().ok() }
     });
     let lists = lists.collect::<JoinSet<_>>().join_all().await;
     let injected = lists.into_iter().flatten().flat_map(|list| list.faults);
     let stopped = folder.into_iter().flat_map(|it| stopped_nodes::read(it).stopped);
     let all: BTreeMap<u64, String> =
-        (injected.map(|it| (it.number, it.words))).chain(stopped.map(|it| (it.number, it.words))).collect();
+        injected.map(|it| (it.number, it.words)).chain(stopped.map(|it| (it.number, it.words))).collect();
     all.into_values().collect()
 }

@@ -13,7 +13,8 @@ impl ClusterStatus {
         }
         let rules = self.nodes.iter().filter_map(|node| node.rules).max()?;
         let newest = self.nodes.iter().filter_map(|node| node.knows_rules).max()?;
-        let (active, next) = (format!("Rules version {rules} is active."), rules + 1);
+        let active = format!("Rules version {rules} is active.");
+        let next = rules + 1;
         let late = self.nodes.iter().filter(|node| node.knows_rules < Some(next));
         let (old, silent): (Vec<&NodeStatus>, Vec<&NodeStatus>) = late.partition(|node| node.role.is_some());
         let [old, silent] = [old, silent].map(|nodes| nodes.iter().map(|node| node.id).collect::<Vec<_>>());

@@ -69,7 +69,8 @@ impl ClusterStatus {
         let responding = view.nodes.iter().filter(|node| !found.silent.contains(&node.id));
         let mut asked = JoinSet::new();
         for node in responding {
-            let (view, node) = (view.clone(), node.clone());
+            let view = view.clone();
+            let node = node.clone();
             asked.spawn(async move { status_with_names(&view, &node).await });
         }
         let statuses: Option<Vec<Status>> = asked.join_all().await.into_iter().collect();

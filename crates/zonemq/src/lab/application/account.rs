@@ -22,14 +22,16 @@ pub(super) struct Account<'a> {
 
 impl Account<'_> {
     pub(super) fn lines(&self) -> Vec<String> {
-        let (ledger, executed) = (self.ledger, &self.faults.executed);
+        let ledger = self.ledger;
+        let executed = &self.faults.executed;
         if ledger.is_empty() {
             let why = "the command made no request. It must take its endpoint from AWS_ENDPOINT_URL_SQS";
             return vec![format!("Nothing was tested: {why}.")];
         }
         let mut lines = vec!["Faults, from the command's first request:".to_owned()];
         lines.extend(executed.iter().take(MAX_NAMED).map(|step| {
-            let (at, met) = (step.at.as_secs_f64(), self.met(std::slice::from_ref(step)));
+            let at = step.at.as_secs_f64();
+            let met = self.met(std::slice::from_ref(step));
             format!("{at:>7.2} s  {}; requests meanwhile: {met}", step.describe())
         }));
         match executed.len() {
@@ -132,7 +134,8 @@ impl Account<'_> {
             Err(why) => return format!("unknown, because {why}"),
         };
         let counts = queues.map(|it| (it.messages(), it));
-        let mut parts: Vec<String> = (counts.filter(|(count, _)| *count > 0))
+        let mut parts: Vec<String> = counts
+            .filter(|(count, _)| *count > 0)
             .map(|(count, it)| format!("{count} in {} ({} in flight)", it.name, it.in_flight))
             .collect();
         if parts.len() > MAX_NAMED {
@@ -157,6 +160,7 @@ fn describe(operation: &str, failures: &Failures, fates: Fates) -> String {
     let parts = parts.filter(|(_, count)| *count > 0);
     let parts: Vec<String> = parts.map(|(words, count)| format!("{words}: {count}")).collect();
     let fate = if parts.is_empty() { "all were repeated with success".to_owned() } else { parts.join("; ") };
-    let (count, first) = (failures.requests, failures.first.as_secs_f64());
+    let count = failures.requests;
+    let first = failures.first.as_secs_f64();
     format!("  {operation}: {count} failed, the first at {first:.2} s; {fate}")
 }

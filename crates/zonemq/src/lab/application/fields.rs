@@ -86,5 +86,5 @@ fn text(json: &Value) -> Option<String> {
 pub(super) fn without_envelope(body: String) -> String {
     let envelope: Value = serde_json::from_str(&body).unwrap_or_default();
     let message = envelope["Message"].as_str();
-    (message.filter(|_| envelope["TopicArn"].is_string())).map_or(body, str::to_owned)
+    message.filter(|_| envelope["TopicArn"].is_string()).map_or(body, str::to_owned)
 }

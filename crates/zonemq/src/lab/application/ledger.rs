@@ -90,7 +90,8 @@ impl Ledger {
             self.left_out += 1;
             return;
         }
-        let (request, ended) = (&exchange.request, began + exchange.took);
+        let request = &exchange.request;
+        let ended = began + exchange.took;
         self.spans.push((began, ended));
         let operation = fields::operation(request);
         let invocation = request.headers().get(INVOCATION).map(hash);
@@ -127,7 +128,8 @@ impl Ledger {
     /// Notes a call of another service, which ended at this time of the scenario.
     pub(super) fn note_service_call(&mut self, service: String, has_failed: bool, at: Duration) {
         let (calls, hit) = self.service_calls.entry(service).or_default();
-        (*calls, *hit) = (*calls + 1, *hit + usize::from(has_failed));
+        *calls = *calls + 1;
+        *hit = *hit + usize::from(has_failed);
         if has_failed && self.hit_at.len() < MAX_REQUESTS {
             self.hit_at.push(at);
         }

@@ -120,7 +120,8 @@ async fn play(
     let seed = args.seed.unwrap_or(DEFAULT_SEED);
     let mut faults = FaultDriver::prepare(scenario, seed, test_cluster).await?;
     let is_measured = args.report.is_some() || args.json.is_some() || !scenario.expect.is_empty();
-    let (mut ledger, mut requests) = (Ledger::default(), Requests::default());
+    let mut ledger = Ledger::default();
+    let mut requests = Requests::default();
     // The clock begins with the first request, so that the time in which the command starts does not count.
     let first_request = watch::Sender::new(None::<Instant>);
     let origin = first_request.subscribe();
@@ -174,7 +175,8 @@ async fn play(
         code = runner.run_command(&test_cluster.folder, &test_cluster.cluster, None) => code?,
         ((), never) = async { tokio::join!(noting, injecting) } => never,
     };
-    let (took, watched) = (recorder.elapsed(), observer.map(Observer::end));
+    let took = recorder.elapsed();
+    let watched = observer.map(Observer::end);
     while let Ok(traffic) = traffic.try_recv() {
         note(traffic);
     }

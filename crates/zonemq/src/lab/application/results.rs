@@ -28,11 +28,12 @@ pub(super) fn timeline(
     mut requests: Requests,
     (took, seen, rpcs): (Duration, Observations, anyhow::Result<Vec<Rpc>>),
 ) -> Timeline {
-    let (faults, scenario) = (account.faults, account.faults.scenario);
+    let faults = account.faults;
+    let scenario = account.faults.scenario;
     let mut calls = std::mem::take(&mut requests.calls);
     calls.sort_by_key(|it| it.from);
     let ended = FinishedRun {
-        verdict: (account.why_untested()).map_or(Verdict::NotJudged, Verdict::untested),
+        verdict: account.why_untested().map_or(Verdict::NotJudged, Verdict::untested),
         summary: String::new(),
         lost: None,
         calls,

@@ -83,14 +83,17 @@ impl Requests {
             self.is_incomplete = true;
             return;
         }
-        let (request, from, to) = (&exchange.request, micros(began), micros(began + exchange.took));
+        let request = &exchange.request;
+        let from = micros(began);
+        let to = micros(began + exchange.took);
         let (end, told, response) = match &exchange.response {
             Some((status, body)) if status.is_success() => (CallEnd::Ok, status.to_string(), &body[..]),
             Some((status, _)) if status.is_client_error() => (CallEnd::Failed, status.to_string(), &[][..]),
             Some((status, _)) => (CallEnd::Unknown, status.to_string(), &[][..]),
             None => (CallEnd::Unknown, "the command hung up".to_owned(), &[][..]),
         };
-        let (operation, name) = (fields::operation(request), fields::queue(request));
+        let operation = fields::operation(request);
+        let name = fields::queue(request);
         let created = fields::of_request(request, "QueueName").pop();
         let queue = hash(created.as_ref().unwrap_or(&name));
         let number = self.calls.len() as u64 + 1;
@@ -228,10 +231,12 @@ impl Requests {
         let timeouts = live.iter().filter_map(|it| Some((hash(&it.name), it.visibility_timeout?)));
         let mut timeouts: BTreeMap<u64, u64> = timeouts.collect();
         let mut logs = BTreeMap::<u64, MessageLog>::new();
-        let (mut homes, mut copies) = (BTreeMap::new(), BTreeMap::<_, usize>::new());
+        let mut homes = BTreeMap::new();
+        let mut copies = BTreeMap::<_, usize>::new();
         let unclear = self.queues_with_unclear_copies(live);
         // A redriven message has a new id, so it is matched by its body to an earlier one of its queue.
-        let (mut redriven_at, mut originals) = (None, BTreeMap::<_, VecDeque<u64>>::new());
+        let mut redriven_at = None;
+        let mut originals = BTreeMap::<_, VecDeque<u64>>::new();
         // A message can be delivered before its send has returned.
         for &(at, queue, step) in self.steps.iter().filter(|it| !is_for_dead_letters(it.1)) {
             if let Step::Stored { id, sent } = step {
@@ -261,10 +266,8 @@ impl Requests {
                     originals.extend(is_first.then_some(id));
                     if !log.knows(id) {
                         // Equal bodies are taken to arrive in the order of their calls.
-                        let (calls, earlier) = (
-                            self.bodies.get(&body).filter(|it| it.len() == 1 || !unclear.contains(&queue)),
-                            copies.entry((queue, body)).or_default(),
-                        );
+                        let calls = self.bodies.get(&body).filter(|it| it.len() == 1 || !unclear.contains(&queue));
+                        let earlier = copies.entry((queue, body)).or_default();
                         let call = calls.and_then(|it| it.get(*earlier).or(it.last()));
                         *earlier += 1;
                         if let Some(send) = call.and_then(|it| self.sends.get(it)) {
@@ -307,7 +310,8 @@ fn steps_of(operation: &str, request: &Request<Bytes>, end: CallEnd, response: &
             let timeout = timeouts().next();
             let messages = ids.into_iter().zip(handles).zip(bodies);
             let steps = messages.flat_map(|((id, handle), body)| {
-                let (id, handle) = (hash(id), hash(handle));
+                let id = hash(id);
+                let handle = hash(handle);
                 let body = hash(fields::without_envelope(body));
                 let hidden = timeout.map(|timeout| Step::Hidden { handle, timeout });
                 [Step::Delivered { id, handle, body }].into_iter().chain(hidden)

@@ -26,7 +26,8 @@ impl Display {
     pub(super) fn show(&mut self, progress: Progress) {
         match progress {
             Progress::Filling { done, of } => {
-                let (shown_done, shown_of) = (HumanCount(done), HumanCount(of));
+                let shown_done = HumanCount(done);
+                let shown_of = HumanCount(of);
                 let message = format!("{shown_done} of {shown_of} messages");
                 self.draw("filling", done, of, message);
             }

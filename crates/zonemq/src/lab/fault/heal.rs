@@ -65,7 +65,8 @@ pub(super) async fn undo(number: u64, flags: &ChangeFlags) -> Result<(), Failure
         active.fault.words.clone()
     };
     if !deaf.is_empty() {
-        let (deaf, undo) = (names(&deaf), format!("zonemq fault undo {number}"));
+        let deaf = names(&deaf);
+        let undo = format!("zonemq fault undo {number}");
         return Err(anyhow!("{deaf} did not respond, and still has the fault {words}: run `{undo}` again").into());
     }
     let verb = if flags.dry_run { "Would undo" } else { "Undone" };
@@ -138,7 +139,8 @@ async fn heal_cluster(target: &TargetCluster) -> Result<Healed, Failure> {
     let began = Instant::now();
     let _alone = target.lock_for_change().await?;
     let restarted = if let Ok(processes) = target.processes() {
-        let (folder, nodes) = (&processes.folder, &processes.cluster.nodes);
+        let folder = &processes.folder;
+        let nodes = &processes.cluster.nodes;
         for (_, pid) in folder.living(nodes)? {
             launch::signal(pid, Signal::SIGCONT)?;
         }

@@ -293,7 +293,8 @@ async fn act(
             Ok(Outcome::default())
         }
         Action::Restart(ids) => {
-            let (processes, now) = (target.processes()?, target.state().await?);
+            let processes = target.processes()?;
+            let now = target.state().await?;
             processes.restart(ids, &now.faults()).await?;
             stopped_nodes::no_longer_stopped(&processes.folder, ids).await?;
             Ok(Outcome::default())

@@ -69,7 +69,8 @@ impl Watch {
         let mut asking = JoinSet::new();
         let view = target.view()?;
         for node in view.nodes {
-            let (answers, client) = (answers.clone(), view.client.clone());
+            let answers = answers.clone();
+            let client = view.client.clone();
             asking.spawn(async move {
                 loop {
                     let asked = Instant::now();

@@ -285,7 +285,8 @@ impl ClusterState {
     pub(super) fn of_group(mut self, group: u32) -> ClusterState {
         if let Some(found) = self.queue_groups.iter().find(|it| it.group == group) {
             self.topology = status::queue_groups::topology(found).seen_in(&self.topology);
-            (self.group, self.term) = (group, found.leader.map(|_| found.term));
+            self.group = group;
+            self.term = found.leader.map(|_| found.term);
         }
         self
     }

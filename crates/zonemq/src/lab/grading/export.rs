@@ -91,7 +91,9 @@ fn rows(text: &str, delimiter: u8, mut line: usize, has_quotes: bool) -> Vec<Row
         .delimiter(delimiter)
         .quoting(has_quotes)
         .from_reader(text.as_bytes());
-    let (mut found, mut record, mut start) = (Vec::new(), csv::StringRecord::new(), 0);
+    let mut found = Vec::new();
+    let mut record = csv::StringRecord::new();
+    let mut start = 0;
     // A flexible reader of valid UTF-8 has no errors.
     while reader.read_record(&mut record).unwrap_or(false) {
         let end = usize::try_from(reader.position().byte()).unwrap_or(text.len());
@@ -107,7 +109,8 @@ fn rows(text: &str, delimiter: u8, mut line: usize, has_quotes: bool) -> Vec<Row
         } else if !source.chars().all(is_separator) {
             found.push(Row { line, source, cells: record.iter().map(Cell::of).collect() });
         }
-        (start, line) = (end, next_line);
+        start = end;
+        line = next_line;
     }
     found
 }
@@ -173,7 +176,9 @@ impl Cell {
     fn of(cell: &str) -> Cell {
         // Moodle exports answers as HTML.
         let cell = cell.replace("&amp;", "&");
-        let (mut rest, mut texts, mut links) = (cell.as_str(), Vec::new(), Vec::new());
+        let mut rest = cell.as_str();
+        let mut texts = Vec::new();
+        let mut links = Vec::new();
         while let Some((before, link, after)) = split_at_link(rest) {
             texts.push(before.trim_end_matches(|it| is_separator(it) || BEFORE_LINK.contains(it)));
             links.push(link.to_owned());
@@ -194,7 +199,8 @@ fn is_separator(character: char) -> bool {
 fn split_at_link(text: &str) -> Option<(&str, &str, &str)> {
     let mut offset = 0;
     text.split_inclusive(is_separator).find_map(|piece| {
-        let (word, at) = (piece.trim_end_matches(is_separator), offset);
+        let word = piece.trim_end_matches(is_separator);
+        let at = offset;
         offset += piece.len();
         let hash = word.find('#')?;
         let scheme = word[..hash].split_once("://").map(|(before, _)| before);

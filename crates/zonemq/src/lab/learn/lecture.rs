@@ -25,7 +25,8 @@ pub(super) async fn write(path: &Path, names: &[String]) -> Result<(), Failure> 
 }
 
 async fn page_of(names: &[String]) -> Result<String, Failure> {
-    let (mut lessons, mut recorded) = (Vec::new(), BTreeMap::new());
+    let mut lessons = Vec::new();
+    let mut recorded = BTreeMap::new();
     for name in names {
         let script = Script::read(name)?;
         let (steps, without) = match zonemq_lessons::named(name) {

@@ -37,7 +37,8 @@ impl LessonRunner {
     /// Uses the learner's cluster if all nodes run and no fault is active, and creates the queues of the lesson.
     pub(super) async fn enter(data: &DataArgs, lesson: &Lesson) -> Result<LessonRunner, Failure> {
         let (folder, cluster) = DataFolder::existing(&data.data)?;
-        let (world, began) = (RealWorld::new(), Instant::now());
+        let world = RealWorld::new();
+        let began = Instant::now();
         let names = Names {
             account: cluster.service.account.clone(),
             region: cluster.service.region.clone(),
@@ -151,7 +152,8 @@ impl LessonRunner {
 
     /// The nodes to send requests to.
     pub(super) async fn contacts(&self) -> anyhow::Result<Contacts> {
-        let (nodes, views) = (self.nodes(), self.views().await?);
+        let nodes = self.nodes();
+        let views = self.views().await?;
         ensure!(views.iter().any(|node| !node.role.is_empty()), "no node responds");
         let address = |id| Some(nodes.iter().find(|node| node.id == id)?.api);
         Contacts::choose(self.notes.former, &views, address).context("no node has an address")

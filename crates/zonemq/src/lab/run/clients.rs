@@ -46,7 +46,8 @@ impl Clients {
     ) -> Result<Clients, Failure> {
         let TestCluster { cluster, folder, .. } = test_cluster;
         let credentials = cluster.credentials(folder)?;
-        let (load, faults) = (&scenario.workload, plan(scenario, &mut Seeded::for_plan(seed)));
+        let load = &scenario.workload;
+        let faults = plan(scenario, &mut Seeded::for_plan(seed));
         let pool = ClientPool::waiting(load, recorder).with_jobs(seed, scenario.run.seconds, &faults);
         let nodes: Vec<SocketAddr> = cluster.nodes.iter().map(|node| node.api).collect();
         let nodes = Nodes::from(nodes);
@@ -106,7 +107,8 @@ impl Clients {
 fn world_in(zone: &str, network: &Network, cluster: &Cluster) -> FaultyWorld<RealWorld> {
     /// No node has this id.
     const CLIENT: u64 = 0;
-    let (faults, mut rules) = (SharedFaultRules::new(), FaultRules::default());
+    let faults = SharedFaultRules::new();
+    let mut rules = FaultRules::default();
     for node in cluster.nodes.iter().filter(|it| it.zone != zone) {
         let distance = LinkRule {
             latency_millis: network.latency_millis(zone, &node.zone),

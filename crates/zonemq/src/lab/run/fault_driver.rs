@@ -78,9 +78,11 @@ impl<'d> FaultDriver<'d> {
     ) -> Result<FaultDriver<'d>, Failure> {
         let members = test_cluster.members();
         let mut rng = Seeded::new(seed, "targets");
-        let (mut schedule, mut hits) = (Vec::new(), FaultHits::default());
+        let mut schedule = Vec::new();
+        let mut hits = FaultHits::default();
         for planned in plan(scenario, &mut Seeded::for_plan(seed)) {
-            let (number, kind) = (planned.number, planned.fault.kind);
+            let number = planned.number;
+            let kind = planned.fault.kind;
             let steps = steps::steps(&planned, &members, &mut rng).into_iter();
             let of_workers = kind.hits_workers().then(|| {
                 let action = Action::Announce(planned.describe_for_workers());

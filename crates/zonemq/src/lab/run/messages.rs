@@ -31,8 +31,8 @@ async fn of_group(
     recorder: &Recorder,
 ) -> anyhow::Result<Vec<Rpc>> {
     let now = micros(recorder.elapsed());
-    let (client, url) =
-        (Client::default().with_timeout(TIMEOUT), http::url(asked.api, &format!("/console/recording?group={group}")));
+    let client = Client::default().with_timeout(TIMEOUT);
+    let url = http::url(asked.api, &format!("/console/recording?group={group}"));
     let recording: Recording = client.get(&url).await?.json()?;
     let indexes: Vec<Option<usize>> =
         recording.nodes.iter().map(|node| nodes.iter().position(|known| known.name() == node.name)).collect();

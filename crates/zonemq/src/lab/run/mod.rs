@@ -245,7 +245,8 @@ async fn play(
     let observer = Observer::begin(&test_cluster.folder, nodes, &recorder);
     let set_up = timeout(SET_UP_TIMEOUT, clients.pool.start.until_set_up()).await;
     clients.pool.begin(started.elapsed());
-    let (many, of) = (clients.zones.len(), nodes.len());
+    let many = clients.zones.len();
+    let of = nodes.len();
     announce(&format!("{many} clients are working on {of} nodes"));
     faults.run(&recorder, |step| announce(&step.describe())).await;
 
@@ -287,11 +288,11 @@ async fn play(
     let mut timeline = report::timeline(title, scenario, test_cluster, ended, &faults.executed);
     timeline.seed = Some(seed);
     let length = scenario.run.seconds;
-    (clients.pool).measure(&mut timeline.measurements, &clients.zones, length);
+    clients.pool.measure(&mut timeline.measurements, &clients.zones, length);
     timeline.expectations = expectations(scenario, &timeline.measurements);
     timeline.warnings.extend(faults.hits.warnings());
     timeline.warnings.extend(clients.pool.warnings());
-    (timeline.warnings).extend(set_up.is_err().then(|| NOT_SET_UP.to_owned()));
+    timeline.warnings.extend(set_up.is_err().then(|| NOT_SET_UP.to_owned()));
     if scenario.workload.address != ClientAddress::Regional {
         timeline.warn_of_zones_without_senders();
     }

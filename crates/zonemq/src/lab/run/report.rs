@@ -50,7 +50,8 @@ pub(in crate::lab) fn timeline(
         left_out.push(format!("messages between nodes: {error:#}"));
         Vec::new()
     });
-    let (mut calls, healed) = (ended.calls, ended.healed);
+    let mut calls = ended.calls;
+    let healed = ended.healed;
     let in_time = calls.partition_point(|call| call.from < micros(ended.measured));
 
     if ended.seen.left_out > 0 {
@@ -69,7 +70,8 @@ pub(in crate::lab) fn timeline(
     measurements.lost = ended.lost;
     measurements.fault_delay = delays.iter().map(|it| it.start.max(it.end)).max().unwrap_or(0);
     let warnings = faults.iter().zip(delays).filter_map(|(fault, delay)| delay.warning(fault));
-    let (warnings, group_leaders) = (warnings.collect(), ended.seen.group_leaders.into_changes());
+    let warnings = warnings.collect();
+    let group_leaders = ended.seen.group_leaders.into_changes();
     let mut timeline = Timeline {
         scenario: title,
         question: scenario.question.clone(),

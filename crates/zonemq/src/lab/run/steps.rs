@@ -53,7 +53,8 @@ pub(super) fn distances(network: &Network, zones: &BTreeSet<String>) -> Vec<Inje
     let pairs =
         zones.iter().flat_map(|one| zones.iter().filter(move |other| one < *other).map(move |other| (one, other)));
     let commands = pairs.filter_map(|(one, other)| {
-        let (latency, jitter) = (time(network.latency_millis(one, other)), time(network.jitter_millis));
+        let latency = time(network.latency_millis(one, other));
+        let jitter = time(network.jitter_millis);
         (latency.is_some() || jitter.is_some()).then(|| Injection::Slow {
             links: Links::BothWays(Target::Zone(one.clone()), Target::Zone(other.clone())),
             slowdown: Slowdown { latency, jitter, ..Slowdown::default() },

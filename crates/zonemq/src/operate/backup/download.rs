@@ -74,7 +74,8 @@ pub(super) async fn run(file: &Path, cluster: &ClusterArgs) -> Result<(), Failur
 /// What a backup contains, in one line.
 pub(super) fn describe(summary: &BackupSummary) -> String {
     let header = &summary.header;
-    let (messages, bytes) = (HumanCount(header.messages), HumanBytes(summary.bytes));
+    let messages = HumanCount(header.messages);
+    let bytes = HumanBytes(summary.bytes);
     format!("a complete backup of the cluster {} (messages: {messages}, size: {bytes}).", header.cluster)
 }
 
@@ -123,7 +124,9 @@ fn advice(summary: &BackupSummary, cluster: &ClusterArgs) -> Result<Vec<String>,
 async fn from_any_node(view: &View, file: &mut File, name: &Path) -> Result<BackupSummary, Failure> {
     let first = best_node(view).await?;
     let mut others = view.nodes.iter().filter(|node| node.id != first.id);
-    let (mut node, mut attempts, mut first_error) = (first, 0, None);
+    let mut node = first;
+    let mut attempts = 0;
+    let mut first_error = None;
     loop {
         attempts += 1;
         let progress = Progress::default();
@@ -156,7 +159,8 @@ async fn from_node(
     let lost = |error: anyhow::Error| Failed::Node(no_response(&format!("n{}", node.id), error));
     let silent = |_| lost(anyhow!("operation timed out"));
     let unwritten = |error| Failed::ForGood(anyhow!("{} cannot be written: {error}", name.display()).into());
-    let (url, client) = (node.url(BACKUP_PATH), view.client.with_timeout(Duration::from_secs(5)));
+    let url = node.url(BACKUP_PATH);
+    let client = view.client.with_timeout(Duration::from_secs(5));
     let response = timeout(SILENCE_LIMIT, client.open(Method::POST, &url, String::new())).await;
     let (head, mut body) = response.map_err(silent)?.map_err(lost)?.into_parts();
     if head.status != StatusCode::OK {
@@ -165,7 +169,8 @@ async fn from_node(
         return Err(refusal(node, head.status, String::from_utf8_lossy(&text).trim()));
     }
     file.set_len(0).and_then(|()| file.rewind()).map_err(unwritten)?;
-    let (mut reader, mut unsynced) = (BackupReader::default(), 0);
+    let mut reader = BackupReader::default();
+    let mut unsynced = 0;
     while let Some(frame) = timeout(SILENCE_LIMIT, body.frame()).await.map_err(silent)? {
         let bytes = frame.map_err(|error| lost(cause(&error)))?.into_data().unwrap_or_default();
         reader.check(&bytes).map_err(|error| Failed::Source(error.into()))?;

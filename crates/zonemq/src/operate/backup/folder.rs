@@ -108,7 +108,8 @@ async fn copy(from: &Path, to: &Path, disk: &FileSystem) -> anyhow::Result<()> {
 
 fn copy_all(names: &[OsString], from: &Path, to: &Path, disk: &FileSystem) -> anyhow::Result<()> {
     for name in names {
-        let (source, copy) = (from.join(name), to.join(name));
+        let source = from.join(name);
+        let copy = to.join(name);
         if source.is_dir() {
             disk.create_folder(&copy).with_context(|| format!("{} cannot be created", copy.display()))?;
             copy_all(&names_in(&source)?, &source, &copy, disk)?;

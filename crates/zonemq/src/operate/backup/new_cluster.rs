@@ -40,7 +40,8 @@ pub(super) async fn run(file: &Path, node: &Path, key: Option<&Path>) -> Result<
     }
     check_empty(node)?;
     let checked = CheckedFile::read(file, key).await?;
-    let (remarks, has_key) = (checked.remarks(), checked.key.is_some());
+    let remarks = checked.remarks();
+    let has_key = checked.key.is_some();
     checked.restore(node).await?;
     let key = if has_key { " and the same --cluster-key" } else { "" };
     let start = format!(
@@ -112,12 +113,15 @@ impl CheckedFile {
 
     /// Writes the folder of the node, which must be empty. If this fails, it is empty again.
     pub(crate) async fn restore(self, node: &Path) -> Result<(), Failure> {
-        let (world, existed) = (RealWorld::new(), node.exists());
+        let world = RealWorld::new();
+        let existed = node.exists();
         let held = lock_stopped(node, world.disk())?;
         check_empty(node)?;
         let CheckedFile { contents, key, .. } = self;
         let written = async {
-            let (own, store, progress) = (world.clone(), store_folder(node), Progress::default());
+            let own = world.clone();
+            let store = store_folder(node);
+            let progress = Progress::default();
             let counted = progress.clone();
             let write = async move { contents.write(&own, &store, NodeConfig::SEGMENT_BYTES, counted).await };
             in_thread("restoring", &progress, Box::pin(write)).await??;

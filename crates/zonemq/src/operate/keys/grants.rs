@@ -157,7 +157,8 @@ fn statement(statement: &Value) -> String {
             value => text(value).into_iter().collect(),
         }
     };
-    let (actions, resources) = (texts("Action"), texts("Resource"));
+    let actions = texts("Action");
+    let resources = texts("Resource");
     let is_simple = statement["Effect"] == "Allow" && statement.get("Condition").is_none();
     if !is_simple || actions.is_empty() || resources.is_empty() {
         return statement.to_string();

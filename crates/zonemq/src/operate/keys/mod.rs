@@ -183,7 +183,7 @@ pub(crate) fn link_to_console(operator: &ClusterArgs) -> Result<(), Failure> {
     let nodes = operator.nodes()?;
     let regional = DataFolder::named_by(&operator.at).and_then(|(folder, cluster)| router::running(&folder, &cluster));
     let regional = regional.map(|address| url(address, ""));
-    let first = (regional.or(nodes.first().map(ToString::to_string))).context("the cluster has no node")?;
+    let first = regional.or(nodes.first().map(ToString::to_string)).context("the cluster has no node")?;
     print_line!("{first}/console/enter?pass={pass}");
     Ok(())
 }

@@ -86,9 +86,12 @@ pub(super) async fn recover_local(data: &DataArgs, from: u64) -> Result<(), Fail
     // The other nodes ask this one for its data.
     living.sort_by_key(|(node, _)| node.id != from);
     let client = local_client(&folder);
-    let (mut recovered, mut complete, mut being_filled) = (0, 0, 0);
+    let mut recovered = 0;
+    let mut complete = 0;
+    let mut being_filled = 0;
     for (node, _) in living {
-        let (name, url) = (node.name(), http::url(node.api, ""));
+        let name = node.name();
+        let url = http::url(node.api, "");
         match request_recovery(&client, &url, from).await? {
             RecoverAnswer::Accepts => {
                 recovered += 1;

@@ -60,7 +60,8 @@ struct Follower {
 impl Mappings {
     /// Prints nothing if `is_quiet`. Without a bridge, there are no mappings.
     pub(crate) fn follow(bridge: Option<Bridge>, connection: &Connection, is_quiet: bool) -> Mappings {
-        let (stop, (ended, has_ended)) = (watch::Sender::new(false), watch::channel(false));
+        let stop = watch::Sender::new(false);
+        let (ended, has_ended) = watch::channel(false);
         let task = bridge.map(|bridge| {
             let mut connection = connection.clone();
             connection.caller = Some(bridge.http.clone());
@@ -91,7 +92,8 @@ impl Follower {
     async fn run(self, ended: watch::Sender<bool>) -> Outcome {
         // A trigger stops when the sender of its mapping is dropped.
         let mut served: BTreeMap<Enabled, (oneshot::Sender<()>, JoinHandle<Outcome>)> = BTreeMap::new();
-        let (mut outcome, mut stopping) = (Outcome::default(), Vec::new());
+        let mut outcome = Outcome::default();
+        let mut stopping = Vec::new();
         loop {
             let named: Vec<&Enabled> = served.keys().collect();
             let enabled: Vec<Enabled> = tokio::select! {

@@ -124,7 +124,8 @@ impl Reports {
     pub(crate) fn summary(&self) -> Vec<String> {
         let mut lines = Vec::new();
         for function in &self.functions {
-            let (name, error) = (title(&function.state.name), &function.last_error);
+            let name = title(&function.state.name);
+            let error = &function.last_error;
             match function.state.failed_calls {
                 0 => {}
                 1 => lines.push(format!("1 call of the {name} failed: {error}")),
@@ -141,7 +142,7 @@ impl Reports {
     /// The current state of each function.
     pub(crate) fn states(&self) -> Vec<FunctionState> {
         let state = |it: &Function| FunctionState {
-            recent_error: (it.last_failure).filter(|at| at.elapsed() < RECENT).map(|_| it.last_error.clone()),
+            recent_error: it.last_failure.filter(|at| at.elapsed() < RECENT).map(|_| it.last_error.clone()),
             ..it.state.clone()
         };
         self.functions.iter().map(state).collect()
@@ -214,12 +215,14 @@ impl Poster {
         for (at, node) in self.nodes.iter().enumerate() {
             if node.not_before <= Instant::now() {
                 let body = if keeper == Some(at) { std::mem::take(&mut whole) } else { json(&report) };
-                let (client, url) = (self.client.clone(), node.url.clone());
+                let client = self.client.clone();
+                let url = node.url.clone();
                 posts.spawn(async move { (at, client.send(Method::POST, &url, body).await) });
             }
         }
         for (at, response) in posts.join_all().await {
-            let (node, status) = (&mut self.nodes[at], response.ok().map(|it| it.status));
+            let node = &mut self.nodes[at];
+            let status = response.ok().map(|it| it.status);
             node.has_taken_last_post = status.is_some_and(|it| it.is_success());
             if status.is_some_and(|it| it.is_client_error()) {
                 node.not_before = Instant::now() + AFTER_REFUSAL;
@@ -253,7 +256,8 @@ mod tests {
 
     #[test]
     fn calls_that_no_node_takes_are_bounded_and_still_counted() {
-        let (mut reports, failure) = (reports(), failure(&"\u{1b}".repeat(400)));
+        let mut reports = reports();
+        let failure = failure(&"\u{1b}".repeat(400));
         for _ in 0..1_000 {
             reports.note(0, &failure);
         }

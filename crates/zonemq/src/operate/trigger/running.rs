@@ -124,9 +124,11 @@ impl Triggers {
         mappings: impl IntoIterator<Item = (Option<String>, Mapping)>,
         connection: &Connection,
     ) -> Result<Triggers, Failure> {
-        let (service, mut all, mut functions) = (&connection.sqs, Vec::new(), Vec::new());
+        let service = &connection.sqs;
+        let mut all = Vec::new();
+        let mut functions = Vec::new();
         for (function, mapping) in mappings {
-            let name = (function.as_deref()).map_or_else(|| mapping.queue.clone(), title);
+            let name = function.as_deref().map_or_else(|| mapping.queue.clone(), title);
             let function = function.unwrap_or_else(|| mapping.url.function_name());
             let caller = match &connection.caller {
                 Some(caller) => caller.clone(),
@@ -161,14 +163,17 @@ impl Triggers {
     }
 
     pub(crate) fn start(self) -> Running {
-        let (stop, mut tasks) = (watch::Sender::new(false), JoinSet::new());
+        let stop = watch::Sender::new(false);
+        let mut tasks = JoinSet::new();
         let mut poster = (watch::Sender::new(false), JoinSet::new());
         if !self.all.is_empty() {
             poster.1.spawn(self.poster.run(poster.0.subscribe()));
         }
         for (at, (name, trigger)) in self.all.into_iter().enumerate() {
-            let (stop, (sender, mut notices)) = (stop.subscribe(), mpsc::channel(1));
-            let (reports, is_quiet) = (self.reports.clone(), self.is_quiet);
+            let stop = stop.subscribe();
+            let (sender, mut notices) = mpsc::channel(1);
+            let reports = self.reports.clone();
+            let is_quiet = self.is_quiet;
             let passing_on = async move {
                 while let Some(notice) = notices.recv().await {
                     reports.send_modify(|it| it.note(at, &notice));

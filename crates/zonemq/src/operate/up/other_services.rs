@@ -166,7 +166,9 @@ pub(super) async fn until_emulator_responds(cluster: &Cluster) -> Result<(), Fai
         return Ok(());
     };
     let client = Client::default().with_timeout(REPORT_WAIT_AFTER);
-    let (url, began, mut is_reported) = (http::url(address, "/_localstack/health"), Instant::now(), false);
+    let url = http::url(address, "/_localstack/health");
+    let began = Instant::now();
+    let mut is_reported = false;
     // An emulator without this path answers with a client error, or takes it for a bucket.
     while !client.get(&url).await.is_ok_and(|it| it.status != StatusCode::SERVICE_UNAVAILABLE) {
         if began.elapsed() > EMULATOR_TIMEOUT {

@@ -25,7 +25,8 @@ pub(super) struct Protections<'o> {
 impl Protections<'_> {
     /// Takes each option that is not given from the `last` start. Returns those, as they would be typed.
     pub(super) fn complete_from(self, last: &Cluster) -> Vec<String> {
-        let (now, before) = (self.service, &last.service);
+        let now = self.service;
+        let before = &last.service;
         let auth = before.auth.filter(|it| *it != Auth::Off);
         let tls = before.tls.filter(|_| before.has_tls());
         let end_mark = before.sync_end_mark.filter(|it| *it == Switch::On);

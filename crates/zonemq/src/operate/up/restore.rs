@@ -35,7 +35,8 @@ pub(super) async fn check(args: &mut UpArgs, folder: &DataFolder) -> Result<Opti
         )));
     }
     let backup = CheckedFile::read(file, args.restore.cluster_key.as_deref()).await?;
-    let (header, service) = (&backup.contents.summary().header, &mut args.service);
+    let header = &backup.contents.summary().header;
+    let service = &mut args.service;
     let mut taken = Vec::new();
     for (option, is_given, value, original) in [
         ("--region", &mut args.given.region, &mut service.region, &header.region),
@@ -59,7 +60,8 @@ pub(super) async fn check(args: &mut UpArgs, folder: &DataFolder) -> Result<Opti
 /// Writes the data of the first node, and the key.
 pub(super) async fn write(backup: CheckedFile, folder: &DataFolder, cluster: &Cluster) -> Result<(), Failure> {
     let first = cluster.nodes.first().context("the cluster has no nodes")?;
-    let (remarks, key) = (backup.remarks(), backup.key.clone());
+    let remarks = backup.remarks();
+    let key = backup.key.clone();
     backup.restore(&folder.node_folder(first)).await?;
     if let Some(key) = key {
         folder.save_key(&key)?;

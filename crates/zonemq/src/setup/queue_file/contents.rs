@@ -283,7 +283,7 @@ mod tests {
              functions.f = { url = 'http://localhost/', queue = 'ORDERS' }";
         let contents = Contents::from_toml(text).unwrap().with_mentioned_queues();
         let pairs: Vec<&str> =
-            (contents.warnings.iter()).filter_map(|it| it.split("both ").nth(1)?.split(',').next()).collect();
+            contents.warnings.iter().filter_map(|it| it.split("both ").nth(1)?.split(',').next()).collect();
         assert_eq!(pairs, ["ORDERS and orders", "biling and billing"]);
     }
 

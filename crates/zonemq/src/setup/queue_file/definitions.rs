@@ -30,7 +30,8 @@ impl QueueFile {
         let contents = &self.contents;
         let settings = contents.elasticmq.as_ref();
         let template = settings.and_then(|it| it.auto_create.as_ref());
-        let (queues, topics) = (contents.queues.iter(), contents.topics.iter());
+        let queues = contents.queues.iter();
+        let topics = contents.topics.iter();
         Definitions {
             queues: queues.map(|(name, it)| (name.clone(), queue(name, it))).collect(),
             topics: topics.map(|(name, it)| (name.clone(), topic(name, it))).collect(),

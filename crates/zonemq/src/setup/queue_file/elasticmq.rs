@@ -141,7 +141,8 @@ fn section<T: Default>(
 /// The template of `auto-create-queues`, if that is enabled.
 fn template(section: &Value, warnings: &mut Vec<Note>) -> Result<Option<Definition>, Note> {
     let mut settings = section.object(AUTO_CREATE)?;
-    let (enabled, template) = (settings.remove("enabled"), settings.remove("template"));
+    let enabled = settings.remove("enabled");
+    let template = settings.remove("template");
     server::warn_of_unknown(AUTO_CREATE, &settings, warnings);
     let Some(enabled) = enabled else {
         let what = "auto-create-queues has no effect without enabled = true";

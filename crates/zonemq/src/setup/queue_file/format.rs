@@ -39,7 +39,8 @@ impl CheckedFile {
     pub(crate) fn of(path: &Path) -> Result<CheckedFile, Failure> {
         let bytes = bytes(path)?;
         let contents = parse(path, &bytes).map_err(Failure::Usage)?;
-        let (functions, storage) = (contents.functions, contents.elasticmq.and_then(|it| it.storage));
+        let functions = contents.functions;
+        let storage = contents.elasticmq.and_then(|it| it.storage);
         if path.is_file() && !PER_PROCESS_PATHS.iter().any(|own| path.starts_with(own)) {
             return Ok(CheckedFile { path: path.to_owned(), functions, storage, _copy: None });
         }

@@ -83,7 +83,9 @@ async fn compare(runner: &mut Runner, series: Series) -> Result<ExitCode, Failur
         .into());
     }
     runs.limit = plain.took * TIME_FACTOR + Duration::from_mins(1);
-    let (mut explanations, mut is_bad, mut keeps_output) = (Vec::new(), false, false);
+    let mut explanations = Vec::new();
+    let mut is_bad = false;
+    let mut keeps_output = false;
     for behaviour in series.behaviours {
         if plain.is_report_whole && plain.report.counts(behaviour).chances == 0 {
             print_line!("{}", verdicts::skipped_line(behaviour));

@@ -159,7 +159,8 @@ impl Runner {
             };
             // Init scripts have made requests as well.
             let before = chaos::report(&folder, &cluster).await.0.requests;
-            let (first_processes, began) = (processes()?, Instant::now());
+            let first_processes = processes()?;
+            let began = Instant::now();
             let code = self.run_command(&folder, &cluster, unattended).await?;
             let took = began.elapsed();
             let (mut report, all_respond) = chaos::report(&folder, &cluster).await;
@@ -172,7 +173,8 @@ impl Runner {
                 was_switched_off: behaviour.is_some() && chaos::is_off(&folder, &cluster).await,
             })
         };
-        let (run, data) = (running.await, own.data().to_owned());
+        let run = running.await;
+        let data = own.data().to_owned();
         // First, because the command may have started nodes.
         own.end().await?;
         if let Some(group) = self.group.take() {
@@ -276,7 +278,8 @@ impl Runner {
     }
 
     async fn wait(&mut self, child: &mut Child) -> Result<u8, Failure> {
-        let (pid, mut interrupts) = (pid_of(child), 0);
+        let pid = pid_of(child);
+        let mut interrupts = 0;
         loop {
             tokio::select! {
                 ended = child.wait() => return Ok(exit_code(ended.context("cannot wait for the command")?)),

@@ -36,7 +36,8 @@ struct Queue {
 
 /// The text for the user, with these sentences about failed calls. `None` if there is nothing to say.
 pub(super) async fn of(view: &View, failures: Vec<String>, functions: &[FunctionState]) -> Option<String> {
-    let (mut kinds, mut silent) = (vec![failures], Vec::new());
+    let mut kinds = vec![failures];
+    let mut silent = Vec::new();
     let asking = async {
         let mut topics = Vec::new();
         for node in &view.nodes {
@@ -49,7 +50,9 @@ pub(super) async fn of(view: &View, failures: Vec<String>, functions: &[Function
         }
         kinds.insert(0, topics.iter().flat_map(undelivered).collect());
         let page: Page = ask(view, "/admin/queues?limit=200&partial=true").await?;
-        let (dead, others): (Vec<_>, Vec<_>) = (page.queues.iter())
+        let (dead, others): (Vec<_>, Vec<_>) = page
+            .queues
+            .iter()
             .filter(|it| it.visible + it.in_flight + it.delayed > 0)
             .partition(|it| !it.dead_letter_sources.is_empty());
         let mut letters = Vec::new();

@@ -32,7 +32,8 @@ pub(super) fn public_url() -> Option<String> {
 pub(super) fn warn_of_third_servers(emulator: &str, port: Option<u16>) {
     let own = format!("127.0.0.1:{}", port.unwrap_or(0));
     for (name, url) in env::vars_os() {
-        let (name, url) = (name.to_string_lossy(), url.to_string_lossy());
+        let name = name.to_string_lossy();
+        let url = url.to_string_lossy();
         let is_kept = name.strip_prefix("AWS_ENDPOINT_URL").is_some_and(|it| !["_SQS", "_SNS", "_STS"].contains(&it));
         if is_kept && !url.is_empty() && !is_url_of(emulator, &url) && !is_url_of(&own, &url) {
             print_error!(

@@ -45,7 +45,8 @@ fn batch_with_a_body_that_has_failed_passes_in_any_order_and_from_any_sender() {
 
 #[test]
 fn deleted_queue_keeps_its_findings_and_its_successor_fails_again() {
-    let (mut ledger, send) = (Ledger::default(), request("SendMessages", &[1]));
+    let mut ledger = Ledger::default();
+    let send = request("SendMessages", &[1]);
     assert_eq!([ledger.fail_request(&send), ledger.fail_request(&send)], [true, false]);
     ledger.forget(|target| target.name == "orders");
     assert!(ledger.fail_request(&send));

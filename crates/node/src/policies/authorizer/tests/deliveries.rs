@@ -68,8 +68,10 @@ fn topic_is_stopped_by_a_deny_or_a_withdrawn_allow_and_by_nothing_else() {
 
 #[test]
 fn topic_is_stopped_when_its_account_loses_any_kind_of_permission_to_send() {
-    let (user, no_condition) = (format!("arn:aws:iam::{STRANGER}:user/b"), &json!({}));
-    let (account, anybody) = (&json!({"AWS": STRANGER}), &json!("*"));
+    let user = format!("arn:aws:iam::{STRANGER}:user/b");
+    let no_condition = &json!({});
+    let account = &json!({"AWS": STRANGER});
+    let anybody = &json!("*");
     let from_office = json!({"IpAddress": {"aws:SourceIp": "10.0.0.0/8"}});
     let of_account = json!({"StringEquals": {"aws:PrincipalAccount": STRANGER}});
     let deny = &statement("Deny", account, no_condition);

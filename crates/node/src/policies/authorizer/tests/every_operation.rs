@@ -68,7 +68,8 @@ fn of_queues(operation: OperationName) -> String {
 
 /// Operations on subscriptions use this one.
 fn of_topics(operation: Operation, id: SubscriptionId) -> String {
-    let (topic, resource) = (format!("TopicArn={TOPIC}"), format!("ResourceArn={TOPIC}"));
+    let topic = format!("TopicArn={TOPIC}");
+    let resource = format!("ResourceArn={TOPIC}");
     let subscription = format!("SubscriptionArn={TOPIC}:{id}");
     match operation {
         Operation::AddPermission => {
@@ -167,7 +168,8 @@ fn anonymous_callers_can_only_confirm_and_end_http_subscriptions() {
     let http_endpoint = subscribe(&mut state, Endpoint::Http(HTTP_ENDPOINT.to_owned()));
     let of_queue = subscribe(&mut state, Endpoint::Queue(queue()));
     for operation in OperationName::ALL {
-        let (name, input) = (operation.as_str(), of_queues(*operation));
+        let name = operation.as_str();
+        let input = of_queues(*operation);
         // Of the default account, which does not own the queue.
         assert!(!may(&state, VerifiedIdentity::Anonymous, name, &input, false), "{name}");
     }

@@ -127,7 +127,8 @@ fn delete_topic() -> Command {
 }
 
 fn subscribe(endpoint: Endpoint) -> Command {
-    let (topic, is_queue) = (topic(), matches!(endpoint, Endpoint::Queue(_)));
+    let topic = topic();
+    let is_queue = matches!(endpoint, Endpoint::Queue(_));
     let subscriber = Box::new(NewSubscriber {
         endpoint,
         wanted: SubscriptionOptions::default(),
@@ -180,7 +181,8 @@ fn check(of: Of, statement: &str, refused_for: Option<&str>, requests: Vec<Sent>
     let state = state_of(of, &policy);
     for sent in requests {
         let decided = Authorizer::default().check(&state, &sent.by, &sent.command, sent.now);
-        let (by, command) = (&sent.by, &sent.command);
+        let by = &sent.by;
+        let command = &sent.command;
         assert_eq!(decided.is_ok(), sent.is_allowed, "{statement}\n{by}\n{command:?}\n{decided:?}");
     }
 }
@@ -325,7 +327,8 @@ fn unsupported_condition_keys_count_as_absent_and_are_explained() {
         );
         check(Of::Queue, &statement, None, requests);
         let state = state(Some(&format!(r#"{{"Statement": {statement}}}"#)));
-        let (by, action) = (by(OWNER, user()), "sqs:SendMessage");
+        let by = by(OWNER, user());
+        let action = "sqs:SendMessage";
         let explained = Authorizer::default().explain(&state, &by, action, &queue(), Millis(1));
         let explained = explained.expect("the queue exists");
         assert!(explained.ends_with(&format!("; the condition key {key} is never present")), "{explained}");

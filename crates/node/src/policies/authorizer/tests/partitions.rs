@@ -12,7 +12,8 @@ fn stored_policy_keeps_its_old_arn_partition_matching_until_it_is_set_again() {
         );
         let changes = Box::new(AttributeChanges { policy: Some(Change::Set(policy)), ..AttributeChanges::default() });
         let is_allowed = |state: &State| {
-            let (by, queue) = (by("222222222222", user()), queue.clone());
+            let by = by("222222222222", user());
+            let queue = queue.clone();
             let command = Command::GetQueueUrl { queue };
             Authorizer::default().check(state, &by, &command, Millis(1)).is_ok()
         };

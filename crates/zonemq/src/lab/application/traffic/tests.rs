@@ -49,7 +49,8 @@ fn each_subscriber_has_its_own_backlog_even_if_all_bodies_are_equal() {
         note(&mut requests, [at, at], &format!("Action=DeleteMessage&QueueUrl=quick&ReceiptHandle={id}"), 200, "");
     }
     let mut idle = QueueCount::default();
-    (idle.name, idle.visible) = ("idle".to_owned(), 2);
+    idle.name = "idle".to_owned();
+    idle.visible = 2;
     idle.found.extend([0, SECOND].map(|sent| Leftover { id: sent.to_string(), sent, dead_letter_source: None }));
     let mut figures = Measurements::default();
     assert_eq!(requests.measure(&mut figures, [SECOND, 20 * SECOND], Some(&[idle])), [] as [std::string::String; 0]);
@@ -64,7 +65,8 @@ fn each_subscriber_has_its_own_backlog_even_if_all_bodies_are_equal() {
 
 #[test]
 fn a_sender_that_waits_or_whose_entries_are_rejected_is_not_available() {
-    let (mut requests, send) = (Requests::default(), "Action=SendMessageBatch");
+    let mut requests = Requests::default();
+    let send = "Action=SendMessageBatch";
     for at in (0..5_000).step_by(100) {
         note(&mut requests, [at, at + 100], send, 200, "");
     }
@@ -93,7 +95,8 @@ fn note_json(requests: &mut Requests, at: u64, operation: &str, input: &Value, o
 
 /// Notes that a message is sent to the queue `jobs`, and received at once.
 fn send_and_receive(requests: &mut Requests, at: u64, receive: &Value) {
-    let (id, queue) = (at.to_string(), json!({"QueueUrl": "jobs"}));
+    let id = at.to_string();
+    let queue = json!({"QueueUrl": "jobs"});
     note_json(requests, at, "SendMessage", &queue, &json!({"MessageId": id}));
     note_json(requests, at, "ReceiveMessage", receive, &received(&id));
 }
@@ -105,7 +108,8 @@ fn received(id: &str) -> Value {
 #[test]
 fn a_rejected_message_leaves_the_backlog_after_the_visibility_timeout_of_its_requests() {
     let backlog_peak = |receive: Value, change: Option<&str>| {
-        let (mut requests, mut dead) = (Requests::default(), QueueCount::default());
+        let mut requests = Requests::default();
+        let mut dead = QueueCount::default();
         dead.dead_letter_sources.push("jobs".to_owned());
         for at in (0..10).map(|number| number * 2_000) {
             send_and_receive(&mut requests, at, &receive);
@@ -134,7 +138,8 @@ fn a_rejected_message_leaves_the_backlog_after_the_visibility_timeout_of_its_req
 
 #[test]
 fn jobs_and_dead_letters_are_measured_even_if_their_queues_are_deleted_at_the_end() {
-    let (mut requests, jobs) = (Requests::default(), json!({"QueueUrl": "jobs"}));
+    let mut requests = Requests::default();
+    let jobs = json!({"QueueUrl": "jobs"});
     let create = "Action=CreateQueue&QueueName=jobs&Attribute.1.Name=VisibilityTimeout&Attribute.1.Value=2";
     note(&mut requests, [0, 0], create, 200, "");
     send_and_receive(&mut requests, 0, &jobs);
@@ -152,7 +157,8 @@ fn jobs_and_dead_letters_are_measured_even_if_their_queues_are_deleted_at_the_en
 
 #[test]
 fn a_job_that_a_move_task_returns_is_measured_from_its_first_send() {
-    let (mut requests, jobs) = (Requests::default(), json!({"QueueUrl": "jobs"}));
+    let mut requests = Requests::default();
+    let jobs = json!({"QueueUrl": "jobs"});
     let brief = json!({"QueueUrl": "jobs", "VisibilityTimeout": 1});
     send_and_receive(&mut requests, 0, &brief);
     note_json(&mut requests, 5_000, "StartMessageMoveTask", &json!({}), &json!({}));

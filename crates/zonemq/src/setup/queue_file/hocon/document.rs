@@ -199,8 +199,11 @@ impl<'s> Document<'s> {
         for part in parts {
             literals.extend(self.replaced(part)?);
         }
-        let (mut text, mut items, mut objects) = (String::new(), Vec::new(), Layers::new());
-        let (mut has_text, mut has_list) = (false, false);
+        let mut text = String::new();
+        let mut items = Vec::new();
+        let mut objects = Layers::new();
+        let mut has_text = false;
+        let mut has_list = false;
         for literal in &literals {
             match &literal.form {
                 Form::Object(_) => objects.push(literal.clone()),
