@@ -15,10 +15,19 @@ pub(crate) const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("zonemq-queue", &["zonemq-filter", "zonemq-bug-injection"]),
     ("zonemq-sqs", &["zonemq-policy", "zonemq-queue"]),
     ("zonemq-sns", &["zonemq-contracts", "zonemq-filter", "zonemq-policy", "zonemq-queue", "zonemq-sqs"]),
+    ("zonemq-requests", &["zonemq-bug-injection", "zonemq-queue", "zonemq-world"]),
     ("zonemq-wal", &["zonemq-bug-injection", "zonemq-world"]),
     (
         "zonemq-raft",
-        &["zonemq-keys", "zonemq-bug-injection", "zonemq-queue", "zonemq-recording", "zonemq-wal", "zonemq-world"],
+        &[
+            "zonemq-keys",
+            "zonemq-bug-injection",
+            "zonemq-queue",
+            "zonemq-recording",
+            "zonemq-requests",
+            "zonemq-wal",
+            "zonemq-world",
+        ],
     ),
     (
         "zonemq-node",
@@ -32,6 +41,7 @@ pub(crate) const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
             "zonemq-queue",
             "zonemq-raft",
             "zonemq-recording",
+            "zonemq-requests",
             "zonemq-signature",
             "zonemq-sns",
             "zonemq-sqs",

@@ -19,7 +19,7 @@ use hyper::body::Incoming;
 use hyper::service::Service;
 use hyper_util::service::TowerToHyperService;
 use zonemq_keys::RouterKey;
-use zonemq_raft::Lease;
+use zonemq_requests::Lease;
 use zonemq_world::World;
 
 use crate::access::path_permissions::is_own_path;

@@ -16,6 +16,7 @@ use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_raft::{
     ExclusionReason, Group, GroupId, Host, NodeIdentity, PeerServer, Peers, StopReason, is_replica, timing,
 };
+use zonemq_requests::Session;
 use zonemq_wal::{Options, Wal};
 use zonemq_world::{AnyWorld, Clock, Random, World};
 
@@ -42,7 +43,6 @@ use crate::inspector::Inspector;
 use crate::leader::arrivals::Arrivals;
 use crate::leader::bootstrap_barrier::BootstrapBarrier;
 use crate::leader::long_polling::Waiters;
-use crate::leader::request_ids::Session;
 use crate::leader::service::LeaderService;
 use crate::leader::topic_contracts::ContractChecker;
 use crate::leader::topic_filters::FilterEvaluator;

@@ -19,7 +19,7 @@ use tokio::io::ReadHalf;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
-use zonemq_raft::Lease;
+use zonemq_requests::Lease;
 use zonemq_world::{AnyStream, Random, World};
 
 use crate::admission::Admission;

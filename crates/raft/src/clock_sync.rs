@@ -23,6 +23,7 @@ use zonemq_queue::command::{Batch, Command, Request};
 use zonemq_queue::ids::{RequestId, SessionId};
 use zonemq_queue::time::Millis;
 use zonemq_wal::GroupId;
+use zonemq_world::millis;
 
 use crate::applied::{self, Applied};
 use crate::clock::lag_notes::{LagNotes, NotedLag};
@@ -33,7 +34,7 @@ use crate::elections::leadership::Leadership;
 use crate::members::Membership;
 use crate::raft::Raft;
 use crate::storage::entry;
-use crate::timing::{QUORUM_LEASE, millis};
+use crate::timing::QUORUM_LEASE;
 use crate::transport::frame::Service;
 use crate::transport::peers::Peers;
 use crate::types::NodeId;

@@ -55,7 +55,6 @@ mod transport;
 
 // Parts that know nothing of Raft's rules.
 mod disk_times;
-mod lease;
 mod openraft_config;
 
 mod background;
@@ -65,12 +64,13 @@ mod log_throttle;
 mod members;
 mod notes;
 mod role;
-mod ticks;
 
 pub mod timing;
 
 pub mod codec;
 
+#[cfg(test)]
+mod test_clock;
 mod types;
 
 pub use applied::EntryEvents;
@@ -85,7 +85,6 @@ pub use inspection::disk_check::DiskCheck;
 pub use inspection::log_search::{Destination, FoundMessage, LogSearch};
 pub use inspection::offline_check::{StoredGroup, StoredProblem};
 pub use inspection::status::{CopyState, GroupStatus};
-pub use lease::{Expired, Grant, Lease, RemoteClock};
 pub use log_throttle::LogThrottle;
 pub use members::{GroupMembers, MemberStanding, time_to_majority};
 pub use membership::changes::{ChangeError, Step, WantedMembers};
@@ -102,7 +101,6 @@ pub use snapshots::file::UnsupportedRules;
 pub use storage::entry::{CommandSummary, EntryKind, EntrySummary};
 pub use storage::recent_entries::MAX_RECENT_ENTRIES;
 pub use teaching::tap::{RaftMessage, Tap, TappedFrame};
-pub use ticks::Ticks;
 pub use transport::duplicate_node::DuplicateNode;
 pub use transport::exclusion::ExclusionReason;
 pub use transport::identity::NodeIdentity;

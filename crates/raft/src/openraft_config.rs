@@ -2,8 +2,9 @@
 
 use openraft::{Config, ConfigError, SnapshotPolicy};
 use zonemq_bug_injection::{Limit, limit};
+use zonemq_world::millis;
 
-use crate::timing::{MAX_ROUND_TRIP, QUORUM_LEASE, millis};
+use crate::timing::{MAX_ROUND_TRIP, QUORUM_LEASE};
 
 /// Returns the configuration. The reason for each value is given beside it.
 pub(crate) fn raft_config() -> Result<Config, ConfigError> {

@@ -17,11 +17,11 @@ use tokio::time::Instant;
 use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_queue::state::State;
 use zonemq_wal::{GroupId, Wal};
+use zonemq_world::Ticks;
 
 use crate::applied::{self, Applied, AppliedBytes};
 use crate::raft::Raft;
 use crate::storage::compaction::Compactor;
-use crate::ticks::Ticks;
 
 const SNAPSHOT_CHECK: Duration = Duration::from_millis(500);
 /// The latest entries of a group are purged once this many full segments follow theirs. openraft would keep them for

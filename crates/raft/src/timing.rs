@@ -7,6 +7,7 @@
 use std::time::Duration;
 
 use zonemq_bug_injection::{Limit, limit};
+use zonemq_world::millis;
 
 /// A time that is proportional to the election timeout, which only the simulator can change. Assertions that compare
 /// only such times therefore hold for every election timeout.
@@ -115,11 +116,6 @@ pub(crate) fn pause_before(round: u32, random: u64) -> Duration {
     }
     let longest = round_lasts(round).min(MAX_PAUSE.get());
     Duration::from_millis(random % millis(longest))
-}
-
-/// A duration in whole milliseconds.
-pub const fn millis(duration: Duration) -> u64 {
-    duration.as_secs() * 1_000 + duration.subsec_millis() as u64
 }
 
 const _: () = {

@@ -14,6 +14,7 @@ mod os_errors;
 mod ownership;
 #[cfg(unix)]
 pub mod real;
+mod ticks;
 
 use std::future::Future;
 use std::io;
@@ -29,6 +30,12 @@ pub use any::{AnyClock, AnyDisk, AnyFile, AnyListener, AnyNetwork, AnyRandom, An
 pub use copy::{copy_file, link_or_copy};
 #[cfg(unix)]
 pub use ownership::give_to_folder_owner;
+pub use ticks::Ticks;
+
+/// A duration in whole milliseconds.
+pub const fn millis(duration: Duration) -> u64 {
+    duration.as_secs() * 1_000 + duration.subsec_millis() as u64
+}
 
 /// Whether the disk is full, or the quota of this user is used up. This ends when files are removed.
 pub fn is_lack_of_space(error: &io::Error) -> bool {

@@ -18,7 +18,7 @@ use parking_lot::Mutex;
 use tokio::io::{AsyncRead, ReadBuf};
 use tokio::task::yield_now;
 use tokio::time::{Instant, Sleep, sleep_until, timeout_at};
-use zonemq_raft::Ticks;
+use zonemq_world::Ticks;
 
 /// How long after the last byte of a send an orderly close of its connection is hidden from hyper.
 pub(super) const GRACE: Duration = Duration::from_secs(2);

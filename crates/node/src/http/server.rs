@@ -17,8 +17,7 @@ use hyper_util::server::graceful::GracefulShutdown;
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 use zonemq_queue::cluster::requester::Transport;
-use zonemq_raft::Ticks;
-use zonemq_world::Listener;
+use zonemq_world::{Listener, Ticks};
 
 use super::connection_limit::{ConnectionLimit, FREE_CONNECTIONS};
 use super::connection_memory::LimitedStream;

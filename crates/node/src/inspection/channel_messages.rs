@@ -8,8 +8,7 @@ use zonemq_queue::ids::QueueKey;
 use zonemq_queue::message::ContentLocation;
 use zonemq_queue::state::State;
 use zonemq_queue::time::Millis;
-use zonemq_raft::timing::millis;
-use zonemq_world::World;
+use zonemq_world::{World, millis};
 
 use super::context::InspectionContext;
 use crate::cluster_query::group_queries::{GroupQuery, Replicas};

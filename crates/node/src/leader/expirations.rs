@@ -12,7 +12,8 @@ use tokio::time::{Instant, sleep_until};
 use zonemq_queue::command::Command;
 use zonemq_queue::state::State;
 use zonemq_queue::time::Millis;
-use zonemq_raft::{Leadership, Ticks};
+use zonemq_raft::Leadership;
+use zonemq_world::Ticks;
 
 use super::service::LeaderService;
 

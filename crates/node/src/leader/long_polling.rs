@@ -16,7 +16,8 @@ use zonemq_queue::command::Event;
 use zonemq_queue::ids::QueueKey;
 use zonemq_queue::state::Readiness;
 use zonemq_queue::time::Millis;
-use zonemq_raft::{EntryEvents, Lease, PendingReply, QueueTime};
+use zonemq_raft::{EntryEvents, PendingReply, QueueTime};
+use zonemq_requests::Lease;
 
 use super::alarms::Alarms;
 use super::announcements::Announcements;

@@ -9,10 +9,11 @@ use std::time::Duration;
 use tokio::time::{MissedTickBehavior, interval, timeout_at};
 use zonemq_queue::command::{Command, Outcome};
 use zonemq_queue::ids::{MoveTaskId, QueueKey};
-use zonemq_raft::{Group, Leadership, ProposeError, Ticks};
+use zonemq_raft::{Group, Leadership, ProposeError};
+use zonemq_requests::Session;
+use zonemq_world::Ticks;
 
 use super::service::LeaderService;
-use crate::leader::request_ids::Session;
 
 /// The interval between steps that fail or move nothing, for example because a task has reached its rate limit.
 const PAUSE: Duration = Duration::from_millis(100);

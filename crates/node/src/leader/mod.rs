@@ -18,7 +18,6 @@ mod publishing;
 pub(crate) mod queue_group;
 mod reads;
 mod receives;
-pub(crate) mod request_ids;
 pub(crate) mod send_load;
 pub(crate) mod service;
 pub(crate) mod spreading;

@@ -12,10 +12,10 @@ use zonemq_queue::command::Command;
 use zonemq_queue::ids::GroupId;
 use zonemq_queue::state::State;
 use zonemq_raft::{Group, ProposeError};
+use zonemq_requests::Session;
 
 use super::arrivals::Arrivals;
 use super::long_polling::Waiters;
-use super::request_ids::Session;
 use super::service::LeaderService;
 use crate::statistics::message_counts::MessageCounters;
 use crate::statistics::queue_history::QueueHistory;

@@ -15,7 +15,8 @@ use zonemq_queue::ids::{QueueKey, RequestId};
 use zonemq_queue::message::ContentLocation;
 use zonemq_queue::state::Readiness;
 use zonemq_queue::time::Seconds;
-use zonemq_raft::{Attached, Lease, ProposeError};
+use zonemq_raft::{Attached, ProposeError};
+use zonemq_requests::Lease;
 
 use super::announcements::Announcement;
 use super::long_polling::{Offer, Waiter, Wakeup};

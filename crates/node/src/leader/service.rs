@@ -16,12 +16,12 @@ use zonemq_queue::ids::RequestId;
 use zonemq_queue::message::{Content, ContentLocation};
 use zonemq_queue::state::State;
 use zonemq_raft::{CopyState, EntryEvents, Group, Leadership, ProposeError};
+use zonemq_requests::Session;
 
 use super::arrivals::Arrivals;
 use super::bootstrap_barrier::BootstrapBarrier;
 use super::long_polling::Waiters;
 use super::protocol::{LeaderReply, LeaderRequest};
-use super::request_ids::Session;
 use super::send_load::SendLoad;
 use super::topic_contracts::ContractChecker;
 use super::topic_filters::FilterEvaluator;

@@ -21,9 +21,9 @@ use axum::http::{HeaderName, HeaderValue, Request};
 use zonemq_keys::RouterKey;
 use zonemq_queue::cluster::requester::Transport;
 use zonemq_queue::ids::{RequestId, SessionId};
-use zonemq_raft::Lease;
-use zonemq_raft::timing::millis;
+use zonemq_requests::Lease;
 use zonemq_sqs::RouterPort;
+use zonemq_world::millis;
 
 use super::leases::RouterGrant;
 use crate::access::local_request::{RoutedFromNetwork, is_this_machine};

@@ -11,9 +11,8 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use sha1::{Digest, Sha1};
-use zonemq_raft::timing::millis;
-use zonemq_raft::{Grant, Lease};
-use zonemq_world::{AnyClock, Clock};
+use zonemq_requests::{Grant, Lease};
+use zonemq_world::{AnyClock, Clock, millis};
 
 /// A [`Grant`] as a router sends it: the lease with the number `lease` is valid for `valid_millis` from `at_millis`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

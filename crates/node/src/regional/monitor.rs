@@ -16,8 +16,8 @@ use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 use zonemq_keys::{ClusterKey, RouterKey};
 use zonemq_queue::cluster::requester::Transport;
-use zonemq_raft::{RemoteClock, Ticks};
-use zonemq_world::{Address, AnyWorld, Random, World};
+use zonemq_requests::RemoteClock;
+use zonemq_world::{Address, AnyWorld, Random, Ticks, World};
 
 use super::caller::Caller;
 use super::cluster_choice::ClusterChoice;

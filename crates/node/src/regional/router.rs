@@ -11,8 +11,7 @@ use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 use zonemq_keys::{ClusterKey, RouterKey};
-use zonemq_raft::Ticks;
-use zonemq_world::{Address, AnyWorld, Listener, World};
+use zonemq_world::{Address, AnyWorld, Listener, Ticks, World};
 
 use super::attempt::Nodes;
 use super::forwarder::Forwarder;

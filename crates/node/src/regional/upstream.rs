@@ -9,9 +9,8 @@ use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
 use tokio::time::{Instant, timeout};
 use zonemq_keys::RouterKey;
-use zonemq_raft::timing::millis;
-use zonemq_raft::{Grant, RemoteClock};
-use zonemq_world::{Address, AnyNetwork, AnyStream, Network};
+use zonemq_requests::{Grant, RemoteClock};
+use zonemq_world::{Address, AnyNetwork, AnyStream, Network, millis};
 
 use super::leases::RouterGrant;
 use super::link::client::Link;

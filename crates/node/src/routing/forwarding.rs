@@ -9,7 +9,8 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::mpsc;
 use tokio::time::sleep;
 use zonemq_bug_injection::{Bug, is_injected};
-use zonemq_raft::{ForwardedRequest, GroupId, Lease, Peers, codec};
+use zonemq_raft::{ForwardedRequest, GroupId, Peers, codec};
+use zonemq_requests::Lease;
 
 use super::groups::Groups;
 use super::recovery_orders;

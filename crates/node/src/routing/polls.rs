@@ -8,13 +8,11 @@ use std::time::Duration;
 
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
-
 use tokio::time::{Instant, sleep, sleep_until, timeout_at};
-
 use zonemq_queue::command::{Command, CommandError, Outcome, Reply};
 use zonemq_queue::ids::{GroupId, QueueKey};
 use zonemq_queue::time::Seconds;
-use zonemq_raft::Lease;
+use zonemq_requests::Lease;
 
 use super::partitions::{Partitions, done};
 use super::resumable::{NotFenced, Resumable};

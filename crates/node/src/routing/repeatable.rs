@@ -21,7 +21,7 @@ use zonemq_queue::cluster::requester::Requester;
 use zonemq_queue::command::{Command, CommandError, Reply};
 use zonemq_queue::ids::RequestId;
 use zonemq_queue::spread::Spread;
-use zonemq_raft::Lease;
+use zonemq_requests::Lease;
 
 use super::router::{Router, Unavailable};
 

@@ -11,9 +11,9 @@ use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
 use zonemq_queue::ids::QueueKey;
 use zonemq_raft::{GroupId, GroupMembers, Leadership, is_replica};
+use zonemq_requests::Session;
 use zonemq_wal::RecoveredGroup;
 
-use crate::leader::request_ids::Session;
 use crate::leader::service::LeaderService;
 
 /// How long a report counts as current. Nodes report once a second, and sooner if they have news.

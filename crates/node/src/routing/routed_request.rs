@@ -8,9 +8,9 @@ use zonemq_queue::command::Command;
 use zonemq_queue::ids::QueueKey;
 use zonemq_queue::spread::Spread;
 use zonemq_queue::time::Seconds;
+use zonemq_requests::{LoneTicket, Ticket};
 
 use crate::leader::protocol::{LeaderRequest, LongPoll, WaitingReceiver};
-use crate::leader::request_ids::{LoneTicket, Ticket};
 
 /// SQS's maximum wait time.
 const MAX_WAIT: Duration = Duration::from_secs(20);

@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use zonemq_queue::ids::QueueId;
-use zonemq_raft::{Expired, Lease};
+use zonemq_requests::{Expired, Lease};
 
 /// More sightings than this are forgotten together, so that deleted queues take no memory. That only makes the next send
 /// to each queue wait once more.

@@ -9,9 +9,10 @@ use futures_util::future::join_all;
 use tokio::time::Instant;
 use zonemq_admin::responses::HandOver;
 use zonemq_bug_injection::{Bug, is_injected};
-use zonemq_raft::{Group, GroupId, RecentTimes, time_to_majority, timing::millis};
+use zonemq_raft::{Group, GroupId, RecentTimes, time_to_majority};
 use zonemq_recording::EventKind;
 use zonemq_wal::Stats;
+use zonemq_world::millis;
 
 use super::context::SlowZonesContext;
 use super::decision::{Leader, NEAR_ROUND_TRIP, Successor, Voters};

@@ -10,7 +10,7 @@ use zonemq_queue::message::ContentLocation;
 use zonemq_queue::state::State;
 use zonemq_queue::time::Millis;
 use zonemq_wal::{GroupId, Options, Progress, Record, Wal};
-use zonemq_world::{Clock, Disk, DiskFile, OpenMode, Random, World};
+use zonemq_world::{Clock, Disk, DiskFile, OpenMode, Random, World, millis};
 
 use super::file::{BackupError, BackupReader, BackupSummary};
 use crate::applied::AppliedState;
@@ -21,7 +21,6 @@ use crate::snapshots::file::{self, Assembly};
 use crate::snapshots::parts::{EntryContents, SnapshotMessage, retained};
 use crate::snapshots::store::path_of;
 use crate::storage::location_list::LocationList;
-use crate::timing::millis;
 use crate::transport::cluster_id;
 use crate::types::{LogId, Membership, NodeId, StoredMembership, Vote};
 

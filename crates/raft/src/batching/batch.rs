@@ -20,10 +20,10 @@ use zonemq_bug_injection::{Limit, limit};
 use zonemq_queue::command::{Command, Reply, Request};
 use zonemq_queue::ids::QueueKey;
 use zonemq_queue::message::ContentLocation;
+use zonemq_requests::{Expired, Lease};
 
 use crate::batching::capacity::Window;
 use crate::batching::size::Size;
-use crate::lease::{Expired, Lease};
 use crate::types::NodeId;
 
 /// The most requests in one entry, not counting [attached](Attached) receives.

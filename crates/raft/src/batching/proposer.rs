@@ -8,6 +8,7 @@ use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_queue::command::{Batch, Outcome, Reply, Request};
 use zonemq_queue::message::ContentLocation;
 use zonemq_queue::messages::identity::Identity;
+use zonemq_requests::Lease;
 use zonemq_world::{Random, World};
 
 use crate::applied::{self, Applied};
@@ -18,7 +19,6 @@ use crate::batching::size::Size;
 use crate::batching::stamper::Stamper;
 use crate::coalescing::{self, Added};
 use crate::group_config::GroupConfig;
-use crate::lease::Lease;
 use crate::raft::Raft;
 use crate::storage::entry;
 use crate::types::Payload;

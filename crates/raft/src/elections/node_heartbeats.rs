@@ -14,10 +14,10 @@ use futures_util::future::join_all;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until, timeout_at};
 use zonemq_wal::GroupId;
+use zonemq_world::{Ticks, millis};
 
 use crate::codec;
-use crate::ticks::Ticks;
-use crate::timing::{HEARTBEAT_INTERVAL, millis};
+use crate::timing::HEARTBEAT_INTERVAL;
 use crate::transport::frame::Service;
 use crate::transport::peers::Peers;
 use crate::types::{NodeId, Vote};

@@ -123,9 +123,9 @@ impl ReadRounds {
 mod tests {
     use futures_util::future::join_all;
     use tokio::time::sleep;
+    use zonemq_world::millis;
 
     use super::*;
-    use crate::timing::millis;
 
     /// Runs requests, each with the time of its arrival and its delay, against rounds of 80 ms. Returns when the rounds
     /// began, and when the requests were answered. All times are milliseconds.

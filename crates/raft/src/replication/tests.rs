@@ -11,6 +11,7 @@ use tokio::net::TcpListener;
 use tokio::sync::watch;
 use tokio::time::timeout;
 use zonemq_queue::time::Millis;
+use zonemq_world::millis;
 
 use super::network::PeerNetwork;
 use crate::GroupId;
@@ -20,7 +21,6 @@ use crate::members::Membership;
 use crate::repair::acknowledged_index::Acknowledged;
 use crate::snapshots::file::Snapshot;
 use crate::test_node::TestNode;
-use crate::timing::millis;
 use crate::types::{AppendRequest, LogEntry, LogId, Vote};
 
 async fn snapshot_of_term_2() -> Snapshot {

@@ -11,11 +11,11 @@ use tokio::sync::oneshot::error::TryRecvError;
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::{AbortHandle, JoinSet};
 use zonemq_recording::{MessageStep, Recorder};
+use zonemq_requests::Lease;
 use zonemq_wal::GroupId;
 
 use crate::codec;
 use crate::elections::node_heartbeats::NodeHeartbeat;
-use crate::lease::Lease;
 use crate::server::rpc_handlers::GroupService;
 use crate::transport::frame::{Frame, Service};
 use crate::transport::leases::Leases;
@@ -313,7 +313,7 @@ impl RunningRpcs {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::lease::tests::clock;
+    use crate::test_clock::clock;
     use crate::transport::frame::FrameContent;
 
     const GROUP: GroupId = GroupId(0);

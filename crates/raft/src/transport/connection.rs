@@ -13,11 +13,10 @@ use bytes::Buf;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt, BufReader};
 use tokio::sync::{SetOnce, mpsc, watch};
 use tokio::time::timeout;
-use zonemq_world::Network;
+use zonemq_world::{Network, Ticks};
 
 use crate::coalescing::{Added, coalesce};
 use crate::disk_times::DiskTimes;
-use crate::ticks::Ticks;
 use crate::transport::cluster_id::OwnClusterId;
 use crate::transport::dial::Dialer;
 use crate::transport::exclusion::PeerReport;

@@ -149,7 +149,7 @@ pub(crate) enum FrameContent {
     Pong,
     /// A ping with padding, which takes longer on a narrow link. The receiver reads a [`FrameContent::Ping`].
     PaddedPing(Bytes),
-    /// The [grant](crate::lease::Grant) for the next calls, with the milliseconds for which it is valid. The id of the
+    /// The [grant](zonemq_requests::Grant) for the next calls, with the milliseconds for which it is valid. The id of the
     /// frame is the grant's time on the server's clock. Sent only to a server whose greeting has numbered the
     /// connection.
     Grant(u32),

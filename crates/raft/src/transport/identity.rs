@@ -2,13 +2,11 @@
 
 use zonemq_recording::Recorder;
 use zonemq_wal::GroupId;
-use zonemq_world::Address;
+use zonemq_world::{Address, Ticks};
 
 use crate::disk_times::DiskTimes;
-use crate::ticks::Ticks;
 use crate::transport::cluster_id::OwnClusterId;
 use crate::transport::link_security::{LinkKey, LinkKeyError, LinkSecurity};
-
 use crate::types::NodeId;
 
 /// A random number that tells one process of a node from any other with the same node id.

@@ -13,10 +13,8 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, timeout};
-use zonemq_world::{AnyClock, Clock};
-
-use crate::lease::{Grant, Lease};
-use crate::timing::millis;
+use zonemq_requests::{Grant, Lease};
+use zonemq_world::{AnyClock, Clock, millis};
 
 /// The least pause between two requests for renewals, and the age from which a grant is renewed.
 const RENEWAL_PAUSE: Duration = Duration::from_millis(150);
@@ -134,7 +132,7 @@ impl Leases {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::lease::tests::clock;
+    use crate::test_clock::clock;
 
     #[tokio::test(start_paused = true)]
     async fn a_late_call_becomes_valid_only_if_its_caller_still_waits_even_on_a_slow_link() {

@@ -17,10 +17,9 @@ use tokio::sync::watch;
 use tokio::time::sleep;
 use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_wal::GroupId;
-use zonemq_world::{Address, Random, World};
+use zonemq_world::{Address, Random, Ticks, World};
 
 use crate::codec;
-use crate::ticks::Ticks;
 use crate::transport::cluster_id;
 use crate::transport::duplicate_node::{self, DuplicateNode};
 use crate::transport::exclusion::{ExclusionReason, PeerReport};

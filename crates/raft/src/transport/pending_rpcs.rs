@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot};
+use zonemq_requests::Lease;
+use zonemq_world::millis;
 
-use crate::lease::Lease;
-use crate::timing::millis;
 use crate::transport::frame::{Frame, FrameContent};
 
 /// Receives the messages of the peer. A call needs no channel with a buffer, and there may be thousands of calls.
@@ -19,7 +19,7 @@ pub(crate) enum ReplySink {
 }
 
 impl ReplySink {
-    /// The age of this RPC's [grant](crate::lease::Grant), and how long that is valid, both in milliseconds.
+    /// The age of this RPC's [grant](zonemq_requests::Grant), and how long that is valid, both in milliseconds.
     pub(crate) fn grant(&self) -> (u64, u64) {
         let (age, valid_for) = match self {
             ReplySink::Call(_, Some(lease)) => lease.age_and_validity().unwrap_or((Lease::LIMIT, Duration::ZERO)),

@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::time::Instant;
+use zonemq_requests::RemoteClock;
 use zonemq_world::Address;
 
-use crate::lease::RemoteClock;
 use crate::log_throttle::LogThrottle;
 use crate::transport::frame::{Frame, FrameContent, TrafficClass};
 use crate::transport::leases::FIRST_READING;
@@ -66,7 +66,7 @@ pub(crate) struct Reachability {
     granting: Mutex<Option<Granting>>,
 }
 
-/// The client's state for sending [grants](crate::lease::Grant), which are dated on the peer's clock.
+/// The client's state for sending [grants](zonemq_requests::Grant), which are dated on the peer's clock.
 #[derive(Debug)]
 struct Granting {
     connection: u64,

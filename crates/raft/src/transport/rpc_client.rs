@@ -7,10 +7,10 @@ use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 use bytes::Bytes;
 use tokio::sync::{mpsc, oneshot, watch};
 use zonemq_recording::{MessageStep, Recorder};
+use zonemq_requests::Lease;
 use zonemq_wal::GroupId;
 use zonemq_world::Network;
 
-use crate::lease::Lease;
 use crate::transport::connection::Connector;
 use crate::transport::dial::Dialer;
 use crate::transport::exclusion::PeerReport;

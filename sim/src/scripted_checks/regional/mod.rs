@@ -15,8 +15,8 @@ use zonemq_bug_injection::{Limit, make_small};
 use zonemq_faults::{LinkRule, Passage};
 use zonemq_queue::state::State;
 use zonemq_raft::GroupId;
-use zonemq_raft::timing::millis;
 use zonemq_scenario::ClientAddress;
+use zonemq_world::millis;
 
 use super::access_keys::{KEY, change_key, create_key, with_signatures};
 use super::operator::{Operator, Pending, Request, arn, sqs};

@@ -11,11 +11,12 @@
 use std::time::Duration;
 
 use zonemq_bug_injection::{Bug, are_election_timers_stopped, holds_paper_elections, is_injected};
+use zonemq_world::millis;
 
 use super::{Action, Machine, Phase, Time, View};
 use crate::timing::{
     CANDIDATE_STAGGER, ELECTION_TIMEOUT, IDLE_PAUSE, LEADER_LEASE, MAX_EXTRA_TIMEOUT, MAX_ROUND_TRIP,
-    MAX_SCHEDULING_DELAY, UNREAD_GRACE, extra_timeout, millis, pause_before,
+    MAX_SCHEDULING_DELAY, UNREAD_GRACE, extra_timeout, pause_before,
 };
 use crate::types::NodeId;
 

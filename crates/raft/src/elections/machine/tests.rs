@@ -8,11 +8,12 @@ use std::convert::Infallible;
 use std::fmt::{Display, Write};
 
 use datadriven::{TestCase, walk};
+use zonemq_world::millis;
 
 use super::leader::{Progress, vote_to_leave};
 use super::voter::Completeness;
 use super::*;
-use crate::timing::{HEARTBEAT_INTERVAL, OWN_HEARTBEAT_ONE_IN, UNREAD_GRACE, millis};
+use crate::timing::{HEARTBEAT_INTERVAL, OWN_HEARTBEAT_ONE_IN, UNREAD_GRACE};
 
 /// The start of a script, which is late enough to be after the origin of the machines' time.
 const START: Time = Time::from_secs(1);

@@ -15,7 +15,7 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::time::{Instant, timeout};
 use zonemq_bug_injection::{Bug, is_injected};
-use zonemq_world::{AnyClock, Clock};
+use zonemq_world::{AnyClock, Clock, millis};
 
 tokio::task_local! {
     /// The lease of the running request. It is task-local, so that no path to a log can leave it out.
@@ -67,7 +67,7 @@ impl Lease {
     pub const LIMIT: Duration = Duration::from_secs(4);
     /// How long a grant is valid before any round trip is added. On fast links, it ends before the regional router
     /// gives up a silent node.
-    pub(crate) const SHORTEST: Duration = Duration::from_millis(500);
+    pub const SHORTEST: Duration = Duration::from_millis(500);
 
     /// A lease whose grants are dated on this clock.
     pub fn new(clock: AnyClock) -> Lease {
@@ -131,7 +131,7 @@ impl Lease {
     }
 
     /// The age of the last grant, and for how long that is valid.
-    pub(crate) fn age_and_validity(&self) -> Option<(Duration, Duration)> {
+    pub fn age_and_validity(&self) -> Option<(Duration, Duration)> {
         let grant = self.grant()?;
         Some((self.now().saturating_sub(grant.at), grant.valid_for))
     }
@@ -143,12 +143,12 @@ impl Lease {
 
     /// Whether the last grant is [`LIMIT`](Self::LIMIT) old, so that even a request that already waits for its entry
     /// must be dropped.
-    pub(crate) fn has_expired(&self) -> bool {
+    pub fn has_expired(&self) -> bool {
         self.is_older_than(Lease::LIMIT)
     }
 
     /// Whether the last grant has at least this age, or there is none.
-    pub(crate) fn is_older_than(&self, least: Duration) -> bool {
+    pub fn is_older_than(&self, least: Duration) -> bool {
         self.age_and_validity().is_none_or(|(age, _)| age >= least)
     }
 
@@ -173,20 +173,20 @@ impl RemoteClock {
     }
 
     /// Whether a new reading is needed, because the bound has fallen behind by a noticeable part of a lease.
-    pub(crate) fn is_stale(self) -> bool {
+    pub fn is_stale(self) -> bool {
         self.read_at.elapsed() > Duration::from_mins(1)
     }
 
     /// The least that the other clock shows now, assuming that it is at most 0.1 % slower than the clock of this
     /// process.
     pub fn millis(self) -> u64 {
-        let since = crate::timing::millis(self.read_at.elapsed());
+        let since = millis(self.read_at.elapsed());
         self.millis.saturating_add(since - since / 1_000)
     }
 }
 
 #[cfg(test)]
-pub(crate) mod tests {
+mod tests {
     use tokio::time::sleep;
 
     use super::*;
@@ -216,7 +216,7 @@ pub(crate) mod tests {
     }
 
     /// The clock of a machine that never sleeps.
-    pub(crate) fn clock() -> AnyClock {
+    fn clock() -> AnyClock {
         clock_with_sleep(Arc::default())
     }
 

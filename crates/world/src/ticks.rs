@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use tokio::time::{Instant, Interval, MissedTickBehavior, Sleep, interval_at, sleep_until};
 
-use crate::timing::millis;
+use crate::millis;
 
 /// The moment from which the periods of several tasks are counted.
 #[derive(Clone, Copy, Debug)]
@@ -35,7 +35,7 @@ impl Ticks {
     }
 
     /// An interval on the multiples of `period`, which leaves out the ticks that it has missed.
-    pub(crate) fn every(self, period: Duration) -> Interval {
+    pub fn every(self, period: Duration) -> Interval {
         let mut ticks = interval_at(self.next(period), period);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
         ticks

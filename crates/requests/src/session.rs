@@ -1,6 +1,6 @@
-//! Request ids: this node numbers its requests, and tracks which of them are finished.
+//! Request ids: a node or a regional router numbers its requests, and tracks which of them are finished.
 //!
-//! These are the client sessions of the Raft dissertation (Ongaro, 2014, section 6.3), with the node as the client. A
+//! These are the client sessions of the Raft dissertation (Ongaro, 2014, section 6.3), with that process as the client. A
 //! request has the same id in each retry, and the state machine answers a known id with the stored reply. Each request
 //! also carries the lowest number that is still open, below which replies are dropped: with 5 and 7 open, it says 5,
 //! and the reply to 6 stays.
@@ -14,10 +14,10 @@ use parking_lot::Mutex;
 use zonemq_queue::command::{Command, Request};
 use zonemq_queue::ids::{RequestId, SessionId};
 
-/// A session of this node with one group. The state machine keeps the replies to its open requests, so that a retry never
+/// A session of this process with one group. The state machine keeps the replies to its open requests, so that a retry never
 /// takes effect twice, and drops them once the requests are finished.
 #[derive(Debug)]
-pub(crate) struct Session {
+pub struct Session {
     id: SessionId,
     numbers: Mutex<Numbers>,
 }
@@ -34,7 +34,7 @@ struct Numbers {
 
 impl Session {
     /// Creates a session. `id` must be unique among all nodes, so callers pass random bits.
-    pub(crate) fn new(id: u64) -> Session {
+    pub fn new(id: u64) -> Session {
         Session {
             id: SessionId(id),
             numbers: Mutex::new(Numbers { next: 1, open: VecDeque::new(), lone_sessions: 0, unused: Vec::new() }),
@@ -43,22 +43,24 @@ impl Session {
 
     /// A new session with the same id, for another group. Each group knows only its own sessions, so they cannot
     /// collide.
-    pub(crate) fn for_another_group(&self) -> Session {
+    #[must_use]
+    pub fn for_another_group(&self) -> Session {
         Session::new(self.id.0)
     }
 
-    pub(crate) fn id(&self) -> SessionId {
+    /// The id that all requests of this session carry.
+    pub fn id(&self) -> SessionId {
         self.id
     }
 
     /// The number of open requests, without long polls.
-    pub(crate) fn open_requests(&self) -> usize {
+    pub fn open_requests(&self) -> usize {
         self.numbers.lock().open.len()
     }
 
     /// Numbers a request that stays open for a long time. It has a session to itself meanwhile, so that it keeps no
     /// other reply in memory. The state machine learns of that session only if the request is proposed.
-    pub(crate) fn begin_alone(self: &Arc<Self>) -> LoneTicket {
+    pub fn begin_alone(self: &Arc<Self>) -> LoneTicket {
         let mut numbers = self.numbers.lock();
         let session = numbers.unused.pop().unwrap_or_else(|| {
             numbers.lone_sessions += 1;
@@ -70,7 +72,7 @@ impl Session {
     }
 
     /// Numbers a new request, which is open until the ticket is dropped.
-    pub(crate) fn begin(self: &Arc<Self>) -> Ticket {
+    pub fn begin(self: &Arc<Self>) -> Ticket {
         let mut numbers = self.numbers.lock();
         let sequence = numbers.next;
         numbers.next += 1;
@@ -81,18 +83,19 @@ impl Session {
 
 /// An open request with a session of its own, which is used again afterwards.
 #[derive(Debug)]
-pub(crate) struct LoneTicket {
+pub struct LoneTicket {
     owner: Arc<Session>,
     id: RequestId,
 }
 
 impl LoneTicket {
-    pub(crate) fn id(&self) -> RequestId {
+    /// The id of all attempts of this request.
+    pub fn id(&self) -> RequestId {
         self.id
     }
 
     /// The request to propose. Retries have the same id.
-    pub(crate) fn request(&self, command: Command) -> Box<Request> {
+    pub fn request(&self, command: Command) -> Box<Request> {
         request(self.id, self.id.sequence, command)
     }
 }
@@ -105,7 +108,7 @@ impl Drop for LoneTicket {
 
 /// An open request. Dropping the ticket finishes it.
 #[derive(Debug)]
-pub(crate) struct Ticket {
+pub struct Ticket {
     session: Arc<Session>,
     sequence: u64,
     foreign_id: Option<RequestId>,
@@ -114,18 +117,19 @@ pub(crate) struct Ticket {
 
 impl Ticket {
     /// Replaces the id by that of a [`LoneTicket`] in another process. The request still counts as open here.
-    pub(crate) fn with_id(mut self, id: Option<RequestId>) -> Ticket {
+    #[must_use]
+    pub fn with_id(mut self, id: Option<RequestId>) -> Ticket {
         self.foreign_id = id;
         self
     }
 
     /// Whether there was an attempt before the latest one, which may take effect whatever the latest reply is.
-    pub(crate) fn was_repeated(&self) -> bool {
+    pub fn was_repeated(&self) -> bool {
         self.attempts.load(Relaxed) > 1
     }
 
     /// The request to propose. Retries have the same id.
-    pub(crate) fn request(&self, command: Command) -> Box<Request> {
+    pub fn request(&self, command: Command) -> Box<Request> {
         self.attempts.fetch_add(1, Relaxed);
         if let Some(id) = self.foreign_id {
             return request(id, id.sequence, command);
