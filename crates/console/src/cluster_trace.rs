@@ -5,8 +5,9 @@ use axum::extract::{Path, State};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use zonemq_admin::story::{NodeEvents, Story};
-use zonemq_node::url_query::message_id;
-use zonemq_node::{Inspector, Refusal};
+use zonemq_edge::refusal::Refusal;
+use zonemq_edge::url_query::message_id;
+use zonemq_node::Inspector;
 
 /// The state of a message on all nodes, and its life.
 #[derive(Debug, Serialize)]

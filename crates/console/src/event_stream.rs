@@ -12,8 +12,8 @@ use bytes::Bytes;
 use futures_util::{StreamExt, stream};
 use tokio::sync::{mpsc, watch};
 use tokio::time::timeout;
+use zonemq_edge::url_query::text_in;
 use zonemq_node::Inspector;
-use zonemq_node::url_query::text_in;
 
 use crate::viewers::{ClusterViews, Detail, MAX_VIEWERS, Viewer};
 

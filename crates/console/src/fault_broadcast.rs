@@ -12,8 +12,9 @@ use axum::http::{Method, StatusCode};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
+use zonemq_edge::client::json_request;
 use zonemq_faults::Fault;
-use zonemq_node::{FAULTS_ARE_OFF, Inspector, json_request};
+use zonemq_node::{FAULTS_ARE_OFF, Inspector};
 
 use crate::stopped_nodes::StoppedNodes;
 

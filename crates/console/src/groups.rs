@@ -8,8 +8,9 @@ use axum::http::{Uri, header};
 use axum::response::{IntoResponse, Response};
 use futures_util::future::join_all;
 use zonemq_admin::responses::Contents;
-use zonemq_node::url_query::number_in;
-use zonemq_node::{Inspector, Refusal};
+use zonemq_edge::refusal::Refusal;
+use zonemq_edge::url_query::number_in;
+use zonemq_node::Inspector;
 
 use crate::aggregation::nodes_json;
 use crate::viewers::Detail;

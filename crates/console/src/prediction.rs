@@ -7,7 +7,8 @@ use axum::extract::State;
 use serde::Serialize;
 use zonemq_admin::prediction::{ClusterView, Prediction, describe_groups, predict};
 use zonemq_admin::responses::QueueGroupStatus;
-use zonemq_node::{Inspector, Refusal};
+use zonemq_edge::refusal::Refusal;
+use zonemq_node::Inspector;
 
 /// As many as a page shows.
 const MAX_NODES: usize = 9;

@@ -5,8 +5,9 @@ use axum::extract::State;
 use axum::http::Uri;
 use futures_util::future::try_join_all;
 use zonemq_admin::prediction::ELECTION_TIMEOUT_MILLIS;
-use zonemq_node::url_query::number_in;
-use zonemq_node::{Inspector, Member, Refusal};
+use zonemq_edge::refusal::Refusal;
+use zonemq_edge::url_query::number_in;
+use zonemq_node::{Inspector, Member};
 use zonemq_recording::{ClockOffset, KEPT_MILLIS, Node, NodeBuffer, Recording, merge, micros};
 
 /// `GET /console/recording?millis=N`, with `&group=N` for a queue group.

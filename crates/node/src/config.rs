@@ -5,13 +5,17 @@ pub(crate) mod setup;
 use std::fmt;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
-use axum::http::{HeaderMap, HeaderValue};
+use axum::http::Uri;
 use zonemq_admin::responses::PeerInfo;
-use zonemq_keys::{ClusterKey, KmsKeys, Secret};
+use zonemq_edge::emulator::config::OtherServices;
+use zonemq_edge::memory_budget::MemoryBudget;
+use zonemq_edge::origin_check::OriginCheck;
+use zonemq_edge::plain_http::PlainHttp;
+use zonemq_edge::tls::authorities::Authorities;
+use zonemq_edge::tls::certificate::ShownCertificate;
+use zonemq_keys::{ClusterKey, KmsKeys};
 use zonemq_policy::Subnet;
 use zonemq_queue::cluster::rules::Build;
 use zonemq_queue::command::Cooldown;
@@ -20,15 +24,12 @@ use zonemq_raft::{Group, GroupConfig, GroupId, LinkKey};
 use zonemq_recording::Recorder;
 use zonemq_sqs::shared::Links;
 use zonemq_wal::{Marking, Progress};
-use zonemq_world::Address;
+use zonemq_world::{Address, Host};
 
 use crate::config::setup::Setup;
 use crate::fault_injection::active_faults::ActiveFaults;
 use crate::fault_injection::chaos::Chaos;
 use crate::folder_marks::FolderMark;
-use crate::memory_budget::MemoryBudget;
-use crate::tls::authorities::Authorities;
-use crate::tls::certificate::ShownCertificate;
 
 /// A node of the cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -76,6 +77,21 @@ impl NodeConfig {
         }
     }
 
+    /// The check of the origins and host names in requests to this node.
+    pub(crate) fn origin_check(&self) -> OriginCheck {
+        let own = self.own().and_then(|it| match &it.api.host {
+            Host::Name(name) => Some(name.clone()),
+            Host::Ip(_) => None,
+        });
+        let public = self.public_url.as_ref().and_then(|url| Some(url.parse::<Uri>().ok()?.host()?.to_owned()));
+        OriginCheck {
+            host_names: self.host_names.clone(),
+            announced_names: own.into_iter().chain(public).collect(),
+            is_loopback_only: self.api.ip().is_loopback(),
+            admin_from: self.admin_from.clone(),
+        }
+    }
+
     /// The state of chaos, if it takes part in requests.
     pub(crate) fn chaos(&self) -> Option<&Chaos> {
         self.faults.as_ref()?.chaos().filter(|it| it.is_awake())
@@ -86,8 +102,6 @@ impl NodeConfig {
     pub const SEGMENT_BYTES: u64 = 16 << 20;
     /// Recommended pause between scrubs: all stored data is read at least once a day.
     pub const SCRUB_PAUSE: Duration = Duration::from_hours(12);
-    /// The lowest usable limit of open files. With fewer, the log and the peers leave no room for clients.
-    pub const MIN_OPEN_FILES: usize = 64;
     /// Recommended number of entries between state comparisons: some seconds under full load.
     pub const COMPARE_EVERY: u64 = 8192;
 
@@ -155,15 +169,6 @@ impl ClientTls {
             ClientTls::Auto => Some(ShownCertificate::default()),
         }
     }
-}
-
-/// Callers that may use plain HTTP.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum PlainHttp {
-    /// All callers.
-    FromAnywhere,
-    /// Callers on this machine: all others must use TLS.
-    FromHere,
 }
 
 /// Whether requests must be signed.
@@ -350,39 +355,4 @@ pub(crate) fn log_folder(data: &Path) -> PathBuf {
 
 pub(crate) fn snapshots_folder(data: &Path) -> PathBuf {
     data.join("snapshots")
-}
-
-/// Another emulator of AWS, which shares the address of a local cluster.
-#[derive(Clone, Debug)]
-pub struct OtherServices {
-    /// The address at which the emulator listens for plain HTTP.
-    pub address: zonemq_world::Address,
-    /// Whether requests are forwarded for callers on any machine.
-    pub from_anywhere: bool,
-    /// The networks, besides this machine, for whose callers requests are forwarded if `from_anywhere` is false.
-    pub from_networks: Vec<Subnet>,
-    /// The secret that admits requests, if the emulator is `MiniStack` with the bridge to this cluster.
-    pub bridge_secret: Option<Secret<String>>,
-    /// Whether the emulator has not started yet, because it starts at the first call.
-    pub awaits_first_call: Arc<AtomicBool>,
-    /// Whether the emulator gets only those calls of STS that zonemq does not answer.
-    pub is_only_for_sts: bool,
-    /// Receives warnings for the user about forwarded calls that expect the emulator to reach a queue or topic. While the
-    /// channel is full, warnings are dropped.
-    pub warnings: tokio::sync::mpsc::Sender<String>,
-}
-
-impl OtherServices {
-    pub(crate) fn is_bridge(&self) -> bool {
-        self.bridge_secret.is_some()
-    }
-
-    /// Adds the secret in this header, if the emulator has the bridge.
-    pub(crate) fn add_secret(&self, header: &'static str, headers: &mut HeaderMap) {
-        let secret = self.bridge_secret.as_ref();
-        // The secret is hexadecimal, and so a valid value.
-        if let Some(Ok(secret)) = secret.map(|it| HeaderValue::from_str(it.expose())) {
-            headers.insert(header, secret);
-        }
-    }
 }

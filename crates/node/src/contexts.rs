@@ -4,6 +4,9 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
 use tokio::sync::{Semaphore, watch};
+use zonemq_edge::emulator::config::OtherServices;
+use zonemq_edge::emulator::connections::EmulatorConnections;
+use zonemq_edge::request_body::RequestBodies;
 use zonemq_queue::time::Millis;
 use zonemq_sqs::{Defaults, SharedMd5};
 use zonemq_world::{AnyWorld, Clock, World};
@@ -12,15 +15,12 @@ use crate::access::authentication::Authenticator;
 use crate::access::context::AccessContext;
 use crate::admin::context::AdminContext;
 use crate::api::context::ApiContext;
-use crate::api::emulator_connections::EmulatorConnections;
 use crate::backup;
 use crate::backup::context::BackupContext;
 use crate::cluster_query::peer::PeerClient;
-use crate::config::{NodeConfig, OtherServices};
+use crate::config::NodeConfig;
 use crate::encryption::keyring::Keyring;
 use crate::event_catalog::context::CatalogContext;
-use crate::http::origin_check::OriginCheck;
-use crate::http::request_body::RequestBodies;
 use crate::inspection::context::InspectionContext;
 use crate::inspection::function_reports::FunctionReports;
 use crate::inspection::queue_ranking::QueueReadings;
@@ -75,7 +75,7 @@ impl Contexts {
         let clock = world.clock().clone();
         let cluster = groups.cluster().clone();
         let authenticator = Arc::new(Authenticator::new(&config, keyring.clone(), clock, cluster));
-        let origin_check = Arc::new(OriginCheck::new(&config));
+        let origin_check = Arc::new(config.origin_check());
         let readiness = Readiness::new(&config);
         let recorder = &config.recorder;
         let peer_client = PeerClient {

@@ -18,21 +18,21 @@ use http_body_util::Either;
 use hyper::body::Incoming;
 use hyper::service::Service;
 use hyper_util::service::TowerToHyperService;
+use zonemq_edge::early_close::CloseGuard;
+use zonemq_edge::emulator::forwarding::{self, Forwarding};
+use zonemq_edge::own_paths::is_own_path;
+use zonemq_edge::plain_http::PLAIN_HTTP_PATHS;
+use zonemq_edge::refusal::Refusal;
+use zonemq_edge::request_body::RequestBody;
 use zonemq_keys::RouterKey;
 use zonemq_requests::Lease;
 use zonemq_world::World;
 
-use crate::access::path_permissions::is_own_path;
 use crate::access::{console_login, path_permissions};
 use crate::admin::{access_keys, chosen_messages, clock, recovery, reset, scale};
 use crate::api::context::ApiContext;
-use crate::api::forwarding::{self, Forwarding};
 use crate::api::handler::{self, ApiResponse};
 use crate::contexts::Contexts;
-use crate::http::early_close::CloseGuard;
-use crate::http::plain_http::PLAIN_HTTP_PATHS;
-use crate::http::refusal::Refusal;
-use crate::http::request_body::RequestBody;
 use crate::metrics::endpoint;
 use crate::regional::caller::{Identity, Routed};
 use crate::regional::leases::RouterLeases;
@@ -163,12 +163,12 @@ impl Endpoints {
     /// for it. Otherwise rewrites a probe of `/` to `/health`, and the health check of another emulator to that of
     /// LocalStack, unless the forwarding should pass it on.
     fn reroute_for_tests<B>(&self, request: &mut Request<B>) -> Option<Forwarding<'_>> {
-        let emulator = Forwarding::of(&self.node).filter(|it| forwarding::is_for_other_service(it.to, request));
+        let emulator = self.node.emulator().filter(|it| forwarding::is_for_other_service(it.to, request));
         if emulator.is_none() && self.node.config.setup.is_for_tests {
             if is_probe_of_root(request) {
                 *request.uri_mut() = Uri::from_static("/health");
             } else if let Some(path) = setup::localstack::equivalent_of(request.uri().path())
-                && Forwarding::of_all_services(&self.node).is_none_or(|it| it.to.is_bridge())
+                && self.node.emulator_of_all_services().is_none_or(|it| it.to.is_bridge())
             {
                 *request.uri_mut() = Uri::from_static(path);
             }

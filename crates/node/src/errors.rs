@@ -1,10 +1,10 @@
 //! Errors that prevent a node from starting, or force it to stop.
 
 use std::io;
-use std::net::SocketAddr;
 use std::path::PathBuf;
 
 use zonemq_admin::responses::MissingKey;
+use zonemq_edge::listener::ListenError;
 use zonemq_raft::{DuplicateNode, GroupError, HostError, LinkKeyError, UnsupportedRules};
 use zonemq_wal::{OpenError, WalFailed};
 
@@ -12,13 +12,8 @@ use zonemq_wal::{OpenError, WalFailed};
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {
     /// The address is in use, or does not belong to this machine.
-    #[error("cannot listen on {address}: {source}")]
-    Listen {
-        /// The address.
-        address: SocketAddr,
-        /// The error of the operating system.
-        source: io::Error,
-    },
+    #[error(transparent)]
+    Listen(#[from] ListenError),
     /// The list of members does not contain this node.
     #[error("node n{0} is missing in its list of members: add it, with its addresses")]
     NotAMember(u64),

@@ -10,13 +10,13 @@ use bytes::Bytes;
 use serde_json::Value;
 use tokio::sync::watch;
 use zonemq_admin::responses::{Contents, QueueGroupStatus};
+use zonemq_edge::refusal::Refusal;
 use zonemq_queue::ids::MessageId;
 use zonemq_world::{Address, Clock, World};
 
 use crate::cluster_query::group_queries::GroupQuery;
 use crate::cluster_query::inspection::Inspection;
 use crate::config::{Member, NodeConfig};
-use crate::http::refusal::Refusal;
 use crate::inspection::context::InspectionContext;
 use crate::inspection::message_trace::message_in;
 use crate::inspection::node_queries::query_node;

@@ -67,37 +67,27 @@ mod statistics;
 
 // Building blocks that do not depend on Raft groups.
 mod data_folder;
-mod file_descriptors;
-mod http;
 mod readiness;
 
 mod config;
 
-mod admission;
-mod body_memory;
-pub mod bridge;
 mod errors;
 mod fault_injection;
 mod folder_marks;
-mod memory_budget;
 mod message_kinds;
 mod mistakes;
-mod tls;
 
-pub use api::forwarding::ServiceCall;
 pub use backup::endpoints::{BACKUP_PATH, RESUME_WEBHOOKS_PATH};
 pub use backup::restore::{Restore, RestoreError};
 pub use cluster_query::names::is_near_match;
-pub use cluster_query::peer::json_request;
 pub use config::{
     Authentication, BodyEncryption, ChosenAddresses, ClientTls, ClockCommand, IfUnrecorded, Member, NodeConfig,
-    OtherServices, PlainHttp, TopicSignatures,
+    TopicSignatures,
 };
 pub use data_folder::Stored;
 pub use errors::{NodeFailure, StartError, UnsafeSettings};
 pub use fault_injection::active_faults::ActiveFaults;
 pub use folder_marks::FolderMark;
-pub use memory_budget::MemoryBudget;
 pub use mistakes::HINT_TARGET;
 
 pub use config::setup::Attributes;
@@ -110,8 +100,6 @@ pub use config::setup::SetupStage;
 pub use config::setup::TopicDefinition;
 pub use config::setup::is_http_endpoint;
 pub use fault_injection::endpoints::FAULTS_ARE_OFF;
-pub use http::refusal::Refusal;
-pub use http::url_query;
 pub use inspection::recording::OwnRecording;
 pub use inspector::{Answer, Inspector};
 pub use membership::zone_risk::{ZoneRisk, zone_risk};
@@ -121,9 +109,6 @@ pub use readiness::FILE_IS_PENDING;
 pub use regional::router::{RegionalRouter, RouterConfig};
 pub use regional::traffic::{Exchange, Traffic};
 pub use setup::endpoints::SETUP_PATH;
-pub use tls::authorities::Authorities;
-pub use tls::authorities::InvalidAuthorities;
-pub use tls::certificate::{Certificate, CertificateError, ShownCertificate, Validity};
 pub use zonemq_keys::KmsKeys;
 pub use zonemq_policy::{InvalidSubnet, Subnet};
 pub use zonemq_queue::cluster::rules::{Build, RulesVersion};

@@ -1,6 +1,7 @@
 //! Assembles, starts and stops a node.
 
 mod cluster_tasks;
+mod listeners;
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -13,6 +14,13 @@ use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use zonemq_admin::prediction;
 use zonemq_bug_injection::{Bug, is_injected};
+use zonemq_edge::admission::Admission;
+use zonemq_edge::body_memory::BodyMemory;
+use zonemq_edge::connection_limit::ConnectionLimit;
+use zonemq_edge::file_descriptors::FileDescriptors;
+use zonemq_edge::protocols::{Accepted, Protocols};
+use zonemq_edge::server;
+use zonemq_edge::tls_acceptor::TlsServer;
 use zonemq_raft::{
     ExclusionReason, Group, GroupId, Host, NodeIdentity, PeerServer, Peers, StopReason, is_replica, timing,
 };
@@ -20,8 +28,7 @@ use zonemq_requests::Session;
 use zonemq_wal::{Options, Wal};
 use zonemq_world::{AnyWorld, Clock, Random, World};
 
-use crate::admission::Admission;
-use crate::body_memory::BodyMemory;
+use self::listeners::listen_as_node;
 use crate::cluster_query::history_exchange;
 use crate::config::{ClientTls, NodeConfig, log_folder};
 use crate::contexts::Contexts;
@@ -30,15 +37,9 @@ use crate::encryption::message_bodies::Encryption;
 use crate::endpoints::Endpoints;
 use crate::errors::{NodeFailure, StartError, UnsafeSettings};
 use crate::fault_injection::active_faults::remove_expired;
-use crate::file_descriptors::FileDescriptors;
 use crate::folder_marks::FolderMark;
 use crate::full_nodes::coordination::exchange_reports;
 use crate::full_nodes::memory_check;
-use crate::http::connection_limit::ConnectionLimit;
-use crate::http::listener::listen_as_node;
-use crate::http::protocols::{Accepted, Protocols};
-use crate::http::server;
-use crate::http::tls_acceptor::TlsServer;
 use crate::inspector::Inspector;
 use crate::leader::arrivals::Arrivals;
 use crate::leader::bootstrap_barrier::BootstrapBarrier;

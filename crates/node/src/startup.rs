@@ -9,10 +9,10 @@ use axum::response::IntoResponse;
 use futures_util::future::Either;
 use hyper::body::Incoming;
 use tokio::sync::watch;
+use zonemq_edge::early_close::CloseGuard;
 
 use crate::api::handler::ApiResponse;
 use crate::endpoints::Endpoints;
-use crate::http::early_close::CloseGuard;
 use crate::status::health;
 
 /// The endpoints of a node that may not have started yet.

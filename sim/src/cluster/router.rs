@@ -2,7 +2,8 @@
 
 use std::net::{IpAddr, SocketAddr};
 
-use zonemq_node::{MemoryBudget, RegionalRouter, RouterConfig};
+use zonemq_edge::memory_budget::MemoryBudget;
+use zonemq_node::{RegionalRouter, RouterConfig};
 use zonemq_scenario::ClientAddress;
 use zonemq_world::AnyWorld;
 

@@ -7,10 +7,12 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::sync::Notify;
+use zonemq_edge::memory_budget::MemoryBudget;
+use zonemq_edge::plain_http::PlainHttp;
+use zonemq_edge::tls::authorities::Authorities;
 use zonemq_node::{
-    Authentication, Authorities, BodyEncryption, Build, ClientTls, ClockCommand, Cooldown, FolderMark, LinkKey,
-    Marking, Member, MemoryBudget, Node, NodeConfig, NodeFailure, PlainHttp, Progress, RulesVersion, StartError,
-    TopicSignatures,
+    Authentication, BodyEncryption, Build, ClientTls, ClockCommand, Cooldown, FolderMark, LinkKey, Marking, Member,
+    Node, NodeConfig, NodeFailure, Progress, RulesVersion, StartError, TopicSignatures,
 };
 use zonemq_raft::{Group, GroupError};
 use zonemq_scenario::Store;
@@ -18,11 +20,10 @@ use zonemq_wal::OpenError;
 use zonemq_workload::Credentials;
 use zonemq_world::{AnyWorld, World};
 
-use crate::cluster::Host;
 use crate::cluster::addresses::{AddressBook, FIRST_PEER_PORT};
 use crate::cluster::builds::Installed;
 use crate::cluster::joining::Joining;
-use crate::cluster::signatures;
+use crate::cluster::{Host, signatures};
 use crate::world::SimWorld;
 
 pub(crate) const API_PORT: u16 = 4100;

@@ -13,6 +13,8 @@ use axum::http::Request;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use tokio::time::timeout;
+use zonemq_edge::failure::Denied;
+use zonemq_edge::local_request::RoutedFromNetwork;
 use zonemq_keys::{AccessKey, ClusterKey, ROOT_KEY_PREFIX, Secret};
 use zonemq_queue::cluster::access_keys::{AccessKeyCommand, KeyStatus, StoredKey};
 use zonemq_queue::cluster::requester::{Requester, Transport, VerifiedIdentity};
@@ -25,7 +27,6 @@ use zonemq_sqs::{CallerIdentity, Defaults, Denial, Identity};
 use zonemq_world::AnyClock;
 
 use super::console_session::ConsoleSessions;
-use super::local_request::RoutedFromNetwork;
 use super::request_time::Now;
 use super::requirement::Requirement;
 use crate::config::{Authentication, IfUnrecorded, NodeConfig};
@@ -41,13 +42,6 @@ const MAX_SIGNING_KEYS: usize = 10_000;
 
 /// How long a request waits for this node to apply its log, before the client is asked to retry.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(5);
-
-/// Why a request is rejected, in the terms of the called service.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Denied {
-    pub(crate) denial: Denial,
-    pub(crate) why: String,
-}
 
 /// Authenticates requests by the root access keys, one for each cluster key, and by those in the replicated state.
 #[derive(Debug)]

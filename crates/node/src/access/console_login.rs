@@ -7,10 +7,10 @@ use axum::extract::{ConnectInfo, State};
 use axum::http::header::SET_COOKIE;
 use axum::http::{Extensions, HeaderMap, StatusCode, Uri};
 use axum::response::{IntoResponse, Redirect, Response};
+use zonemq_edge::local_request::is_this_machine;
 use zonemq_queue::cluster::requester::Transport;
 
 use super::context::AccessContext;
-use super::local_request::is_this_machine;
 
 /// `GET /console/enter?pass=…`: exchanges the token of a login link for a session cookie, and redirects to the console.
 pub(crate) async fn log_in(

@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
+use zonemq_edge::origin_check::OriginCheck;
 use zonemq_world::AnyWorld;
 
 use super::authentication::Authenticator;
 use crate::config::NodeConfig;
-use crate::http::origin_check::OriginCheck;
 
 #[derive(Debug)]
 pub(crate) struct AccessContext {

@@ -4,7 +4,6 @@ pub(crate) mod authentication;
 pub(crate) mod console_login;
 mod console_session;
 pub(crate) mod context;
-pub(crate) mod local_request;
 pub(crate) mod operator_request;
 pub(crate) mod path_permissions;
 pub(crate) mod request_time;

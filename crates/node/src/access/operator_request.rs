@@ -6,9 +6,9 @@ use axum::body::{Body, to_bytes};
 use axum::extract::FromRequest;
 use axum::http::Request;
 use bytes::Bytes;
+use zonemq_edge::refusal::Refusal;
 
 use super::authentication::Authenticator;
-use crate::http::refusal::Refusal;
 
 const MAX_BODY_BYTES: usize = 32 << 10;
 

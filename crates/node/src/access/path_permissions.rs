@@ -9,13 +9,12 @@ use axum::http::Request;
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
+use zonemq_edge::local_request::{check_direct, check_local, is_this_machine};
+use zonemq_edge::refusal::Refusal;
 use zonemq_world::{Network, World};
 
 use super::context::AccessContext;
-use super::local_request::{check_direct, check_local, is_this_machine};
 use crate::config::ClockCommand;
-use crate::http::refusal::Refusal;
-use crate::sns_signatures::key::PATH_PREFIX;
 
 /// The maximum size of a body that is read to check its signature. No path needs nearly as much.
 const MAX_BODY_BYTES: usize = 2 << 20;
@@ -23,29 +22,6 @@ pub(crate) const ADVANCE: &str = "/admin/clock/advance";
 const HOW_TO_SIGN: &str = "The `zonemq` commands sign their requests if they find the cluster key: set \
                            ZONEMQ_CLUSTER_KEY to the path of its file. For a browser, `zonemq console` prints a login \
                            link.";
-
-/// Prefixes of the node's own paths. Paths of SQS begin with an account, or are empty.
-const OWN_PREFIXES: [&str; 8] = [
-    "/health",
-    "/metrics",
-    "/admin/",
-    "/console",
-    "/_localstack/health",
-    "/_localstack/init",
-    "/_aws/sqs/messages",
-    PATH_PREFIX,
-];
-
-/// Whether a path is the node's own, and not one of SQS and SNS.
-pub(crate) fn is_own_path(path: &str) -> bool {
-    OWN_PREFIXES.iter().any(|own| path.starts_with(own))
-}
-
-/// Whether a path for which [`is_own_path`] holds merely begins with the same letters as one of the node's paths, as that
-/// of an S3 bucket `healthcare` does.
-pub(crate) fn only_resembles_own_path(path: &str) -> bool {
-    !path.starts_with(PATH_PREFIX) && PATHS.iter().all(|(own, _)| own.split('/').nth(1) != path.split('/').nth(1))
-}
 
 /// Access level of a path.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -16,6 +16,7 @@ use http::Method;
 use tokio::time::{Instant, timeout_at};
 use zonemq_admin::requests::{KeyChange, PolicyQuestion};
 use zonemq_admin::responses::KeyInfo;
+use zonemq_edge::refusal::Refusal;
 use zonemq_policy::{Kind, Policy};
 use zonemq_queue::cluster::access_keys::{AccessKeyCommand, KeyStatus};
 use zonemq_queue::cluster::requester::{Requester, Transport, VerifiedIdentity};
@@ -26,7 +27,6 @@ use zonemq_world::World;
 use super::context::AdminContext;
 use crate::access::operator_request::OperatorRequest;
 use crate::cluster_query::group_queries::GroupQuery;
-use crate::http::refusal::Refusal;
 use crate::leader::service::LeaderService;
 use crate::secrets::cluster_secrets::ensure_key;
 

@@ -10,6 +10,8 @@ use axum::http::Uri;
 use futures_util::future::join_all;
 use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
+use zonemq_edge::refusal::Refusal;
+use zonemq_edge::url_query::message_id;
 use zonemq_queue::command::{Command, Outcome};
 use zonemq_queue::ids::{MessageId, MessageKey, QueueKey};
 use zonemq_world::World;
@@ -18,8 +20,6 @@ use super::context::AdminContext;
 use crate::cluster_query::group_queries::GroupQuery;
 use crate::cluster_query::left_out::LeftOut;
 use crate::cluster_query::queue_key::{CATCH_UP_TIMEOUT, queue_named};
-use crate::http::refusal::Refusal;
-use crate::http::url_query::message_id;
 use crate::leader::service::LeaderService;
 
 /// The maximum number of messages in one request.

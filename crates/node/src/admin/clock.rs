@@ -6,12 +6,12 @@ use axum::http::StatusCode;
 use axum::routing::{any, post};
 use serde_json::{Value, json};
 use zonemq_admin::requests::ClockAdvance;
+use zonemq_edge::refusal::Refusal;
 use zonemq_queue::command::{Command, Outcome};
 
 use crate::access::path_permissions::ADVANCE;
 use crate::config::ClockCommand;
 use crate::fault_injection::endpoints::FAULTS_ARE_OFF;
-use crate::http::refusal::Refusal;
 use crate::routing::router::Router;
 
 /// The route of the clock. Only test nodes allow it, because advancing the clock may expire all messages, and cannot be

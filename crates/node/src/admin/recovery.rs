@@ -14,10 +14,10 @@ use zonemq_admin::diagnosis::{
     Continued, Diagnosis, RecoveryPlan, RecoveryRequest, diagnose, group_name, plan_recovery,
 };
 use zonemq_admin::requests::RecoverFrom;
+use zonemq_edge::refusal::Refusal;
 use zonemq_raft::RecoveryError;
 
 use super::context::AdminContext;
-use crate::http::refusal::Refusal;
 use crate::membership::destroyed;
 use crate::status::survey;
 

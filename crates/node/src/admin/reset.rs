@@ -12,20 +12,20 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::{any, post};
 use axum::{Json, Router};
 use tokio::time::{Instant, sleep};
+use zonemq_edge::emulator::forwarding::RESETS_OF_EMULATORS;
+use zonemq_edge::refusal::Refusal;
+use zonemq_edge::url_query::text_in;
 use zonemq_queue::command::Command;
 use zonemq_queue::ids::{QueueKey, TopicKey};
 use zonemq_queue::topics::command::TopicCommand;
 
 use crate::api::bulk::run_all;
 use crate::api::context::ApiContext;
-use crate::api::forwarding::{Forwarding, RESETS_OF_EMULATORS};
 use crate::api::queue_file;
 use crate::cluster_query::group_queries::GroupQuery;
 use crate::cluster_query::names::names_in;
 use crate::config::ClockCommand;
 use crate::fault_injection::endpoints::FAULTS_ARE_OFF;
-use crate::http::refusal::Refusal;
-use crate::http::url_query::text_in;
 use crate::mistakes::Mistake;
 
 const RESET: &str = "/admin/reset";
@@ -67,7 +67,7 @@ async fn reset(
         node.readiness.until_file_applied().await?;
         let deleted = delete_all(&node).await?;
         // Reset the bridge while no queue exists, so that no earlier event reaches a newly created queue.
-        let of_bridge = match Forwarding::of_bridge(&node) {
+        let of_bridge = match node.bridge() {
             Some(bridge) => bridge.ask(Method::POST, RESET_OF_BRIDGE).await,
             None => Ok(None),
         };
@@ -108,7 +108,8 @@ async fn recreate(node: &ApiContext) -> Result<(), String> {
 }
 
 async fn reset_other_services(node: &ApiContext, caller: SocketAddr) -> Result<(), Refusal> {
-    let emulator = Forwarding::of_all_services(node)
+    let emulator = node
+        .emulator_of_all_services()
         .ok_or_else(|| Refusal::bad_request("nothing was reset, because this server has no --other-services"))?;
     emulator.check_caller(caller.ip().to_canonical()).map_err(Refusal::forbidden)?;
     for path in RESETS_OF_EMULATORS {

@@ -10,6 +10,7 @@ use tokio::time::timeout;
 use zonemq_admin::refusals::RefusalCode;
 use zonemq_admin::requests::ScaleRequest;
 use zonemq_admin::responses::{DEFAULT_QUEUE_GROUPS, Scale, SpreadQueue};
+use zonemq_edge::refusal::Refusal;
 use zonemq_queue::channels::GroupCommand;
 use zonemq_queue::cluster::members::MemberError;
 use zonemq_queue::command::{Command, CommandError, Reply};
@@ -21,7 +22,6 @@ use zonemq_queue::state::State as Replica;
 use super::context::AdminContext;
 use crate::access::operator_request::OperatorRequest;
 use crate::cluster_query::queue_key::queue_named;
-use crate::http::refusal::Refusal;
 use crate::placement::planner;
 use crate::routing::router::Unavailable;
 

@@ -2,17 +2,19 @@
 
 use std::sync::Arc;
 
+use zonemq_edge::emulator::connections::EmulatorConnections;
+use zonemq_edge::emulator::forwarding::Forwarding;
+use zonemq_edge::origin_check::OriginCheck;
+use zonemq_edge::request_body::RequestBodies;
 use zonemq_queue::ids::QueueKey;
 use zonemq_recording::Recorder;
 use zonemq_sqs::{Defaults, SharedMd5};
 use zonemq_world::AnyWorld;
 
-use super::emulator_connections::EmulatorConnections;
 use crate::access::authentication::Authenticator;
 use crate::cluster_query::peer::PeerClient;
 use crate::config::NodeConfig;
-use crate::http::origin_check::OriginCheck;
-use crate::http::request_body::RequestBodies;
+use crate::fault_injection::active_faults::ActiveFaults;
 use crate::member_list::MemberList;
 use crate::metrics::registry::Metrics;
 use crate::readiness::Readiness;
@@ -48,5 +50,29 @@ impl ApiContext {
     /// The key of the queue with this name in the default account and region.
     pub(crate) fn default_queue(&self, name: &str) -> QueueKey {
         QueueKey { account: self.defaults.account.clone(), region: self.defaults.region.clone(), name: name.to_owned() }
+    }
+}
+
+impl ApiContext {
+    /// The forwarding to the other emulator, or `None` if none is configured.
+    pub(crate) fn emulator(&self) -> Option<Forwarding<'_>> {
+        Some(Forwarding {
+            to: self.config.other_services.as_ref()?,
+            world: &self.world,
+            connections: &self.emulator_connections,
+            origin_check: &self.origin_check,
+            plain_http: self.config.plain_http,
+            failing: self.config.faults.as_ref().map_or_default(ActiveFaults::failing_services),
+        })
+    }
+
+    /// Like [`Self::emulator`], but also `None` if the other emulator serves only STS.
+    pub(crate) fn emulator_of_all_services(&self) -> Option<Forwarding<'_>> {
+        self.emulator().filter(|it| !it.to.is_only_for_sts)
+    }
+
+    /// Like [`Self::emulator`], but `None` unless the other emulator is the bridge to `MiniStack`.
+    pub(crate) fn bridge(&self) -> Option<Forwarding<'_>> {
+        self.emulator().filter(|it| it.to.is_bridge())
     }
 }

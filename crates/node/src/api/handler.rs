@@ -8,28 +8,28 @@ use axum::http::{Method, Request, Response, StatusCode};
 use axum::response::IntoResponse;
 use bytes::Bytes;
 use http_body_util::{Either, Full};
+use zonemq_edge::body_memory::Reservation;
+use zonemq_edge::cors::{allow_origin, preflight};
+use zonemq_edge::early_close::CloseGuard;
+use zonemq_edge::emulator::bridge;
+use zonemq_edge::emulator::forwarding::{Forwarding, RESETS_OF_EMULATORS};
+use zonemq_edge::failure::{Denied, Failure, request_id};
+use zonemq_edge::origin_check::check_page_is_named;
+use zonemq_edge::refusal::Refusal;
+use zonemq_edge::request_body::{RequestBody, discard};
 use zonemq_queue::cluster::requester::Requester;
 use zonemq_queue::command::Command;
-use zonemq_queue::ids::MessageId;
 use zonemq_recording::{EventKind, micros};
 use zonemq_sqs::{Denial, Identity, OtherService, OutcomeCode, transport};
-use zonemq_world::{Clock, Random, World};
+use zonemq_world::{Clock, World};
 
 use super::context::ApiContext;
 use super::execution::{self, Mode};
-use super::forwarding::{Forwarding, RESETS_OF_EMULATORS};
 use super::queue_lookup::{self, KeptRequest};
 use super::queue_metrics;
-use super::service_call::{self, Call, Failure};
-use crate::access::authentication::{Denied, verified_caller};
-use crate::body_memory::Reservation;
-use crate::bridge;
+use super::service_call::{self, Call};
+use crate::access::authentication::verified_caller;
 use crate::fault_injection::client_requests::{apply_request_faults, apply_response_faults};
-use crate::http::cors::{allow_origin, preflight};
-use crate::http::early_close::CloseGuard;
-use crate::http::origin_check::check_page_is_named;
-use crate::http::refusal::Refusal;
-use crate::http::request_body::{RequestBody, discard};
 use crate::mistakes::Mistake;
 use crate::policies::condition_keys::with_headers;
 use crate::routing::repeatable::Repeatable;
@@ -68,9 +68,7 @@ impl Sender {
     fn of(node: &ApiContext, request: &Request<Bytes>) -> Sender {
         match request.headers().get(USER_AGENT).map(HeaderValue::as_bytes) {
             Some(b"zonemq-trigger") => Sender::Trigger,
-            Some(agent) if agent.starts_with(bridge::AGENT.as_bytes()) && Forwarding::of_bridge(node).is_some() => {
-                Sender::Bridge
-            }
+            Some(agent) if agent.starts_with(bridge::AGENT.as_bytes()) && node.bridge().is_some() => Sender::Bridge,
             _ => Sender::Application,
         }
     }
@@ -185,8 +183,8 @@ async fn read<'a>(
     let mut request = Request::from_parts(head, Bytes::new());
     let identity = identify(node, caller, &mut request, body, reserved).await;
     // A request whose caller was rejected is never forwarded, because its body may not have been read.
-    let emulator = Forwarding::of(node)
-        .filter(|it| identity.is_ok() && (!it.to.is_only_for_sts || OtherService::is_sts(&request)));
+    let emulator =
+        node.emulator().filter(|it| identity.is_ok() && (!it.to.is_only_for_sts || OtherService::is_sts(&request)));
     let decoded = identity.and_then(|identity| {
         let call = service_call::decode(&request, &node.defaults, &identity)?;
         Ok((call, identity))
@@ -326,9 +324,4 @@ async fn answer(
         Err(missed) if sender == Sender::Trigger => missed.into_response(request_id),
         Err(missed) => Box::pin(queue_lookup::explain(node, *missed, request_id)).await,
     }
-}
-
-/// Creates a random request id in the form of a UUID, as AWS does.
-pub(crate) fn request_id(random: &impl Random) -> String {
-    MessageId(random.next_label()).to_string()
 }

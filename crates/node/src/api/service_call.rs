@@ -1,15 +1,13 @@
-//! SQS, SNS, the metrics of CloudWatch and one operation of STS share one port. [`Call`] and [`Failure`] let the handler
+//! SQS, SNS, the metrics of CloudWatch and one operation of STS share one port. [`Call`] lets the handler
 //! treat a request to any of these services in the same way.
 
 use axum::http::{Request, Response};
 use bytes::Bytes;
+use zonemq_edge::failure::{Denied, Failure};
 use zonemq_queue::cluster::requester::Requester;
 use zonemq_queue::command::{Command, Reply};
 use zonemq_sqs::shared::Signatures;
 use zonemq_sqs::{CallerIdentity, Defaults, Denial, Identity};
-
-use crate::access::authentication::Denied;
-use crate::http::request_body::NotRead;
 
 /// A valid call to one of the services. Boxed, since it passes through several futures.
 pub(crate) enum Call {
@@ -18,15 +16,6 @@ pub(crate) enum Call {
     /// `GetCallerIdentity`, with its answer.
     Identity(Box<CallerIdentity>),
     Metrics(Box<zonemq_cloudwatch::Call>),
-}
-
-/// A rejected request to one of the services.
-pub(crate) enum Failure {
-    Queues(zonemq_sqs::Failure),
-    Topics(zonemq_sns::Failure),
-    /// The request is for an AWS service that zonemq does not implement.
-    OtherService(zonemq_sqs::OtherService),
-    Metrics(zonemq_cloudwatch::Failure),
 }
 
 /// Decodes a request for the service that it addresses.
@@ -122,71 +111,6 @@ impl Call {
             Call::Topics(call) => call.unavailable(reason, request_id),
             Call::Identity(caller) => caller.into_response(request_id),
             Call::Metrics(call) => call.unavailable(reason, request_id),
-        }
-    }
-}
-
-impl Failure {
-    /// Rejects a request with an error in the format of the service that it addresses.
-    pub(crate) fn denied(request: &Request<Bytes>, Denied { denial, why }: Denied) -> Failure {
-        if zonemq_cloudwatch::is_asked(request) {
-            Failure::Metrics(zonemq_cloudwatch::Failure::denied(request, denial, &why))
-        } else if zonemq_sns::is_asked(request) {
-            Failure::Topics(zonemq_sns::Failure::denied(denial, &why))
-        } else {
-            Failure::Queues(zonemq_sqs::Failure::denied(request, denial, &why))
-        }
-    }
-
-    /// Rejects a request whose body was not read.
-    pub(crate) fn not_read(request: &Request<Bytes>, why: NotRead) -> Failure {
-        match why {
-            NotRead::Unreadable(why) => Failure::Queues(zonemq_sqs::Failure::unreadable(request, why)),
-            NotRead::NoMemory => {
-                let why = "Nothing was stored, because too many large requests are open. Try again later.".to_owned();
-                Failure::denied(request, Denied { denial: Denial::Throttled, why })
-            }
-        }
-    }
-
-    /// Replaces this failure if the request is for another AWS service, whose SDK could not parse an error of SQS.
-    pub(crate) fn or_other_service(self, request: &Request<Bytes>) -> Failure {
-        if self.operation().is_some() || matches!(self, Failure::Metrics(_)) || CallerIdentity::is_asked(request) {
-            return self;
-        }
-        zonemq_sqs::OtherService::of(request).map_or(self, Failure::OtherService)
-    }
-
-    /// Label for logs and metrics, if the operation is known.
-    pub(crate) fn operation(&self) -> Option<&'static str> {
-        match self {
-            Failure::Queues(failure) => failure.operation.map(zonemq_sqs::OperationName::as_str),
-            Failure::Topics(failure) => failure.operation.map(zonemq_sns::Operation::as_str),
-            Failure::OtherService(_) | Failure::Metrics(_) => None,
-        }
-    }
-
-    /// Whether the failed request should go to the other emulator, if there is one.
-    pub(crate) fn is_unserved(&self, request: &Request<Bytes>) -> bool {
-        match self {
-            Failure::OtherService(_) => true,
-            Failure::Metrics(failure) => failure.is_unsupported(),
-            // Forward the request only if nothing in it says that it was meant for SQS.
-            Failure::Queues(failure) => {
-                failure.operation.is_none()
-                    && !zonemq_sqs::OtherService::is_signed(request)
-                    && !request.headers().contains_key("x-amz-target")
-            }
-            Failure::Topics(_) => zonemq_sns::needs_no_topic(request),
-        }
-    }
-
-    pub(crate) fn into_response(self, request_id: &str) -> Response<Bytes> {
-        match self {
-            Failure::Queues(failure) => failure.into_response(request_id),
-            Failure::Topics(failure) => failure.into_response(request_id),
-            Failure::OtherService(refusal) => refusal.into_response(request_id),
-            Failure::Metrics(failure) => failure.into_response(request_id),
         }
     }
 }

@@ -15,6 +15,7 @@ use bytes::Bytes;
 use futures_util::stream;
 use tokio::sync::mpsc;
 use tokio::time::timeout;
+use zonemq_edge::refusal::Refusal;
 use zonemq_queue::cluster::access_keys::AccessKeyCommand;
 use zonemq_queue::command::Command;
 use zonemq_raft::backup::{BackupHeader, BackupWriter};
@@ -22,7 +23,6 @@ use zonemq_world::{Clock, World};
 
 use super::context::BackupContext;
 use super::cut::{self, Cut};
-use crate::http::refusal::Refusal;
 
 /// The path that responds to a POST request with a backup file.
 pub const BACKUP_PATH: &str = "/admin/backup";

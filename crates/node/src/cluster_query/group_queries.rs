@@ -15,12 +15,12 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use tokio::time::timeout;
+use zonemq_edge::refusal::Refusal;
+use zonemq_edge::url_query::text_in;
 use zonemq_queue::ids::{MessageId, QueueKey};
 use zonemq_raft::GroupId;
 
 use super::queue_query::{PeekQuery, PreviewQuery, QueueQuery};
-use crate::http::refusal::Refusal;
-use crate::http::url_query::text_in;
 use crate::leader::service::LeaderService;
 use crate::message_kinds::Query;
 use crate::routing::route::Route;

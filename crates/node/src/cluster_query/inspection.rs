@@ -1,10 +1,10 @@
 //! Queries that nodes send to each other about their state.
 
 use serde::{Deserialize, Serialize};
+use zonemq_edge::url_query::with_query;
 use zonemq_queue::ids::QueueKey;
 
 use super::queue_query::QueueQuery;
-use crate::http::url_query::with_query;
 use crate::statistics::queue_history::Window;
 use crate::statistics::queue_history::copies::Offer;
 

@@ -11,10 +11,9 @@ use http_body_util::BodyExt;
 use serde::Serialize;
 use serde_json::value::{RawValue, to_raw_value};
 use tokio::time::timeout;
+use zonemq_edge::body_memory::BodyMemory;
+use zonemq_edge::refusal::Refusal;
 use zonemq_queue::message::Content;
-
-use crate::body_memory::BodyMemory;
-use crate::http::refusal::Refusal;
 
 /// A node with a budget of 2 GiB builds five views at once, and one with less than 768 MiB only one.
 const VIEW_BYTES: u64 = 24 << 20;

@@ -6,18 +6,18 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::http::{Method, Request, StatusCode, header};
+use axum::http::{Method, Request, StatusCode};
 use bytes::Bytes;
 use http_body_util::Full;
 use serde::de::{DeserializeOwned, IgnoredAny};
 use tokio::time::{sleep, timeout};
+use zonemq_edge::client::{json_request, send_request};
 use zonemq_raft::{GroupId, Peers};
 use zonemq_world::{Address, AnyWorld};
 
 use super::inspection::Inspection;
 use crate::access::authentication::Authenticator;
 use crate::config::Member;
-use crate::http::client::send_request;
 
 /// A node that has not responded within this time counts as unreachable.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
@@ -95,15 +95,4 @@ impl PeerClient {
 pub(crate) async fn query_link<T: DeserializeOwned>(peers: &Peers, node: u64, query: &Inspection) -> Option<T> {
     let asked = peers.inspect(node, GroupId::CLUSTER, serde_json::to_vec(query).ok()?.into());
     serde_json::from_slice(&timeout(LINK_TIMEOUT, asked).await.ok()?.ok()?).ok()
-}
-
-/// A request with JSON to one of a node's own paths. Fails if the path is invalid.
-pub fn json_request(api: &Address, method: Method, path: &str, body: Bytes) -> Result<Request<Bytes>, String> {
-    Request::builder()
-        .method(method)
-        .uri(path)
-        .header(header::HOST, api.to_string())
-        .header(header::CONTENT_TYPE, "application/json")
-        .body(body)
-        .map_err(|error| error.to_string())
 }

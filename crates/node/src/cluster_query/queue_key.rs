@@ -7,6 +7,8 @@ use std::time::Duration;
 use axum::http::Uri;
 use futures_util::future::join_all;
 use tokio::time::timeout;
+use zonemq_edge::refusal::Refusal;
+use zonemq_edge::url_query::text_in;
 use zonemq_queue::ids::QueueKey;
 use zonemq_queue::state::State;
 
@@ -14,8 +16,6 @@ use super::group_queries::{GroupQuery, complete};
 use super::left_out::{is_spread, lacks_partition};
 use super::names;
 use crate::config::NodeConfig;
-use crate::http::refusal::Refusal;
-use crate::http::url_query::text_in;
 use crate::leader::service::LeaderService;
 use crate::mistakes::Named;
 use crate::routing::router::Router;

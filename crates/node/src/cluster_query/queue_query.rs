@@ -2,10 +2,9 @@
 
 use axum::http::Uri;
 use serde::{Deserialize, Serialize};
+use zonemq_edge::refusal::Refusal;
+use zonemq_edge::url_query::{number_in, text_in};
 use zonemq_queue::ids::MessageKey;
-
-use crate::http::refusal::Refusal;
-use crate::http::url_query::{number_in, text_in};
 
 const DEFAULT_QUEUES: usize = 50;
 const MAX_QUEUES: usize = 500;

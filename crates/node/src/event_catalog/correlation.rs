@@ -7,14 +7,14 @@ use axum::Json;
 use axum::extract::{Path, State};
 use axum::http::Uri;
 use zonemq_admin::messages::{CloudEvent, CorrelationTrace, Event};
+use zonemq_edge::refusal::Refusal;
+use zonemq_edge::url_query::text_in;
 use zonemq_queue::message::Content;
 use zonemq_raft::{Destination, FoundMessage, Group, LogSearch};
 use zonemq_world::World;
 
 use super::context::CatalogContext;
 use crate::cluster_query::group_queries::{GroupQuery, Replicas, complete};
-use crate::http::refusal::Refusal;
-use crate::http::url_query::text_in;
 
 /// The number of recent log entries that are searched in each group.
 const SEARCHED_ENTRIES: u64 = 50_000;

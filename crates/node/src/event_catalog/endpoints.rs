@@ -7,6 +7,7 @@ use axum::extract::State;
 use axum::middleware::from_fn_with_state;
 use axum::routing::{get, post};
 use axum::{Json, Router};
+use zonemq_edge::refusal::Refusal;
 use zonemq_queue::ids::QueueKey;
 use zonemq_queue::queues::attributes::QueueDescription;
 use zonemq_queue::topics::command::TopicDetails;
@@ -16,7 +17,6 @@ use super::context::CatalogContext;
 use super::{correlation, topics};
 use crate::cluster_query::group_queries::{GroupQuery, complete};
 use crate::cluster_query::large_views::in_turn;
-use crate::http::refusal::Refusal;
 use crate::leader::service::LeaderService;
 
 const EVENTS: &str = "/admin/events";

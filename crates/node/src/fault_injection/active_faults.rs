@@ -8,13 +8,14 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep_until};
+use zonemq_edge::emulator::failing_services::FailingServices;
 use zonemq_faults::{Effect, Fault, FaultError, FaultRules, MAX_FAULTS};
 use zonemq_recording::{EventKind, Recorder};
 use zonemq_world::Address;
 use zonemq_world::faulty::SharedFaultRules;
 
 use super::chaos::Chaos;
-use super::failing_services::{FailingServices, Probes};
+use super::probes::Probes;
 
 /// Ends faults when their time is over, if fault injection is enabled.
 pub(crate) async fn remove_expired(injected: Option<ActiveFaults>) {

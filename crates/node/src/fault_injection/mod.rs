@@ -7,4 +7,4 @@ pub(crate) mod active_faults;
 pub(crate) mod chaos;
 pub(crate) mod client_requests;
 pub(crate) mod endpoints;
-pub(crate) mod failing_services;
+mod probes;

@@ -13,12 +13,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use zonemq_admin::memory::{LargeQueue, MemoryUse, SLOWDOWN_END_PERCENT, WARNING_PERCENT};
+use zonemq_edge::memory_budget::MemoryBudget;
 use zonemq_queue::ids::{QueueKey, TopicKey};
 use zonemq_queue::state::State;
 use zonemq_raft::{Group, GroupId, Pause};
 use zonemq_sns::arn_of_subscription;
 
-use crate::memory_budget::MemoryBudget;
 use crate::routing::router::Router;
 use crate::space::disk::CHECK_PAUSES;
 use crate::space::memory::{MemoryMonitor, MemoryReport, MemoryReports, Refused};

@@ -11,10 +11,9 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 use zonemq_admin::functions::{CallEnd, FunctionReport, FunctionState, ReportedCall, title};
 use zonemq_admin::messages::{CopyOutcome, Subscriber, TimelineEvent};
+use zonemq_edge::url_query::message_id;
 use zonemq_queue::ids::MessageId;
 use zonemq_queue::time::Millis;
-
-use crate::http::url_query::message_id;
 
 /// How long a function's state is kept without a new report. That is three missed reports.
 const STATE_LIFETIME: Duration = Duration::from_secs(16);

@@ -11,6 +11,8 @@ use serde::Serialize;
 use serde_json::{Value, json};
 use zonemq_admin::messages::{EntryPosition, ShownMessage, TimelineEvent};
 use zonemq_admin::story::NodeEvents;
+use zonemq_edge::refusal::Refusal;
+use zonemq_edge::url_query::message_id;
 use zonemq_queue::ids::{MessageId, QueueKey};
 use zonemq_queue::message::ContentLocation;
 use zonemq_queue::state::inspect::InspectedMessage;
@@ -22,8 +24,6 @@ use super::message_timeline::timeline_of;
 use super::shown_message::{shown_at, with_content};
 use super::subscriber_names::SubscriberNames;
 use crate::cluster_query::group_queries::{GroupQuery, Replicas, complete};
-use crate::http::refusal::Refusal;
-use crate::http::url_query::message_id;
 use crate::leader::service::LeaderService;
 
 /// The maximum number of log entries of one group that are examined for a published message. It can be in several, because

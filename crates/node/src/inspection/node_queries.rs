@@ -2,6 +2,8 @@
 
 use axum::http::{Uri, header};
 use axum::response::{IntoResponse, Response};
+use zonemq_edge::refusal::Refusal;
+use zonemq_edge::url_query::{message_id, text_in};
 use zonemq_raft::{GroupId, MAX_RECENT_ENTRIES};
 
 use super::context::InspectionContext;
@@ -14,8 +16,6 @@ use super::recording::recorded_here;
 use crate::cluster_query::inspection::{Inspection, NODE_PARAMETER};
 use crate::config::Member;
 use crate::event_catalog::topics::{topics_in, topics_of};
-use crate::http::refusal::Refusal;
-use crate::http::url_query::{message_id, text_in};
 use crate::status::node_status::peer_status;
 
 /// Answers an [`Inspection`] that a peer has sent as JSON. Returns `None` if it is invalid or has no answer here.

@@ -9,6 +9,8 @@ use axum::extract::State;
 use axum::http::Uri;
 use serde::{Deserialize, Serialize};
 use zonemq_admin::responses::Status;
+use zonemq_edge::refusal::Refusal;
+use zonemq_edge::url_query::{number_in, text_in};
 use zonemq_faults::Fault;
 use zonemq_queue::ids::QueueKey;
 
@@ -16,8 +18,6 @@ use super::context::InspectionContext;
 use super::raft_log::{Log, log_of};
 use crate::cluster_query::group_queries::GroupQuery;
 use crate::fault_injection::active_faults::ActiveFaults;
-use crate::http::refusal::Refusal;
-use crate::http::url_query::{number_in, text_in};
 use crate::leader::service::LeaderService;
 use crate::statistics::message_counts::Counts;
 use crate::status::node_status::status_with_replicas;

@@ -8,6 +8,8 @@ use axum::extract::{Path, State};
 use axum::http::Uri;
 use serde_json::{Value, json};
 use zonemq_admin::messages::{Peeked, Tally};
+use zonemq_edge::refusal::Refusal;
+use zonemq_edge::url_query::{number_in, text_in};
 use zonemq_queue::ids::{MessageKey, QueueKey};
 use zonemq_world::World;
 
@@ -20,8 +22,6 @@ use crate::cluster_query::large_views::bytes_in_view;
 use crate::cluster_query::left_out::{LeftOut, lacks_partition};
 use crate::cluster_query::queue_key::queue_named;
 use crate::cluster_query::queue_query::PeekQuery;
-use crate::http::refusal::Refusal;
-use crate::http::url_query::{number_in, text_in};
 use crate::leader::service::LeaderService;
 
 const DEFAULT_MESSAGES: usize = 20;

@@ -7,6 +7,8 @@ use axum::extract::{Path, State};
 use axum::http::Uri;
 use axum::response::{IntoResponse, Response};
 use serde::Serialize;
+use zonemq_edge::refusal::Refusal;
+use zonemq_edge::url_query::{number_in, text_in};
 
 use super::context::InspectionContext;
 use super::node_queries::{answer_of_leader, query_node};
@@ -18,8 +20,6 @@ use crate::cluster_query::left_out::is_spread;
 use crate::cluster_query::names::advice;
 use crate::cluster_query::queue_key::queue_named;
 use crate::cluster_query::queue_query::QueueQuery;
-use crate::http::refusal::Refusal;
-use crate::http::url_query::{number_in, text_in};
 use crate::leader::service::LeaderService;
 use crate::mistakes::Named;
 use crate::statistics::queue_history::{Curves, Window};

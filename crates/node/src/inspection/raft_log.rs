@@ -6,11 +6,11 @@ use axum::Json;
 use axum::extract::State;
 use axum::http::Uri;
 use serde::Serialize;
+use zonemq_edge::refusal::Refusal;
+use zonemq_edge::url_query::number_in;
 use zonemq_raft::{EntrySummary, GroupId, MAX_RECENT_ENTRIES};
 
 use super::context::InspectionContext;
-use crate::http::refusal::Refusal;
-use crate::http::url_query::number_in;
 use crate::leader::service::LeaderService;
 use crate::statistics::terms::LedTerm;
 

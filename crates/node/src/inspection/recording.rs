@@ -7,12 +7,12 @@ use axum::Json;
 use axum::extract::State;
 use axum::http::Uri;
 use serde::{Deserialize, Serialize};
+use zonemq_edge::refusal::Refusal;
+use zonemq_edge::url_query::number_in;
 use zonemq_raft::{GroupId, MAX_RECENT_ENTRIES};
 use zonemq_recording::{EntryCommand, KEPT_MILLIS, Recorded};
 
 use super::context::InspectionContext;
-use crate::http::refusal::Refusal;
-use crate::http::url_query::number_in;
 use crate::routing::route::Route;
 
 /// The recent events of one node in one Raft group, with the end of that group's log.

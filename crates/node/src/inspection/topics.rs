@@ -7,13 +7,13 @@ use axum::Json;
 use axum::extract::State;
 use axum::http::Uri;
 use axum::response::{IntoResponse, Response};
+use zonemq_edge::refusal::Refusal;
 
 use super::context::InspectionContext;
 use super::node_queries::answer_of_leader;
 use crate::cluster_query::group_queries::{GroupQuery, complete_unless_partial};
 use crate::cluster_query::inspection::Inspection;
 use crate::event_catalog::topics::{topics_in, topics_of};
-use crate::http::refusal::Refusal;
 
 /// `GET /admin/topics`: merges the topics of all groups, or asks the leader in a cluster without queue groups.
 pub(super) async fn topics(State(node): State<Arc<InspectionContext>>, uri: Uri) -> Result<Response, Refusal> {

@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep_until};
 use zonemq_bug_injection::{Bug, is_injected};
+use zonemq_edge::body_memory::{Reservation, SMALL_BYTES};
 use zonemq_queue::command::{Command, Outcome, Reply, Request};
 use zonemq_queue::ids::{QueueKey, RequestId};
 use zonemq_queue::message::ContentLocation;
@@ -23,7 +24,6 @@ use super::long_polling::{Offer, Waiter, Wakeup};
 use super::pace::Pace;
 use super::protocol::{LeaderReply, LongPoll, WaitingReceiver};
 use super::service::LeaderService;
-use crate::body_memory::{Reservation, SMALL_BYTES};
 
 /// The most waiting receivers that one send or publish takes off their lists, in order to propose their receives in its
 /// own entry. Further receivers are woken after its commit.

@@ -8,6 +8,8 @@ use std::time::Duration;
 
 use futures_util::FutureExt;
 use tokio::sync::{Notify, mpsc};
+use zonemq_edge::admission::Admission;
+use zonemq_edge::body_memory::BodyMemory;
 use zonemq_queue::channels::GroupCommand;
 use zonemq_queue::cluster::requester::Requester;
 use zonemq_queue::cluster::rules::RulesVersion;
@@ -25,8 +27,6 @@ use super::protocol::{LeaderReply, LeaderRequest};
 use super::send_load::SendLoad;
 use super::topic_contracts::ContractChecker;
 use super::topic_filters::FilterEvaluator;
-use crate::admission::Admission;
-use crate::body_memory::BodyMemory;
 use crate::config::Authentication;
 use crate::encryption::message_bodies::Encryption;
 use crate::mistakes::Mistakes;

@@ -6,13 +6,13 @@ use axum::extract::{RawQuery, State};
 use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
+use zonemq_edge::refusal::Refusal;
 use zonemq_world::{AnyWorld, World};
 
 use super::named_queues::NamedQueues;
 use super::registry::Metrics;
 use super::scrapes::ScrapeError;
 use crate::config::NodeConfig;
-use crate::http::refusal::Refusal;
 use crate::routing::groups::Groups;
 use crate::status::context::StatusContext;
 use crate::status::survey;

@@ -16,6 +16,8 @@ use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 use prometheus_client::metrics::info::Info;
 use prometheus_client::registry::{Registry, Unit};
 use zonemq_admin::diagnosis::{Diagnosis, GroupState};
+use zonemq_edge::connection_limit::ConnectionUsage;
+use zonemq_edge::tls::certificate::ShownCertificate;
 use zonemq_queue::state::State as QueueState;
 use zonemq_raft::{Group, Role};
 use zonemq_wal::Stats;
@@ -29,9 +31,7 @@ use super::queues::QueueMetrics;
 use super::scrapes::ScrapeLimiter;
 use super::topics::TopicMetrics;
 use crate::config::NodeConfig;
-use crate::http::connection_limit::ConnectionUsage;
 use crate::routing::groups::Groups;
-use crate::tls::certificate::ShownCertificate;
 
 /// Prefix of all metrics except those of the process.
 pub(super) const PREFIX: &str = "zonemq";

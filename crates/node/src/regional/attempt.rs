@@ -13,6 +13,8 @@ use http_body_util::Full;
 use hyper::body::{Body as _, Incoming};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout_at};
+use zonemq_edge::body_memory::{Reservation, SMALL_BYTES};
+use zonemq_edge::client::Connection;
 use zonemq_keys::RouterKey;
 
 use super::caller::Caller;
@@ -21,8 +23,6 @@ use super::monitor::Choice;
 use super::ranking::Reach;
 use super::response_memory::{ResponseMemory, Room, WINDOW_BYTES};
 use super::upstream::Upstream;
-use crate::body_memory::{Reservation, SMALL_BYTES};
-use crate::http::client::Connection;
 
 /// After the start, requests wait up to this long for the first node to answer its probe.
 const FIRST_PROBE_WAIT: Duration = Duration::from_secs(2);

@@ -18,6 +18,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use axum::http::{HeaderName, HeaderValue, Request};
+use zonemq_edge::local_request::{RoutedFromNetwork, is_this_machine};
 use zonemq_keys::RouterKey;
 use zonemq_queue::cluster::requester::Transport;
 use zonemq_queue::ids::{RequestId, SessionId};
@@ -26,7 +27,6 @@ use zonemq_sqs::RouterPort;
 use zonemq_world::millis;
 
 use super::leases::RouterGrant;
-use crate::access::local_request::{RoutedFromNetwork, is_this_machine};
 use crate::routing::repeatable::Repeatable;
 use crate::routing::resumable::Resumable;
 
@@ -190,10 +190,10 @@ pub(crate) fn restore<B>(
 
 #[cfg(test)]
 mod tests {
+    use zonemq_edge::local_request::check_direct;
     use zonemq_keys::ClusterKey;
 
     use super::*;
-    use crate::access::local_request::check_direct;
 
     fn key(byte: u8) -> RouterKey {
         RouterKey::new(&ClusterKey::new([byte; 32]))

@@ -14,6 +14,17 @@ use hyper::body::Incoming;
 use tokio::sync::mpsc;
 use tokio::time::sleep;
 use zonemq_bug_injection::{Bug, is_injected};
+use zonemq_edge::body_memory::NO_MEMORY_FOR_RESPONSE;
+use zonemq_edge::early_close::CloseGuard;
+use zonemq_edge::emulator::config::OtherServices;
+use zonemq_edge::emulator::connections::EmulatorConnections;
+use zonemq_edge::emulator::forwarding::{Forwarding, ServiceCall, is_for_other_service};
+use zonemq_edge::failure::{Denied, Failure, request_id};
+use zonemq_edge::origin_check::OriginCheck;
+use zonemq_edge::own_paths::is_own_path;
+use zonemq_edge::plain_http::PlainHttp;
+use zonemq_edge::refusal::Refusal;
+use zonemq_edge::request_body::RequestBodies;
 use zonemq_sqs::{Denial, transport};
 use zonemq_world::{AnyWorld, World};
 
@@ -26,18 +37,6 @@ use super::ranking::Reach;
 use super::repeats::{Attempts, Sessions};
 use super::standby::Standby;
 use super::traffic::{Pending, Traffic};
-use crate::access::authentication::Denied;
-use crate::access::path_permissions::is_own_path;
-use crate::api::emulator_connections::EmulatorConnections;
-use crate::api::forwarding::{Forwarding, ServiceCall, is_for_other_service};
-use crate::api::handler::request_id;
-use crate::api::service_call::Failure;
-use crate::body_memory::NO_MEMORY_FOR_RESPONSE;
-use crate::config::{OtherServices, PlainHttp};
-use crate::http::early_close::CloseGuard;
-use crate::http::origin_check::OriginCheck;
-use crate::http::refusal::Refusal;
-use crate::http::request_body::RequestBodies;
 
 /// The pause before each repeat but the first, which goes to another node at once.
 const REPEAT_PAUSE: Duration = Duration::from_millis(20);

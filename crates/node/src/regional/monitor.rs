@@ -14,6 +14,10 @@ use serde::de::DeserializeOwned;
 use tokio::sync::{mpsc, watch};
 use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
+use zonemq_edge::client::Connection;
+use zonemq_edge::connection_limit::FREE_CONNECTIONS;
+use zonemq_edge::emulator::failing_services::FailingServices;
+use zonemq_edge::tls::certificate::ShownCertificate;
 use zonemq_keys::{ClusterKey, RouterKey};
 use zonemq_queue::cluster::requester::Transport;
 use zonemq_requests::RemoteClock;
@@ -26,10 +30,6 @@ use super::probe::{CERTIFICATE_PATH, REPORT_PATH, Report, SealedCertificate};
 use super::ranking::{Observation, Ranking, Reach};
 use super::standby::Standby;
 use super::upstream::{Probed, Upstream};
-use crate::fault_injection::failing_services::FailingServices;
-use crate::http::client::Connection;
-use crate::http::connection_limit::FREE_CONNECTIONS;
-use crate::tls::certificate::ShownCertificate;
 
 const PROBE_PAUSE: Duration = Duration::from_millis(100);
 /// The pause between the probes of a node that [stands by](Standby).

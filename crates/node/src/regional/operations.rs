@@ -2,10 +2,10 @@
 
 use axum::http::Request;
 use bytes::Bytes;
+use zonemq_edge::body_memory::SMALL_BYTES;
 use zonemq_sqs::shared::signed_service;
 
 use crate::api::handler::SENDS;
-use crate::body_memory::SMALL_BYTES;
 
 /// Whether a request names the operation ReceiveMessage, and no other.
 pub(super) fn is_receive(request: &Request<Bytes>) -> bool {

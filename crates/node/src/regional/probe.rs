@@ -8,6 +8,10 @@ use axum::response::IntoResponse;
 use axum::routing::get;
 use axum::{Extension, Json, Router};
 use serde::{Deserialize, Serialize};
+use zonemq_edge::connection_limit::FREE_CONNECTIONS;
+use zonemq_edge::emulator::failing_services::FailingServices;
+use zonemq_edge::refusal::Refusal;
+use zonemq_edge::tls::certificate::Certificate;
 use zonemq_keys::{ClusterKey, Sealer};
 use zonemq_world::{Host, World};
 
@@ -17,14 +21,10 @@ use super::link::handshake;
 use crate::encryption::keyring::nonce;
 use crate::fault_injection::active_faults::ActiveFaults;
 use crate::fault_injection::client_requests::apply_request_faults;
-use crate::fault_injection::failing_services::FailingServices;
-use crate::http::connection_limit::FREE_CONNECTIONS;
-use crate::http::refusal::Refusal;
 use crate::secrets::certificates::issue_for_router;
 use crate::secrets::context::SecretsContext;
 use crate::status::context::StatusContext;
 use crate::status::health;
-use crate::tls::certificate::Certificate;
 
 pub(super) const REPORT_PATH: &str = "/admin/router";
 pub(super) const CERTIFICATE_PATH: &str = "/admin/router/certificate";

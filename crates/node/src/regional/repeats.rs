@@ -16,13 +16,13 @@ use axum::http::{HeaderValue, Request};
 use bytes::Bytes;
 use tokio::time::Instant;
 use zonemq_bug_injection::{Bug, is_injected};
+use zonemq_edge::emulator::bridge;
 use zonemq_requests::{LoneTicket, Session};
 use zonemq_world::Random;
 
 use super::caller::Identity;
 use super::operations::is_receive;
 use super::upstream::Upstream;
-use crate::bridge;
 use crate::routing::repeatable::Repeatable;
 use crate::routing::resumable::Resumable;
 

@@ -6,8 +6,7 @@
 
 use tokio::time::timeout;
 use zonemq_bug_injection::{Bug, is_injected};
-
-use crate::body_memory::{BodyMemory, MEDIUM_BYTES, MEMORY_TIMEOUT, Reservation};
+use zonemq_edge::body_memory::{BodyMemory, MEDIUM_BYTES, MEMORY_TIMEOUT, Reservation};
 
 /// The most of a body that is on its way through the router at a time, if it is passed on in parts.
 pub(super) const WINDOW_BYTES: usize = 64 << 10;

@@ -10,6 +10,19 @@ use futures_util::future::BoxFuture;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
+use zonemq_edge::body_memory::BodyMemory;
+use zonemq_edge::connection_limit::ConnectionLimit;
+use zonemq_edge::emulator::config::OtherServices;
+use zonemq_edge::emulator::connections::EmulatorConnections;
+use zonemq_edge::file_descriptors::FileDescriptors;
+use zonemq_edge::listener::{LocalhostListener, listen};
+use zonemq_edge::memory_budget::MemoryBudget;
+use zonemq_edge::origin_check::OriginCheck;
+use zonemq_edge::protocols::Protocols;
+use zonemq_edge::request_body::RequestBodies;
+use zonemq_edge::server;
+use zonemq_edge::tls::certificate::ShownCertificate;
+use zonemq_edge::tls_acceptor::TlsServer;
 use zonemq_keys::{ClusterKey, RouterKey};
 use zonemq_world::{Address, AnyWorld, Listener, Ticks, World};
 
@@ -20,20 +33,7 @@ use super::repeats::Sessions;
 use super::response_memory::ResponseMemory;
 use super::standby::Standby;
 use super::traffic::Traffic;
-use crate::api::emulator_connections::EmulatorConnections;
-use crate::body_memory::BodyMemory;
-use crate::config::OtherServices;
 use crate::errors::StartError;
-use crate::file_descriptors::FileDescriptors;
-use crate::http::connection_limit::ConnectionLimit;
-use crate::http::listener::{LocalhostListener, listen};
-use crate::http::origin_check::OriginCheck;
-use crate::http::protocols::Protocols;
-use crate::http::request_body::RequestBodies;
-use crate::http::server;
-use crate::http::tls_acceptor::TlsServer;
-use crate::memory_budget::MemoryBudget;
-use crate::tls::certificate::ShownCertificate;
 
 /// The configuration of a [`RegionalRouter`].
 #[derive(Debug)]

@@ -7,9 +7,8 @@ use axum::http::{HeaderValue, Request, StatusCode};
 use bytes::Bytes;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
+use zonemq_edge::emulator::forwarding::ServiceCall;
 use zonemq_sqs::shared::signed_service;
-
-use crate::api::forwarding::ServiceCall;
 
 /// An event in the life of a request at the router.
 #[derive(Debug)]

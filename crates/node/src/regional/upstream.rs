@@ -8,6 +8,8 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
 use tokio::time::{Instant, timeout};
+use zonemq_edge::client::Connection;
+use zonemq_edge::connection_limit::SPARE_CONNECTIONS;
 use zonemq_keys::RouterKey;
 use zonemq_requests::{Grant, RemoteClock};
 use zonemq_world::{Address, AnyNetwork, AnyStream, Network, millis};
@@ -15,8 +17,6 @@ use zonemq_world::{Address, AnyNetwork, AnyStream, Network, millis};
 use super::leases::RouterGrant;
 use super::link::client::Link;
 use super::ranking::Reach;
-use crate::http::client::Connection;
-use crate::http::connection_limit::SPARE_CONNECTIONS;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long an idle connection is kept. A node closes its idle connections later than this, because a request that crossed

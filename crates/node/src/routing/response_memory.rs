@@ -8,11 +8,11 @@ use std::convert::Infallible;
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
+use zonemq_edge::body_memory::{Reservation, SMALL_BYTES, large_size};
 use zonemq_queue::command::Reply;
 use zonemq_queue::ids::QueueKey;
 
 use super::router::Router;
-use crate::body_memory::{Reservation, SMALL_BYTES, large_size};
 
 /// How often a reservation is checked. It gives a receive that has taken the last messages time to get their bodies.
 const RESERVATION_CHECK_INTERVAL: Duration = Duration::from_millis(200);

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 use zonemq_bug_injection::{Bug, is_injected};
+use zonemq_edge::body_memory::large_size;
 
 use super::forwarding;
 use super::resumable::Resumable;
@@ -15,7 +16,6 @@ use super::route::Route;
 use super::routed_request::RoutedRequest;
 use super::router::{RETRY_PAUSE, Router, Unavailable};
 use super::ways::MAX_RELAYS;
-use crate::body_memory::large_size;
 use crate::leader::protocol::{LeaderReply, LeaderRequest};
 
 /// An attempt that has taken this long is given up if another way to the leader is found.

@@ -13,6 +13,8 @@ use futures_util::future::Either;
 use tokio::sync::watch;
 use tokio::time::timeout;
 use zonemq_bug_injection::{Bug, is_injected};
+use zonemq_edge::body_memory::BodyMemory;
+use zonemq_edge::refusal::Refusal;
 use zonemq_queue::cluster::requester::Requester;
 use zonemq_queue::command::{Command, CommandError, Outcome, Reply};
 use zonemq_queue::directory::Directory;
@@ -26,8 +28,6 @@ use super::reports::Reports;
 use super::resumable::{NotFenced, Resumable};
 use super::route::Route;
 use super::routed_request::RoutedRequest;
-use crate::body_memory::BodyMemory;
-use crate::http::refusal::Refusal;
 use crate::leader::bootstrap_barrier::BootstrapBarrier;
 use crate::leader::protocol::LeaderReply;
 

@@ -11,15 +11,15 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use rcgen::SanType;
 use tokio::time::sleep;
+use zonemq_edge::refusal::Refusal;
+use zonemq_edge::tls::certificate::ShownCertificate;
+use zonemq_edge::tls::certificate_authority::{Authority, AuthorityError, PATH, subject_alt_name};
 use zonemq_keys::Secret;
 use zonemq_world::Host;
 
 use super::cluster_secrets;
 use super::context::SecretsContext;
 use crate::config::{ClientTls, NodeConfig};
-use crate::http::refusal::Refusal;
-use crate::tls::certificate::ShownCertificate;
-use crate::tls::certificate_authority::{Authority, AuthorityError, PATH, subject_alt_name};
 
 /// Name of the authority among the shared secrets.
 const SECRET: &str = "the authority for certificates of nodes";

@@ -7,12 +7,12 @@ use axum::extract::State;
 use axum::http::StatusCode;
 use axum::routing::post;
 use axum::{Json, Router};
+use zonemq_edge::refusal::Refusal;
 
 use super::leftovers;
 use crate::api::context::ApiContext;
 use crate::api::queue_file;
 use crate::config::setup::{SetupProgress, SetupStage};
-use crate::http::refusal::Refusal;
 
 /// The path at which a `POST` applies the queue file, and a `PUT` reports the progress of the setup.
 pub const SETUP_PATH: &str = "/admin/setup";

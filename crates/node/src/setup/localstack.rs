@@ -15,19 +15,18 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use futures_util::{StreamExt, stream};
 use serde_json::{Value, json};
+use zonemq_edge::failure::request_id;
+use zonemq_edge::refusal::Refusal;
 use zonemq_queue::ids::QueueKey;
 use zonemq_sqs::Peek;
 use zonemq_world::World;
 
 use crate::api::context::ApiContext;
-use crate::api::forwarding::Forwarding;
-use crate::api::handler::request_id;
 use crate::api::queue_lookup;
 use crate::cluster_query::large_views::in_turn;
 use crate::cluster_query::preview::{Preview, preview};
 use crate::cluster_query::queue_query::PreviewQuery;
 use crate::config::setup::{SetupProgress, SetupStage};
-use crate::http::refusal::Refusal;
 use crate::status::context::StatusContext;
 use crate::status::health::health;
 
@@ -102,7 +101,7 @@ async fn services(State((status, api)): Contexts) -> Response {
 
 /// The other emulator's JSON at this path. `Null` if there is no other emulator, or if it lacks the path.
 async fn of_other_emulator(node: &ApiContext, path: &str) -> Result<Value, String> {
-    match Forwarding::of_all_services(node) {
+    match node.emulator_of_all_services() {
         Some(emulator) => Ok(emulator.ask(Method::GET, path).await?.unwrap_or_default()),
         None => Ok(Value::Null),
     }

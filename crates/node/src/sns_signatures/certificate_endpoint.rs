@@ -8,11 +8,12 @@ use axum::extract::{Path, State};
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
+use zonemq_edge::own_paths::SNS_CERTIFICATE_PREFIX;
+use zonemq_edge::refusal::Refusal;
 use zonemq_sqs::shared::CERTIFICATE;
 
-use super::key::{PATH_PREFIX, path_of};
+use super::key::path_of;
 use super::signer::Signer;
-use crate::http::refusal::Refusal;
 
 pub(crate) fn routes(signer: &Arc<Signer>) -> Router {
     Router::new().route("/{certificate}", get(certificate)).with_state(signer.clone())
@@ -20,7 +21,7 @@ pub(crate) fn routes(signer: &Arc<Signer>) -> Router {
 
 async fn certificate(State(signer): State<Arc<Signer>>, Path(name): Path<String>) -> Response {
     let path = format!("/{name}");
-    if !path.starts_with(PATH_PREFIX) {
+    if !path.starts_with(SNS_CERTIFICATE_PREFIX) {
         return StatusCode::NOT_FOUND.into_response();
     }
     let Some(key) = signer.signing_key().await else {

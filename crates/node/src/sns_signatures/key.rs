@@ -10,6 +10,7 @@ use rsa::rand_core::{TryCryptoRng, TryRng};
 use rsa::sha2::{Digest, Sha256};
 use rsa::{Pkcs1v15Sign, PrivateKey};
 use sha1::Sha1;
+use zonemq_edge::own_paths::SNS_CERTIFICATE_PREFIX;
 use zonemq_keys::Secret;
 use zonemq_sqs::shared::SignatureVersion;
 use zonemq_world::Random;
@@ -107,9 +108,6 @@ impl<C: Random> TryRng for WorldRng<'_, C> {
 
 impl<C: Random> TryCryptoRng for WorldRng<'_, C> {}
 
-/// Common prefix of all paths of the certificate.
-pub(crate) const PATH_PREFIX: &str = "/SimpleNotificationService";
-
 pub(super) fn path_of(key: &SigningKey) -> String {
-    format!("{PATH_PREFIX}-{}.pem", key.fingerprint)
+    format!("{SNS_CERTIFICATE_PREFIX}-{}.pem", key.fingerprint)
 }

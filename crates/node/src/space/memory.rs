@@ -198,13 +198,13 @@ impl MemoryMonitor {
 #[cfg(test)]
 mod tests {
     use Verdict::{Accept, Refuse, SlowDown};
+    use zonemq_edge::memory_budget::MemoryBudget;
     use zonemq_queue::cluster::rules::RulesVersion;
     use zonemq_queue::queues::attributes::Tags;
     use zonemq_queue::testing::{self, LoggedState, queue_key};
     use zonemq_queue::topics::command::{Part, Publication, TopicAttributes, TopicCommand};
 
     use super::*;
-    use crate::memory_budget::MemoryBudget;
 
     fn keys<C: FromIterator<QueueKey>>(names: &[&str]) -> C {
         names.iter().map(|name| queue_key(name)).collect()

@@ -1,6 +1,6 @@
 //! Decides from the memory use of each node who should lead, which followers are paused, and which queues are refused.
 //!
-//! A node's *level* is its memory use in percent of its [capacity](crate::memory_budget::MemoryBudget::capacity_bytes).
+//! A node's *level* is its memory use in percent of its [capacity](zonemq_edge::memory_budget::MemoryBudget::capacity_bytes).
 //! From 60 % on, a leader hands over to a much emptier node.
 //!
 //! A group's level is that of the fullest node in its emptiest responding majority, or the leader's if that is higher.
@@ -18,9 +18,8 @@
 use std::collections::BTreeMap;
 
 use zonemq_admin::memory::REFUSAL_PERCENT;
+use zonemq_edge::memory_budget::PEAK_PERCENT;
 use zonemq_raft::GroupMembers;
-
-use crate::memory_budget::PEAK_PERCENT;
 
 /// The level from which a node is not given leadership, if another node is much emptier.
 const SHORT_PERCENT: u64 = 50;

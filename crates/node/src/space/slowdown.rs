@@ -9,12 +9,11 @@ use std::time::Duration;
 
 use tokio::sync::Semaphore;
 use tokio::time::sleep;
+use zonemq_edge::memory_budget::MemoryBudget;
 use zonemq_queue::command::Command;
 use zonemq_queue::ids::QueueKey;
 use zonemq_queue::state::State;
 use zonemq_queue::time::Millis;
-
-use crate::memory_budget::MemoryBudget;
 
 /// How long a send waits, unless a quarter of the request timeout is shorter.
 const SEND_DELAY: Duration = Duration::from_secs(1);

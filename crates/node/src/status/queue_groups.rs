@@ -1,11 +1,11 @@
 //! The queue groups as this node sees them, for `/admin/status` and `/health`.
 
 use zonemq_admin::responses::{QueueGroup, QueueGroupStatus};
+use zonemq_edge::refusal::Refusal;
 use zonemq_raft::CopyState;
 
 use super::context::StatusContext;
 use crate::config::Member;
-use crate::http::refusal::Refusal;
 use crate::routing::reports::wanted_voters;
 use crate::routing::route::Route;
 

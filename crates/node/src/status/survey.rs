@@ -10,13 +10,13 @@ use futures_util::future::join_all;
 use tokio::time::{sleep, timeout};
 use zonemq_admin::diagnosis::diagnose;
 use zonemq_admin::responses::Status;
+use zonemq_edge::refusal::Refusal;
 use zonemq_raft::GroupId;
 
 use super::context::StatusContext;
 use super::node_status::status_with_replicas;
 use super::replicas::QueueNames;
 use crate::cluster_query::inspection::Inspection;
-use crate::http::refusal::Refusal;
 
 /// A node that has not responded within this time is left out of the survey.
 pub(crate) const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);

@@ -12,15 +12,15 @@ use http_body_util::Full;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, timeout};
+use zonemq_edge::client::Connection;
+use zonemq_edge::memory_budget::MemoryBudget;
+use zonemq_edge::tls::authorities::Authorities;
 use zonemq_sns::EndpointUrl;
 use zonemq_world::AnyWorld;
 
 use super::concurrency_limit::{ConcurrencyLimit, Load, Round};
 use super::server_address::Server;
 use super::tls::Tls;
-use crate::http::client::Connection;
-use crate::memory_budget::MemoryBudget;
-use crate::tls::authorities::Authorities;
 
 /// The upper bound of the limit for concurrent requests to all hosts together.
 const MAX_REQUESTS: usize = 1_000;

@@ -11,14 +11,14 @@ use base64::engine::general_purpose::STANDARD as BASE64;
 use bytes::Bytes;
 use http_body_util::Full;
 use rustls::pki_types::ServerName;
+use zonemq_edge::emulator::bridge;
+use zonemq_edge::tls::authorities::Authorities;
 use zonemq_queue::topics::endpoint::{Scheme, function_in};
 use zonemq_sns::{EndpointUrl, without_password};
 use zonemq_world::{Address, AnyStream, AnyWorld, Host, Network, World};
 
 use super::context::WebhookContext;
 use super::tls::Tls;
-use crate::bridge;
-use crate::tls::authorities::Authorities;
 
 /// Why a server cannot be reached.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

@@ -9,10 +9,9 @@ use rustls::time_provider::TimeProvider;
 use rustls::{ClientConfig, ConfigBuilder, RootCertStore};
 use tokio::sync::OnceCell;
 use tokio_rustls::TlsConnector;
+use zonemq_edge::tls::authorities::Authorities;
+use zonemq_edge::tls::certificate::cryptography;
 use zonemq_world::{AnyClock, AnyWorld, Clock, World};
-
-use crate::tls::authorities::Authorities;
-use crate::tls::certificate::cryptography;
 
 /// Creates TLS connections. The machine's certificate authorities are read on first use.
 #[derive(Default)]

@@ -4,10 +4,12 @@ use std::net::SocketAddr;
 use std::path::Path;
 use std::time::Duration;
 
+use zonemq_edge::plain_http::PlainHttp;
+use zonemq_edge::tls::authorities::Authorities;
 use zonemq_keys::ClusterKey;
 use zonemq_node::{
-    Authentication, Authorities, BodyEncryption, Build, ClientTls, ClockCommand, Cooldown, LinkKey, Member, NodeConfig,
-    PlainHttp, Progress, Recorder, RulesVersion, TopicSignatures,
+    Authentication, BodyEncryption, Build, ClientTls, ClockCommand, Cooldown, LinkKey, Member, NodeConfig, Progress,
+    Recorder, RulesVersion, TopicSignatures,
 };
 
 pub(crate) const QUEUE_GROUPS: u32 = 12;
@@ -46,7 +48,7 @@ pub(crate) fn config(id: u64, addresses: &[[SocketAddr; 2]], folder: &Path) -> N
         marking: zonemq_node::Marking::Background,
         snapshot_log_bytes: 4 << 20,
         open_files: 256,
-        memory_budget: zonemq_node::MemoryBudget(4 << 30),
+        memory_budget: zonemq_edge::memory_budget::MemoryBudget(4 << 30),
         scrub_pause: Duration::from_hours(1),
         compare_every: 100,
         build: Build { release: "test".to_owned(), knows: RulesVersion::NEWEST },

@@ -6,7 +6,7 @@ use ::http::{HeaderMap, HeaderValue};
 use anyhow::Context;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use zonemq_node::bridge::{HEADER_OF_OWN_PATHS, OWN_PATHS};
+use zonemq_edge::emulator::bridge::{HEADER_OF_OWN_PATHS, OWN_PATHS};
 
 use super::cluster::{Cluster, DataFolder};
 use crate::failure::Failure;

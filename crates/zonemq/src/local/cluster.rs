@@ -7,7 +7,8 @@ use std::num::NonZero;
 
 use clap::Args;
 use serde::{Deserialize, Serialize};
-use zonemq_node::{Member, MemoryBudget};
+use zonemq_edge::memory_budget::MemoryBudget;
+use zonemq_node::Member;
 use zonemq_workload::Credentials;
 use zonemq_world::{Random, World, real::RealWorld};
 

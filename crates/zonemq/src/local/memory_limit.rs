@@ -4,7 +4,7 @@ use std::num::NonZero;
 use std::path::Path;
 
 use rustix::process::{Resource, getrlimit};
-use zonemq_node::MemoryBudget;
+use zonemq_edge::memory_budget::MemoryBudget;
 
 use crate::failure::Failure;
 

@@ -1,7 +1,7 @@
 //! The limit of open files, which include connections.
 
 use nix::sys::resource::{RLIM_INFINITY, Resource, getrlimit, rlim_t, setrlimit};
-use zonemq_node::NodeConfig;
+use zonemq_edge::file_descriptors::FileDescriptors;
 
 use crate::failure::Failure;
 
@@ -15,11 +15,11 @@ pub(crate) fn raise_limit() -> Result<usize, Failure> {
         .map(|(soft, hard)| raised(soft, hard, |limit| setrlimit(Resource::RLIMIT_NOFILE, limit, hard).is_ok()));
     // If the limit is unknown, assume the usual one.
     let limit = limit.map_or(1024, |limit| usize::try_from(limit).unwrap_or(usize::MAX));
-    if limit < NodeConfig::MIN_OPEN_FILES {
+    if limit < FileDescriptors::MIN_OPEN_FILES {
         return Err(Failure::Usage(format!(
             "this process can open only {limit} files and connections, and a node needs {}: raise the hard \
              limit with `ulimit -Hn`, or with LimitNOFILE= in the systemd unit",
-            NodeConfig::MIN_OPEN_FILES
+            FileDescriptors::MIN_OPEN_FILES
         )));
     }
     Ok(limit)

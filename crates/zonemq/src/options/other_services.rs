@@ -7,8 +7,8 @@ use std::sync::Arc;
 use clap::Args;
 use serde::{Deserialize, Serialize};
 use tokio::sync::mpsc;
+use zonemq_edge::emulator::config::OtherServices;
 use zonemq_keys::ClusterKey;
-use zonemq_node::OtherServices;
 use zonemq_world::Address;
 
 use super::topics::PRIVATE_NETWORKS;

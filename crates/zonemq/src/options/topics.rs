@@ -6,7 +6,8 @@ use std::path::PathBuf;
 use clap::Args;
 use serde::{Deserialize, Serialize};
 use tokio::process::Command;
-use zonemq_node::{Authorities, InvalidSubnet, Subnet};
+use zonemq_edge::tls::authorities::Authorities;
+use zonemq_node::{InvalidSubnet, Subnet};
 
 use super::word;
 use crate::failure::Failure;

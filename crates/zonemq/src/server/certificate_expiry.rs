@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use zonemq_node::Validity;
+use zonemq_edge::tls::certificate::Validity;
 
 /// Programs renew certificates earlier. So the warning starts in the last fifth of the lifetime, but at most two
 /// weeks before the end.

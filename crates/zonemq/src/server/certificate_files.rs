@@ -7,8 +7,9 @@ use std::time::{Duration, UNIX_EPOCH};
 use anyhow::Context;
 use time::{Date, UtcDateTime};
 use tracing::{error, info, warn};
+use zonemq_edge::tls::certificate::{Certificate, ShownCertificate};
 use zonemq_keys::ClusterKey;
-use zonemq_node::{Certificate, ClientTls, ShownCertificate};
+use zonemq_node::ClientTls;
 
 use crate::failure::Failure;
 use crate::files::text_file;

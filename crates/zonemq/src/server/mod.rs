@@ -17,47 +17,28 @@ use std::time::Duration;
 use anyhow::Context;
 use tracing::{error, info, warn};
 use zonemq_admin::responses::MissingKey;
+use zonemq_edge::memory_budget::MemoryBudget;
+use zonemq_edge::plain_http::PlainHttp;
+use zonemq_edge::tls::authorities::Authorities;
 use zonemq_faults::Fault;
 use zonemq_keys::ClusterKey;
-use zonemq_node::Authentication;
-use zonemq_node::Authorities;
-use zonemq_node::BodyEncryption;
-use zonemq_node::Build;
-use zonemq_node::ChosenAddresses;
-use zonemq_node::ClientTls;
-use zonemq_node::ClockCommand;
-use zonemq_node::Cooldown;
-use zonemq_node::IfUnrecorded;
-use zonemq_node::KmsKeys;
-use zonemq_node::LinkKey;
-use zonemq_node::MemoryBudget;
-use zonemq_node::Node;
-use zonemq_node::NodeConfig;
-use zonemq_node::NodeFailure;
-use zonemq_node::PlainHttp;
-use zonemq_node::Progress;
-use zonemq_node::Recorder;
-use zonemq_node::RulesVersion;
-use zonemq_node::StartError;
-use zonemq_node::TopicSignatures;
-use zonemq_node::UnsafeSettings;
-use zonemq_node::ZoneRisk;
-use zonemq_node::zone_risk;
-use zonemq_node::{ActiveFaults, Marking, Member, Setup};
-use zonemq_world::AnyWorld;
+use zonemq_node::{
+    ActiveFaults, Authentication, BodyEncryption, Build, ChosenAddresses, ClientTls, ClockCommand, Cooldown,
+    IfUnrecorded, KmsKeys, LinkKey, Marking, Member, Node, NodeConfig, NodeFailure, Progress, Recorder, RulesVersion,
+    Setup, StartError, TopicSignatures, UnsafeSettings, ZoneRisk, zone_risk,
+};
 use zonemq_world::faulty::{FaultHooks, FaultyWorld, SharedFaultRules};
 use zonemq_world::real::{FileSystem, RealWorld};
-use zonemq_world::{Clock, World};
+use zonemq_world::{AnyWorld, Clock, World};
 
 use self::args::{NodeArgs, api_at, peers_at};
 use crate::failure::Failure;
 use crate::files::identity::Identity;
 use crate::files::key_file::read_secret;
 use crate::files::node_folder::{last_key, lock_folder, marks, own_key_file, store_folder, test_server_file};
-use crate::local::memory_limit;
-use crate::local::open_files;
 use crate::local::parent_process::parent_ended;
 use crate::local::stopped_nodes::FaultsFile;
+use crate::local::{memory_limit, open_files};
 use crate::options::{Auth, Switch};
 use crate::setup::image;
 use crate::terminal::read_progress;

@@ -6,10 +6,9 @@
 use std::io;
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use zonemq_edge::protocols::LINK_START;
 use zonemq_keys::RouterKey;
 use zonemq_world::Stream;
-
-use crate::http::protocols::LINK_START;
 
 /// The version of the format, which a node announces in its report.
 pub(crate) const VERSION: u8 = 1;

@@ -5,12 +5,12 @@
 //! can reach this node instead.
 
 use axum::http::Uri;
+use zonemq_edge::origin_check::is_this_machine;
 use zonemq_queue::topics::endpoint::HttpEndpoint;
 use zonemq_sqs::shared::Links;
 
 use super::Worker;
 use crate::config::ClientTls;
-use crate::http::origin_check::is_this_machine;
 use crate::webhooks::server_address::Server;
 
 impl Worker {

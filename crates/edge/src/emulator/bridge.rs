@@ -1,0 +1,27 @@
+//! What nodes and routers know of the bridge: the Python code in the process of `MiniStack`, which puts zonemq in the place
+//! of its SQS and SNS. `crates/zonemq/bridge/README.md` describes it.
+
+use serde_json::{Map, Value, json};
+
+/// Begins the `User-Agent` of all requests of the bridge.
+pub const AGENT: &str = "zonemq-bridge";
+/// Begins the `User-Agent` of those that carry no message, such as the requests for a stack or an alarm.
+pub const AGENT_OF_SETTINGS: &str = "zonemq-bridge-settings";
+/// Begins the bridge's own paths.
+pub const OWN_PATHS: &str = "/_zonemq/";
+/// The header in which the secret admits a request to the bridge's own paths.
+pub const HEADER_OF_OWN_PATHS: &str = "x-zonemq-secret";
+/// The header in which the secret admits a request to `MiniStack`'s services, and to nothing else.
+pub(crate) const HEADER_OF_CALLS: &str = "x-zonemq-passed-on";
+
+/// The header with which the bridge marks a response for a service that is switched off.
+pub(crate) const NOT_OFFERED: &str = "x-zonemq-not-offered";
+
+/// What `/_localstack/health` lists before `MiniStack` has started: the services for which scripts commonly wait, under
+/// LocalStack's names.
+pub(crate) fn health_before_start() -> Value {
+    let names = "acm apigateway cloudwatch dynamodb dynamodbstreams ec2 events firehose iam kinesis kms logs route53 s3 \
+                 scheduler secretsmanager ses ssm stepfunctions";
+    let services: Map<_, _> = names.split(' ').map(|it| (it.to_owned(), json!("available"))).collect();
+    json!({ "services": services })
+}

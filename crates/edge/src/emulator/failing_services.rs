@@ -1,0 +1,43 @@
+//! The services of another emulator whose calls fail, and how routers learn of them.
+//!
+//! A router passes such calls on without a node, so that they outlast the loss of a zone. It reads the failing services from
+//! the responses to its probes.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+use zonemq_faults::Effect;
+use zonemq_world::Random;
+
+const MILLION: u32 = 1_000_000;
+
+/// For each service, how many of a million calls fail.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FailingServices(BTreeMap<String, u32>);
+
+impl FailingServices {
+    /// Of several faults of one service, the strongest counts.
+    pub fn of<'e>(effects: impl Iterator<Item = &'e Effect>) -> FailingServices {
+        let mut failing = BTreeMap::new();
+        for effect in effects {
+            if let Effect::Service { service, share } = effect {
+                #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "a share is from 0 to 1")]
+                let count = (share * f64::from(MILLION)).round() as u32;
+                let strongest: &mut u32 = failing.entry(service.clone()).or_default();
+                *strongest = count.max(*strongest);
+            }
+        }
+        FailingServices(failing)
+    }
+
+    /// Whether no service fails.
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// Decides whether the next call of a service fails.
+    pub(crate) fn fails(&self, service: &str, random: &impl Random) -> bool {
+        let is_drawn = |count: &u32| random.next_u64() % u64::from(MILLION) < u64::from(*count);
+        self.0.get(service).is_some_and(is_drawn)
+    }
+}

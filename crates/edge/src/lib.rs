@@ -1,0 +1,42 @@
+//! The HTTP edge that nodes and regional routers share: it accepts connections within limits and timeouts, reads request
+//! bodies within a memory budget, and checks the origin, the host and the encryption of each request.
+//!
+//! Each paragraph of modules below is a layer. A module imports only from later paragraphs, which `tests/conventions`
+//! checks.
+
+pub mod emulator;
+
+// The server, from the listener to the body of a request.
+pub mod failure;
+pub mod server;
+
+mod connection_memory;
+pub mod protocols;
+pub mod request_body;
+
+pub mod early_close;
+pub mod tls_acceptor;
+
+pub mod connection_timeouts;
+
+pub mod connection_limit;
+pub mod cors;
+mod empty_continue;
+pub mod listener;
+mod peeked_stream;
+
+// Which requests are admitted.
+pub mod local_request;
+pub mod origin_check;
+pub mod plain_http;
+
+// Building blocks.
+pub mod admission;
+pub mod body_memory;
+pub mod client;
+pub mod file_descriptors;
+pub mod memory_budget;
+pub mod own_paths;
+pub mod refusal;
+pub mod tls;
+pub mod url_query;
