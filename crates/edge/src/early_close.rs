@@ -20,6 +20,8 @@ use tokio::task::yield_now;
 use tokio::time::{Instant, Sleep, sleep_until, timeout_at};
 use zonemq_world::Ticks;
 
+/// The operations that keep running for a short time if the client closes its connection right away.
+pub const SENDS: [&str; 4] = ["SendMessage", "SendMessageBatch", "Publish", "PublishBatch"];
 /// How long after the last byte of a send an orderly close of its connection is hidden from hyper.
 pub(crate) const GRACE: Duration = Duration::from_secs(2);
 /// The interval at which the accept loop reports to the [`StallDetector`] while no client connects.

@@ -25,7 +25,9 @@ use zonemq_edge::plain_http::PLAIN_HTTP_PATHS;
 use zonemq_edge::refusal::Refusal;
 use zonemq_edge::request_body::RequestBody;
 use zonemq_keys::RouterKey;
-use zonemq_requests::Lease;
+use zonemq_regional::caller;
+use zonemq_regional::caller::Routed;
+use zonemq_requests::{Identity, Lease, Repeatable};
 use zonemq_world::World;
 
 use crate::access::{console_login, path_permissions};
@@ -34,14 +36,12 @@ use crate::api::context::ApiContext;
 use crate::api::handler::{self, ApiResponse};
 use crate::contexts::Contexts;
 use crate::metrics::endpoint;
-use crate::regional::caller::{Identity, Routed};
-use crate::regional::leases::RouterLeases;
-use crate::routing::repeatable::Repeatable;
-use crate::routing::resumable::Resumable;
+use crate::routers::leases::RouterLeases;
+use crate::routing::resumable;
 use crate::secrets::certificates;
 use crate::sns_signatures::certificate_endpoint;
 use crate::status::{health, node_status, survey};
-use crate::{backup, event_catalog, fault_injection, inspection, membership, regional, setup};
+use crate::{backup, event_catalog, fault_injection, inspection, membership, routers, setup};
 
 /// All endpoints of the API port.
 pub(crate) struct Endpoints {
@@ -82,9 +82,9 @@ impl Endpoints {
         mut request: Request<Incoming>,
         guard: CloseGuard,
     ) -> impl Future<Output = ApiResponse> + use<> {
-        let is_plain_proxy = !self.node.config.routers_need_key && regional::caller::is_unsigned(&request);
+        let is_plain_proxy = !self.node.config.routers_need_key && caller::is_unsigned(&request);
         let keys = if is_plain_proxy { &[][..] } else { &self.router_keys };
-        let caller = match regional::caller::restore(&mut request, peer, keys) {
+        let caller = match caller::restore(&mut request, peer, keys) {
             Ok(caller) => caller,
             Err(error) => return future::Either::Left(future::ready(forbidden(&error))),
         };
@@ -138,7 +138,7 @@ impl Endpoints {
                 // Nearly all requests take this branch, so it bypasses axum's router.
                 let handling = pin!(handler::handle(&self.node, ip, request, origin.guard, repeatable));
                 return if origin.is_routed {
-                    Lease::scope(lease, Resumable::scope(receive, handling)).await
+                    Lease::scope(lease, resumable::scope(receive, handling)).await
                 } else {
                     handling.await
                 };
@@ -217,7 +217,7 @@ fn own_endpoints(node: &Contexts, console: Router, router_leases: &Arc<RouterLea
         .merge(membership::endpoints::routes(&node.membership))
         .merge(scale::routes(admin))
         .merge(certificates::routes(&node.secrets))
-        .merge(regional::probe::routes(&node.status, &node.secrets, router_leases))
+        .merge(routers::probes::routes(&node.status, &node.secrets, router_leases))
         .merge(clock::routes(config.clock_command, &admin.router))
         .merge(reset::routes(&node.api))
         .merge(recovery::routes(admin))

@@ -25,7 +25,7 @@ mod contexts;
 // Requests of operators, tools and clients.
 mod admin;
 mod inspection;
-mod regional;
+mod routers;
 mod setup;
 
 mod api;
@@ -106,8 +106,6 @@ pub use membership::zone_risk::{ZoneRisk, zone_risk};
 pub use node::{Node, StartingNode};
 pub use policies::new_policy::unknown_actions;
 pub use readiness::FILE_IS_PENDING;
-pub use regional::router::{RegionalRouter, RouterConfig};
-pub use regional::traffic::{Exchange, Traffic};
 pub use setup::endpoints::SETUP_PATH;
 pub use zonemq_keys::KmsKeys;
 pub use zonemq_policy::{InvalidSubnet, Subnet};

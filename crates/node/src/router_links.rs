@@ -1,4 +1,4 @@
-//! The node's end of the [links](crate::regional::link) of regional routers.
+//! The node's end of the [links](zonemq_regional::link) of regional routers.
 //!
 //! Each call runs in a task of its own, and takes a slot of the connection limit, as it would on a connection of its own.
 //! The task that reads a link never waits for a call, since an injected fault can hold one for ever.
@@ -25,14 +25,14 @@ use zonemq_edge::connection_timeouts::IDLE_TIMEOUT;
 use zonemq_edge::protocols::Accepted;
 use zonemq_edge::request_body::RequestBody;
 use zonemq_edge::server::FINISH_TIMEOUT;
+use zonemq_regional::link::frame::{self, Frame, FrameReader, Kind};
+use zonemq_regional::link::handshake;
+use zonemq_regional::link::outbox::{FULL_BYTES, Outbox};
 use zonemq_requests::Lease;
 use zonemq_world::{AnyStream, Random, World};
 
 use crate::api::handler::ApiResponse;
 use crate::endpoints::{Endpoints, Origin};
-use crate::regional::link::frame::{self, Frame, FrameReader, Kind};
-use crate::regional::link::handshake;
-use crate::regional::link::outbox::{FULL_BYTES, Outbox};
 
 /// A part of a large body waits while this many bytes are unwritten, so that small responses pass it.
 const PARTS_AHEAD_BYTES: usize = 128 << 10;

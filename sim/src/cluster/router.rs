@@ -3,7 +3,7 @@
 use std::net::{IpAddr, SocketAddr};
 
 use zonemq_edge::memory_budget::MemoryBudget;
-use zonemq_node::{RegionalRouter, RouterConfig};
+use zonemq_regional::{RegionalRouter, RouterConfig};
 use zonemq_scenario::ClientAddress;
 use zonemq_world::AnyWorld;
 

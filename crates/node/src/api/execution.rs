@@ -12,6 +12,7 @@ use zonemq_queue::cluster::requester::{Requester, VerifiedIdentity};
 use zonemq_queue::command::{Command, CommandError, Outcome, Reply};
 use zonemq_queue::ids::QueueKey;
 use zonemq_queue::topics::command::TopicError;
+use zonemq_requests::Repeatable;
 use zonemq_sqs::QueueNames;
 
 use super::arn_lookup;
@@ -22,7 +23,6 @@ use super::template_queues::create_with_dead_letter_queue;
 use crate::fault_injection::active_faults::ActiveFaults;
 use crate::fault_injection::chaos::Chaos;
 use crate::mistakes::Named;
-use crate::routing::repeatable::Repeatable;
 
 /// A call that failed without effect, possibly because its queue does not exist. The call is kept, so that the handler can
 /// look for the queue elsewhere, or explain the error.

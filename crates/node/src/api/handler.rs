@@ -10,7 +10,7 @@ use bytes::Bytes;
 use http_body_util::{Either, Full};
 use zonemq_edge::body_memory::Reservation;
 use zonemq_edge::cors::{allow_origin, preflight};
-use zonemq_edge::early_close::CloseGuard;
+use zonemq_edge::early_close::{CloseGuard, SENDS};
 use zonemq_edge::emulator::bridge;
 use zonemq_edge::emulator::forwarding::{Forwarding, RESETS_OF_EMULATORS};
 use zonemq_edge::failure::{Denied, Failure, request_id};
@@ -20,6 +20,7 @@ use zonemq_edge::request_body::{RequestBody, discard};
 use zonemq_queue::cluster::requester::Requester;
 use zonemq_queue::command::Command;
 use zonemq_recording::{EventKind, micros};
+use zonemq_requests::Repeatable;
 use zonemq_sqs::{Denial, Identity, OtherService, OutcomeCode, transport};
 use zonemq_world::{Clock, World};
 
@@ -32,14 +33,9 @@ use crate::access::authentication::verified_caller;
 use crate::fault_injection::client_requests::{apply_request_faults, apply_response_faults};
 use crate::mistakes::Mistake;
 use crate::policies::condition_keys::with_headers;
-use crate::routing::repeatable::Repeatable;
 
 /// Operation label of requests that name no known operation.
 const UNKNOWN: &str = "unknown";
-
-/// The operations that keep running for a short time if the client closes its connection right away (see
-/// `http/early_close.rs`).
-pub(crate) const SENDS: [&str; 4] = ["SendMessage", "SendMessageBatch", "Publish", "PublishBatch"];
 
 /// A response of the API port. The body is complete (`Left`) for SQS and SNS, and may be streamed (`Right`) otherwise.
 pub(crate) type ApiResponse = Response<Either<Full<Bytes>, Body>>;

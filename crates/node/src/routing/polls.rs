@@ -15,7 +15,8 @@ use zonemq_queue::time::Seconds;
 use zonemq_requests::Lease;
 
 use super::partitions::{Partitions, done};
-use super::resumable::{NotFenced, Resumable};
+use super::resumable;
+use super::resumable::NotFenced;
 use super::route::Route;
 use super::routed_request::RoutedRequest;
 use super::router::{RETRY_PAUSE, Router, Unavailable};
@@ -54,7 +55,7 @@ impl Router {
 impl<'r> Partitions<'r> {
     /// Executes a receive that arrived at `since`.
     pub(super) async fn receive(self, command: &Command, since: Instant) -> Result<Reply, Unavailable> {
-        if Resumable::is_resumed()
+        if resumable::is_resumed()
             && let Some(reply) = Box::pin(self.reply_of_earlier_attempt(command)).await?
         {
             return Ok(reply);
@@ -73,7 +74,7 @@ impl<'r> Partitions<'r> {
         match first_reply {
             LeaderReply::NothingWithin(wait_time) => {
                 let deadline = since + Duration::from_secs(wait_time.0.into());
-                if Resumable::is_resumed() && deadline <= Instant::now() {
+                if resumable::is_resumed() && deadline <= Instant::now() {
                     // The wait time is over, but the earlier attempt of this resumed receive may have asked no
                     // partition at all.
                     return self.short_poll(command, &routes[1..]).await;
@@ -107,10 +108,10 @@ impl<'r> Partitions<'r> {
             done(own.attempt_while_served(route, &fence).await?)
         };
         let routes: Vec<&Route> = self.all().collect();
-        let Some((attempt, route)) = Resumable::fence_earlier(self.queue, &routes, execute).await? else {
+        let Some((attempt, route)) = resumable::fence_earlier(self.queue, &routes, execute).await? else {
             return Ok(None);
         };
-        Resumable::scope(Some(attempt), self.execute(route, command)).await.map(Some)
+        resumable::scope(Some(attempt), self.execute(route, command)).await.map(Some)
     }
 
     /// Moves the partition that has already answered this receive's attempt id, if any, to the front of `routes`. Waits

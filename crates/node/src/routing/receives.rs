@@ -9,7 +9,7 @@ use zonemq_queue::ids::QueueKey;
 use zonemq_queue::state::Readiness;
 use zonemq_queue::time::Seconds;
 
-use super::resumable::Resumable;
+use super::resumable;
 use super::route::Route;
 use super::routed_request::{RoutedRequest, longest_wait};
 use super::router::{Router, Unavailable};
@@ -32,7 +32,7 @@ impl Router {
         wait_time: Option<Seconds>,
         max_messages: u64,
     ) -> Result<Reply, Unavailable> {
-        if Resumable::is_resumed() && self.wait_time(queue, wait_time) == Some(Seconds(0)) {
+        if resumable::is_resumed() && self.wait_time(queue, wait_time) == Some(Seconds(0)) {
             return Err(Unavailable::because(
                 "Another node failed during this receive. Messages that it may have received become visible again \
                  after their visibility timeout. Try again.",
@@ -73,7 +73,7 @@ impl Router {
 
     /// Resolves when a receive that has just arrived has used up its wait time and the request timeout.
     async fn until_overdue(&self, queue: &QueueKey, requested: Option<Seconds>) {
-        let overdue = Resumable::start() + self.request_timeout + ATTEMPT_FAILS_FIRST;
+        let overdue = resumable::start() + self.request_timeout + ATTEMPT_FAILS_FIRST;
         // Twice, because this node may not have applied a change of the queue's wait time yet.
         for _ in 0..2 {
             sleep_until(overdue + longest_wait(self.wait_time(queue, requested))).await;
@@ -87,18 +87,18 @@ impl Router {
         command: &Command,
         requester: Option<&Requester>,
     ) -> Result<Reply, Unavailable> {
-        let since = Resumable::start();
+        let since = resumable::start();
         if let Command::ReceiveMessages { queue, .. } = command
-            && Resumable::is_resumed()
+            && resumable::is_resumed()
         {
             let session = &route.session;
             let execute = |route, fence| async move {
                 let routed = RoutedRequest::Execute(&fence, None, session.begin());
                 self.until_done(route, &routed).await
             };
-            if let Some((attempt, _)) = Box::pin(Resumable::fence_earlier(queue, &[route], execute)).await? {
+            if let Some((attempt, _)) = Box::pin(resumable::fence_earlier(queue, &[route], execute)).await? {
                 let routed = RoutedRequest::Execute(command, requester, session.begin());
-                return Box::pin(Resumable::scope(Some(attempt), self.until_done(route, &routed))).await;
+                return Box::pin(resumable::scope(Some(attempt), self.until_done(route, &routed))).await;
             }
         }
         if should_wait_first(route, command, requester) {

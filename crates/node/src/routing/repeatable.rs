@@ -13,47 +13,15 @@
 //! A send to a spread queue is among the others. So a repeat is executed only if the home says that its queue is not spread,
 //! and [a late first attempt](super::spread_sightings) then goes to no other partition.
 
-use std::time::Duration;
-
 use tokio::time::{Instant, sleep_until};
 use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_queue::cluster::requester::Requester;
 use zonemq_queue::command::{Command, CommandError, Reply};
 use zonemq_queue::ids::RequestId;
 use zonemq_queue::spread::Spread;
-use zonemq_requests::Lease;
+use zonemq_requests::{Lease, Repeatable};
 
 use super::router::{Router, Unavailable};
-
-/// The identity and history of such a request, which the regional router passes to the node.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Repeatable {
-    pub(crate) id: RequestId,
-    pub(crate) earlier_attempts: u64,
-    /// For a repeat: how much longer the lease of the first attempt may be valid. It matters only if that attempt may
-    /// be at a node of the last release.
-    pub(crate) first_lease: Duration,
-}
-
-impl Repeatable {
-    /// The error of a repeat that is not executed.
-    pub(crate) const REFUSAL: &str = "Another node failed during this request. The request was not acknowledged, but may \
-                                      still take effect; it may be sent again.";
-
-    /// Whether another node has had the request before.
-    pub(crate) fn is_repeat(&self) -> bool {
-        self.earlier_attempts > 0
-    }
-
-    /// The id under which the home executes this command, if it takes the router's.
-    pub(crate) fn id_for(&self, command: &Command) -> Option<RequestId> {
-        let takes_id = matches!(
-            command,
-            Command::SendMessages { .. } | Command::Publish { .. } | Command::ChangeMessageVisibilities { .. }
-        );
-        takes_id.then_some(self.id)
-    }
-}
 
 impl Router {
     /// Executes a command for a spread queue. `id` is that of a regional router, which may have repeated the command.

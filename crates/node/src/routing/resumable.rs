@@ -5,15 +5,14 @@
 //! an empty delete under each of their ids, in each partition. A group executes an id only once. So either the fence finds
 //! the stored reply with the messages of that attempt, or that attempt can take none any more, however late it arrives.
 
-use std::time::Duration;
-
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use tokio::time::Instant;
 use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_queue::command::{Command, CommandError, Outcome, Reply};
-use zonemq_queue::ids::{QueueKey, RequestId};
+use zonemq_queue::ids::QueueKey;
 use zonemq_queue::time::Seconds;
+use zonemq_requests::Resumable;
 
 use super::route::Route;
 use crate::leader::protocol::LeaderRequest;
@@ -25,108 +24,90 @@ tokio::task_local! {
     static CURRENT: Option<Resumable>;
 }
 
-/// The identity and history of a receive, which the regional router passes to the node.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Resumable {
-    /// The request id of the first attempt.
-    pub(crate) id: RequestId,
-    /// The number of earlier attempts.
-    pub(crate) moves: u64,
-    /// The time since the first attempt began.
-    pub(crate) waited: Duration,
+/// Runs `request` with this identity, which all its receives that may wait then share.
+pub(crate) fn scope<F: Future>(receive: Option<Resumable>, request: F) -> impl Future<Output = F::Output> {
+    CURRENT.scope(receive, request)
 }
 
-impl Resumable {
-    /// The number of request ids that each attempt owns. The leader uses the next id after each stored reply without
-    /// messages.
-    const IDS_PER_ATTEMPT: u64 = 2_048;
-    pub(crate) const MAX_MOVES: u64 = RequestId::PER_RESUMABLE / Resumable::IDS_PER_ATTEMPT - 1;
+fn current() -> Option<Resumable> {
+    CURRENT.try_with(|it| *it).ok().flatten()
+}
 
-    /// Runs `request` with this identity, which all its receives that may wait then share.
-    pub(crate) fn scope<F: Future>(receive: Option<Resumable>, request: F) -> impl Future<Output = F::Output> {
-        CURRENT.scope(receive, request)
-    }
+/// Whether another node has had the running request before.
+pub(super) fn is_resumed() -> bool {
+    current().is_some_and(|it| it.moves > 0)
+}
 
-    fn current() -> Option<Resumable> {
-        CURRENT.try_with(|it| *it).ok().flatten()
-    }
+/// When the first attempt of the running request began, or now if it is not resumable. Valid only just after its
+/// arrival.
+pub(super) fn start() -> Instant {
+    let now = Instant::now();
+    let waited = current().map(|it| it.waited);
+    waited.and_then(|it| now.checked_sub(it)).unwrap_or(now)
+}
 
-    /// Whether another node has had the running request before.
-    pub(super) fn is_resumed() -> bool {
-        Resumable::current().is_some_and(|it| it.moves > 0)
-    }
-
-    /// When the first attempt of the running request began, or now if it is not resumable. Valid only just after its
-    /// arrival.
-    pub(super) fn start() -> Instant {
-        let now = Instant::now();
-        let waited = Resumable::current().map(|it| it.waited);
-        waited.and_then(|it| now.checked_sub(it)).unwrap_or(now)
-    }
-
-    /// Fences the earlier attempts of the running receive in these groups. `execute` commits one fence. Returns the
-    /// attempt that has taken messages, and its group. Fails if none is found, and some group could not be fenced.
-    pub(super) async fn fence_earlier<'r, E: From<NotFenced>, F: Future<Output = Result<Reply, E>>>(
-        queue: &QueueKey,
-        routes: &[&'r Route],
-        execute: impl Fn(&'r Route, Command) -> F,
-    ) -> Result<Option<(Resumable, &'r Route)>, E> {
-        let execute = &execute;
-        let fence = |attempt, route| async move {
-            for _ in 0..MAX_FENCES {
-                let queue = queue.clone();
-                let handles = Vec::new();
-                let command = Command::DeleteMessages { queue, handles };
-                match Resumable::scope(Some(attempt), execute(route, command)).await? {
-                    Ok(Outcome::Exists) => return Ok(Some((attempt, route))),
-                    Ok(it) if it.is_fence() => return Ok(None),
-                    // The attempt was faster, found nothing, and may go on with its next id.
-                    Ok(_) | Err(CommandError::OverLimit) => {}
-                    // The queue is not here. The receive itself will get the same error.
-                    Err(CommandError::QueueDoesNotExist | CommandError::NeedsDirectory) => {
-                        return Ok(None);
-                    }
-                    Err(_) => break,
+/// Fences the earlier attempts of the running receive in these groups. `execute` commits one fence. Returns the
+/// attempt that has taken messages, and its group. Fails if none is found, and some group could not be fenced.
+pub(super) async fn fence_earlier<'r, E: From<NotFenced>, F: Future<Output = Result<Reply, E>>>(
+    queue: &QueueKey,
+    routes: &[&'r Route],
+    execute: impl Fn(&'r Route, Command) -> F,
+) -> Result<Option<(Resumable, &'r Route)>, E> {
+    let execute = &execute;
+    let fence = |attempt, route| async move {
+        for _ in 0..MAX_FENCES {
+            let queue = queue.clone();
+            let handles = Vec::new();
+            let command = Command::DeleteMessages { queue, handles };
+            match scope(Some(attempt), execute(route, command)).await? {
+                Ok(Outcome::Exists) => return Ok(Some((attempt, route))),
+                Ok(it) if it.is_fence() => return Ok(None),
+                // The attempt was faster, found nothing, and may go on with its next id.
+                Ok(_) | Err(CommandError::OverLimit) => {}
+                // The queue is not here. The receive itself will get the same error.
+                Err(CommandError::QueueDoesNotExist | CommandError::NeedsDirectory) => {
+                    return Ok(None);
                 }
-            }
-            Err(E::from(NotFenced(route.id.0)))
-        };
-        let mut fences = FuturesUnordered::new();
-        if let Some(current) = Resumable::current()
-            && !is_injected(Bug::ResumedOvertakesAttempt)
-        {
-            for moves in 0..current.moves {
-                for route in routes {
-                    fences.push(fence(Resumable { moves, ..current }, *route));
-                }
+                Err(_) => break,
             }
         }
-        let mut result = Ok(None);
-        while let Some(found) = fences.next().await {
-            match found {
-                Ok(Some(_)) => return found,
-                Ok(None) => {}
-                Err(_) => result = found,
+        Err(E::from(NotFenced(route.id.0)))
+    };
+    let mut fences = FuturesUnordered::new();
+    if let Some(current) = self::current()
+        && !is_injected(Bug::ResumedOvertakesAttempt)
+    {
+        for moves in 0..current.moves {
+            for route in routes {
+                fences.push(fence(Resumable { moves, ..current }, *route));
             }
         }
-        result
     }
-
-    /// Gives the request id of the running attempt to its waiting receive or its fence. Other requests keep their ids.
-    pub(super) fn identify(attempt: &mut LeaderRequest) {
-        if let Some(Resumable { id, moves, .. }) = Resumable::current()
-            && let Some(request) = attempt.proposal_mut()
-            && match &request.command {
-                Command::ReceiveMessages { wait_time, .. } => *wait_time != Some(Seconds(0)),
-                Command::DeleteMessages { handles, .. } => handles.is_empty(),
-                _ => false,
-            }
-            && !is_injected(Bug::ResumedUnderANewId)
-        {
-            request.id = id;
-            request.finished_below = id.sequence;
-            request.id.sequence += moves * Resumable::IDS_PER_ATTEMPT;
+    let mut result = Ok(None);
+    while let Some(found) = fences.next().await {
+        match found {
+            Ok(Some(_)) => return found,
+            Ok(None) => {}
+            Err(_) => result = found,
         }
+    }
+    result
+}
+
+/// Gives the request id of the running attempt to its waiting receive or its fence. Other requests keep their ids.
+pub(super) fn identify(attempt: &mut LeaderRequest) {
+    if let Some(Resumable { id, moves, .. }) = current()
+        && let Some(request) = attempt.proposal_mut()
+        && match &request.command {
+            Command::ReceiveMessages { wait_time, .. } => *wait_time != Some(Seconds(0)),
+            Command::DeleteMessages { handles, .. } => handles.is_empty(),
+            _ => false,
+        }
+        && !is_injected(Bug::ResumedUnderANewId)
+    {
+        request.id = id;
+        request.finished_below = id.sequence;
+        request.id.sequence += moves * Resumable::IDS_PER_ATTEMPT;
     }
 }
 

@@ -11,7 +11,7 @@ use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_edge::body_memory::large_size;
 
 use super::forwarding;
-use super::resumable::Resumable;
+use super::resumable;
 use super::route::Route;
 use super::routed_request::RoutedRequest;
 use super::router::{RETRY_PAUSE, Router, Unavailable};
@@ -117,7 +117,7 @@ impl Router {
             }
             request => request,
         };
-        Resumable::identify(&mut request);
+        resumable::identify(&mut request);
         forwarding::to_leader((&self.groups, &self.peers), route, leader, request, MAX_RELAYS).await
     }
 

@@ -25,7 +25,8 @@ use zonemq_raft::{Continuation, LogThrottle, Peers};
 use super::groups::Groups;
 use super::recovery_orders;
 use super::reports::Reports;
-use super::resumable::{NotFenced, Resumable};
+use super::resumable;
+use super::resumable::NotFenced;
 use super::route::Route;
 use super::routed_request::RoutedRequest;
 use crate::leader::bootstrap_barrier::BootstrapBarrier;
@@ -155,7 +156,7 @@ impl Router {
         if matches!(command, Command::CreateQueue { .. } | Command::Topic(_)) && self.awaits_queue_groups() {
             let _ = Box::pin(timeout(BOOTSTRAP_WAIT, self.groups.until_directory())).await;
         }
-        let since = Resumable::start();
+        let since = resumable::start();
         loop {
             let directory = self.groups.directory();
             let home = self.home_in(directory, command);

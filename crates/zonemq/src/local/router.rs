@@ -9,7 +9,7 @@ use nix::sys::signal::Signal;
 use tokio::net::TcpStream;
 use tokio::sync::mpsc;
 use tokio::time::timeout;
-use zonemq_node::{RegionalRouter, RouterConfig, Traffic};
+use zonemq_regional::{RegionalRouter, RouterConfig, Traffic};
 use zonemq_world::AnyWorld;
 
 use crate::failure::Failure;

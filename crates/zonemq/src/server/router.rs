@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use anyhow::Context;
 use clap::Args;
 use tracing::info;
-use zonemq_node::{RegionalRouter, RouterConfig};
+use zonemq_regional::{RegionalRouter, RouterConfig};
 use zonemq_world::real::RealWorld;
 use zonemq_world::{Address, AnyWorld};
 

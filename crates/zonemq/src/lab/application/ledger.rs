@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use ::http::Request;
 use bytes::Bytes;
-use zonemq_node::Exchange;
+use zonemq_regional::Exchange;
 
 use super::fields;
 

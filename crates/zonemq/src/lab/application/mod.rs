@@ -18,7 +18,7 @@ use tokio::time::Instant;
 use zonemq_edge::emulator::bridge::AGENT_OF_SETTINGS;
 use zonemq_edge::emulator::forwarding::ServiceCall;
 use zonemq_faults::FaultError;
-use zonemq_node::Traffic;
+use zonemq_regional::Traffic;
 use zonemq_scenario::{Kind, Links, Load, Scenario, Target};
 use zonemq_trigger::USER_AGENT as TRIGGER;
 use zonemq_workload::{Recorder, Stopwatch, check_expectations};

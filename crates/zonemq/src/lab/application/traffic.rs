@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use ::http::Request;
 use bytes::Bytes;
-use zonemq_node::Exchange;
 use zonemq_recording::micros;
+use zonemq_regional::Exchange;
 use zonemq_report::{Call, CallEnd, Deletion, DueSends, Measurements, MessageLog};
 
 use super::fields;

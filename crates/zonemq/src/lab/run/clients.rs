@@ -8,7 +8,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use tokio::task::JoinSet;
 use zonemq_faults::{FaultRules, LinkRule};
-use zonemq_node::RegionalRouter;
+use zonemq_regional::RegionalRouter;
 use zonemq_scenario::{Load, Network, Scenario, plan};
 use zonemq_workload::{CallError, Client, ClientConfig, ClientPool, Names, Nodes, Recorder, Seeded};
 use zonemq_world::faulty::{FaultHooks, FaultyWorld, SharedFaultRules};

@@ -15,7 +15,7 @@ use serde::de::IgnoredAny;
 use tokio::process::Child;
 use tokio::sync::mpsc;
 use zonemq_faults::chaos::{Behaviour, Report};
-use zonemq_node::{RegionalRouter, Traffic};
+use zonemq_regional::{RegionalRouter, Traffic};
 use zonemq_world::AnyWorld;
 use zonemq_world::real::RealWorld;
 

@@ -38,14 +38,14 @@ pub struct Exchange {
 }
 
 /// A request that waits for its response. Dropping this guard reports that the client has hung up.
-pub(super) struct Pending {
+pub(crate) struct Pending {
     exchange: Option<Box<Exchange>>,
     traffic: mpsc::Sender<Traffic>,
 }
 
 impl Pending {
     /// Reports that a request has arrived. Waits while the channel is full, and does nothing if its receiver is gone.
-    pub(super) async fn begin(traffic: &mpsc::Sender<Traffic>, request: &Request<Bytes>) -> Pending {
+    pub(crate) async fn begin(traffic: &mpsc::Sender<Traffic>, request: &Request<Bytes>) -> Pending {
         // Tools such as the CDK ask for their identity long before the application runs.
         if signed_service(request) != Some("sts") {
             let user_agent = request.headers().get(USER_AGENT).cloned();
@@ -63,7 +63,7 @@ impl Pending {
         Some(Traffic::Ended(exchange))
     }
 
-    pub(super) async fn end(mut self, status: StatusCode, body: Bytes) {
+    pub(crate) async fn end(mut self, status: StatusCode, body: Bytes) {
         let traffic = self.traffic.clone();
         if let Ok(room) = traffic.reserve().await
             && let Some(ended) = self.take(Some((status, body)))

@@ -17,12 +17,12 @@ use zonemq_edge::body_memory::{Reservation, SMALL_BYTES};
 use zonemq_edge::client::Connection;
 use zonemq_keys::RouterKey;
 
-use super::caller::Caller;
-use super::link::client::{LargeBody, Link, LinkBody, NoResponse};
-use super::monitor::Choice;
-use super::ranking::Reach;
-use super::response_memory::{ResponseMemory, Room, WINDOW_BYTES};
-use super::upstream::Upstream;
+use crate::caller::Caller;
+use crate::link::client::{LargeBody, Link, LinkBody, NoResponse};
+use crate::monitor::Choice;
+use crate::ranking::Reach;
+use crate::response_memory::{ResponseMemory, Room, WINDOW_BYTES};
+use crate::upstream::Upstream;
 
 /// After the start, requests wait up to this long for the first node to answer its probe.
 const FIRST_PROBE_WAIT: Duration = Duration::from_secs(2);
@@ -30,22 +30,22 @@ const FIRST_PROBE_WAIT: Duration = Duration::from_secs(2);
 const LAST_REPLY_WAIT: Duration = Duration::from_millis(500);
 
 /// The router's access to the nodes.
-pub(super) struct Nodes {
-    pub(super) started: Instant,
-    pub(super) keys: Arc<[RouterKey]>,
-    pub(super) choice: watch::Receiver<Choice>,
-    pub(super) responses: ResponseMemory,
+pub(crate) struct Nodes {
+    pub(crate) started: Instant,
+    pub(crate) keys: Arc<[RouterKey]>,
+    pub(crate) choice: watch::Receiver<Choice>,
+    pub(crate) responses: ResponseMemory,
 }
 
 /// How a request travels to its node.
-pub(super) enum Way {
+pub(crate) enum Way {
     Link(Arc<Link>),
     /// Boxed, so that the future of a request on a link stays small.
     Http(Box<Connection>),
 }
 
 /// The body of a node's response.
-pub(super) enum Content {
+pub(crate) enum Content {
     /// A body that was read completely before it is passed on. If the node fails, the client gets 503 and not half a
     /// response.
     Whole(Bytes),
@@ -70,7 +70,7 @@ impl Content {
 impl Nodes {
     /// Returns a way to the best node that can be reached. A node at which the request has just `failed` comes last, since
     /// its next probe may be 0.1 s away. The error is a message for the client.
-    pub(super) async fn connect(
+    pub(crate) async fn connect(
         &self,
         needed: Reach,
         may_use_link: bool,
@@ -126,7 +126,7 @@ impl Nodes {
     }
 
     /// Sends the request to one node. After an error, the request is given up there, and its lease is no longer renewed.
-    pub(super) async fn attempt(
+    pub(crate) async fn attempt(
         &self,
         node: &Arc<Upstream>,
         way: Way,

@@ -11,7 +11,7 @@ use zonemq_keys::RouterKey;
 use zonemq_world::Stream;
 
 /// The version of the format, which a node announces in its report.
-pub(crate) const VERSION: u8 = 1;
+pub const VERSION: u8 = 1;
 const PREFACE: [u8; 2] = [LINK_START, VERSION];
 
 /// The signed text. It differs from every header of a caller, which begins with an address.
@@ -28,7 +28,7 @@ pub(super) async fn prove(stream: &mut impl Stream, key: &RouterKey) -> io::Resu
 }
 
 /// The node's side. `challenge` must not have been used before.
-pub(crate) async fn verify(stream: &mut impl Stream, keys: &[RouterKey], challenge: u128) -> io::Result<()> {
+pub async fn verify(stream: &mut impl Stream, keys: &[RouterKey], challenge: u128) -> io::Result<()> {
     if stream.read_u16().await?.to_be_bytes() != PREFACE {
         return Err(io::Error::other("it has another version"));
     }

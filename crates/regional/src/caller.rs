@@ -15,81 +15,52 @@
 
 use std::fmt::Write;
 use std::net::SocketAddr;
-use std::time::Duration;
 
 use axum::http::{HeaderName, HeaderValue, Request};
 use zonemq_edge::local_request::{RoutedFromNetwork, is_this_machine};
 use zonemq_keys::RouterKey;
 use zonemq_queue::cluster::requester::Transport;
-use zonemq_queue::ids::{RequestId, SessionId};
-use zonemq_requests::Lease;
+use zonemq_requests::Identity;
 use zonemq_sqs::RouterPort;
-use zonemq_world::millis;
 
-use super::leases::RouterGrant;
-use crate::routing::repeatable::Repeatable;
-use crate::routing::resumable::Resumable;
-
-pub(super) const HEADER: HeaderName = HeaderName::from_static("x-forwarded-zonemq-caller");
+pub(crate) const HEADER: HeaderName = HeaderName::from_static("x-forwarded-zonemq-caller");
 /// The last word of the header, in place of the HMAC, if the router has no key.
 const UNSIGNED: &str = "unsigned";
 
 /// What a node would see of a caller if there were no router.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Caller {
-    pub(crate) address: SocketAddr,
-    pub(super) transport: Transport,
+pub struct Caller {
+    /// The address of the client.
+    pub address: SocketAddr,
+    pub(crate) transport: Transport,
     /// The router's port that the client has called.
-    pub(super) port: u16,
-    pub(crate) grant: Option<RouterGrant>,
+    pub(crate) port: u16,
+    /// Renews the router's lease at the node.
+    pub grant: Option<RouterGrant>,
     /// Sent only together with a grant.
-    pub(crate) identity: Option<Identity>,
+    pub identity: Option<Identity>,
 }
 
-/// The request id and the history that a router sends with each attempt, so that the request takes effect once.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Identity {
-    Receive(Resumable),
-    Other(Repeatable),
-}
-
-impl Identity {
-    /// The session and the sequence number of the request id, the number of earlier attempts, and a time in milliseconds.
-    pub(super) fn to_numbers(self) -> [u64; 4] {
-        let (id, earlier, time) = match self {
-            Identity::Receive(it) => (it.id, it.moves, it.waited),
-            Identity::Other(it) => (it.id, it.earlier_attempts, it.first_lease),
-        };
-        [id.session.0, id.sequence, earlier, millis(time)]
-    }
-
-    /// The inverse of [`to_numbers`](Self::to_numbers). No request has the sequence number 0.
-    pub(super) fn from_numbers([session, sequence, earlier, time]: [u64; 4]) -> Option<Identity> {
-        let session = SessionId(session);
-        let time = Duration::from_millis(time);
-        let id = RequestId { session, sequence };
-        if id.is_resumable() {
-            return (earlier <= Resumable::MAX_MOVES).then_some(Identity::Receive(Resumable {
-                id,
-                moves: earlier,
-                waited: time,
-            }));
-        }
-        (sequence > 0).then_some(Identity::Other(Repeatable {
-            id,
-            earlier_attempts: earlier,
-            first_lease: time.min(Lease::LIMIT),
-        }))
-    }
+/// A [grant](zonemq_requests::Grant) as a router sends it to a node.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct RouterGrant {
+    /// The number of the lease.
+    pub lease: u64,
+    /// When the router sent the grant, on the clock that the node reports in its probes.
+    pub at_millis: u64,
+    /// How long the grant is valid.
+    pub valid_millis: u64,
 }
 
 /// An HTTP extension of a request that has a readable header.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Routed {
+pub struct Routed {
     /// The address of the router.
-    pub(super) peer: SocketAddr,
-    pub(crate) grant: Option<RouterGrant>,
-    pub(crate) identity: Option<Identity>,
+    pub peer: SocketAddr,
+    /// Renews the router's lease at the node.
+    pub grant: Option<RouterGrant>,
+    /// The identity of a request that may reach another node too.
+    pub identity: Option<Identity>,
 }
 
 /// A request names a caller, but not with the signature of a router.
@@ -98,11 +69,11 @@ pub(crate) struct Routed {
     "the header {HEADER} is not signed with the key of this cluster: start the router with the --cluster-key of the \
      nodes"
 )]
-pub(crate) struct UnknownRouter;
+pub struct UnknownRouter;
 
 impl Caller {
     /// Adds the header, in place of any that the caller has sent.
-    pub(super) fn add_to<B>(self, request: &mut Request<B>, key: Option<&RouterKey>) {
+    pub(crate) fn add_to<B>(self, request: &mut Request<B>, key: Option<&RouterKey>) {
         let transport = match self.transport {
             Transport::Tls => "tls",
             Transport::Plain => "plain",
@@ -143,7 +114,7 @@ impl Caller {
     }
 
     /// Makes a request look as it did before the router. The router must have proved that it has the cluster key.
-    pub(crate) fn restore_in<B>(self, request: &mut Request<B>) {
+    pub fn restore_in<B>(self, request: &mut Request<B>) {
         self.mark_if_remote(request);
         request.extensions_mut().insert(self.transport);
         request.extensions_mut().insert(RouterPort(self.port));
@@ -157,7 +128,7 @@ impl Caller {
 }
 
 /// Whether a request says that it comes from a router without a key.
-pub(crate) fn is_unsigned<B>(request: &Request<B>) -> bool {
+pub fn is_unsigned<B>(request: &Request<B>) -> bool {
     let header = request.headers().get(HEADER);
     header.is_some_and(|it| it.as_bytes().ends_with(UNSIGNED.as_bytes()))
 }
@@ -165,11 +136,7 @@ pub(crate) fn is_unsigned<B>(request: &Request<B>) -> bool {
 /// Makes a request from a router look as it did before the router, and returns the address of the original client. The
 /// verified header is removed, so that no error message repeats it. Returns `peer` for a request without the header. If
 /// `keys` is empty, also returns `peer`, and leaves the header in place. Even then, a readable header sets [`Routed`].
-pub(crate) fn restore<B>(
-    request: &mut Request<B>,
-    peer: SocketAddr,
-    keys: &[RouterKey],
-) -> Result<SocketAddr, UnknownRouter> {
+pub fn restore<B>(request: &mut Request<B>, peer: SocketAddr, keys: &[RouterKey]) -> Result<SocketAddr, UnknownRouter> {
     let Some(header) = request.headers().get(HEADER) else {
         return Ok(peer);
     };

@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_world::Address;
 
-use super::ranking::Observation;
+use crate::ranking::Observation;
 
 /// What a node reports as its cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -21,7 +21,7 @@ enum Identity {
 }
 
 #[derive(Debug)]
-pub(super) struct ClusterChoice {
+pub(crate) struct ClusterChoice {
     configured: Vec<Address>,
     /// The cluster that each configured address has reported in its latest probe; `None` if that probe has failed.
     latest: BTreeMap<Address, Option<Identity>>,
@@ -36,7 +36,7 @@ fn identity(observation: &Observation) -> Option<Identity> {
 }
 
 impl ClusterChoice {
-    pub(super) fn new(mut configured: Vec<Address>) -> ClusterChoice {
+    pub(crate) fn new(mut configured: Vec<Address>) -> ClusterChoice {
         configured.sort();
         configured.dedup();
         ClusterChoice { configured, latest: BTreeMap::new(), chosen: None }
@@ -44,7 +44,7 @@ impl ClusterChoice {
 
     /// Records the result of a probe. `is_member` says whether the chosen cluster lists this node. Returns whether the
     /// router has changed from one cluster to another.
-    pub(super) fn note(&mut self, node: &Address, observation: &Observation, is_member: bool) -> bool {
+    pub(crate) fn note(&mut self, node: &Address, observation: &Observation, is_member: bool) -> bool {
         let reported = identity(observation);
         if is_member && reported.is_some() && self.chosen == Some(Identity::Unnamed) {
             self.chosen.clone_from(&reported);
@@ -69,7 +69,7 @@ impl ClusterChoice {
 
     /// Turns the report of a node that is not in the chosen cluster into a refusal. A node that names no cluster is
     /// accepted if the chosen cluster lists it as a member, or has no name itself.
-    pub(super) fn admit(&self, observation: Observation, is_member: bool) -> Observation {
+    pub(crate) fn admit(&self, observation: Observation, is_member: bool) -> Observation {
         let why = match (identity(&observation), &self.chosen) {
             _ if is_injected(Bug::RouterMixesClusters) => return observation,
             (Some(_), None) => "the configured addresses do not agree on a cluster yet".to_owned(),
@@ -90,7 +90,7 @@ impl ClusterChoice {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::regional::probe::Report;
+    use crate::probe::Report;
 
     fn node(port: u16) -> Address {
         format!("n:{port}").parse().unwrap()

@@ -25,36 +25,37 @@ use zonemq_edge::own_paths::is_own_path;
 use zonemq_edge::plain_http::PlainHttp;
 use zonemq_edge::refusal::Refusal;
 use zonemq_edge::request_body::RequestBodies;
+use zonemq_requests::Identity;
 use zonemq_sqs::{Denial, transport};
 use zonemq_world::{AnyWorld, World};
 
-use super::attempt::{Content, Nodes};
-use super::caller::{Caller, Identity};
-use super::link::client::NoResponse;
-use super::link::frame;
-use super::operations::{is_for_queues_or_topics, is_send};
-use super::ranking::Reach;
-use super::repeats::{Attempts, Sessions};
-use super::standby::Standby;
-use super::traffic::{Pending, Traffic};
+use crate::attempt::{Content, Nodes};
+use crate::caller::Caller;
+use crate::link::client::NoResponse;
+use crate::link::frame;
+use crate::operations::{is_for_queues_or_topics, is_send};
+use crate::ranking::Reach;
+use crate::repeats::{Attempts, Sessions};
+use crate::standby::Standby;
+use crate::traffic::{Pending, Traffic};
 
 /// The pause before each repeat but the first, which goes to another node at once.
 const REPEAT_PAUSE: Duration = Duration::from_millis(20);
 
-pub(super) struct Forwarder {
-    pub(super) world: AnyWorld,
-    pub(super) port: u16,
-    pub(super) nodes: Nodes,
-    pub(super) standby: Arc<Standby>,
-    pub(super) sessions: Sessions,
-    pub(super) request_bodies: RequestBodies,
-    pub(super) traffic: Option<mpsc::Sender<Traffic>>,
-    pub(super) other_services: Option<(OtherServices, OriginCheck)>,
-    pub(super) emulator_connections: EmulatorConnections,
+pub(crate) struct Forwarder {
+    pub(crate) world: AnyWorld,
+    pub(crate) port: u16,
+    pub(crate) nodes: Nodes,
+    pub(crate) standby: Arc<Standby>,
+    pub(crate) sessions: Sessions,
+    pub(crate) request_bodies: RequestBodies,
+    pub(crate) traffic: Option<mpsc::Sender<Traffic>>,
+    pub(crate) other_services: Option<(OtherServices, OriginCheck)>,
+    pub(crate) emulator_connections: EmulatorConnections,
 }
 
 impl Forwarder {
-    pub(super) async fn answer(
+    pub(crate) async fn answer(
         self: Arc<Self>,
         caller: SocketAddr,
         request: Request<Incoming>,

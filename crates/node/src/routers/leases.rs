@@ -11,17 +11,9 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use sha1::{Digest, Sha1};
+use zonemq_regional::caller::RouterGrant;
 use zonemq_requests::{Grant, Lease};
 use zonemq_world::{AnyClock, Clock, millis};
-
-/// A [`Grant`] as a router sends it: the lease with the number `lease` is valid for `valid_millis` from `at_millis`.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct RouterGrant {
-    pub(super) lease: u64,
-    /// When the router sent the grant, on the clock that this node reports in its probes.
-    pub(super) at_millis: u64,
-    pub(super) valid_millis: u64,
-}
 
 /// How many milliseconds a router's estimate of this node's clock may be ahead. A grant from further ahead is ignored.
 const MAX_CLOCK_LEAD_MILLIS: u64 = 10;

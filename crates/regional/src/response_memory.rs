@@ -9,17 +9,17 @@ use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_edge::body_memory::{BodyMemory, MEDIUM_BYTES, MEMORY_TIMEOUT, Reservation};
 
 /// The most of a body that is on its way through the router at a time, if it is passed on in parts.
-pub(super) const WINDOW_BYTES: usize = 64 << 10;
+pub(crate) const WINDOW_BYTES: usize = 64 << 10;
 
 /// The memory for the responses of a router.
-pub(super) struct ResponseMemory {
-    pub(super) pools: BodyMemory,
+pub(crate) struct ResponseMemory {
+    pub(crate) pools: BodyMemory,
     /// Whether an observer of the traffic needs each body as a whole.
-    pub(super) is_observed: bool,
+    pub(crate) is_observed: bool,
 }
 
 /// The memory for one body.
-pub(super) enum Room {
+pub(crate) enum Room {
     /// The body is read completely before it is passed on, so that the router can still repeat the request if the node
     /// fails meanwhile.
     Whole(Reservation),
@@ -29,7 +29,7 @@ pub(super) enum Room {
 
 impl ResponseMemory {
     /// Finds room for a body of this length. `None` if there is none within [`MEMORY_TIMEOUT`].
-    pub(super) async fn room_for(&self, length: u64, comes_in_parts: bool) -> Option<Room> {
+    pub(crate) async fn room_for(&self, length: u64, comes_in_parts: bool) -> Option<Room> {
         if is_injected(Bug::RouterWaitsWithMessages) {
             return Some(Room::Whole(self.pools.reserve(length).await));
         }

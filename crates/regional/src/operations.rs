@@ -3,12 +3,11 @@
 use axum::http::Request;
 use bytes::Bytes;
 use zonemq_edge::body_memory::SMALL_BYTES;
+use zonemq_edge::early_close::SENDS;
 use zonemq_sqs::shared::signed_service;
 
-use crate::api::handler::SENDS;
-
 /// Whether a request names the operation ReceiveMessage, and no other.
-pub(super) fn is_receive(request: &Request<Bytes>) -> bool {
+pub(crate) fn is_receive(request: &Request<Bytes>) -> bool {
     if let Some(target) = request.headers().get("x-amz-target") {
         return target == "AmazonSQS.ReceiveMessage";
     } else if request.body().len() as u64 > SMALL_BYTES {
@@ -21,7 +20,7 @@ pub(super) fn is_receive(request: &Request<Bytes>) -> bool {
 }
 
 /// Whether a request says in its headers that it is for SQS or SNS.
-pub(super) fn is_for_queues_or_topics(request: &Request<Bytes>) -> bool {
+pub(crate) fn is_for_queues_or_topics(request: &Request<Bytes>) -> bool {
     match request.headers().get("x-amz-target") {
         Some(target) => target.as_bytes().starts_with(b"AmazonSQS."),
         None => matches!(signed_service(request), Some("sqs" | "sns")),
@@ -29,7 +28,7 @@ pub(super) fn is_for_queues_or_topics(request: &Request<Bytes>) -> bool {
 }
 
 /// Whether a request names an operation that adds messages. A form is not decoded, since it can have megabytes.
-pub(super) fn is_send(request: &Request<Bytes>) -> bool {
+pub(crate) fn is_send(request: &Request<Bytes>) -> bool {
     let query = request.uri().query().unwrap_or_default().as_bytes();
     let operation = match request.headers().get("x-amz-target") {
         Some(target) => target.as_bytes().strip_prefix(b"AmazonSQS."),

@@ -12,7 +12,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 use zonemq_world::Address;
 
-use super::probe::Report;
+use crate::probe::Report;
 
 /// How long another node must have had a better reach before a node is left. This is longer than the pause between two
 /// probes, so that all nodes have been probed again after a change.
@@ -20,7 +20,7 @@ const GRACE: Duration = Duration::from_millis(150);
 
 /// The result of a probe.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Observation {
+pub(crate) enum Observation {
     Reported(Report),
     /// There is no connection, or no response in time.
     Silent(String),
@@ -30,7 +30,7 @@ pub(super) enum Observation {
 
 /// How far a request to a node would get. The variants are ordered from worst to best.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Reach {
+pub(crate) enum Reach {
     Nowhere,
     /// A request reaches the node, but the node is cut off from the majority.
     Node,
@@ -65,10 +65,10 @@ impl Known {
 
 /// The latest observations of all nodes.
 #[derive(Debug, Default)]
-pub(super) struct Ranking(BTreeMap<Address, Known>);
+pub(crate) struct Ranking(BTreeMap<Address, Known>);
 
 impl Ranking {
-    pub(super) fn note(&mut self, node: Address, latest: Observation, now: Instant) {
+    pub(crate) fn note(&mut self, node: Address, latest: Observation, now: Instant) {
         let before = self.0.remove(&node);
         let is_ours = match latest {
             Observation::Reported(_) => true,
@@ -85,16 +85,16 @@ impl Ranking {
     }
 
     /// The number of nodes that were probed.
-    pub(super) fn len(&self) -> usize {
+    pub(crate) fn len(&self) -> usize {
         self.0.len()
     }
 
-    pub(super) fn retain(&mut self, is_kept: impl Fn(&Address) -> bool) {
+    pub(crate) fn retain(&mut self, is_kept: impl Fn(&Address) -> bool) {
         self.0.retain(|node, _| is_kept(node));
     }
 
     /// The nodes in the order in which a request tries to connect to them.
-    pub(super) fn order(&self) -> Vec<&Address> {
+    pub(crate) fn order(&self) -> Vec<&Address> {
         let mut nodes: Vec<_> = self.0.iter().filter(|(_, it)| it.is_ours).collect();
         nodes.sort_by_key(|(_, known)| {
             let role = known.report().map(|it| (it.can_serve, it.term, it.leads));
@@ -104,13 +104,13 @@ impl Ranking {
     }
 
     /// Returns the node's reach if the router should leave it, and `None` otherwise.
-    pub(super) fn left(&self, node: &Address, now: Instant) -> Option<Reach> {
+    pub(crate) fn left(&self, node: &Address, now: Instant) -> Option<Reach> {
         let known = self.0.get(node)?;
         (now >= known.worse_since? + GRACE).then(|| known.reach())
     }
 
     /// The best node, if it leads, and all nodes can serve in its term.
-    pub(super) fn undisputed_leader(&self) -> Option<&Address> {
+    pub(crate) fn undisputed_leader(&self) -> Option<&Address> {
         let best = *self.order().first()?;
         let term = self.report_of(best).filter(|it| it.leads)?.term;
         let follows = |it: &Report| it.reaches_majority && it.can_serve && it.term == term;
@@ -119,13 +119,13 @@ impl Ranking {
     }
 
     /// The last report of a node, if it responds.
-    pub(super) fn report_of(&self, node: &Address) -> Option<&Report> {
+    pub(crate) fn report_of(&self, node: &Address) -> Option<&Report> {
         self.0.get(node)?.report()
     }
 
     /// The cluster's members according to the best node. If that node has no majority, it may have missed a change, so the
     /// nodes that are already known are kept too.
-    pub(super) fn members(&self) -> Option<Vec<Address>> {
+    pub(crate) fn members(&self) -> Option<Vec<Address>> {
         let report = self.0.get(*self.order().first()?)?.report()?;
         let known =
             self.0.iter().filter(|(_, it)| it.is_ours && !report.reaches_majority).map(|(node, _)| node.clone());
@@ -134,7 +134,7 @@ impl Ranking {
     }
 
     /// Why a node has less than the full reach, for the log.
-    pub(super) fn problem_of(&self, node: &Address) -> Option<&str> {
+    pub(crate) fn problem_of(&self, node: &Address) -> Option<&str> {
         Some(match &self.0.get(node)?.latest {
             Observation::Reported(_) => "it reaches no majority",
             Observation::Silent(why) | Observation::Refused(why) => why,
@@ -142,7 +142,7 @@ impl Ranking {
     }
 
     /// Why nodes do not report, for an error message.
-    pub(super) fn problems(&self) -> String {
+    pub(crate) fn problems(&self) -> String {
         let problems = self.0.iter().filter_map(|(node, known)| match &known.latest {
             Observation::Reported(_) => None,
             Observation::Silent(why) | Observation::Refused(why) => Some(format!("{node}: {why}")),

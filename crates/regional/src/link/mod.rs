@@ -2,12 +2,12 @@
 //!
 //! With an HTTP connection for each open request, each hop costs a write, a read and a signature. On a link, concurrent
 //! requests share the system calls, and the router proves once that it has the cluster key. `frame.rs` has the format,
-//! `client.rs` the router's end, and `router_links.rs` in the root of this crate the node's end.
+//! `client.rs` the router's end, and `node/src/router_links.rs` the node's end.
 //!
-//! A link has a [lease](super::leases) of its own, which only its frames renew. The router gives a request up with a frame
+//! A link has a [lease](zonemq_requests::Lease) of its own, which only its frames renew. The router gives a request up with a frame
 //! that precedes all later grants, or else by resetting the link. So a request that arrives late never gets a valid lease.
 
-pub(super) mod client;
-pub(crate) mod frame;
-pub(crate) mod handshake;
-pub(crate) mod outbox;
+pub(crate) mod client;
+pub mod frame;
+pub mod handshake;
+pub mod outbox;

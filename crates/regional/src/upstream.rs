@@ -14,9 +14,9 @@ use zonemq_keys::RouterKey;
 use zonemq_requests::{Grant, RemoteClock};
 use zonemq_world::{Address, AnyNetwork, AnyStream, Network, millis};
 
-use super::leases::RouterGrant;
-use super::link::client::Link;
-use super::ranking::Reach;
+use crate::caller::RouterGrant;
+use crate::link::client::Link;
+use crate::ranking::Reach;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long an idle connection is kept. A node closes its idle connections later than this, because a request that crossed
@@ -27,8 +27,8 @@ const MAX_IDLE: Duration = Duration::from_secs(5);
 /// requests open at once.
 type Idle = Vec<(Instant, Connection)>;
 
-pub(super) struct Upstream {
-    pub(super) address: Address,
+pub(crate) struct Upstream {
+    pub(crate) address: Address,
     network: AnyNetwork,
     idle: Mutex<Idle>,
     /// The open link, if there is one.
@@ -46,18 +46,18 @@ pub(super) struct Upstream {
 
 /// The results of the last successful probe that the router needs for its requests to a node.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Probed {
+pub(crate) struct Probed {
     /// The index of the router's key that the node has accepted.
-    pub(super) key: usize,
-    pub(super) clock: Option<RemoteClock>,
-    pub(super) round_trip: Duration,
-    pub(super) accepts_link: bool,
+    pub(crate) key: usize,
+    pub(crate) clock: Option<RemoteClock>,
+    pub(crate) round_trip: Duration,
+    pub(crate) accepts_link: bool,
     /// How many more connections the node would accept, less those that the router has opened since the probe.
-    pub(super) free_connections: Option<usize>,
+    pub(crate) free_connections: Option<usize>,
 }
 
 impl Upstream {
-    pub(super) fn new(network: AnyNetwork, address: Address, first_lease: u64) -> Upstream {
+    pub(crate) fn new(network: AnyNetwork, address: Address, first_lease: u64) -> Upstream {
         Upstream {
             address,
             network,
@@ -71,7 +71,7 @@ impl Upstream {
         }
     }
 
-    pub(super) fn set_probed(&self, probed: Probed) {
+    pub(crate) fn set_probed(&self, probed: Probed) {
         *self.probed.lock() = probed;
         let link = self.link.lock().clone();
         match link {
@@ -81,13 +81,13 @@ impl Upstream {
         }
     }
 
-    pub(super) fn key(&self) -> usize {
+    pub(crate) fn key(&self) -> usize {
         self.probed.lock().key
     }
 
     /// The grant that renews the current lease, for a request that is sent now. `None` if the node has not reported its
     /// clock.
-    pub(super) fn grant(&self) -> Option<RouterGrant> {
+    pub(crate) fn grant(&self) -> Option<RouterGrant> {
         let probed = *self.probed.lock();
         let at = Duration::from_millis(probed.clock?.millis());
         let grant = Grant::new(at).across(probed.round_trip);
@@ -101,12 +101,12 @@ impl Upstream {
     }
 
     /// The time by which each lease that has ended is invalid at the node.
-    pub(super) fn leased_until(&self) -> Instant {
+    pub(crate) fn leased_until(&self) -> Instant {
         *self.leased_until.lock()
     }
 
     /// Switches to the next lease if `number` is the current one, because a request under it has been given up.
-    pub(super) fn end_lease(&self, number: u64) {
+    pub(crate) fn end_lease(&self, number: u64) {
         self.lease.send_if_modified(|current| {
             let is_current = *current == number;
             *current = current.wrapping_add(is_current.into());
@@ -114,13 +114,13 @@ impl Upstream {
         });
     }
 
-    pub(super) async fn until_lease_ends(&self, number: u64) {
+    pub(crate) async fn until_lease_ends(&self, number: u64) {
         // The wait cannot fail, because `self` owns the sender.
         let _ = self.lease.subscribe().wait_for(|it| *it != number).await;
     }
 
     /// Whether a request would get a connection at once, while leaving [`SPARE_CONNECTIONS`] for operators.
-    pub(super) fn has_room(&self) -> bool {
+    pub(crate) fn has_room(&self) -> bool {
         self.has_free_connections() || !self.idle.lock().is_empty()
     }
 
@@ -130,14 +130,14 @@ impl Upstream {
     }
 
     /// The link, if it is open and the node has room for a call.
-    pub(super) fn link(&self) -> Option<Arc<Link>> {
+    pub(crate) fn link(&self) -> Option<Arc<Link>> {
         let link = self.link.lock().clone();
         link.filter(|_| self.has_free_connections())
     }
 
     /// Keeps a link to the node open while that accepts one, and is not left. Leaving it resets the link, which discards
     /// the requests that have not arrived.
-    pub(super) async fn keep_link(&self, keys: &[RouterKey]) {
+    pub(crate) async fn keep_link(&self, keys: &[RouterKey]) {
         loop {
             self.accepts_link.notified().await;
             let Some(key) = keys.get(self.key()) else {
@@ -159,7 +159,7 @@ impl Upstream {
     }
 
     /// An idle connection, or a new one.
-    pub(super) async fn connection(&self) -> Result<Connection, String> {
+    pub(crate) async fn connection(&self) -> Result<Connection, String> {
         let next_idle = || self.idle.lock().pop();
         while let Some((_, mut connection)) = next_idle() {
             if connection.is_open() {
@@ -169,7 +169,7 @@ impl Upstream {
         Box::pin(self.connect()).await
     }
 
-    pub(super) async fn connect(&self) -> Result<Connection, String> {
+    pub(crate) async fn connect(&self) -> Result<Connection, String> {
         Connection::open(self.dial().await.map_err(|error| error.to_string())?).await
     }
 
@@ -183,24 +183,24 @@ impl Upstream {
     }
 
     /// Avoids the node until its next probe, since it has refused a call.
-    pub(super) fn note_refusal(&self) {
+    pub(crate) fn note_refusal(&self) {
         self.probed.lock().free_connections = Some(0);
     }
 
     /// Returns a connection to the idle pool, after its response has been read completely.
-    pub(super) fn keep(&self, connection: Connection) {
+    pub(crate) fn keep(&self, connection: Connection) {
         self.idle.lock().push((Instant::now(), connection));
     }
 
     /// Closes the connections that have been idle too long, or all idle ones if the node gets no requests.
-    pub(super) fn close_idle(&self, gets_requests: bool) {
+    pub(crate) fn close_idle(&self, gets_requests: bool) {
         let is_kept = |since: &Instant| gets_requests && since.elapsed() < MAX_IDLE;
         self.idle.lock().retain(|(since, _)| is_kept(since));
     }
 
     /// Records whether the router has left the node. Returns whether that has changed; only then are waiting requests
     /// woken.
-    pub(super) fn set_left(&self, reach: Option<Reach>) -> bool {
+    pub(crate) fn set_left(&self, reach: Option<Reach>) -> bool {
         let is_news = self.left.send_if_modified(|left| std::mem::replace(left, reach) != reach);
         if is_news && reach == Some(Reach::Nowhere) {
             // End the lease. An unreachable node may have missed the TCP reset of a receiver that hung up, and a reset is
@@ -211,7 +211,7 @@ impl Upstream {
     }
 
     /// Resolves when the node is left, and has less than the reach that a request needs.
-    pub(super) async fn until_left(&self, needed: Reach) {
+    pub(crate) async fn until_left(&self, needed: Reach) {
         let is_lacking = |left: &Option<Reach>| left.is_some_and(|reach| reach < needed);
         // The wait cannot fail, because `self` owns the sender.
         let _ = self.left.subscribe().wait_for(is_lacking).await;

@@ -19,11 +19,12 @@ use super::frame::{self, Kind};
 /// the rest of a burst.
 const FRAMES_IN_A_WRITE: usize = 16;
 /// With this many unwritten bytes, a link takes no more requests.
-pub(crate) const FULL_BYTES: usize = 4 << 20;
+pub const FULL_BYTES: usize = 4 << 20;
 /// The capacity that the buffer keeps after a burst.
 const KEPT_BYTES: usize = 256 << 10;
 
-pub(crate) struct Outbox {
+/// The frames that wait to be written to a link.
+pub struct Outbox {
     unwritten: Mutex<Unwritten>,
     filled: Notify,
     drained: Notify,
@@ -54,7 +55,8 @@ impl Unwritten {
 }
 
 impl Outbox {
-    pub(crate) fn new(stream: WriteHalf<AnyStream>) -> Outbox {
+    /// Creates an empty outbox for this stream.
+    pub fn new(stream: WriteHalf<AnyStream>) -> Outbox {
         Outbox {
             unwritten: Mutex::new(Unwritten { stream: Some(stream), bytes: Vec::new(), frames: 0, is_blocked: false }),
             filled: Notify::new(),
@@ -63,7 +65,7 @@ impl Outbox {
     }
 
     /// Sends a frame, whose content `fill` writes, unless the link has ended.
-    pub(crate) fn send(&self, kind: Kind, call: u64, fill: impl FnOnce(&mut Vec<u8>)) {
+    pub fn send(&self, kind: Kind, call: u64, fill: impl FnOnce(&mut Vec<u8>)) {
         let mut unwritten = self.unwritten.lock();
         if unwritten.stream.is_none() {
             return;
@@ -79,7 +81,7 @@ impl Outbox {
     }
 
     /// Sends a frame without content.
-    pub(crate) fn signal(&self, kind: Kind, call: u64) {
+    pub fn signal(&self, kind: Kind, call: u64) {
         self.send(kind, call, |_| ());
     }
 
@@ -88,7 +90,7 @@ impl Outbox {
     }
 
     /// Waits until fewer than this many bytes are unwritten.
-    pub(crate) async fn until_less_than(&self, bytes: usize) {
+    pub async fn until_less_than(&self, bytes: usize) {
         while !self.has_less_than(bytes) {
             let drained = pin!(self.drained.notified());
             if !self.has_less_than(bytes) {
@@ -98,7 +100,7 @@ impl Outbox {
     }
 
     /// Writes the frames until that fails. The task of the link runs this.
-    pub(crate) async fn keep_writing(&self) -> io::Error {
+    pub async fn keep_writing(&self) -> io::Error {
         loop {
             self.filled.notified().await;
             let written = poll_fn(|context| {
@@ -115,7 +117,7 @@ impl Outbox {
     }
 
     /// Drops this half of the stream with all unwritten frames, although calls may still refer to the outbox.
-    pub(crate) fn close(&self) {
+    pub fn close(&self) {
         let mut unwritten = self.unwritten.lock();
         unwritten.stream = None;
         unwritten.bytes = Vec::new();

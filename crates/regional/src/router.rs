@@ -1,7 +1,4 @@
-//! The regional router: an HTTP reverse proxy in front of the nodes, which gives the cluster one address.
-//!
-//! This file starts and stops it. `monitor.rs` chooses the nodes, `forwarder.rs` answers each request, and `leases.rs` keeps
-//! a request that was given up from being executed later.
+//! Starts and stops the router.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -15,7 +12,7 @@ use zonemq_edge::connection_limit::ConnectionLimit;
 use zonemq_edge::emulator::config::OtherServices;
 use zonemq_edge::emulator::connections::EmulatorConnections;
 use zonemq_edge::file_descriptors::FileDescriptors;
-use zonemq_edge::listener::{LocalhostListener, listen};
+use zonemq_edge::listener::{ListenError, LocalhostListener, listen};
 use zonemq_edge::memory_budget::MemoryBudget;
 use zonemq_edge::origin_check::OriginCheck;
 use zonemq_edge::protocols::Protocols;
@@ -26,14 +23,13 @@ use zonemq_edge::tls_acceptor::TlsServer;
 use zonemq_keys::{ClusterKey, RouterKey};
 use zonemq_world::{Address, AnyWorld, Listener, Ticks, World};
 
-use super::attempt::Nodes;
-use super::forwarder::Forwarder;
-use super::monitor::{Choice, Monitor, fetch_certificate};
-use super::repeats::Sessions;
-use super::response_memory::ResponseMemory;
-use super::standby::Standby;
-use super::traffic::Traffic;
-use crate::errors::StartError;
+use crate::attempt::Nodes;
+use crate::forwarder::Forwarder;
+use crate::monitor::{Choice, Monitor, fetch_certificate};
+use crate::repeats::Sessions;
+use crate::response_memory::ResponseMemory;
+use crate::standby::Standby;
+use crate::traffic::Traffic;
 
 /// The configuration of a [`RegionalRouter`].
 #[derive(Debug)]
@@ -60,6 +56,17 @@ pub struct RouterConfig {
     /// The other AWS emulator of a cluster for tests, and the host names that the origin check trusts. Requests for that
     /// emulator bypass the nodes, and with them their limits and all faults but `fail-service`.
     pub other_services: Option<(OtherServices, Vec<String>)>,
+}
+
+/// Why a router cannot start.
+#[derive(Debug, thiserror::Error)]
+pub enum StartError {
+    /// The address is in use, or does not belong to this machine.
+    #[error(transparent)]
+    Listen(#[from] ListenError),
+    /// TLS for clients cannot be set up.
+    #[error("TLS for clients cannot be set up: {0}")]
+    Tls(rustls::Error),
 }
 
 /// A running router. It accepts no more connections once it is dropped.

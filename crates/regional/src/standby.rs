@@ -10,7 +10,7 @@ use zonemq_world::Address;
 
 /// The only node that needs frequent probes, or `None` if all do.
 #[derive(Debug, Default)]
-pub(super) struct Standby {
+pub(crate) struct Standby {
     only: watch::Sender<Option<Address>>,
     /// Each open request holds a clone.
     requests: Arc<()>,
@@ -18,7 +18,7 @@ pub(super) struct Standby {
 
 impl Standby {
     /// Lets all nodes but `best` stand by, unless a request is open. With `None`, no node stands by.
-    pub(super) fn all_but(&self, best: Option<&Address>) {
+    pub(crate) fn all_but(&self, best: Option<&Address>) {
         let best = best.filter(|_| Arc::strong_count(&self.requests) == 1);
         self.only.send_if_modified(|only| {
             let is_news = only.as_ref() != best;
@@ -31,14 +31,14 @@ impl Standby {
 
     /// Ends the standby until the result is dropped. An open request needs probes of its node to keep its lease, and probes
     /// of the others to know where it can go instead.
-    pub(super) fn end_for_request(&self) -> impl Drop + use<> {
+    pub(crate) fn end_for_request(&self) -> impl Drop + use<> {
         let open = self.requests.clone();
         self.all_but(None);
         open
     }
 
     /// Resolves when the node does not stand by.
-    pub(super) async fn until_needed(&self, node: &Address) {
+    pub(crate) async fn until_needed(&self, node: &Address) {
         let is_needed = |only: &Option<Address>| only.as_ref().is_none_or(|it| it == node);
         // The wait cannot fail, because `self` owns the sender.
         let _ = self.only.subscribe().wait_for(is_needed).await;

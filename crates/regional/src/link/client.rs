@@ -15,8 +15,7 @@ use zonemq_world::AnyStream;
 use super::frame::{self, Frame, FrameReader, Kind};
 use super::handshake;
 use super::outbox::{FULL_BYTES, Outbox};
-use crate::regional::caller::Caller;
-use crate::regional::leases::RouterGrant;
+use crate::caller::{Caller, RouterGrant};
 
 /// A link without calls is pinged after this many probes, so that the node and firewalls keep it open. For a node
 /// that stands by, they take half of its idle timeout.
@@ -27,7 +26,7 @@ const MAX_UNANSWERED_PINGS: u32 = 20;
 
 /// Why a request has no response from a node.
 #[derive(Debug)]
-pub(in crate::regional) enum NoResponse {
+pub(crate) enum NoResponse {
     /// The node has not executed the request, and never will.
     NotExecuted,
     /// The node may have executed the request. The text is the reason.
@@ -43,12 +42,12 @@ impl NoResponse {
 }
 
 /// The body of a response on a link.
-pub(in crate::regional) enum LinkBody {
+pub(crate) enum LinkBody {
     Small(Bytes),
     Large(LargeBody),
 }
 
-pub(in crate::regional) struct Link {
+pub(crate) struct Link {
     outbox: Outbox,
     calls: Mutex<Calls>,
     is_silent: Notify,
@@ -94,24 +93,24 @@ impl Drop for CancelGuard {
 }
 
 /// A large body, which stays at the node until it is pulled.
-pub(in crate::regional) struct LargeBody {
+pub(crate) struct LargeBody {
     call: CancelGuard,
     parts: mpsc::UnboundedReceiver<Bytes>,
     length: usize,
     /// If not, the first pull brings all of the body.
-    pub(in crate::regional) obeys_windows: bool,
+    pub(crate) obeys_windows: bool,
     /// How many bytes were asked for, and how many were handed out.
     pulled: usize,
     taken: usize,
 }
 
 impl LargeBody {
-    pub(in crate::regional) fn length(&self) -> usize {
+    pub(crate) fn length(&self) -> usize {
         self.length
     }
 
     /// The next part; `None` at the end. If all that was pulled has been taken, it pulls the next `window` bytes.
-    pub(in crate::regional) async fn next_part(&mut self, window: usize) -> Option<Result<Bytes, NoResponse>> {
+    pub(crate) async fn next_part(&mut self, window: usize) -> Option<Result<Bytes, NoResponse>> {
         if self.taken >= self.length {
             return None;
         } else if self.taken >= self.pulled {
@@ -126,7 +125,7 @@ impl LargeBody {
     }
 
     /// Pulls all of the body at once.
-    pub(in crate::regional) async fn whole(mut self) -> Result<Bytes, NoResponse> {
+    pub(crate) async fn whole(mut self) -> Result<Bytes, NoResponse> {
         let mut whole = Vec::with_capacity(self.length);
         while let Some(part) = self.next_part(self.length).await {
             whole.extend_from_slice(&part?);
@@ -136,13 +135,13 @@ impl LargeBody {
 }
 
 /// Reads and writes a link. When this is dropped, the connection is reset, and all open calls fail.
-pub(in crate::regional) struct Driver {
+pub(crate) struct Driver {
     link: Arc<Link>,
     reader: FrameReader<ReadHalf<AnyStream>>,
 }
 
 impl Link {
-    pub(in crate::regional) async fn open(mut stream: AnyStream, key: &RouterKey) -> io::Result<(Arc<Link>, Driver)> {
+    pub(crate) async fn open(mut stream: AnyStream, key: &RouterKey) -> io::Result<(Arc<Link>, Driver)> {
         handshake::prove(&mut stream, key).await?;
         let (reading, writing) = tokio::io::split(stream);
         let link = Arc::new(Link { outbox: Outbox::new(writing), calls: Mutex::default(), is_silent: Notify::new() });
@@ -151,7 +150,7 @@ impl Link {
     }
 
     /// Sends a request, and waits for its response.
-    pub(in crate::regional) async fn exchange(
+    pub(crate) async fn exchange(
         self: Arc<Self>,
         request: &Request<Bytes>,
         caller: &Caller,
@@ -186,7 +185,7 @@ impl Link {
     }
 
     /// Renews the lease of the open calls, and detects a broken link. Must follow each successful probe.
-    pub(in crate::regional) fn ping(&self, grant: Option<RouterGrant>) {
+    pub(crate) fn ping(&self, grant: Option<RouterGrant>) {
         let mut calls = self.calls.lock();
         calls.probes = calls.probes.saturating_add(1);
         if calls.pings == MAX_UNANSWERED_PINGS {
@@ -246,7 +245,7 @@ impl Calls {
 
 impl Driver {
     /// Serves the link until it fails.
-    pub(in crate::regional) async fn run(mut self) -> io::Error {
+    pub(crate) async fn run(mut self) -> io::Error {
         let Driver { link, reader } = &mut self;
         let reading = async {
             loop {

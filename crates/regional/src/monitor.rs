@@ -23,13 +23,13 @@ use zonemq_queue::cluster::requester::Transport;
 use zonemq_requests::RemoteClock;
 use zonemq_world::{Address, AnyWorld, Random, Ticks, World};
 
-use super::caller::Caller;
-use super::cluster_choice::ClusterChoice;
-use super::link::handshake;
-use super::probe::{CERTIFICATE_PATH, REPORT_PATH, Report, SealedCertificate};
-use super::ranking::{Observation, Ranking, Reach};
-use super::standby::Standby;
-use super::upstream::{Probed, Upstream};
+use crate::caller::Caller;
+use crate::cluster_choice::ClusterChoice;
+use crate::link::handshake;
+use crate::probe::{CERTIFICATE_PATH, REPORT_PATH, Report, SealedCertificate};
+use crate::ranking::{Observation, Ranking, Reach};
+use crate::standby::Standby;
+use crate::upstream::{Probed, Upstream};
 
 const PROBE_PAUSE: Duration = Duration::from_millis(100);
 /// The pause between the probes of a node that [stands by](Standby).
@@ -50,31 +50,31 @@ type Nodes = BTreeMap<Address, (Arc<Upstream>, [AbortHandle; 2])>;
 
 /// The nodes to which the router currently sends requests.
 #[derive(Default)]
-pub(super) struct Choice {
+pub(crate) struct Choice {
     /// The nodes that may get requests, the best one first.
-    pub(super) nodes: Vec<Arc<Upstream>>,
+    pub(crate) nodes: Vec<Arc<Upstream>>,
     /// The reasons why other nodes have failed their probes, for error messages.
-    pub(super) problems: String,
+    pub(crate) problems: String,
     /// As the best node has last reported them.
-    pub(super) failing_services: FailingServices,
+    pub(crate) failing_services: FailingServices,
     /// Whether chaos is on at the best node.
-    pub(super) has_chaos: bool,
+    pub(crate) has_chaos: bool,
 }
 
 /// The task that keeps a [`Choice`] up to date.
-pub(super) struct Monitor {
-    pub(super) world: AnyWorld,
+pub(crate) struct Monitor {
+    pub(crate) world: AnyWorld,
     /// The configured addresses. They are always probed, since all members that the router has learned of may go away.
-    pub(super) first_nodes: Vec<Address>,
-    pub(super) keys: Arc<[RouterKey]>,
-    pub(super) choice: watch::Sender<Choice>,
-    pub(super) standby: Arc<Standby>,
-    pub(super) ticks: Ticks,
+    pub(crate) first_nodes: Vec<Address>,
+    pub(crate) keys: Arc<[RouterKey]>,
+    pub(crate) choice: watch::Sender<Choice>,
+    pub(crate) standby: Arc<Standby>,
+    pub(crate) ticks: Ticks,
 }
 
 impl Monitor {
     /// Probes the nodes and publishes the choice, until it is dropped.
-    pub(super) async fn run(self) {
+    pub(crate) async fn run(self) {
         let (observe, mut observations) = mpsc::channel(MAX_MEMBERS);
         let mut ranking = Ranking::default();
         let mut probes = JoinSet::new();
@@ -256,7 +256,7 @@ async fn get<T: DeserializeOwned>(
 }
 
 /// Asks the best node for a TLS certificate with these names until that succeeds, and installs it in `shown`.
-pub(super) async fn fetch_certificate(
+pub(crate) async fn fetch_certificate(
     choice: watch::Receiver<Choice>,
     keys: Vec<ClusterKey>,
     names: Vec<String>,

@@ -17,14 +17,11 @@ use bytes::Bytes;
 use tokio::time::Instant;
 use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_edge::emulator::bridge;
-use zonemq_requests::{LoneTicket, Session};
+use zonemq_requests::{Identity, LoneTicket, Repeatable, Resumable, Session};
 use zonemq_world::Random;
 
-use super::caller::Identity;
-use super::operations::is_receive;
-use super::upstream::Upstream;
-use crate::routing::repeatable::Repeatable;
-use crate::routing::resumable::Resumable;
+use crate::operations::is_receive;
+use crate::upstream::Upstream;
 
 /// A receive is not resumed once it is this old: the longest wait time (20 s) plus the default request timeout.
 const LONGEST_RECEIVE: Duration = Duration::from_secs(30);
@@ -33,20 +30,20 @@ const MAX_REPEATS: u64 = 3;
 const LONGEST_OTHER: Duration = Duration::from_secs(10);
 
 /// The sources of request ids. Receives have their own, since a group rejects all lower ids of a session after a resumable one.
-pub(super) struct Sessions {
+pub(crate) struct Sessions {
     of_receives: Arc<Session>,
     /// `None` if the router repeats only receives.
     of_others: Option<Arc<Session>>,
 }
 
 impl Sessions {
-    pub(super) fn new(random: &impl Random, repeats: bool) -> Sessions {
+    pub(crate) fn new(random: &impl Random, repeats: bool) -> Sessions {
         let session = || Arc::new(Session::new(random.next_u64()));
         Sessions { of_receives: session(), of_others: repeats.then(session) }
     }
 
     /// Numbers a request of SQS or SNS. Returns `None` if it gets only one attempt.
-    pub(super) fn begin(&self, request: &Request<Bytes>, has_chaos: bool) -> Option<Attempts> {
+    pub(crate) fn begin(&self, request: &Request<Bytes>, has_chaos: bool) -> Option<Attempts> {
         let agent = || request.headers().get(USER_AGENT).map(HeaderValue::as_bytes);
         // Nodes spare the bridge from chaos.
         if has_chaos && !agent().is_some_and(|it| it.starts_with(bridge::AGENT.as_bytes())) {
@@ -65,7 +62,7 @@ impl Sessions {
 }
 
 /// The attempts of one request.
-pub(super) struct Attempts {
+pub(crate) struct Attempts {
     ticket: LoneTicket,
     is_receive: bool,
     began: Instant,
@@ -76,7 +73,7 @@ pub(super) struct Attempts {
 
 impl Attempts {
     /// The identity of the next attempt.
-    pub(super) fn identity(&self) -> Identity {
+    pub(crate) fn identity(&self) -> Identity {
         let id = self.ticket.id();
         if self.is_receive {
             return Identity::Receive(Resumable {
@@ -95,7 +92,7 @@ impl Attempts {
     }
 
     /// Counts an attempt that has failed at this node. Returns whether another one may follow.
-    pub(super) fn go_on_after(&mut self, node: &Upstream, has_chaos: bool) -> bool {
+    pub(crate) fn go_on_after(&mut self, node: &Upstream, has_chaos: bool) -> bool {
         self.failed += 1;
         self.first_lease_ends.get_or_insert(node.leased_until());
         let (most, longest) =

@@ -12,9 +12,9 @@ use bytes::{Buf, BufMut, Bytes, BytesMut};
 use tokio::io::{AsyncRead, AsyncReadExt};
 use zonemq_bug_injection::{Limit, limit};
 use zonemq_queue::cluster::requester::Transport;
+use zonemq_requests::Identity;
 
-use crate::regional::caller::{self, Caller, Identity};
-use crate::regional::leases::RouterGrant;
+use crate::caller::{self, Caller, RouterGrant};
 
 const PREFIX_BYTES: usize = 4 + 1 + 8;
 /// Longer frames are rejected. Only the headers of a response can take more than [`small_bytes`].
@@ -26,13 +26,13 @@ const READ_BYTES: usize = 64 << 10;
 const OBEYS_WINDOWS: u8 = 1;
 
 /// The most that a frame carries of a request or of a body, so that no call delays the others for long.
-pub(crate) fn small_bytes() -> usize {
+pub fn small_bytes() -> usize {
     limit(Limit::BytesInAFrame, 16 << 10)
 }
 
 /// The kind of a frame. A variant's position is its byte on the link, so new ones go at the end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Kind {
+pub enum Kind {
     /// Begins a call with a `POST`: its caller, target (a field), headers and body.
     Request,
     /// The length of a large body (4 bytes) or else 0, then the status (2), the headers and a small body. In place of
@@ -68,11 +68,15 @@ impl Kind {
     ];
 }
 
+/// One message on a link.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) struct Frame {
-    pub(crate) kind: Kind,
-    pub(crate) call: u64,
-    pub(crate) content: Bytes,
+pub struct Frame {
+    /// What the content means.
+    pub kind: Kind,
+    /// The number of the call to which the frame belongs, or 0.
+    pub call: u64,
+    /// The bytes after the header.
+    pub content: Bytes,
 }
 
 /// Appends a frame, whose content `fill` writes.
@@ -91,24 +95,26 @@ fn length(bytes: usize) -> u32 {
     u32::try_from(bytes).unwrap_or(u32::MAX)
 }
 
-pub(crate) fn malformed() -> io::Error {
+/// The error with which a link ends after a frame that cannot be read.
+pub fn malformed() -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, "a frame is malformed")
 }
 
 /// Splits a stream into frames.
-pub(crate) struct FrameReader<S> {
+pub struct FrameReader<S> {
     stream: S,
     buffer: BytesMut,
 }
 
 impl<S: AsyncRead + Unpin> FrameReader<S> {
-    pub(crate) fn new(stream: S) -> FrameReader<S> {
+    /// Reads frames from this stream.
+    pub fn new(stream: S) -> FrameReader<S> {
         let buffer = BytesMut::new();
         FrameReader { stream, buffer }
     }
 
     /// Waits for more bytes. The end of the stream is an error.
-    pub(crate) async fn fill(&mut self) -> io::Result<()> {
+    pub async fn fill(&mut self) -> io::Result<()> {
         self.buffer.reserve(READ_BYTES);
         match self.stream.read_buf(&mut self.buffer).await? {
             0 => Err(io::Error::other("the connection was closed")),
@@ -117,7 +123,7 @@ impl<S: AsyncRead + Unpin> FrameReader<S> {
     }
 
     /// The next frame among the bytes that were read.
-    pub(crate) fn next(&mut self) -> io::Result<Option<Frame>> {
+    pub fn next(&mut self) -> io::Result<Option<Frame>> {
         let Some((prefix, rest)) = self.buffer.split_first_chunk::<PREFIX_BYTES>() else {
             return Ok(None);
         };
@@ -137,7 +143,7 @@ impl<S: AsyncRead + Unpin> FrameReader<S> {
 }
 
 /// Whether a request can be encoded without loss, and is small enough.
-pub(in crate::regional) fn can_carry(request: &Request<Bytes>) -> bool {
+pub(crate) fn can_carry(request: &Request<Bytes>) -> bool {
     let headers = request.headers().iter();
     let headers = headers.map(|(name, value)| name.as_str().len() + value.len());
     request.method() == Method::POST
@@ -167,7 +173,8 @@ pub(super) fn put_request(bytes: &mut Vec<u8>, caller: &Caller, request: &Reques
     bytes.put_slice(request.body());
 }
 
-pub(crate) fn read_request(mut content: Bytes) -> Option<(Caller, Request<Bytes>)> {
+/// Decodes the content of a [`Kind::Request`]. Returns `None` if it is malformed.
+pub fn read_request(mut content: Bytes) -> Option<(Caller, Request<Bytes>)> {
     let ip = Ipv6Addr::from_bits(content.try_get_u128().ok()?).to_canonical();
     let caller = Caller {
         address: SocketAddr::new(ip, content.try_get_u16().ok()?),
@@ -195,7 +202,7 @@ pub(super) fn put_grant(bytes: &mut Vec<u8>, grant: Option<RouterGrant>) {
 }
 
 /// Reads a grant. A link has only one lease, so the grant has no number.
-pub(crate) fn read_grant(content: &mut Bytes) -> Option<RouterGrant> {
+pub fn read_grant(content: &mut Bytes) -> Option<RouterGrant> {
     let [at_millis, valid_millis] = read_numbers(content)?;
     Some(RouterGrant { lease: 0, at_millis, valid_millis })
 }
@@ -205,16 +212,17 @@ pub(super) fn put_window(bytes: &mut Vec<u8>, window: usize) {
 }
 
 /// Reads how many bytes a pull asks for.
-pub(crate) fn read_window(mut content: Bytes) -> usize {
+pub fn read_window(mut content: Bytes) -> usize {
     content.try_get_u32().map_or(usize::MAX, |it| it as usize)
 }
 
 /// Whether a body is left out of the frame of its response, and follows in parts after a pull.
-pub(crate) fn is_large(body: &Bytes) -> bool {
+pub fn is_large(body: &Bytes) -> bool {
     body.len() > small_bytes()
 }
 
-pub(crate) fn put_response(bytes: &mut Vec<u8>, response: &Response<Bytes>) {
+/// Appends the content of a [`Kind::Response`]. A [large](is_large) body is left out, and follows in parts.
+pub fn put_response(bytes: &mut Vec<u8>, response: &Response<Bytes>) {
     let body = response.body();
     let (large, small) = if is_large(body) { (body.len(), &[OBEYS_WINDOWS][..]) } else { (0, &body[..]) };
     bytes.put_u32(length(large));

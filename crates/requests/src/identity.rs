@@ -1,0 +1,99 @@
+//! What a regional router tells a node about a request that may reach another node too.
+
+use std::time::Duration;
+
+use zonemq_queue::command::Command;
+use zonemq_queue::ids::{RequestId, SessionId};
+use zonemq_world::millis;
+
+use crate::lease::Lease;
+
+/// The request id and the history that a router sends with each attempt, so that the request takes effect once.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Identity {
+    /// A receive, which another node resumes.
+    Receive(Resumable),
+    /// Any other request, which another node repeats.
+    Other(Repeatable),
+}
+
+impl Identity {
+    /// The session and the sequence number of the request id, the number of earlier attempts, and a time in milliseconds.
+    pub fn to_numbers(self) -> [u64; 4] {
+        let (id, earlier, time) = match self {
+            Identity::Receive(it) => (it.id, it.moves, it.waited),
+            Identity::Other(it) => (it.id, it.earlier_attempts, it.first_lease),
+        };
+        [id.session.0, id.sequence, earlier, millis(time)]
+    }
+
+    /// The inverse of [`to_numbers`](Self::to_numbers). No request has the sequence number 0.
+    pub fn from_numbers([session, sequence, earlier, time]: [u64; 4]) -> Option<Identity> {
+        let session = SessionId(session);
+        let time = Duration::from_millis(time);
+        let id = RequestId { session, sequence };
+        if id.is_resumable() {
+            return (earlier <= Resumable::MAX_MOVES).then_some(Identity::Receive(Resumable {
+                id,
+                moves: earlier,
+                waited: time,
+            }));
+        }
+        (sequence > 0).then_some(Identity::Other(Repeatable {
+            id,
+            earlier_attempts: earlier,
+            first_lease: time.min(Lease::LIMIT),
+        }))
+    }
+}
+
+/// The identity and history of a receive, which the regional router passes to the node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Resumable {
+    /// The request id of the first attempt.
+    pub id: RequestId,
+    /// The number of earlier attempts.
+    pub moves: u64,
+    /// The time since the first attempt began.
+    pub waited: Duration,
+}
+
+impl Resumable {
+    /// The number of request ids that each attempt owns. The leader uses the next id after each stored reply without
+    /// messages.
+    pub const IDS_PER_ATTEMPT: u64 = 2_048;
+    /// How often a receive can move to another node before its request ids are used up.
+    pub const MAX_MOVES: u64 = RequestId::PER_RESUMABLE / Resumable::IDS_PER_ATTEMPT - 1;
+}
+
+/// The identity and history of a request other than a receive, which the regional router passes to the node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Repeatable {
+    /// The request id of all attempts.
+    pub id: RequestId,
+    /// The number of nodes that have had the request before.
+    pub earlier_attempts: u64,
+    /// For a repeat: how much longer the lease of the first attempt may be valid. It matters only if that attempt may
+    /// be at a node of the last release.
+    pub first_lease: Duration,
+}
+
+impl Repeatable {
+    /// The error of a repeat that is not executed.
+    pub const REFUSAL: &str = "Another node failed during this request. The request was not acknowledged, but may \
+                                      still take effect; it may be sent again.";
+
+    /// Whether another node has had the request before.
+    pub fn is_repeat(&self) -> bool {
+        self.earlier_attempts > 0
+    }
+
+    /// The id under which the home executes this command, if it takes the router's.
+    pub fn id_for(&self, command: &Command) -> Option<RequestId> {
+        let takes_id = matches!(
+            command,
+            Command::SendMessages { .. } | Command::Publish { .. } | Command::ChangeMessageVisibilities { .. }
+        );
+        takes_id.then_some(self.id)
+    }
+}
