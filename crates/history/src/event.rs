@@ -45,8 +45,8 @@ pub enum EventKind {
     QueueGroups,
     /// Standard queues may deliver a message again while it is hidden or after it was deleted, as those of AWS may.
     DuplicatesAllowed,
-    /// From here on, a call whose unknown result has the error code `ServiceUnavailable` enters no log later than this
-    /// after its end. The history has all receives of its queues.
+    /// From here on, a call that ends with the error `ServiceUnavailable` enters no log later than `millis` after its
+    /// end. This event also promises that the history contains all receives from its queues.
     RequestsExpire { millis: u64 },
     /// The state of the cluster from here on. Progress is judged only in histories with this event.
     Health { state: Health },
@@ -58,7 +58,7 @@ pub enum EventKind {
     Note { text: String },
 }
 
-/// What the simulator knows of its cluster, from worst to best.
+/// The state of the simulated cluster, ordered from worst to best.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Health {
@@ -122,7 +122,7 @@ pub enum Operation {
     /// Turns a setting or permission of a queue on or off. All are off at first.
     Change {
         queue: String,
-        /// Any name.
+        /// The name of the setting, which the client can choose freely.
         setting: String,
         on: bool,
     },
@@ -144,7 +144,7 @@ pub struct Settings {
     /// `MessageRetentionPeriod`; `None` means for ever.
     pub retention_millis: Option<u64>,
     pub dead_letters: Option<DeadLetters>,
-    /// Whether its sends stand for messages that were published to a topic.
+    /// Whether sends to this queue stand for messages that were published to a topic.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub subscribed: bool,
 }
@@ -170,7 +170,8 @@ pub struct NewMessage {
     pub deduplication_id: Option<String>,
     /// `DelaySeconds` of the message.
     pub delay_millis: Option<u64>,
-    /// Whether it was published to a topic, so that its sender learns neither its id nor its number in the queue.
+    /// Whether the message was published to a topic. Its sender then learns neither its id nor its sequence number in
+    /// the queue.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub published: bool,
 }

@@ -19,7 +19,7 @@ pub enum End {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[allow(missing_docs, reason = "plain data")]
 pub struct Call {
-    /// Its number in the history.
+    /// The call's number in the history.
     pub number: u64,
     pub client: String,
     pub operation: Operation,
@@ -27,15 +27,16 @@ pub struct Call {
     pub invoked_at: u64,
     /// End time; `u64::MAX` if the result is unknown, because the call can take effect at any time.
     pub ended_at: u64,
-    /// The latest time at which it can have entered a log. A change that begins later takes effect after it.
+    /// The latest time at which the call can have entered a log. A change that begins later takes effect after this
+    /// call.
     pub logged_by: u64,
-    /// When its client stopped waiting; `u64::MAX` if it never did.
+    /// When the client stopped waiting; `u64::MAX` if it never did.
     pub returned_at: u64,
     pub end: End,
 }
 
 impl Call {
-    /// Whether it had an effect, or may have one.
+    /// Whether the call had an effect, or may have one.
     pub fn may_have_effect(&self) -> bool {
         !matches!(self.end, End::Failed(_))
     }
@@ -74,7 +75,8 @@ pub struct History {
     rules: Vec<(u64, u16)>,
     /// The states of the cluster with the times when they began, in order.
     health: Vec<(u64, Health)>,
-    /// In microseconds, if requests expire.
+    /// How long after its end a call with a server error can still enter a log, in microseconds. `None` if there is no
+    /// limit.
     pub(crate) expiry: Option<u64>,
     last: u64,
 }
@@ -165,7 +167,7 @@ impl History {
     }
 
     /// Whether the cluster had at least this rules version when a call began.
-    pub fn keeps(&self, number: u16, call: &Call) -> bool {
+    pub fn had_rules(&self, number: u16, call: &Call) -> bool {
         let mut rules = self.rules.iter();
         rules.any(|&(since, rules)| rules >= number && since <= call.invoked_at)
     }
@@ -185,23 +187,23 @@ impl History {
         self.duplicates_allowed && !self.settings(queue).fifo
     }
 
-    /// Whether the history tells the state of the cluster.
-    pub(crate) fn tells_health(&self) -> bool {
+    /// Whether the history has events about the health of the cluster.
+    pub(crate) fn has_health_events(&self) -> bool {
         !self.health.is_empty()
     }
 
-    /// The beginning of the period that includes this whole span, if the cluster was in at least this state then. Nothing
-    /// is known of the time after the last event.
-    pub(crate) fn has_been(&self, least: Health, since: u64, until: u64) -> Option<u64> {
+    /// If the cluster's health was at least `least` and did not change from `since` to `until`, returns the time at
+    /// which that state began. Returns `None` otherwise, and for any time after the last event.
+    pub(crate) fn state_since(&self, least: Health, since: u64, until: u64) -> Option<u64> {
         let next = self.health.partition_point(|(at, _)| *at <= since);
         let (began, state) = self.health[next.checked_sub(1)?];
         let end = self.health.get(next).map_or(self.last + 1, |(at, _)| *at);
         (state >= least && until < end).then_some(began)
     }
 
-    /// Whether each group could reach each other during this call, so that no channel was left behind.
+    /// Whether all Raft groups could reach each other during this call, so that it could wait for all channels.
     pub(crate) fn reaches_all_groups(&self, call: &Call) -> bool {
-        let connected = self.has_been(Health::Connected, call.invoked_at, call.returned_at);
+        let connected = self.state_since(Health::Connected, call.invoked_at, call.returned_at);
         !self.has_queue_groups || connected.is_some()
     }
 

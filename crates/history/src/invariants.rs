@@ -28,7 +28,7 @@ fn clock_error(span: u64) -> u64 {
     5_000 + span / 1_000
 }
 
-/// Maximum number of reported violations per file.
+/// The maximum number of violations that one check reports.
 const MAX_VIOLATIONS: usize = 10;
 
 /// All violations of guarantees.
@@ -61,7 +61,7 @@ pub(crate) fn check(messages: &Messages<'_>) -> Vec<Violation> {
     run(&always);
     if messages.history.clocks_are_right() {
         run(&with_right_clocks);
-        if messages.history.tells_health() {
+        if messages.history.has_health_events() {
             run(&[progress::check_answers, progress::check_empty_receives, attempts::check]);
         }
     }
@@ -79,7 +79,7 @@ fn calls_with(messages: &Messages<'_>, bodies: &[String], until: u64) -> Vec<u64
     Vec::from_iter(begun.map(|call| call.number).collect::<BTreeSet<u64>>())
 }
 
-/// The violations found by one file, each with the bodies of the messages in its story.
+/// The violations found by one check, each with the bodies of the messages in its story.
 #[derive(Default)]
 pub(crate) struct Report {
     violations: Vec<(Violation, Vec<String>)>,

@@ -28,7 +28,7 @@ pub(crate) struct Messages<'h> {
 /// A message.
 #[derive(Default)]
 pub(crate) struct Message<'h> {
-    /// Attempts to send it. There are several if a client retried with the same deduplication id.
+    /// The attempts to send the message. There are several if a client retried with the same deduplication id.
     pub(crate) sends: Vec<Send<'h>>,
     pub(crate) deliveries: Vec<Delivered<'h>>,
 }
@@ -53,7 +53,7 @@ pub(crate) struct Delivered<'h> {
     pub(crate) visibility_micros: u64,
     /// Whether the receive had an attempt id, so that it can be repeated.
     pub(crate) is_attempt: bool,
-    /// Its position in the response.
+    /// The message's position in the response.
     pub(crate) position: usize,
 }
 
@@ -61,7 +61,7 @@ pub(crate) struct Delivered<'h> {
 #[derive(Clone, Copy)]
 pub(crate) struct Delete<'h> {
     pub(crate) call: &'h Call,
-    /// Whether the response confirmed it.
+    /// Whether the response confirmed the delete.
     pub(crate) is_acknowledged: bool,
 }
 
@@ -234,7 +234,7 @@ impl<'h> Messages<'h> {
         moves.any(|it| it.destination.is_none_or(|to| to == queue) && it.call.invoked_at < until)
     }
 
-    /// A queue, and all into which its messages can get as dead letters or by move tasks.
+    /// A queue, and all queues that its messages can reach as dead letters or by move tasks.
     pub(crate) fn reachable_from(&self, queue: &str) -> Vec<String> {
         let mut all = vec![queue.to_owned()];
         let mut seen = 0;
@@ -264,7 +264,7 @@ impl<'h> Messages<'h> {
 }
 
 impl<'h> Send<'h> {
-    /// The id that the message has in its queue, if the response tells it.
+    /// The id that the message has in its queue, if the response contains it.
     pub(crate) fn message_id(&self) -> Option<&'h str> {
         let accepted = self.accepted.filter(|_| !self.message.published)?;
         Some(&accepted.message_id)
@@ -277,7 +277,7 @@ impl<'h> Message<'h> {
         self.sends.iter().find(|send| send.accepted.is_some())
     }
 
-    /// The earliest time at which it can have been received.
+    /// The start of the first attempt to send the message, before which it cannot have been received.
     pub(crate) fn first_tried_at(&self) -> Option<u64> {
         self.sends.iter().map(|send| send.call.invoked_at).min()
     }

@@ -4,23 +4,24 @@ use serde_json::Value;
 
 use crate::event::Event;
 
-/// Fields that are not written if they have their default, each with a field that is always beside it.
+/// The fields that are omitted when they have their default value. Each is paired with a field that the same object
+/// always has, by which that object is recognized.
 const OMITTED: [(&str, &str); 3] =
     [("wait_millis", "attempt"), ("subscribed", "fifo"), ("published", "deduplication_id")];
 
-/// Of one line.
+/// The maximum number of unknown fields that are reported for one line.
 const MAX_FIELDS: usize = 100;
 
 /// A field that is ignored.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct UnknownField {
-    /// As it is written.
+    /// The field's name, as written in the line.
     pub name: String,
-    /// The fields that its object can have.
+    /// The valid fields of the object that contains it.
     pub known: Vec<String>,
 }
 
-/// Empty if the line is no event.
+/// The fields of a line that the judge ignores. Empty if the line is not an event.
 pub fn unknown_fields(line: &str) -> Vec<UnknownField> {
     let mut unknown = Vec::new();
     if let Ok(event) = serde_json::from_str::<Event>(line)

@@ -54,7 +54,7 @@ pub enum Invariant {
 }
 
 impl Invariant {
-    /// Its name in reports.
+    /// The invariant's name in reports.
     pub fn as_str(self) -> &'static str {
         match self {
             Invariant::NoLoss => "no loss",
@@ -87,9 +87,9 @@ impl Invariant {
 pub struct Violation {
     /// The guarantee.
     pub invariant: Invariant,
-    /// The shortest sequence of events that proves it, in words.
+    /// The shortest sequence of events that proves the violation, in words.
     pub story: String,
-    /// The time at which it was certain, in microseconds.
+    /// The time at which the violation was certain, in microseconds.
     pub at: u64,
     /// The numbers of the calls that have sent or delivered the messages in the story.
     pub calls: Vec<u64>,

@@ -25,12 +25,12 @@ pub const GUEST_ACCOUNT: &str = "111111111111";
 /// The default number of attempts of the SDKs.
 const ATTEMPTS: u32 = 3;
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
-/// The ending of the bodies of published messages.
+/// The suffix of the bodies of published messages.
 const PUBLISHED: &str = "-published";
-/// A little more than the five minutes of deduplication and of a hand-over.
+/// How far the clock is advanced at once: a little more than the five minutes of deduplication and of a hand-over.
 const JUMP_MILLIS: u64 = 301_000;
 
-/// What a client of an application does.
+/// The task of one client of an application.
 #[derive(Clone, Debug)]
 pub enum Job {
     /// Creates the queues and topics, and then advances the clock from time to time.
@@ -41,7 +41,8 @@ pub enum Job {
     Receive(DrawnQueue),
     /// Receives with the credentials of [`GUEST_ACCOUNT`], whenever that is allowed.
     ReceiveAsGuest(DrawnQueue),
-    /// Does what this feature of a queue needs: purges, move tasks, or changes of settings or policies.
+    /// Makes the requests that exercise this feature of a queue: purges, move tasks, or changes of settings or
+    /// policies.
     Administrate(DrawnQueue, Feature),
 }
 
@@ -69,7 +70,7 @@ pub struct ApplicationClient<N: Network> {
     pub(crate) setting_up: Option<SettingUp>,
     pub(crate) is_set_up: watch::Sender<bool>,
     pub(crate) busy: watch::Sender<BTreeSet<String>>,
-    /// Counts its messages and attempt ids.
+    /// Counts the client's messages and attempt ids.
     pub(crate) number: u64,
 }
 
@@ -81,7 +82,7 @@ impl<N: Network> ApplicationClient<N> {
         }
         self.setting_up = None;
         // The sender lives as long as `self`.
-        let _ = self.is_set_up.subscribe().wait_for(|is_so| *is_so).await;
+        let _ = self.is_set_up.subscribe().wait_for(|it| *it).await;
         self.start.until_begun().await;
         self.client.client.stay_at_home();
         // A send or a move task can still be under way long after the faults.
@@ -104,7 +105,7 @@ impl<N: Network> ApplicationClient<N> {
         self.client.random.draw(|rng| all.choose(rng).cloned())
     }
 
-    /// Waits for a random time, up to this one. Returns `false` as soon as draining has begun.
+    /// Waits for a random time of at most `longest`. Returns `false` as soon as draining has begun.
     async fn pause(&mut self, longest: Duration) -> bool {
         let random = &self.client.random;
         let pause = random.draw(|rng| rng.random_range(Duration::ZERO..=longest));
@@ -125,7 +126,8 @@ impl<N: Network> ApplicationClient<N> {
             }
             for form in self.client.names.subscribing(queue) {
                 while self.client.client.ask_topics(&form, CALL_TIMEOUT).await.is_err() {
-                    // An old build knows no topics, and only the restarts of a scenario replace it.
+                    // An old build has no topics, and is replaced only by the scenario's restarts. So let the scenario
+                    // begin.
                     self.setting_up = None;
                     sleep(RETRY_PAUSE).await;
                 }
@@ -185,7 +187,7 @@ impl<N: Network> ApplicationClient<N> {
                 }
                 self.deliver(queue, &messages).await;
                 if queue.settings.fifo && self.happens(0.15) {
-                    // The same again, as if the sender had forgotten the first request.
+                    // Send the same messages again, as if the sender had forgotten the first request.
                     self.deliver(queue, &messages).await;
                 }
             }
@@ -268,7 +270,7 @@ impl<N: Network> ApplicationClient<N> {
         });
     }
 
-    /// Deletes the received messages, or fails at one of them before draining.
+    /// Deletes the received messages. Until draining begins, the processing of a message sometimes fails instead.
     async fn settle(&mut self, queue: &DrawnQueue, messages: Vec<Delivery>, is_working: bool) {
         let failures = if queue.has(Feature::DeadLettersOut) { 0.3 } else { 0.05 };
         let mut handles = messages.into_iter().map(|it| it.handle);
@@ -277,7 +279,7 @@ impl<N: Network> ApplicationClient<N> {
             if !(is_working && self.happens(failures)) {
                 done.push(handle);
             } else if self.happens(0.6) {
-                // The later messages of its group must not be processed before it.
+                // Return the later messages too, since they must not be processed before the failed message.
                 for handle in [handle].into_iter().chain(&mut handles) {
                     self.client.change_visibility(&queue.name, &handle, 0).await;
                 }

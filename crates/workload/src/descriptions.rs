@@ -21,7 +21,7 @@ pub(crate) fn name(operation: &Operation) -> &'static str {
     }
 }
 
-/// What it is called with.
+/// A short description of the request's parameters.
 pub(crate) fn input(operation: &Operation) -> String {
     match operation {
         Operation::CreateQueue { queue, .. }
@@ -56,7 +56,7 @@ fn message(message: &NewMessage) -> String {
     }
 }
 
-/// What the answer says.
+/// A short description of the response.
 pub(crate) fn outcome(outcome: &Outcome) -> String {
     match outcome {
         Outcome::Done => "done".to_owned(),

@@ -6,16 +6,16 @@ use zonemq_scenario::{Jobs, Limits, Scenario};
 /// An entry of `[expect]` that no run could be compared with.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidExpectation {
-    /// Its key is not that of a figure.
+    /// The key names no figure.
     #[error("expect.{} is not a figure: use one of {}", .0.escape_debug(), figure_keys().collect::<Vec<_>>().join(", "))]
     UnknownFigure(String),
-    /// Its key is not that of a figure that queues and tenants have.
+    /// The key names no figure of a queue or tenant.
     #[error("expect.{} is not a figure of a queue or tenant: use one of {}", .0.escape_debug(), queue_figure_keys().collect::<Vec<_>>().join(", "))]
     UnknownQueueFigure(String),
-    /// The scenario has no such queue or tenant. Holds the key, and the names that there are.
+    /// The scenario has no such queue or tenant. Holds the key, and the valid names.
     #[error("expect.{} names what the scenario does not have: it has {}", .0.escape_debug(), .1)]
     UnknownPart(String, String),
-    /// It allows every value, or none.
+    /// The entry allows every value, or none.
     #[error("expect.{0} needs a finite min or max, and min must not be above max")]
     NoRange(String),
 }

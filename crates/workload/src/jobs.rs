@@ -1,5 +1,5 @@
-//! Clients as in production: senders whose jobs arrive on a schedule whatever the responses do, and workers that take
-//! time. The [`JobBoard`] is what they share outside of the queue.
+//! Clients as in production: senders whose jobs arrive on a schedule regardless of the responses (an open-loop load),
+//! and workers that take time for each job. They share a [`JobBoard`] outside of the queue.
 
 mod measurements;
 mod paces;
@@ -19,8 +19,8 @@ use crate::Phase;
 use crate::recorder::Recorder;
 use crate::seeded::Seeded;
 
-/// The most requests that all senders together have open. Each needs a connection, and a process may have only 1,024
-/// files.
+/// The maximum number of open requests of all senders together. Each needs a connection, and a process may be limited
+/// to 1,024 open files.
 const MAX_OPEN: usize = 700;
 const BODY_PREFIX: &str = "job-";
 
@@ -40,14 +40,15 @@ pub(crate) struct JobBoard {
 
 #[derive(Default)]
 struct State {
-    /// Their names. They take the jobs in turn.
+    /// The names of the senders, which take the jobs in turn.
     senders: Vec<String>,
-    /// The numbers of workers, and of receivers of dead letters, that have got their queues.
+    /// The number of workers that have been assigned a queue. `collectors` counts the same for receivers of dead
+    /// letters.
     workers: usize,
     collectors: usize,
-    /// For each queue.
+    /// The time that the workers have spent, for each queue.
     efforts: Vec<Effort>,
-    /// For each job of the plan.
+    /// The result of each job of the plan.
     fates: Vec<Fate>,
     /// Attempts that were not made because of [`MAX_OPEN`].
     skipped: u64,
@@ -58,11 +59,11 @@ struct State {
 #[derive(Clone, Copy, Default)]
 struct Fate {
     acknowledged: Option<Duration>,
-    /// A bit for each queue whose workers have done it.
+    /// A bit for each queue whose workers have done the job.
     done_in: u32,
 }
 
-/// What the workers of a queue have spent on their deliveries.
+/// The time that the workers of a queue have spent on their deliveries.
 #[derive(Clone, Copy, Default)]
 struct Effort {
     deliveries: u32,
@@ -104,15 +105,15 @@ impl JobBoard {
         self.state.lock()
     }
 
-    /// Returns the sender's position.
+    /// Registers a sender, and returns its position among the senders.
     pub(crate) fn add_sender(&self, name: &str) -> usize {
         let mut state = self.state();
         state.senders.push(name.to_owned());
         state.senders.len() - 1
     }
 
-    /// Gives the next client of a role the position of its queue. Clients come zone by zone in turn, so the workers of each
-    /// queue are in all zones.
+    /// Assigns a queue to the next client of a role, and returns the queue's position. Clients are created for the
+    /// zones in turn, so the workers of each queue are in all zones.
     pub(crate) fn assign_queue(&self, role: Role) -> Option<usize> {
         let mut state = self.state();
         let queues = self.settings.queues.iter().enumerate();
@@ -148,7 +149,7 @@ impl JobBoard {
         *self.phases.borrow() == Phase::Work
     }
 
-    /// Waits until this time of the scenario. Returns `false` as soon as the queues are drained instead.
+    /// Waits until this time of the scenario. Returns `false` if draining begins first.
     async fn works_until(&self, time: Duration) -> bool {
         let mut phases = self.phases.clone();
         let left = time.saturating_sub(self.recorder.elapsed());
@@ -233,7 +234,7 @@ mod tests {
         assert!((9_700..10_300).contains(&jobs.len()), "{}", jobs.len());
         let mean = Duration::from_millis(10);
         let gaps = jobs.windows(2).filter(|it| it[1].due > it[0].due + mean);
-        // A share of 1/e is above the mean.
+        // In an exponential distribution, a share of 1/e of the values is above the mean.
         for above in [gaps.count(), jobs.iter().filter(|it| workers.time_for(it) > mean).count()] {
             assert!((3_500..3_850).contains(&above), "{above}");
         }

@@ -67,28 +67,30 @@ pub enum Phase {
 
 /// The configuration of a client.
 pub struct ClientConfig<N, C> {
-    /// Its name in the history.
+    /// The client's name in the history.
     pub name: String,
-    /// Its network.
+    /// The network on which the client connects.
     pub network: N,
     /// The addresses of the nodes.
     pub nodes: Nodes,
-    /// Number of the node in its zone, which it uses whenever that one serves. Numbers wrap around.
+    /// The index of the node in the client's zone, which the client uses whenever that node serves. Indexes wrap
+    /// around.
     pub first: usize,
-    /// Its credentials, if it signs requests.
+    /// The client's credentials, if it signs requests.
     pub credentials: Option<Credentials>,
-    /// Source of its random decisions.
+    /// The source of the client's random decisions.
     pub random: C,
     /// Names of queues in requests.
     pub names: Names,
-    /// Only these calls are made, at these times. `None` allows all.
+    /// The numbers of the only calls that the client makes, each with its time in milliseconds. `None` allows all
+    /// calls.
     pub kept: Option<Vec<(u64, u64)>>,
 }
 
 /// The clients of a run. Clones share them.
 #[derive(Clone)]
 pub struct ClientPool {
-    /// Records their requests.
+    /// Records the requests of the clients.
     pub recorder: Recorder,
     /// When the clients begin to work.
     pub start: Start,
@@ -195,7 +197,7 @@ impl ClientPool {
         QUIET.max(self.hidden_for() + Duration::from_secs(3))
     }
 
-    /// The longest drain with this quiet time, which begins again when a hidden job returns.
+    /// The longest time that draining may take. The quiet time begins again when a hidden job becomes visible.
     pub fn drain_limit(&self, quiet: Duration) -> Duration {
         self.hidden_for() + quiet + DRAIN_TIMEOUT
     }
@@ -204,7 +206,7 @@ impl ClientPool {
     /// of each client.
     pub fn measure(&self, measurements: &mut Measurements, zones: &BTreeMap<String, String>, length: Duration) {
         let deadline = Duration::from_millis(self.load.deadline_millis);
-        // The fate of later sends depends on how the run ends.
+        // Leave out later sends, because their results depend on how the run ends.
         let until = length.saturating_sub(deadline);
         let senders = if let Some(jobs) = &self.jobs {
             jobs.measure(measurements);

@@ -23,23 +23,23 @@ const PADDING: &str = "_";
 
 /// A client whose requests are recorded.
 pub struct RecordedClient<N: Network, C> {
-    /// Its connection.
+    /// The connection to the cluster.
     pub client: Client<N>,
-    /// Its name in the history.
+    /// The client's name in the history.
     pub name: String,
-    /// Records its calls.
+    /// Records the client's calls.
     pub recorder: Recorder,
-    /// Source of its random decisions.
+    /// The source of the client's random decisions.
     pub random: C,
     /// Names of queues in requests.
     pub names: Names,
-    /// The calls that it may make.
+    /// Decides which calls the client makes.
     pub permits: Permits,
     /// Shorter bodies are filled up to this size in requests. The history has them without the padding.
     pub body_bytes: usize,
     /// The response to the last call that was refused.
     pub refusal: String,
-    /// How long it waits for a response of SQS, or to a publish.
+    /// How long the client waits for the response to an SQS request or a publish.
     pub timeout: Duration,
 }
 
@@ -117,11 +117,11 @@ impl Names {
     }
 }
 
-/// The calls that a client may make. Minimized failures leave most calls out, except those that create and drain
-/// queues. Clones count their calls together.
+/// A filter for the calls of a client. To minimize a failing run, the simulator repeats it with only some of the calls,
+/// each at its original time. Calls that create or drain queues are always made. Clones count their calls together.
 #[derive(Clone)]
 pub struct Permits {
-    /// The time of each call by its number.
+    /// The numbers of the calls that are made, each with its time. `None` allows all calls.
     kept: Option<Arc<BTreeMap<u64, Duration>>>,
     phases: watch::Receiver<Phase>,
     number: Arc<AtomicU64>,
@@ -138,7 +138,7 @@ impl Permits {
         }
     }
 
-    /// Waits for the time of the next call. Returns whether it may be made.
+    /// Returns whether the next call may be made, after waiting for its time if it has one.
     pub(crate) async fn next(&self, operation: &Operation, recorder: &Recorder) -> bool {
         if matches!(operation, Operation::CreateQueue { .. }) {
             return true;
@@ -171,12 +171,12 @@ pub enum CallResult {
     Done,
     /// The call had no effect.
     Refused,
-    /// Unknown.
+    /// The call may or may not have had an effect.
     Unknown,
 }
 
 impl<N: Network, C> RecordedClient<N, C> {
-    /// Another connection of the same client, for a call beside those of this one.
+    /// A copy of this client with a connection of its own, for concurrent calls.
     pub(crate) fn sibling(&self) -> Self
     where
         C: Clone,
@@ -267,7 +267,7 @@ impl<N: Network, C> RecordedClient<N, C> {
         self.poll(queue, &poll, |it| unwrap_envelope(queue, it)).await
     }
 
-    /// The same with more options. `open` turns a delivery into what the history has.
+    /// Like [`receive`](Self::receive), with more options. `open` converts each delivery to its form in the history.
     pub(crate) async fn poll(
         &mut self,
         queue: &str,
@@ -352,7 +352,7 @@ impl<N: Network, C> RecordedClient<N, C> {
         self.call(operation, "StartMessageMoveTask", input, read).await.0
     }
 
-    /// Calls the operator API to correct the queue time.
+    /// Advances the queue time with the operator API.
     pub async fn advance_clock(&mut self, millis: u64) {
         let operation = Operation::AdvanceClock { millis };
         if !self.permits.next(&operation, &self.recorder).await {
@@ -399,7 +399,7 @@ fn some_text(object: &Value, member: &str) -> Option<String> {
     object[member].as_str().map(str::to_owned)
 }
 
-/// The result with this number as its id in a batch response.
+/// The entry of a batch response whose id is `number`.
 fn entry<'a>(answer: &'a Value, list: &str, number: usize) -> Option<&'a Value> {
     let id = number.to_string();
     answer[list].as_array()?.iter().find(|entry| entry["Id"] == id.as_str())

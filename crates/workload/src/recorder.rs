@@ -65,17 +65,17 @@ impl Recorder {
         self.note_at(self.stopwatch.elapsed(), kind);
     }
 
-    /// The same for a caller that knows the time better than the stopwatch.
+    /// Like [`note`](Self::note), for a caller that knows the time better than the stopwatch.
     pub fn note_at(&self, now: Duration, kind: EventKind) {
         let now = u64::try_from(self.scenario_time(now).as_micros()).unwrap_or(u64::MAX);
         let mut recorded = self.recorded.lock();
-        // Between two steps of a simulation, no host has a clock.
+        // Never go back in time: between two steps of a simulation, no host has a clock for the stopwatch to read.
         let last = recorded.events.last().map_or(0, |event| event.at);
         let at = now.max(last);
         recorded.events.push(Event { at, kind });
     }
 
-    /// Tells the judge that a request enters no log later than this after a server error.
+    /// Tells the judge that a request enters no log later than `limit` after a server error.
     pub fn note_expiry(&self, limit: Duration) {
         let millis = u64::try_from(limit.as_millis()).unwrap_or(u64::MAX);
         self.note(EventKind::RequestsExpire { millis });

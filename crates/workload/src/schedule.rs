@@ -43,8 +43,8 @@ impl Schedules {
         }
     }
 
-    /// A warning if the availability says more about the senders than about the cluster: many requests were answered
-    /// within the deadline, but had waited for an earlier one.
+    /// A warning if the senders, and not the cluster, have limited the measured availability. That is so if many
+    /// requests were answered within the deadline, but began late because they had waited for an earlier request.
     pub(crate) fn warning(&self, deadline: Duration) -> Option<String> {
         let all = self.0.lock();
         let sends = all.values().flatten();
@@ -76,7 +76,7 @@ impl Schedules {
         let period = period(pace, made);
         if let Pace::Pause(_) = pace {
             for send in made {
-                // The sends that a wait of several periods has displaced share the fate of the one that waited.
+                // While this send waited for several periods, further sends were due. Count them with its result.
                 let end = send.ended.map_or(until, |it| it.saturating_sub(period));
                 let times = (1..).map(|number| send.due + period * number);
                 for due in times.take_while(|due| *due < end.min(until)) {

@@ -8,7 +8,7 @@ use tokio::sync::watch;
 /// A scenario whose queues do not exist after this time begins without them.
 pub const SET_UP_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// The warning for such a run.
+/// The warning for a run that has begun after [`SET_UP_TIMEOUT`] without its queues.
 pub const NOT_SET_UP: &str = "the scenario began although its queues did not exist after 30 s";
 
 #[derive(Clone, Copy, Debug)]
@@ -41,7 +41,7 @@ impl Start {
         self.0.borrow().setting_up == 0
     }
 
-    /// Waits for [that](Start::is_set_up).
+    /// Waits until the queues and topics of all clients exist.
     pub async fn until_set_up(&self) {
         // The sender lives as long as `self`.
         let _ = self.0.subscribe().wait_for(|it| it.setting_up == 0).await;

@@ -23,7 +23,7 @@ pub(crate) fn text_in_queue(queue: &str, text: &str) -> String {
 pub(crate) fn unwrap_envelope(queue: &str, delivery: Delivery) -> Delivery {
     let envelope: Value = serde_json::from_str(&delivery.body).unwrap_or_default();
     let text = |member: &str| envelope[member].as_str();
-    // A dead letter is still the copy of its first queue.
+    // A dead letter keeps the text of the queue to which it was first delivered.
     let source = delivery.dead_letter_source.clone();
     let queue = source.as_deref().filter(|it| queue.ends_with(it)).unwrap_or(queue);
     match (text("Message"), text("MessageId")) {
@@ -89,8 +89,8 @@ impl Names {
 }
 
 impl<N: Network, C> RecordedClient<N, C> {
-    /// Creates a topic, if it does not exist, and subscribes these queues. With a `missing` queue, subscribes that
-    /// instead, with each of the others as its dead-letter queue.
+    /// Creates a topic, if it does not exist, and subscribes these queues. If `missing` names a queue, that queue is
+    /// subscribed instead, once for each of `queues` as the dead-letter queue.
     pub async fn subscribe(&mut self, topic: &str, queues: &[&str], missing: Option<&str>) -> CallResult {
         let subscribe = queues.iter().map(|queue| {
             let policy = format!("%7B%22deadLetterTargetArn%22:%22{}%22%7D", self.names.arn(queue));
@@ -113,7 +113,8 @@ impl<N: Network, C> RecordedClient<N, C> {
         self.publish_copies(topic, &copies, message).await
     }
 
-    /// The same for pairs of a queue and the name that the history adds to its copy of the message.
+    /// Like [`publish`](Self::publish), for pairs of a queue and the name that the history adds to its copy of the
+    /// message.
     pub(crate) async fn publish_copies(
         &mut self,
         topic: &str,

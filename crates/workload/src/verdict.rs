@@ -1,4 +1,4 @@
-//! The verdict of a run, from that of the judge and from what the engine has seen itself.
+//! The verdict of a run, which combines the judge's verdict with the violations that the engine has seen itself.
 
 use zonemq_history::Verdict as Judged;
 use zonemq_report::{Verdict, Violation};

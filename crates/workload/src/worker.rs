@@ -23,9 +23,9 @@ const MAX_ROUNDS_PER_QUEUE: u32 = 20;
 const RETRIES: u32 = 3;
 /// Processing time of a message that blocks others.
 const WORK: Duration = Duration::from_millis(100);
-/// Longer than the visibility timeout.
+/// The age from which a receipt handle is stale. It is longer than the visibility timeout.
 const STALE: Duration = Duration::from_millis(3_300);
-/// A little more than the minimum retention.
+/// How far the clock is advanced at once: a little more than the minimum retention period.
 const ADVANCE_MILLIS: u64 = 61_000;
 
 /// One client of a workload.
@@ -76,7 +76,7 @@ impl<N: Network, C: Random> Worker<N, C> {
         }
     }
 
-    /// Places it in a zone, whose faults of workers then apply to it.
+    /// Places the worker in a zone, so that the faults of that zone's workers apply to it.
     #[must_use]
     pub fn in_zone(self, zone: &str) -> Self {
         let zone = zone.to_owned();
@@ -87,7 +87,7 @@ impl<N: Network, C: Random> Worker<N, C> {
         *self.phases.borrow() == Phase::Work
     }
 
-    /// Whether a receiver that received nothing since then may declare its queues empty.
+    /// Whether a receiver that has received nothing since `quiet_since` may declare its queues empty.
     fn is_over(&self, quiet_since: Instant) -> bool {
         match *self.phases.borrow() {
             Phase::Work => false,
@@ -97,12 +97,12 @@ impl<N: Network, C: Random> Worker<N, C> {
 
     /// Works until the queues are empty. Senders stop when draining begins.
     pub fn run(self, role: Role) -> impl Future<Output = ()> {
-        // Now, while the clients are in the order of their zones.
+        // Assign the queue before the future runs, while the clients are still in the order of their zones.
         let queue = self.jobs.as_ref().and_then(|it| it.assign_queue(role));
         self.run_at(role, queue.unwrap_or(0))
     }
 
-    /// `own_queue` is the position of its queue among those of the jobs.
+    /// Runs the worker. `own_queue` is the position of its queue among the queues of the jobs.
     async fn run_at(mut self, role: Role, own_queue: usize) {
         if role == Role::Sender {
             self.schedules.add(&self.client.name);
@@ -120,7 +120,7 @@ impl<N: Network, C: Random> Worker<N, C> {
             let missing = self.workload.missing_subscriber();
             // A cluster may be upgraded too late to support topics. Then there is nothing to drain.
             while self.is_working() && self.client.subscribe(topic, &queues, missing).await != CallResult::Done {
-                // Only the restarts of the scenario bring that upgrade.
+                // Only the scenario's restarts bring that upgrade, so let the scenario begin.
                 self.setting_up = None;
                 sleep(RETRY_PAUSE).await;
             }
@@ -146,7 +146,7 @@ impl<N: Network, C: Random> Worker<N, C> {
         }
     }
 
-    /// Notes the result of a send, and waits until the next one is due. Returns that time of the scenario.
+    /// Records the result of a send, and waits until the next send is due. Returns that time on the scenario's clock.
     async fn pause(&mut self, result: CallResult) -> Duration {
         let name = &self.client.name;
         let recorder = self.client.recorder.clone();
@@ -184,7 +184,7 @@ impl<N: Network, C: Random> Worker<N, C> {
             let message = self.message(number);
             let mut result = self.client.publish(topic, &queues, &message).await;
             let mut retries = 0;
-            // Without a deduplication id, it would be a new message.
+            // Retry only with a deduplication id. Without one, the retry would be a new message.
             while message.deduplication_id.is_some() && result == CallResult::Unknown && retries < RETRIES {
                 retries += 1;
                 result = self.client.publish(topic, &queues, &message).await;
@@ -280,7 +280,7 @@ impl<N: Network, C: Random> Worker<N, C> {
         }
     }
 
-    /// Deletes the received messages, or most of them before draining.
+    /// Deletes the received messages. Until draining begins, some are left undeleted on purpose.
     async fn settle(&mut self, queue: &str, messages: Vec<Delivery>) {
         let is_working = self.is_working();
         let mut done = Vec::new();

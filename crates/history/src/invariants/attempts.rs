@@ -1,4 +1,5 @@
-//! A receive that repeats an attempt id gets the same messages and handles, as long as nothing has happened to them.
+//! A receive that repeats an attempt id gets the same messages and handles as the first receive. This holds until the
+//! messages become visible again, or are deleted, changed or purged, and for five minutes at most.
 
 use std::collections::BTreeMap;
 
@@ -7,6 +8,9 @@ use crate::event::{Delivery, Operation, Outcome};
 use crate::history::{Call, End};
 use crate::messages::Messages;
 use crate::verdict::Invariant;
+
+/// How long a queue remembers an attempt id: five minutes.
+const ATTEMPT_ID_LIFETIME_MICROS: u64 = 300_000_000;
 
 pub(super) fn check(messages: &Messages<'_>, report: &mut Report) {
     let mut first_of: BTreeMap<(&str, &str), &Call> = BTreeMap::new();
@@ -29,15 +33,13 @@ pub(super) fn check(messages: &Messages<'_>, report: &mut Report) {
             let deletes = deletes.flatten().map(|delete| delete.call);
             deletes.chain(changes.flatten().copied()).all(|call| call.invoked_at > until)
         };
-        // A partition without a majority is skipped.
-        let is_asked = !messages.history.may_have_partitions(queue) || messages.history.reaches_all_groups(again);
-        if first.ended_at < again.invoked_at
-            && !is_equal
-            && longest + clock_error(visibility) < visibility.min(300_000_000)
-            && given.iter().all(is_untouched)
-            && !messages.may_be_purged(queue, since, until)
-            && is_asked
-        {
+        // A receive from a spread queue skips partitions without a majority, and one of those may know the attempt id.
+        let reaches_all_partitions =
+            !messages.history.may_have_partitions(queue) || messages.history.reaches_all_groups(again);
+        let is_in_time = longest + clock_error(visibility) < visibility.min(ATTEMPT_ID_LIFETIME_MICROS);
+        let is_timely_retry = first.ended_at < again.invoked_at && is_in_time;
+        let are_unchanged = || given.iter().all(is_untouched) && !messages.may_be_purged(queue, since, until);
+        if !is_equal && is_timely_retry && reaches_all_partitions && are_unchanged() {
             report.add(
                 Invariant::AttemptIds,
                 until,

@@ -46,7 +46,7 @@ fn check_old_handles(messages: &Messages<'_>, body: &str, message: &Message<'_>,
         let is_fifo = messages.settings(old.queue).fifo && old.queue == new.queue;
         // Overlapping receives can take effect in any order.
         let is_later = new.delivery.receive_count > old.delivery.receive_count;
-        // After its last delivery, any receive can move it to the dead-letter queue.
+        // After the message's last allowed delivery, any receive can move it to the dead-letter queue.
         let policy = messages.settings(old.queue).dead_letters;
         let may_leave = policy.is_some_and(|it| new.delivery.receive_count >= it.max_receives);
         if !is_fifo || !is_later || may_leave {
@@ -155,7 +155,7 @@ fn earlier_receives(message: &Message<'_>, delivered: &Delivered<'_>) -> u64 {
     if delivered.delivery.dead_letter_source.is_none() {
         return 0;
     }
-    let here = lives(message, delivered).filter(|other| other.queue == delivered.queue);
+    let here = deliveries_with_same_id(message, delivered).filter(|other| other.queue == delivered.queue);
     let least = here.map(|other| other.delivery.receive_count).min();
     least.unwrap_or(0).saturating_sub(1)
 }
@@ -168,9 +168,9 @@ fn receives_of_sources(messages: &Messages<'_>, message: &Message<'_>, delivered
     let mut sources = BTreeSet::from([source]);
     // With earlier rules versions, a queue also counted deliveries of other queues.
     let mut sends = message.sends.iter();
-    if sends.all(|send| messages.history.keeps(OWN_RECEIVES, send.call)) {
-        let earlier =
-            lives(message, delivered).filter(|other| other.delivery.receive_count < delivered.delivery.receive_count);
+    if sends.all(|send| messages.history.had_rules(OWN_RECEIVES, send.call)) {
+        let earlier = deliveries_with_same_id(message, delivered)
+            .filter(|other| other.delivery.receive_count < delivered.delivery.receive_count);
         sources.extend(earlier.filter_map(|other| other.delivery.dead_letter_source.as_deref()));
     }
     let allowed = sources.iter().filter_map(|source| {
@@ -180,8 +180,11 @@ fn receives_of_sources(messages: &Messages<'_>, message: &Message<'_>, delivered
     allowed.sum()
 }
 
-/// The deliveries of a message with the id that it has in this queue.
-fn lives<'m, 'h>(message: &'m Message<'h>, delivered: &'m Delivered<'h>) -> impl Iterator<Item = &'m Delivered<'h>> {
+/// The deliveries of a message that have the same message id as `delivered`. A move task assigns a new id.
+fn deliveries_with_same_id<'m, 'h>(
+    message: &'m Message<'h>,
+    delivered: &'m Delivered<'h>,
+) -> impl Iterator<Item = &'m Delivered<'h>> {
     let id = &delivered.delivery.message_id;
     let deliveries = message.deliveries.iter();
     deliveries.filter(move |other| other.delivery.message_id == *id)

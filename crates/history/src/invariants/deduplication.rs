@@ -90,7 +90,7 @@ fn check_retries(messages: &Messages<'_>, body: &str, message: &Message<'_>, rep
     let Some(&(until, other)) = seen.iter().find(|(_, other)| *other != id) else {
         return;
     };
-    // Both were created between the first attempt and the first sign of the second message.
+    // Both messages were created between the first attempt and the time at which the second id was first seen.
     if is_remembered(messages, first, until) {
         report.add(
             Invariant::Deduplication,
@@ -112,7 +112,7 @@ fn is_remembered(messages: &Messages<'_>, send: &Send<'_>, until: u64) -> bool {
         let longest = until.saturating_sub(since) + messages.advanced_between(since, until);
         longest + clock_error(WINDOW) < WINDOW
     };
-    // The last condition implies the first, but searches all sends with the id.
+    // The last condition implies the first. The first is a cheap test that avoids searching all sends with the id.
     is_within(send.call.invoked_at)
         && !messages.may_be_purged(send.queue, send.call.invoked_at, until)
         && is_within(window_start(messages, send))

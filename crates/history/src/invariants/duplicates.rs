@@ -1,4 +1,5 @@
-//! When a send may have been acknowledged as a duplicate, and so has created no message that could be lost.
+//! Decides whether a send may have been acknowledged as a duplicate. Such a send has created no message that could be
+//! lost.
 //!
 //! A FIFO topic and a FIFO queue each remember deduplication ids for five minutes. A purge makes only the purged queue
 //! forget them.
@@ -8,7 +9,7 @@ use super::time::FAILOVER_DRIFT_MICROS;
 use crate::history::Call;
 use crate::messages::{Message, Messages, Send};
 
-/// How long an id is remembered, in microseconds.
+/// How long a deduplication id is remembered, in microseconds.
 pub(super) const WINDOW: u64 = 300_000_000;
 
 /// Whether `send` may be the duplicate of an earlier attempt, whose message was purged in the meantime.
@@ -43,13 +44,15 @@ pub(super) fn may_repeat_purged_attempt(messages: &Messages<'_>, message: &Messa
 /// Whether `send` may be the duplicate of a message with another body, which is checked instead.
 pub(super) fn may_repeat_another_body(messages: &Messages<'_>, message: &Message<'_>, send: &Send<'_>) -> bool {
     let may_follow = |attempt: &Send<'_>, other: &Message<'_>, first: &Send<'_>| {
-        // Only a delivery shows which came first. Without it, two lost messages would excuse each other.
+        // Only a delivery shows which message came first. Without that condition, two lost messages could each pass as
+        // the duplicate of the other.
         let may_be_overtaken = may_arrive_later(messages, attempt) && !other.deliveries.is_empty();
         first.message.body != send.message.body
             && (first.call.invoked_at <= send.call.ended_at || may_be_overtaken)
             && may_repeat(messages, attempt, first, accepted_by(messages, other, first))
     };
-    // The response to a direct send names a message of the queue, which must not vanish whichever body it has.
+    // The response to a direct send has the id of a message in the queue. That message must not vanish, whichever of
+    // the two bodies it has.
     let is_accounted_for = |other: &Message<'_>, first: &Send<'_>| {
         messages.is_published(send)
             || other.sends.iter().any(|it| it.accepted.is_some() && may_have_same_id(it, send))
@@ -69,7 +72,7 @@ pub(super) fn may_repeat_another_body(messages: &Messages<'_>, message: &Message
 /// The earliest time at which the deduplication window that `send` falls into can have begun.
 pub(super) fn window_start(messages: &Messages<'_>, send: &Send<'_>) -> u64 {
     let candidates = || messages.sharing_id_with(send);
-    // A delivery tells the body of the original.
+    // A delivery with the same message id shows which body the original had.
     let delivered = candidates().find(|(message, _)| is_delivered_with_id_of(message, send));
     let originals = candidates().filter(|(message, first)| {
         delivered.is_none_or(|(_, it)| it.message.body == first.message.body)
@@ -89,7 +92,8 @@ fn is_delivered_with_id_of(message: &Message<'_>, send: &Send<'_>) -> bool {
     message.deliveries.iter().any(|it| send.message_id() == Some(&it.delivery.message_id))
 }
 
-/// The attempts that can have reached the queue for `send`: itself, and the publishes for which the topic may drop it.
+/// The attempts that can have reached the queue in place of `send`: the send itself, and each publish of which the
+/// topic may have considered it a duplicate.
 fn attempts_at_queue<'m, 'h>(
     messages: &'m Messages<'h>,
     message: &'m Message<'h>,
@@ -101,7 +105,8 @@ fn attempts_at_queue<'m, 'h>(
     publishes.chain([send])
 }
 
-/// Whether the topic or the queue may still remember the id of `first`, accepted by this time, when `send` repeats it.
+/// Whether `send` may be dropped as a duplicate of `first`, because the topic or the queue may still remember the
+/// deduplication id. `accepted_by` is the latest time at which `first` can have been accepted.
 fn may_repeat(messages: &Messages<'_>, send: &Send<'_>, first: &Send<'_>, accepted_by: u64) -> bool {
     let id = &send.message.deduplication_id;
     let sent_at = send.call.invoked_at;
@@ -124,7 +129,7 @@ fn may_repeat(messages: &Messages<'_>, send: &Send<'_>, first: &Send<'_>, accept
     !has_expired && (by_topic || by_queue)
 }
 
-/// The latest time at which an attempt can have reached all that remember its id.
+/// The latest time at which an attempt can have reached the topic and the queue that remember its deduplication id.
 fn accepted_by(messages: &Messages<'_>, message: &Message<'_>, attempt: &Send<'_>) -> u64 {
     let latest = if may_arrive_later(messages, attempt) { u64::MAX } else { attempt.call.logged_by };
     // After a second attempt has begun, a delivery can stem from either.
@@ -136,7 +141,8 @@ fn accepted_by(messages: &Messages<'_>, message: &Message<'_>, attempt: &Send<'_
     deliveries.filter(is_only_attempt).fold(latest, u64::min)
 }
 
-/// Whether it is a publish that can be acknowledged on its way from another queue group to a FIFO queue.
+/// Whether `send` is a publish that can be acknowledged while it is still on its way from another queue group to a FIFO
+/// queue.
 fn may_arrive_later(messages: &Messages<'_>, send: &Send<'_>) -> bool {
     messages.is_published(send) && messages.settings(send.queue).fifo && messages.history.has_queue_groups()
 }

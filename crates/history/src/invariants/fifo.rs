@@ -15,7 +15,7 @@ pub(super) type Group<'h> = (&'h str, &'h str);
 struct Response<'h> {
     group: Group<'h>,
     call: &'h Call,
-    /// Their positions in the response, and in the group.
+    /// For each message, its position in the response and its position in the group.
     reported: Vec<(usize, usize)>,
 }
 
@@ -23,9 +23,9 @@ struct Response<'h> {
 pub(super) struct Member<'h> {
     pub(super) body: &'h str,
     number: u128,
-    /// The time since which it is certainly in the queue.
+    /// The time since which the message is certainly in the queue.
     pub(super) known_at: u64,
-    /// The time from which it may be gone.
+    /// The time from which the message may be gone.
     gone_at: u64,
 }
 
@@ -64,8 +64,8 @@ pub(super) fn groups<'h>(messages: &Messages<'h>) -> BTreeMap<Group<'h>, Vec<Mem
         let reported = message.sends.iter().filter_map(|send| send.accepted);
         let ids: BTreeSet<&str> = reported.clone().map(|reported| reported.message_id.as_str()).collect();
         if ids.len() > 1 {
-            // It was sent again after its deduplication id had expired: receivers cannot distinguish the two
-            // messages.
+            // The message was sent again after its deduplication id had expired. Receivers cannot distinguish the two
+            // messages, so skip both.
             continue;
         }
         let in_queue = message.deliveries.iter().filter(|d| d.queue == send.queue);

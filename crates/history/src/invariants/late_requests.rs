@@ -1,5 +1,7 @@
-//! Receives and FIFO sends that were given up stay given up. Late purges, settings and visibility timeouts break the
-//! guarantees that they could otherwise excuse.
+//! A receive or a FIFO send does not take effect after its request has expired.
+//!
+//! Late purges, settings and visibility timeouts need no check here. An expired request no longer counts as an
+//! explanation in the other checks, so these report its effects.
 
 use std::collections::BTreeMap;
 
@@ -16,7 +18,8 @@ pub(super) fn check(messages: &Messages<'_>, report: &mut Report) {
     }
 }
 
-/// A gap in the receive counts needs a receive without a result that can have entered the log at that time.
+/// Each gap in the receive counts of a message must be explained by a receive with an unknown result that can have
+/// entered the log during the gap.
 fn check_receives(messages: &Messages<'_>, body: &str, message: &Message<'_>, report: &mut Report) {
     let (Some(send), Some(sent_at)) = (message.sends.first(), message.first_tried_at()) else {
         return;
@@ -47,7 +50,8 @@ fn check_receives(messages: &Messages<'_>, body: &str, message: &Message<'_>, re
     }
 }
 
-/// A FIFO message is not behind one of its group that was first sent after all its own sends had expired.
+/// A FIFO message whose sends have all expired is not ordered behind a message of its group that was first sent after
+/// that expiry.
 fn check_sends(messages: &Messages<'_>, report: &mut Report) {
     let numbered = messages.by_body.iter().filter_map(|(body, message)| {
         let send = message.sends.first()?;

@@ -23,12 +23,12 @@ pub(super) fn check(messages: &Messages<'_>, report: &mut Report) {
             );
             report.add(Invariant::OneQueue, last, &[body], explanation);
         }
-        check_way(body, message, report);
+        check_returns(body, message, report);
     }
 }
 
-/// When a message returns to a queue, it has a new id.
-fn check_way(body: &str, message: &Message<'_>, report: &mut Report) {
+/// Checks that a message has a new id when it returns to a queue.
+fn check_returns(body: &str, message: &Message<'_>, report: &mut Report) {
     // Consecutive deliveries, one certainly after the other, between which the message has left a queue.
     let mut left: Vec<(&Delivered<'_>, &Delivered<'_>)> = Vec::new();
     for pair in message.deliveries.windows(2) {

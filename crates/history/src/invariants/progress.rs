@@ -1,4 +1,4 @@
-//! A cluster that can work does so: it answers in time, and hands out the messages that it has.
+//! Liveness: a healthy cluster answers in time, and delivers the messages that are available.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,9 +14,9 @@ use crate::verdict::Invariant;
 const ANSWER_MICROS: u64 = 3_000_000;
 /// A request that is under way between nodes that reach each other takes effect within this many microseconds.
 const TRANSIT_MICROS: u64 = 1_000_000;
-/// A healthy cluster answers a publish sooner than this only when the message has reached its queues.
+/// A healthy cluster answers a publish within this many microseconds only if the message has reached its queues.
 const AWAITED_MICROS: u64 = 500_000;
-/// The first rules version in which that holds for spread queues.
+/// The first rules version in which a publish also waits for spread queues: see [`AWAITED_MICROS`].
 const AWAITING_RULES: u16 = 13;
 
 /// No request fails with a server error, or stays without a response.
@@ -29,7 +29,7 @@ pub(super) fn check_answers(messages: &Messages<'_>, report: &mut Report) {
         let due = call.invoked_at + wait_millis * 1000 + ANSWER_MICROS;
         let certain_at = due.min(call.returned_at);
         let history = messages.history;
-        if call.ended_at > due && history.has_been(Health::Healthy, call.invoked_at, certain_at).is_some() {
+        if call.ended_at > due && history.state_since(Health::Healthy, call.invoked_at, certain_at).is_some() {
             // The clock of a scenario stands at zero until its queues exist.
             let when = match (call.invoked_at, certain_at) {
                 (0, 0) => "had no result while the queues were set up".to_owned(),
@@ -42,7 +42,7 @@ pub(super) fn check_answers(messages: &Messages<'_>, report: &mut Report) {
     }
 }
 
-/// A message that nobody had received before this time, as its first delivery shows.
+/// A message that was not received before `until`, as its first delivery shows.
 struct Untouched<'h> {
     send: Send<'h>,
     until: u64,
@@ -72,7 +72,7 @@ pub(super) fn check_empty_receives<'h>(messages: &Messages<'h>, report: &mut Rep
         let began = poll.invoked_at;
         let to = poll.ended_at;
         let from = began.max(to.saturating_sub(TRANSIT_MICROS));
-        let settled = messages.history.has_been(Health::Connected, began, to);
+        let settled = messages.history.state_since(Health::Connected, began, to);
         let Some(settled_at) = settled.filter(|_| got.is_empty()) else {
             continue;
         };
@@ -136,8 +136,8 @@ fn visible_at(messages: &Messages<'_>, send: &Send<'_>, settled_at: u64) -> u64 
     let mut arrived_at = send.call.ended_at;
     let history = messages.history;
     let began = send.call.invoked_at;
-    let was_awaited = history.keeps(AWAITING_RULES, send.call)
-        && history.has_been(Health::Healthy, began, arrived_at).is_some()
+    let was_awaited = history.had_rules(AWAITING_RULES, send.call)
+        && history.state_since(Health::Healthy, began, arrived_at).is_some()
         && arrived_at - began < AWAITED_MICROS;
     if !was_awaited && (send.message.published || !history.arrives_at_once(send.queue)) {
         arrived_at = settled_at.max(arrived_at + TRANSIT_MICROS);

@@ -30,7 +30,7 @@ pub(super) fn check<'h>(messages: &Messages<'h>, report: &mut Report) {
         }
         for later in &all {
             let overtaken = all.iter().find(|earlier| {
-                // A send does without the group of a topic that it cannot reach.
+                // A direct send waits for earlier publishes only if it can reach the Raft group of their topic.
                 let is_awaited = !is_published(earlier)
                     || is_published(later)
                     || messages.history.reaches_all_groups(later.send.call);
@@ -55,7 +55,8 @@ pub(super) fn check<'h>(messages: &Messages<'h>, report: &mut Report) {
     }
 }
 
-/// `None` unless it was sent once and acknowledged, and its first sequence number in the queue is known.
+/// The place of a message in its queue. `None` unless the message was sent once and acknowledged, and its first
+/// sequence number in the queue is known.
 fn place_of<'h>(messages: &Messages<'h>, message: &Message<'h>) -> Option<Placed<'h>> {
     let [send] = message.sends[..] else {
         return None;

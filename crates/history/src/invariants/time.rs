@@ -78,7 +78,7 @@ pub(super) fn check_purges(messages: &Messages<'_>, report: &mut Report) {
         if !matches!(purge.call.end, End::Ok(_)) {
             continue;
         }
-        // A purge does without a group that it cannot reach, unless that has a partition of the queue.
+        // A purge skips a Raft group that it cannot reach, unless that group has a partition of the queue.
         let is_spread = messages.history.calls().iter().any(|call| {
             matches!(&call.operation, Operation::Spread { queue } if queue == purge.queue)
                 && call.may_have_effect()

@@ -14,7 +14,7 @@ const RULES: u16 = 3;
 /// The messages of a group in order, as far as their turns are known.
 struct Line<'h> {
     waiting: Vec<Waiting<'h>>,
-    /// The time from which there may be unknown messages for which others wait.
+    /// The time from which the group may contain messages of unknown position, which could block later messages.
     certain_until: u64,
 }
 
@@ -23,7 +23,8 @@ struct Waiting<'h> {
     known_at: u64,
     /// The time when all earlier messages of the group were certainly deleted.
     first_from: u64,
-    /// Start of the first receive that returned it; 0 if the response of an earlier one may have been lost.
+    /// The start of the first receive that returned the message; 0 if the response of an earlier receive may have been
+    /// lost.
     untouched_until: u64,
 }
 
@@ -65,7 +66,7 @@ pub(super) fn check(messages: &Messages<'_>, report: &mut Report) {
 /// Whether a message certainly became visible again between two deliveries, with a rules version that supports turns.
 fn was_redelivered(messages: &Messages<'_>, first: &Delivered<'_>, second: &Delivered<'_>) -> bool {
     let settings = messages.settings(first.queue);
-    messages.history.keeps(RULES, first.call)
+    messages.history.had_rules(RULES, first.call)
         && settings.fifo
         && settings.delay_millis == 0
         && !messages.history.may_have_partitions(first.queue)
@@ -77,10 +78,10 @@ fn was_redelivered(messages: &Messages<'_>, first: &Delivered<'_>, second: &Deli
 
 fn lines<'h>(messages: &Messages<'h>) -> BTreeMap<Group<'h>, Line<'h>> {
     let groups = groups(messages);
-    let doubts = doubts(messages, &groups);
+    let unknown_since = unknown_since(messages, &groups);
     let mut lines = BTreeMap::new();
     for (group, members) in groups {
-        // It is unknown how long a message that came through a channel has waited, and which came from other queues.
+        // Skip queues that get messages through channels or from other queues, because their arrival times are unknown.
         if !messages.history.arrives_at_once(group.0)
             || messages.history.gets_dead_letters(group.0)
             || messages.may_be_moved_to(group.0, u64::MAX)
@@ -99,7 +100,8 @@ fn lines<'h>(messages: &Messages<'h>) -> BTreeMap<Group<'h>, Line<'h>> {
             first_from = first_from.max(deleted_at(messages, message));
             waiting
         });
-        let line = Line { waiting: in_line.collect(), certain_until: doubts.get(&group).copied().unwrap_or(u64::MAX) };
+        let line =
+            Line { waiting: in_line.collect(), certain_until: unknown_since.get(&group).copied().unwrap_or(u64::MAX) };
         lines.insert(group, line);
     }
     lines
@@ -134,20 +136,23 @@ fn untouched_until(message: &Message<'_>, queue: &str) -> u64 {
 }
 
 /// For each group, the time of the first message whose position is unknown.
-fn doubts<'h>(messages: &Messages<'h>, groups: &BTreeMap<Group<'h>, Vec<Member<'h>>>) -> BTreeMap<Group<'h>, u64> {
+fn unknown_since<'h>(
+    messages: &Messages<'h>,
+    groups: &BTreeMap<Group<'h>, Vec<Member<'h>>>,
+) -> BTreeMap<Group<'h>, u64> {
     let members = groups.values().flatten();
     let placed: BTreeSet<&str> = members.map(|member| member.body).collect();
-    let mut doubts = BTreeMap::new();
+    let mut unknown_since = BTreeMap::new();
     for (body, message) in &messages.by_body {
         if placed.contains(body) {
             continue;
         }
         for send in message.sends.iter().filter(|send| !send.is_refused) {
             if let Some(group) = send.message.group.as_deref() {
-                let since = doubts.entry((send.queue, group)).or_insert(u64::MAX);
+                let since = unknown_since.entry((send.queue, group)).or_insert(u64::MAX);
                 *since = send.call.invoked_at.min(*since);
             }
         }
     }
-    doubts
+    unknown_since
 }

@@ -16,11 +16,11 @@ use crate::recorded_client::{CALL_TIMEOUT, CallResult, Poll};
 pub(super) const ADMINISTRATED: [Feature; 4] =
     [Feature::Purges, Feature::MovesOut, Feature::Settings, Feature::Policies];
 
-/// The name of a setting in the history.
+/// The name that the history uses for the setting that lowers a queue's maximum message size.
 pub const SIZE_LIMIT: &str = "the small size limit";
-/// The name of a setting in the history.
+/// The name that the history uses for the permission of the guest account to receive.
 pub const PERMISSION: &str = "the guest's permission";
-/// The smallest limit that SQS allows.
+/// The smallest maximum message size that SQS allows.
 const SMALL_BYTES: usize = 1_024;
 
 /// A request that changes a whole queue.
@@ -45,7 +45,7 @@ impl<N: Network> ApplicationClient<N> {
             }
             self.change(queue, change_of(queue, feature, on)).await;
             if is_once {
-                // The next one would meet the cooldown of this one.
+                // A second purge would be refused during the cooldown of the first.
                 return;
             }
             for _ in 0..3 * u32::from(feature == Feature::Settings) {
@@ -69,7 +69,7 @@ impl<N: Network> ApplicationClient<N> {
             let attempt = recorder.invoke(&attempt, change.operation.clone());
             let result = client.client.call(change.action, &change.input, CALL_TIMEOUT).await;
             match &result {
-                // This attempt may take effect even after a later one.
+                // This attempt may take effect even after a later attempt.
                 Err(CallError::Unknown(why)) => recorder.unknown(attempt, why.clone()),
                 _ => recorder.failed(attempt, "its call has the result".to_owned()),
             }
@@ -87,7 +87,8 @@ impl<N: Network> ApplicationClient<N> {
         recorder.unknown(call, "all attempts have failed".to_owned());
     }
 
-    /// Records the beginning of a probe. It is a part of the next request, and so has a client name of its own.
+    /// Records the beginning of a probe. The probe overlaps the client's next request, so it needs a separate client
+    /// name.
     fn begin_probe(&self, queue: &DrawnQueue, setting: &str) -> u64 {
         let queue = queue.name.clone();
         let setting = setting.to_owned();
@@ -95,7 +96,8 @@ impl<N: Network> ApplicationClient<N> {
         self.client.recorder.invoke(&client, Operation::Probe { queue, setting })
     }
 
-    /// The request succeeds if the setting is `on_if_done`, and otherwise fails with this text.
+    /// Records the result of a probe. If the request succeeded, the setting was `on_if_done`. If it failed with the
+    /// text `refusal`, the setting was the opposite. Any other result says nothing about the setting.
     fn end_probe(&self, call: u64, result: CallResult, on_if_done: bool, refusal: &str) {
         let recorder = &self.client.recorder;
         let is_refused = self.client.refusal.contains(refusal);
@@ -116,7 +118,7 @@ impl<N: Network> ApplicationClient<N> {
         self.end_probe(probe, result, false, "must be shorter");
     }
 
-    /// The guest may not delete, so its messages return to the other receivers.
+    /// Receives with the guest account. The guest may not delete, so its messages return to the other receivers.
     pub(super) async fn receive_as_guest(&mut self, queue: &DrawnQueue) {
         let poll = Poll { most: 1, wait_seconds: 0, attempt: None };
         while self.pause(Duration::from_millis(800)).await {

@@ -10,13 +10,14 @@ use zonemq_scenario::WorkQueue;
 use super::{Effort, JobBoard, MAX_OPEN};
 use crate::schedule::micros;
 
-/// Workers that spend more of their time on requests get a warning.
+/// The report has a warning if workers spend more than this share of their time on requests.
 const MAX_SHARE_OF_REQUESTS: f64 = 0.2;
-/// Workers that are busy for less of the run get no such warning, because they have capacity to spare.
+/// That warning is omitted if the workers are busy for less than this share of the run, because they have capacity to
+/// spare.
 const MIN_UTILISATION: f64 = 0.5;
 
 impl JobBoard {
-    /// What became of the jobs that were due before `until`, by the name of their sender.
+    /// The results of the jobs that were due before `until`, by the name of their sender.
     pub(crate) fn due_sends(&self, until: Duration) -> Vec<(String, DueSends)> {
         let state = self.state();
         let of_sender = |(position, name): (usize, &String)| {
@@ -48,7 +49,7 @@ impl JobBoard {
         measurements.add_queues(&logs, micros(self.length));
     }
 
-    /// A sentence for each queue whose workers have lost much of their capacity to slow requests, and have needed it.
+    /// A warning for each queue whose workers were busy, and have lost much of their capacity to slow requests.
     pub(crate) fn capacity_warnings(&self) -> Vec<String> {
         let warning = |(queue, effort): (&WorkQueue, &Effort)| {
             let work = effort.work;
@@ -160,7 +161,7 @@ impl JobBoard {
     }
 }
 
-/// The result for the handle at this position of a delete that has ended so.
+/// The result for the handle at `position`, in a delete that has ended with the event `end`.
 fn deletion(end: &EventKind, position: usize) -> Deletion {
     match end {
         EventKind::Ok { outcome: Outcome::Deleted { refusals }, .. } if refusals.get(position) == Some(&None) => {

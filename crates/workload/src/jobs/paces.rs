@@ -10,14 +10,15 @@ pub(super) struct Paces(Vec<Period>);
 /// A time in which the same faults are active. It lasts until the next period begins.
 struct Period {
     from: Duration,
-    /// How many times as long work takes, or `None` while the workers are stopped.
+    /// The factor by which work takes longer, or `None` while the workers are stopped.
     pace: Option<f64>,
     /// The share of the work that fails.
     failure_share: f64,
 }
 
 impl Paces {
-    /// `faults` are those of workers, ordered by time. Of two of the same kind, the stronger counts.
+    /// The periods for the workers of a zone. `faults` are the faults of workers, ordered by time. If two faults of the
+    /// same kind overlap, the stronger one counts.
     pub(super) fn of(faults: &[Planned], zone: &str) -> Paces {
         let hits = |it: &&Planned| it.fault.target.nodes().has_workers_of(zone) == Some(true);
         let mut waiting = faults.iter().filter(hits).peekable();
@@ -48,12 +49,12 @@ impl Paces {
         self.0.partition_point(|it| it.from <= time) - 1
     }
 
-    /// The probability that a fault makes work fail that ends at this time.
+    /// The probability that work which ends at this time fails because of a fault.
     pub(super) fn failure_share(&self, end: Duration) -> f64 {
         self.0[self.position(end)].failure_share
     }
 
-    /// The pace at this time, and all later ones, each with its beginning.
+    /// The pace at `now` and all later paces, each with the time at which it begins.
     fn since(&self, now: Duration) -> impl Iterator<Item = (Duration, Option<f64>)> {
         let periods = self.0[self.position(now)..].iter();
         periods.map(move |it| (now.max(it.from), it.pace))
@@ -65,7 +66,8 @@ impl Paces {
         running.map_or(now, |(from, _)| from)
     }
 
-    /// When work that begins now is done. The error is the time at which it is lost instead.
+    /// The time at which work that begins now is done. If the workers are stopped before that, returns the time of the
+    /// stop as the error.
     pub(super) fn end_of(&self, now: Duration, mut work: Duration) -> Result<Duration, Duration> {
         let mut paces = self.since(now).peekable();
         while let Some((from, pace)) = paces.next() {

@@ -11,16 +11,17 @@ use zonemq_world::{Network, Random};
 use super::JobBoard;
 use crate::recorded_client::{CallResult, RecordedClient};
 
-/// As in the SDKs of AWS.
+/// The longest pause before a retry, as in the SDKs of AWS.
 const MAX_BACKOFF: Duration = Duration::from_secs(20);
-/// The connections that all senders together keep for later jobs, besides one for each.
+/// The maximum number of idle connections that all senders together keep for later jobs, in addition to one for each
+/// sender.
 const MAX_IDLE: usize = 100;
-/// A job that begins later than this does not follow its schedule.
+/// A job that begins more than this after its due time counts as late.
 const TOLERATED_DELAY: Duration = Duration::from_millis(100);
 
 struct Sender<N: Network, C> {
     board: Arc<JobBoard>,
-    /// It only serves as the pattern of others.
+    /// The client that is copied for each new connection. It makes no calls itself.
     pattern: Mutex<RecordedClient<N, C>>,
     idle: Mutex<Vec<RecordedClient<N, C>>>,
 }
@@ -76,14 +77,14 @@ impl<N: Network, C: Random> Sender<N, C> {
         }
     }
 
-    /// Returns whether the attempt was acknowledged.
+    /// Makes one attempt to send a job. Returns whether it was acknowledged.
     async fn send(&self, number: usize, attempt: u64) -> bool {
         let board = &self.board;
         let Ok(_open) = board.open.try_acquire() else {
             board.state().skipped += 1;
             return false;
         };
-        // The latest one knows best which node serves.
+        // Reuse the most recently used client, which is the most likely to be connected to a working node.
         let idle = self.idle.lock().pop();
         let mut client = idle.unwrap_or_else(|| self.pattern.lock().sibling());
         let message = board.message(number, attempt);

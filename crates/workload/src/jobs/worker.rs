@@ -1,4 +1,4 @@
-//! The receivers of jobs, until the queues are drained.
+//! The workers that receive and process jobs until the queues are drained.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use super::paces::Paces;
 use crate::recorded_client::{CallResult, RecordedClient};
 
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
-/// As in the SDKs of AWS.
+/// The number of attempts to delete a message, as in the SDKs of AWS.
 const DELETE_ATTEMPTS: usize = 3;
 
 /// Takes one job after the other from the queue at this position, as a worker in this zone.
@@ -24,7 +24,7 @@ pub(crate) async fn work<N: Network, C: Random>(
     let paces = Paces::of(&board.faults, zone);
     let queue = &board.settings.queues[position];
     let workers = &queue.workers;
-    // Only the time of the run counts, and not that in which its faults are undone.
+    // Count only the time of the run, and not the time afterwards in which its faults are undone.
     let now = || board.recorder.elapsed().min(board.length);
     while board.works_until(paces.next_start(board.recorder.elapsed())).await {
         let asked = now();
@@ -37,7 +37,7 @@ pub(crate) async fn work<N: Network, C: Random>(
             let is_working = board.works_until(end.unwrap_or_else(|stop| stop)).await;
             let worked = now();
             let of_faults = end.map_or(0.0, |end| paces.failure_share(end));
-            // A share of zero draws no random number, which would change the rest of the seed's run.
+            // Draw no random number for a share of zero, because each draw changes the rest of the seed's run.
             let is_unlucky =
                 [workers.fail_percent / 100.0, of_faults].into_iter().any(|share| share > 0.0 && client.happens(share));
             if !is_working || !(end.is_err() || is_unlucky || job.is_some_and(|it| it.is_poison)) {
@@ -50,7 +50,7 @@ pub(crate) async fn work<N: Network, C: Random>(
             let effort = &mut board.state().efforts[position];
             effort.deliveries += u32::from(worked < board.length);
             effort.work += worked.saturating_sub(received);
-            // A receive also waits for a job. The rest of it takes about as long as a delete.
+            // The time of a receive includes waiting for a job. Estimate the request itself by the time of the delete.
             effort.requests += deleting + deleting.min(received.saturating_sub(asked));
         }
     }
@@ -64,7 +64,7 @@ async fn delete<N: Network, C>(client: &mut RecordedClient<N, C>, queue: &str, h
     }
 }
 
-/// Takes the dead letters of the queue at this position as they arrive, which tells their times.
+/// Receives the dead letters of the queue at this position as they arrive, so that the history has their arrival times.
 pub(crate) async fn collect_dead_letters<N: Network, C>(
     board: &JobBoard,
     client: &mut RecordedClient<N, C>,

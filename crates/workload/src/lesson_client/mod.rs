@@ -22,9 +22,9 @@ const SEND_TIMEOUT: Duration = Duration::from_secs(SENDER_WAITS_SECONDS);
 const TIMEOUT: Duration = Duration::from_secs(10);
 /// Maximum number of messages in an SQS response.
 const MAX_BATCH: u64 = 10;
-/// Its name in the history.
+/// The name under which the history records the client's calls.
 const CLIENT: &str = "a client";
-/// The message attribute with the label of a message, if that is not its body.
+/// The name of the message attribute that holds a message's label, if the label differs from the body.
 const LABEL: &str = "label";
 
 /// The nodes that the client uses in a step, with their ids.
@@ -37,11 +37,13 @@ pub struct Contacts {
 }
 
 impl Contacts {
-    /// The former leader, and the first other one of these nodes that responds. If only one of the two has an
-    /// address, it stands for both.
+    /// Chooses the former leader, and the first other node in `nodes` that responds. If only one of the two has an
+    /// address, that node is used for both.
     pub fn choose(former: u64, nodes: &[NodeView], address: impl Fn(u64) -> Option<SocketAddr>) -> Option<Contacts> {
         let at = |id| Some((id, address(id)?));
-        let is_other = |node: &&NodeView| !node.role.is_empty() && node.id != former;
+        // A node that does not respond is shown without a role.
+        let responds = |node: &NodeView| !node.role.is_empty();
+        let is_other = |node: &&NodeView| responds(node) && node.id != former;
         let other = nodes.iter().find(is_other).and_then(|node| at(node.id));
         let former = at(former).or(other)?;
         let other = other.unwrap_or(former);
@@ -62,12 +64,12 @@ pub struct LessonClient<N: Network> {
     credentials: Option<Credentials>,
     /// A client for each node, which keeps its connection.
     clients: BTreeMap<SocketAddr, Client<N>>,
-    /// The names of its queues in requests.
+    /// The names of the lesson's queues in requests.
     pub names: Names,
     stopwatch: Stopwatch,
-    /// What it has seen.
+    /// The responses that the client has seen.
     pub notes: ClientNotes,
-    /// Its requests, for the judge.
+    /// The client's requests, for the judge.
     pub history: Recorder,
     /// The label of each message, with its queue and body. The judge tells messages apart by these labels, because
     /// a lesson may send the same body twice.
@@ -78,7 +80,7 @@ pub struct LessonClient<N: Network> {
     queues: Vec<Queue>,
 }
 
-/// Deduplication ids cannot contain spaces.
+/// The deduplication id for a body. Spaces are replaced, because ids cannot contain them.
 pub fn deduplication_id(body: &str) -> String {
     body.replace(' ', "-")
 }
@@ -178,7 +180,7 @@ impl<N: Network> LessonClient<N> {
         Ok(())
     }
 
-    /// Carries out the part of a step that is a request. Sends without a response are no errors.
+    /// Carries out the part of a step that is a request. A send without a response does not count as an error.
     pub async fn perform(&mut self, act: &Action, contacts: Contacts) -> Result<(), CallError> {
         let mut began = self.stopwatch.elapsed();
         for message in act.messages() {

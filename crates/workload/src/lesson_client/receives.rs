@@ -17,7 +17,7 @@ const EXTENSIONS: u32 = 4;
 const EXTENSION_PAUSE: Duration = Duration::from_secs(1);
 
 impl<N: Network> LessonClient<N> {
-    /// Receives messages. Returns when the part began whose time matters, if it is not all of it.
+    /// Receives messages. If only the last part of the step is to be timed, returns the time at which that part began.
     pub(super) async fn receive(&mut self, how: &Receive, contacts: Contacts) -> Result<Option<Duration>, CallError> {
         self.notes.received.clear();
         self.notes.received_by_second.clear();
@@ -51,7 +51,8 @@ impl<N: Network> LessonClient<N> {
         Ok(None)
     }
 
-    /// For a person who wants all messages, these are one request, which ends with the last message.
+    /// Merges the recorded receives from index `first` on into one, which ends with the last message. The lesson shows
+    /// "receive all messages" as a single request.
     fn join_asked(&mut self, first: usize) {
         let asked = self.notes.asked.split_off(first);
         let with_messages = asked.iter().filter(|asked| !asked.bodies.is_empty());
