@@ -7,12 +7,13 @@ use serde::{Deserialize, Serialize};
 /// The path for `GET` and `POST`.
 pub const FUNCTIONS_PATH: &str = "/admin/functions";
 
-/// Such as `function charge`. A pipe is reported like a function named `pipe orders`, which no function can be.
+/// The name of a function or pipe in a sentence, such as `function charge`. A pipe is reported as a function with a
+/// name like `pipe orders`. No real function has such a name, because it contains a space.
 pub fn title(name: &str) -> String {
     if name.starts_with("pipe ") { name.to_owned() } else { format!("function {name}") }
 }
 
-/// The body of a `POST`. A `GET` returns the same without calls.
+/// The body of a `POST`. A `GET` returns the same structure without `calls`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct FunctionReport {
@@ -27,32 +28,32 @@ pub struct FunctionReport {
 pub struct FunctionState {
     pub name: String,
     pub queue_arn: String,
-    /// Why it is not called: its server does not answer, or its queue cannot be read.
+    /// Why the function is not being called: its server does not answer, or its queue cannot be read.
     pub paused: Option<String>,
-    /// The error of its last call, if that has failed.
+    /// The error of the function's last call, if that call failed.
     pub failing: Option<String>,
-    /// The number of its failed calls since its trigger started.
+    /// The number of failed calls since the function's trigger started.
     #[serde(default)]
     pub failed_calls: u64,
-    /// The error of its last failed call, if that was within the last minute. It stays after a success.
+    /// The error of the last failed call within the last minute, even if a later call succeeded.
     #[serde(default)]
     pub recent_error: Option<String>,
 }
 
-/// A call that belongs into the story of its messages.
+/// A call of a function, which is shown in the story of each of its messages.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReportedCall {
     pub function: String,
     pub queue_arn: String,
-    /// The ids that they have in the queue, and those that their publishers were told.
+    /// The ids of the call's messages: those in the queue, and those that their publishers received.
     pub message_ids: Vec<String>,
     #[serde(default)]
     pub end: CallEnd,
-    /// Empty unless it has failed.
+    /// The error of a failed call. Empty for other calls.
     pub error: String,
-    /// Whether it was the last attempt of an asynchronous call, which nothing keeps.
+    /// Whether this was the last attempt of an asynchronous call, and no destination or dead-letter queue keeps it.
     pub is_dropped: bool,
-    /// An age, since the clocks of the caller and the node may differ.
+    /// The age of the call. A timestamp would not do, since the clocks of the caller and the node may differ.
     pub millis_ago: u64,
 }
 
@@ -65,8 +66,8 @@ pub enum CallEnd {
     /// The last attempt has failed, and this destination or dead-letter queue has the call.
     KeptIn(String),
     Handled,
-    /// This target of a pipe has them.
+    /// A pipe has passed the messages on to this target.
     PassedOn(String),
-    /// They have matched no filter, so the function has not seen them.
+    /// The messages have matched no filter, so the function has not seen them.
     Filtered,
 }

@@ -1,5 +1,5 @@
-//! What operators see of a cluster: the requests and responses of the admin API, the diagnosis that follows from them,
-//! and the predicted impact of faults. The server, the console and the command line share all of it.
+//! The operator's view of a cluster: the requests and responses of the admin API, the diagnosis that follows from them,
+//! and the predicted impact of faults. The server, the console and the command line share this crate.
 
 pub mod diagnosis;
 pub mod functions;

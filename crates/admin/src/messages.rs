@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-/// The most by which the time of a failed call is too early. It is measured on other clocks than that of its receive.
+/// How much earlier than its receive a failed call may appear to be. The two times come from different clocks.
 const FAILURE_SKEW_MILLIS: u64 = 1000;
 
 /// Something that happened to a message.
@@ -32,7 +32,7 @@ pub struct TimelineEvent {
     pub is_dead_letter: bool,
     /// The event in a sentence.
     pub says: String,
-    /// The id that the message has had since then, or had before, if it is another one.
+    /// The message's other id, if it has a different id before or after this event.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub other_id: Option<String>,
     /// The subscriber or the function that the event is about.
@@ -49,10 +49,10 @@ pub struct TimelineEvent {
 /// A subscriber of a topic.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Subscriber {
-    /// Its name in a sentence: that of a queue, a URL without credentials, or "the function NAME".
+    /// The subscriber's name in a sentence: a queue name, a URL without credentials, or "the function NAME".
     pub name: String,
-    /// The ARN of its queue, the id of its subscription, or the name of its outbox once that has ended. Empty for the
-    /// call of a function.
+    /// The ARN of the subscriber's queue, the id of its subscription, or the name of its outbox once the subscription
+    /// has ended. Empty for the call of a function.
     pub id: String,
 }
 
@@ -70,10 +70,10 @@ impl Subscriber {
 pub enum CopyOutcome {
     /// The copy waits for a delivery attempt, or after the last attempt for its move to the dead-letter queue.
     Waiting,
-    /// The server of a function has taken it, and the function has not handled it yet.
+    /// The function's server has accepted the copy, and the function has not handled it yet.
     Accepted,
     Delivered,
-    /// A filter, a queue or a missing confirmation has kept it from the subscriber.
+    /// The subscriber got no copy, because of a filter, its queue or a missing confirmation.
     NotCopied,
     DeadLetter,
     Dropped,
@@ -84,7 +84,7 @@ pub enum CopyOutcome {
 /// A request that has offered a message to an endpoint.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Attempt {
-    /// Counted from 1.
+    /// The number of the attempt, counted from 1.
     pub number: u32,
     /// The HTTP status of the response, if there was one.
     pub status: Option<u16>,
@@ -98,8 +98,8 @@ impl TimelineEvent {
     /// The `event` of a failed call of a function.
     pub const FAILED: &str = "failed";
 
-    /// The events of all nodes in order, each node's in the order in which it has told them. `held` has the time and the
-    /// queue of the send, if a queue holds the message.
+    /// Sorts the events of all nodes by time. Events with the same time keep their order, except that a publish comes
+    /// first. If a queue holds the message, `held` has the time and the queue of its send.
     pub fn merged(mut life: Vec<TimelineEvent>, held: Option<(u64, &str)>) -> Vec<TimelineEvent> {
         if !life.iter().any(TimelineEvent::is_beginning) {
             life.extend(held.map(|(at, queue)| TimelineEvent::sent(at, queue)));
@@ -109,7 +109,8 @@ impl TimelineEvent {
         life
     }
 
-    /// Whether a history can begin with this event. That of a message that was moved back begins with the move.
+    /// Whether a message's history can begin with this event. If a message was moved back from a dead-letter queue, its
+    /// history begins with the move.
     pub(crate) fn is_beginning(&self) -> bool {
         ["sent", TimelineEvent::PUBLISHED].contains(&&*self.event) || self.other_id.is_some()
     }
@@ -119,7 +120,7 @@ impl TimelineEvent {
         [TimelineEvent::FAILED, "handled", "filtered"].contains(&&*self.event)
     }
 
-    /// Each failed call follows a receive of its own.
+    /// Moves each failed call behind the receive that caused it, since clock skew can put the two in the wrong order.
     fn put_failures_after_receives(life: &mut [TimelineEvent]) {
         let mut at = 0;
         let mut is_delivered = false;
@@ -151,17 +152,17 @@ impl TimelineEvent {
     }
 }
 
-/// The messages of a topic that subscribers have not got, among those whose events one node still has.
+/// The messages of a topic that did not reach their subscribers. Covers only messages whose events one node still has.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Undelivered {
     pub topic: String,
-    /// All of its messages.
+    /// The number of messages that were published to the topic.
     pub published: u64,
-    /// The messages that no subscriber took.
+    /// The number of messages that no subscriber took.
     pub untaken: u64,
-    /// The id of the last of these.
+    /// The id of the last message that no subscriber took.
     pub last_untaken: Option<String>,
-    /// For that message, a sentence for each subscriber.
+    /// Why no subscriber took `last_untaken`, in one sentence for each subscriber.
     pub why_untaken: Vec<String>,
     /// The subscribers that have missed a message, by name.
     pub subscribers: BTreeMap<String, MissedCopies>,
@@ -171,7 +172,7 @@ pub struct Undelivered {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MissedCopies {
     pub count: u64,
-    /// The sentence for the last one.
+    /// Why the last message was missed, in a sentence.
     pub last: String,
 }
 
@@ -187,9 +188,10 @@ pub struct Peeked {
     pub messages: Vec<PeekedMessage>,
     /// Whether there are more messages.
     pub more: bool,
-    /// Messages that were looked at. If the request has a search text, `messages` has only those that match.
+    /// The number of messages that were examined. If the request has a search text, `messages` has only those that
+    /// match.
     pub searched: usize,
-    /// The place of the last of them: `after=N` continues from there.
+    /// The position of the last examined message. The parameter `after=N` continues from there.
     pub last: Option<u64>,
     /// Figures that reach beyond this page. Present for a search, and for a FIFO queue.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -207,18 +209,18 @@ pub struct Peeked {
 pub struct Tally {
     /// The number of messages that the counts cover.
     pub messages: usize,
-    /// Whether no message follows these.
+    /// Whether the counts reach the end of the queue.
     pub is_complete: bool,
-    /// For a search: how many of them match.
+    /// For a search: the number of counted messages that match.
     pub matching: usize,
-    /// Without a search: the first of their message groups.
+    /// Without a search: the first message groups of the counted messages.
     pub message_groups: Vec<MessageGroup>,
     /// The number of further groups.
     pub more_groups: usize,
 }
 
 impl Tally {
-    /// Adds the counts of the next partition. A message group is in only one.
+    /// Adds the counts of the next partition. Each message group is in only one partition.
     pub fn add(&mut self, next: Tally) {
         self.messages += next.messages;
         self.is_complete &= next.is_complete;
@@ -232,12 +234,12 @@ impl Tally {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MessageGroup {
     pub name: String,
-    /// The id of its first message.
+    /// The id of the group's first message.
     pub first: String,
     pub messages: usize,
-    /// The ids of its messages in flight.
+    /// The ids of the group's messages in flight.
     pub in_flight: Vec<String>,
-    /// When the last of their visibility timeouts ends.
+    /// When the last visibility timeout of the messages in flight ends.
     pub locked_until_millis: Option<u64>,
 }
 
@@ -248,7 +250,7 @@ pub struct PeekedMessage {
     pub message: ShownMessage,
     #[serde(flatten)]
     pub body: ShownBody,
-    /// By name; empty if the content cannot be read.
+    /// The message attributes by name. Empty if the content cannot be read.
     #[serde(default)]
     pub message_attributes: BTreeMap<String, ShownAttribute>,
     /// The system attribute `AWSTraceHeader`.
@@ -268,20 +270,21 @@ pub struct ShownMessage {
     pub receive_count: u32,
     /// `visible`, `in_flight` or `delayed`.
     pub state: String,
-    /// End of that state.
+    /// When the message leaves `state`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub until_millis: Option<u64>,
     pub message_group: Option<String>,
     pub sequence_number: Option<String>,
     pub dead_letter_source: Option<String>,
-    /// The topic in whose envelope consumers receive it. The body is shown without the envelope.
+    /// The topic, if consumers receive the message in an SNS envelope. The body is shown without the envelope.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub topic_arn: Option<String>,
     /// Position of the content in the log.
     pub log_index: u64,
     pub log_offset: u32,
     pub log_bytes: u32,
-    /// A visible message of a FIFO queue cannot be received until then, unless earlier ones of its group are deleted.
+    /// In a FIFO queue: the time until which earlier messages of the group block this visible message, unless they are
+    /// deleted first.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub group_locked_until_millis: Option<u64>,
 }
@@ -300,19 +303,19 @@ pub struct ShownBody {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ShownAttribute {
     pub data_type: String,
-    /// In base64 where the type is Binary.
+    /// The value, in base64 if the type is Binary.
     pub value: String,
 }
 
-/// A message that has not arrived in the time for which its request waits.
+/// A message that is still on its way between two queue groups, after its request has stopped waiting for it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ChannelMessage {
     pub id: String,
-    /// Its queue or topic.
+    /// The queue or topic that the message comes from.
     pub from: String,
     pub to: String,
     pub waited_millis: u64,
-    /// `None` if it cannot be read.
+    /// The body, or `None` if it cannot be read.
     pub body: Option<String>,
 }
 
@@ -327,7 +330,7 @@ pub struct EntryPosition {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CorrelationTrace {
     pub correlation_id: String,
-    /// In sending order.
+    /// The events, in the order in which they were sent.
     pub events: Vec<Event>,
     /// Events before this time are not in the log any more.
     pub since_millis: Option<u64>,
@@ -335,7 +338,7 @@ pub struct CorrelationTrace {
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Event {
-    /// When it was sent.
+    /// When the event was sent.
     pub at_millis: u64,
     /// The id that the sender received.
     pub message_id: String,

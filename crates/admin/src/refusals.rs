@@ -1,5 +1,5 @@
-//! Why a node refuses a recovery or a change of members, for programs. The body of such a response is a sentence for
-//! people, so the code travels in headers.
+//! Machine-readable reasons for which a node refuses a recovery or a change of members. The body of such a response is
+//! a sentence for people, so the code is sent in headers.
 
 /// The header with the [`RefusalCode`].
 pub const CODE_HEADER: &str = "zonemq-refusal";
@@ -15,7 +15,7 @@ pub enum RefusalCode {
     NotDeclared,
     /// No node that responds has any data.
     NoData,
-    /// A node runs a release that cannot do this, or did so until recently.
+    /// A node runs a release that does not support the request, or ran such a release until recently.
     EarlierRelease,
     /// A majority of the voters does not respond.
     NoMajority,
@@ -27,11 +27,11 @@ pub enum RefusalCode {
     UnknownNode,
     /// The node belongs to another zone.
     WrongZone,
-    /// The node runs at an address of the one that joins.
+    /// The named node is running at an address that the joining node wants to use.
     AddressInUse,
     /// The change would be unsafe, or does not fit the role of its node.
     ImpossibleChange,
-    /// The change has begun, and goes on by itself. The sentence says how far it is.
+    /// The change has begun, and continues by itself. The body of the response describes its progress.
     InProgress,
 }
 
@@ -70,7 +70,7 @@ impl RefusalCode {
         }
     }
 
-    /// `None` for a code of a later release.
+    /// The code with this header value. `None` for a code of a later release.
     pub fn named(name: &str) -> Option<RefusalCode> {
         RefusalCode::ALL.into_iter().find(|it| it.as_str() == name)
     }

@@ -18,7 +18,7 @@ pub use zonemq_recording::Role;
 
 use crate::memory::MemoryUse;
 
-/// The number of queue groups that `/admin/scale` creates unless it is told another.
+/// The number of queue groups that `/admin/scale` creates by default.
 pub const DEFAULT_QUEUE_GROUPS: u32 = 12;
 
 /// The response of `/admin/status`.
@@ -38,11 +38,11 @@ pub struct Status {
     pub role: Role,
     pub term: u64,
     pub leader: Option<u64>,
-    /// Set on the leader only. Without a majority it acknowledges nothing.
+    /// Whether the leader hears a majority, without which it acknowledges nothing. Set on the leader only.
     pub hears_majority: Option<bool>,
     /// `whole`, `empty`, or `filling` while data of any of its groups is missing.
     pub copy: Option<ReplicaCopy>,
-    /// While the leader fills an empty replica: the entry from which on this node votes again.
+    /// While the leader fills an empty replica: the index that this node must reach before it votes again.
     pub filled_at_index: Option<u64>,
     pub last_log_index: u64,
     pub committed_index: u64,
@@ -58,7 +58,7 @@ pub struct Status {
     /// Nodes that are not known to support the next rules version.
     #[serde(default)]
     pub rules_wait_for: Vec<u64>,
-    /// The region of requests that name none.
+    /// The default region, for requests that name none.
     pub region: Option<String>,
     /// Whether this node rejects unsigned requests.
     pub must_sign: Option<bool>,
@@ -69,13 +69,13 @@ pub struct Status {
     /// Whether the leader rejects sends because of full disks.
     pub refuses_sends: Option<bool>,
     pub memory: Option<MemoryUse>,
-    /// Empty unless the cluster has queue groups. The fields above are about its own group.
+    /// Empty unless the cluster has queue groups. The fields above describe the cluster's own group.
     #[serde(default)]
     pub queue_groups: Vec<QueueGroupStatus>,
     /// Whether the queue groups are still being created.
     #[serde(default)]
     pub bootstraps_queue_groups: bool,
-    /// Absent unless the cluster has queue groups.
+    /// The spread queues. Absent unless the cluster has queue groups.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub spread: Option<SpreadQueues>,
     /// The number of changes of the members, as far as this node knows them.
@@ -99,22 +99,22 @@ pub struct Status {
     /// Whether this node hands over its leadership if another voter would commit much sooner.
     #[serde(default)]
     pub leaves_slow_zones: bool,
-    /// For each group, the last time that it has done so since its start.
+    /// For each group, the last transfer of leadership out of a slow zone since this node started.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub hand_overs: Vec<HandOver>,
-    /// Whether it finds a way around a cut link even without queue groups.
+    /// Whether this node takes a detour around a cut link even without queue groups.
     #[serde(default)]
     pub takes_detours: bool,
-    /// The replicas of this node, that of the cluster's own group first.
+    /// The replicas of this node, beginning with the replica of the cluster's own group.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub replicas: Option<Vec<Replica>>,
-    /// How far the queue time of any of its groups is behind its wall clock. Absent up to a minute.
+    /// The largest lag of a group's queue time behind this node's wall clock. Absent if the lag is at most a minute.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub queue_time_lag_seconds: Option<u64>,
 }
 
 impl Status {
-    /// Removes what must not be on a public path.
+    /// Removes the names of queues, which must not appear on a path that needs no authentication.
     pub fn hide_queue_names(&mut self) {
         if let Some(memory) = &mut self.memory {
             memory.largest_queues.clear();
@@ -133,15 +133,15 @@ impl Status {
 /// A transfer of leadership out of a slow zone.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HandOver {
-    /// 0 is the cluster's own group.
+    /// The group's id. 0 is the cluster's own group.
     pub group: u32,
     pub from: u64,
     pub to: u64,
     /// The term of the new leader.
     pub term: u64,
-    /// The estimated time of a commit on the old leader, at its best.
+    /// The estimated best-case time of a commit on the old leader.
     pub commit_millis: u64,
-    /// The same on its chosen successor, at its worst.
+    /// The estimated worst-case time of a commit on the chosen successor.
     pub expected_millis: u64,
     pub seconds_ago: u64,
 }
@@ -159,18 +159,18 @@ impl HandOver {
 /// Free space on the disk of the data folder, as reported to other nodes and tools.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DiskSpace {
-    /// Includes the reserve.
+    /// The free space, including the reserve.
     pub free_bytes: u64,
     /// Space that sends may not use.
     pub reserve_bytes: u64,
-    /// Whether less than the reserve is free, or the log ran out of space: quotas are visible in no other way.
+    /// Whether less than the reserve is free, or the log ran out of space. The latter is the only sign of a disk quota.
     pub is_full: bool,
 }
 
 /// The cluster key with which the stored data is encrypted.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MissingKey {
-    /// Unknown if only earlier releases have used the data folder with that key.
+    /// The key's fingerprint. Unknown if only earlier releases have used the data folder with that key.
     pub fingerprint: Option<String>,
 }
 
@@ -186,24 +186,24 @@ impl fmt::Display for MissingKey {
 /// The queues that have a partition in every queue group.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SpreadQueues {
-    /// Which queues are spread by themselves.
+    /// Which queues are spread automatically.
     pub spread_queues: Spreading,
     /// Whether the cluster has enough nodes to spread busy queues.
     pub is_large: bool,
     pub queues: usize,
-    /// The first names. Never on a public path.
+    /// The names of the first few queues. Omitted on paths that need no authentication.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub queue_names: Vec<String>,
-    /// Those of them whose home is the cluster's own group, so that they have one more partition.
+    /// The spread queues whose home is the cluster's own group. Each of them has an additional partition there.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub in_own_group: Option<SomeQueues>,
 }
 
-/// A number of queues.
+/// A count of queues, with some of their names.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SomeQueues {
     pub queues: usize,
-    /// The first names. Never on a public path.
+    /// The names of the first few queues. Omitted on paths that need no authentication.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub queue_names: Vec<String>,
 }
@@ -212,7 +212,7 @@ pub struct SomeQueues {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PendingChanges {
     pub count: usize,
-    /// The first of them.
+    /// The first few of these changes.
     pub changes: Vec<PendingChange>,
 }
 
@@ -224,13 +224,13 @@ impl PendingChanges {
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PendingChange {
-    /// Never on a public path.
+    /// The name of the queue. Omitted on paths that need no authentication.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub queue: Option<String>,
     pub kind: ChangeKind,
-    /// The group that has stored it.
+    /// The group that has stored the change.
     pub home: u32,
-    /// The queue groups that have not acknowledged it.
+    /// The queue groups that have not acknowledged the change.
     pub groups: BTreeSet<u32>,
 }
 
@@ -272,20 +272,20 @@ pub struct MemberInfo {
     pub api: String,
     pub peer: String,
     pub wanted: WantedRole,
-    /// Its role in Raft's membership: `voter`, `learner`, or none yet.
+    /// The member's role in Raft's membership: `voter`, `learner`, or none yet.
     #[serde(rename = "is")]
     pub now: Option<MemberStanding>,
     pub answers: bool,
-    /// Progress of its replica, if it responds.
+    /// The last entry that the member has applied, if it responds.
     pub applied_index: Option<u64>,
     /// The last index known to any node that responds.
     pub last_log_index: u64,
-    /// State of its replica, if it responds: `whole`, `empty` or `filling`.
+    /// The state of the member's replica, if it responds: `whole`, `empty` or `filling`.
     pub copy: Option<ReplicaCopy>,
-    /// The queue groups in which it votes, as their leaders last reported.
+    /// The queue groups in which the member votes, as their leaders last reported.
     #[serde(default)]
     pub queue_groups: Vec<u32>,
-    /// Whether a queue group may count on it.
+    /// Whether a queue group may still depend on the member.
     #[serde(default)]
     pub is_needed_by_queue_groups: bool,
 }
@@ -316,37 +316,38 @@ pub struct Replica {
     pub group: u32,
     pub copy: ReplicaCopy,
     pub term: u64,
-    /// The term and index of the last entry in its log.
+    /// The term and index of the last entry in the replica's log.
     pub last_log: (u64, u64),
-    /// While it is `filling`: it votes only for logs that reach this term and index.
+    /// While the replica is `filling`, it votes only for candidates whose logs reach this term and index.
     pub missing_until: Option<(u64, u64)>,
-    /// Only if its log is damaged, and no leader has begun to repair it.
+    /// Present only if the replica's log is damaged, and no leader has begun to repair it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub damage: Option<LogDamage>,
-    /// Whether it votes, or did so before a change that may not be committed.
+    /// Whether the replica votes, or did so before a change that may not be committed.
     pub may_lead: bool,
     pub members: GroupMembers,
-    /// Its own node if it leads with a majority, or else the leader that it hears.
+    /// The replica's own node if it leads with a majority, or else the leader that the replica hears.
     pub leader: Option<u64>,
-    /// Whether it could serve nothing as a leader, because its node lacks data of the cluster's own group.
+    /// Whether the replica could serve no request as a leader, because its node lacks data of the cluster's own group.
     pub waits_for_cluster: bool,
-    /// Only while it has no leader, and not if it has just started and does not know which entries are committed.
+    /// The replica's queues and messages. Present only while it has no leader. Absent if it has just started and does
+    /// not know which entries are committed.
     pub contents: Option<Contents>,
-    /// Only while it leads, or has no leader.
+    /// The overdue changes of spread queues. Reported only while the replica leads or has no leader.
     #[serde(default, skip_serializing_if = "PendingChanges::is_empty")]
     pub pending_changes: PendingChanges,
 }
 
-/// What a damaged log has lost.
+/// The extent of the damage in a log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LogDamage {
-    /// The last entry that it is known to have had.
+    /// The last entry that the log is known to have had.
     pub last_index: u64,
-    /// How many entries are intact, but of no use because they follow a damaged one.
+    /// The number of entries that are intact, but useless because they follow a damaged entry.
     pub intact_entries: u64,
-    /// How many messages in its snapshot have lost their bodies.
+    /// The number of messages in the replica's snapshot that have lost their bodies.
     pub missing_bodies: u64,
-    /// Whether it may have had later entries as well.
+    /// Whether the log may have had entries after `last_index`.
     pub is_end_unknown: bool,
 }
 
@@ -357,21 +358,21 @@ pub enum ReplicaCopy {
     /// No data, or data that was given up when the group moved away.
     #[default]
     Empty,
-    /// Its stored data is still being read.
+    /// The stored data is still being read.
     Opening,
-    /// It has less than it had acknowledged, and follows no leader yet.
+    /// The replica has less data than it had acknowledged, and follows no leader yet.
     RolledBack,
-    /// A leader is sending what it lacks.
+    /// A leader is sending the missing data.
     Filling,
     Whole,
 }
 
-/// What a replica holds.
+/// The queues and messages of a replica.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Contents {
     pub messages: u64,
     pub queues: u64,
-    /// The first names, with those of the `partitions` after all others. Never on a public path.
+    /// The names of the first few queues, with spread queues last. Omitted on paths that need no authentication.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub queue_names: Vec<String>,
     /// How many of the queues are spread, so that the replica holds only a partition of them.
@@ -397,7 +398,7 @@ pub struct QueueGroupStatus {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct QueueGroup {
     pub group: u32,
-    /// `None` unless it has just reported that it has a majority.
+    /// The leader. `None` unless it has recently reported that it has a majority.
     pub leader: Option<u64>,
     pub term: u64,
     pub committed_index: u64,

@@ -1,5 +1,5 @@
-//! The faults that have killed or paused nodes of a local cluster. `zonemq fault` writes them to a file, and the console
-//! reads that.
+//! The faults that have killed or paused nodes of a local cluster. `zonemq fault` writes them to a file, which the
+//! console reads.
 
 #![allow(missing_docs, reason = "plain data")]
 

@@ -1,7 +1,8 @@
 //! The story of one message: its events on all nodes, the outcome for each subscriber, and what is missing.
 //!
-//! A node has only the events of the time in which it led, and only in memory. So a story must never claim more than the
-//! nodes state: a message counts as waiting only while a node has it in an outbox, and each hole is named.
+//! A node has only the events of the time in which it led, and only in memory. So a story must never claim more than
+//! the nodes report: a message counts as waiting only while a node has it in an outbox, and each gap in the events is
+//! pointed out.
 
 #![allow(missing_docs, reason = "plain data")]
 
@@ -26,9 +27,9 @@ pub struct NodeEvents {
 /// The events and outcomes of one message, merged from all nodes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Story {
-    /// In order.
+    /// The events, ordered by time.
     pub life: Vec<TimelineEvent>,
-    /// Earlier events may be missing.
+    /// The time from which events are known. Earlier events may be missing.
     pub life_since_millis: Option<u64>,
     /// For a published message: the subscribers that its topic had then.
     pub deliveries: Vec<Delivery>,
@@ -41,7 +42,7 @@ pub struct Story {
 pub struct Delivery {
     pub subscriber: Subscriber,
     pub outcome: CopyOutcome,
-    /// The event that has led to it, in a sentence.
+    /// The event that has led to the outcome, in a sentence.
     pub says: String,
 }
 
@@ -68,8 +69,8 @@ impl Story {
     }
 }
 
-/// Adds an event wherever the numbers of the attempts at an endpoint have a hole. The log counts attempts, but their results
-/// are lost with a leader that has not seen them end, or has restarted.
+/// Adds an event for each gap in the numbers of the attempts at an endpoint. The log counts attempts, but only the
+/// leader knows their results. A result is lost if the leader changes during the attempt, or restarts.
 fn with_unknown_attempts(events: Vec<TimelineEvent>) -> Vec<TimelineEvent> {
     let mut life = Vec::new();
     let mut last = BTreeMap::new();
@@ -106,7 +107,7 @@ fn deliveries(life: &[TimelineEvent], awaited: &[&Subscriber]) -> Vec<Delivery> 
     });
     let (calls, copies): (Vec<_>, Vec<_>) = reported.partition(|(event, _)| event.is_call());
     let mut all: BTreeMap<String, Delivery> = BTreeMap::new();
-    // A new leader may repeat a delivery. The subscriber has the message whatever it answers then.
+    // A new leader may repeat a delivery. A subscriber that has the message keeps it, even if the repeat fails.
     let has_it = |it: &Delivery| matches!(it.outcome, CopyOutcome::Delivered | CopyOutcome::Accepted);
     for (_, delivery) in copies {
         if !all.get(&delivery.subscriber.id).is_some_and(has_it) {
@@ -135,7 +136,8 @@ fn deliveries(life: &[TimelineEvent], awaited: &[&Subscriber]) -> Vec<Delivery> 
     all
 }
 
-/// A subscription may name an alias of the function, and a call does not.
+/// Whether `call` went to the function of `delivery`. A subscription may name an alias of the function, but a call
+/// never does.
 fn is_call_of(call: &Delivery, delivery: &Delivery) -> bool {
     let alias = delivery.subscriber.name.strip_prefix(&call.subscriber.name);
     alias.is_some_and(|it| it.is_empty() || it.starts_with(':'))

@@ -3,7 +3,7 @@
 //!
 //! Each bug is one wrong line, where a developer could really make that mistake. Without the feature `inject`, which
 //! only the simulator's build has, [`is_injected`] is the constant `false` and the compiler removes all bugs. A process
-//! has at most one, and can hold the elections of the Raft paper besides.
+//! has at most one bug. Independently of that, it can switch to the elections of the Raft paper.
 
 mod election_timers;
 mod limits;
@@ -312,7 +312,7 @@ mod injection {
 
     use super::Bug;
 
-    /// One per process, since each simulation is a process of its own.
+    /// The injected bug. A static is enough, since each simulation is a process of its own.
     static INJECTED: OnceLock<Bug> = OnceLock::new();
     static HOLDS_PAPER_ELECTIONS: AtomicBool = AtomicBool::new(false);
 
@@ -326,12 +326,13 @@ mod injection {
         HOLDS_PAPER_ELECTIONS.load(Relaxed)
     }
 
-    /// Lets them do so for good. This includes [`Bug::NoPreVote`], and leaves room for another bug.
+    /// Switches this process permanently to the elections of the Raft paper. This implies [`Bug::NoPreVote`], and
+    /// another bug can still be injected.
     pub fn hold_paper_elections() {
         HOLDS_PAPER_ELECTIONS.store(true, Relaxed);
     }
 
-    /// Injects a bug into the process, for good. Returns `false` if there is one already.
+    /// Injects a bug into the process permanently. Returns `false` if the process already has a bug.
     pub fn inject(bug: Bug) -> bool {
         INJECTED.set(bug).is_ok()
     }

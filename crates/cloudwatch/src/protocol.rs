@@ -190,7 +190,7 @@ fn from_cbor(value: Cbor) -> Value {
         Cbor::Text(text) => json!(text),
         Cbor::Integer(number) => json!(i64::try_from(number).ok()),
         Cbor::Float(number) => json!(number),
-        Cbor::Bool(is_so) => json!(is_so),
+        Cbor::Bool(flag) => json!(flag),
         Cbor::Tag(_, tagged) => from_cbor(*tagged),
         Cbor::Array(items) => items.into_iter().map(from_cbor).collect(),
         Cbor::Map(fields) => {

@@ -5,37 +5,38 @@ use serde::{Deserialize, Serialize};
 use crate::chaos::Behaviour;
 use crate::rules::{ClientRule, DiskRule, LinkRule, Passage};
 
-/// More active faults are a mistake in a script.
+/// The maximum number of active faults. More than this indicates a mistake in a script.
 pub const MAX_FAULTS: usize = 100;
-/// All links of nine nodes, several times.
+/// The maximum number of effects of one fault. It covers all links of nine nodes several times.
 const MAX_EFFECTS: usize = 1000;
-/// Enough for a list of all groups and links.
+/// The maximum length of a description, which is enough for a list of all groups and links.
 const MAX_DESCRIPTION_BYTES: usize = 1000;
 /// The longest name of a topic.
 const MAX_NAME_BYTES: usize = 256;
-/// Leaves room for the next number.
+/// The highest number that a fault may have. It is far below `u64::MAX`, so that the next number cannot overflow.
 const MAX_NUMBER: u64 = 1_000_000_000;
-/// Longer than any experiment.
+/// The longest duration in a fault, which exceeds that of any experiment.
 pub const MAX_MILLIS: u64 = 24 * 60 * 60 * 1000;
 
 /// An injected fault. Its number is needed to remove it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Fault {
-    /// The same on every node. 0 requests the next free number.
+    /// The fault's number, which is the same on every node. 0 requests the next free number.
     #[serde(default)]
     pub number: u64,
-    /// Its description: `cut n1->n3`.
+    /// The fault's description, such as `cut n1->n3`.
     pub words: String,
-    /// What it affects.
+    /// The effects of the fault.
     pub effects: Vec<Effect>,
-    /// After this time it ends by itself.
+    /// The time after which the fault ends by itself.
     #[serde(default)]
     pub left_millis: Option<u64>,
-    /// While it is active, leadership does not leave a slow zone. Scenarios and lessons set this.
+    /// Whether leaders stay in a slow zone while the fault is active. Scenarios and lessons set this.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub keeps_leaders: bool,
-    /// While it is active, a node without queue groups looks for no way around a cut link. They set this too.
+    /// Whether nodes without queue groups take no detour around a cut link while the fault is active. Scenarios and
+    /// lessons set this.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub forbids_detours: bool,
 }
@@ -50,32 +51,32 @@ pub enum Effect {
         from: u64,
         /// The receiver.
         to: u64,
-        /// What happens there.
+        /// What happens to the traffic on the link.
         rule: LinkRule,
     },
     /// Affects the disk of a node.
     Disk {
         /// The node.
         node: u64,
-        /// What happens there.
+        /// What happens to the disk's operations.
         rule: DiskRule,
     },
     /// Affects requests and responses between a node and its clients.
     Clients {
         /// The node.
         node: u64,
-        /// What happens there.
+        /// What happens to the requests and responses.
         rule: ClientRule,
     },
-    /// Lets queues and topics do what AWS allows them to do, on all nodes.
+    /// Makes queues and topics show a rare behaviour that AWS's documentation permits, on all nodes.
     Chaos {
-        /// What they do.
+        /// The behaviour.
         behaviour: Behaviour,
         /// The name of the queue or topic; `None` for all.
         #[serde(default)]
         queue: Option<String>,
     },
-    /// Lets calls fail that are passed on to another emulator, at all nodes and routers.
+    /// Makes calls fail that are passed on to another emulator, at all nodes and routers.
     Service {
         /// The name of the service in signatures, such as `dynamodb`.
         service: String,
@@ -119,10 +120,10 @@ pub enum FaultError {
         "chaos works only in local clusters that require no signatures: use `zonemq up`, `zonemq with` or `zonemq test`, without --auth on"
     )]
     ChaosNotAllowed,
-    /// The node passes no calls on.
+    /// The node passes no calls on to other emulators.
     #[error("fail-service needs a cluster that was started with --other-services")]
     NoOtherServices,
-    /// The service is one of zonemq.
+    /// zonemq implements the service itself.
     #[error("fail-service is not for SQS and SNS: use another fault, such as `kill majority`")]
     OwnService,
     /// A queue would have two behaviours.
@@ -130,7 +131,7 @@ pub enum FaultError {
     OtherBehaviour(Behaviour),
 }
 
-/// Rejects an [effect on a service](Effect::Service) that cannot be.
+/// Rejects an invalid [effect on a service](Effect::Service).
 pub fn check_service(service: &str, share: f64) -> Result<(), FaultError> {
     if ["sqs", "sns"].contains(&service) {
         Err(FaultError::OwnService)
@@ -172,7 +173,7 @@ impl Fault {
                 Effect::Disk { rule, .. } if is_long(rule.fsync_millis) => {
                     return Err(FaultError::OutOfRange("the delay of an fsync", "at most 24 h"));
                 }
-                // They affect requests, which cannot be refused below HTTP.
+                // These rules work below HTTP, where a single request cannot be refused.
                 Effect::Clients { rule, .. } if [rule.requests, rule.answers].contains(&Passage::Refused) => {
                     let passages = "open, held or swallowed";
                     return Err(FaultError::OutOfRange("the passage of clients", passages));

@@ -289,7 +289,8 @@ impl Channels {
         self.missing.remove(queue);
     }
 
-    /// Marks the dead-letter queue of a new redrive policy as existing. The router has just checked that with its group.
+    /// Marks the dead-letter queue of a new redrive policy as existing. The router has just confirmed this with the
+    /// group that holds the dead-letter queue.
     pub(crate) fn note_changes(&mut self, changes: &AttributeChanges) {
         if let Some(Change::Set(policy)) = &changes.redrive_policy {
             self.note_found(&policy.dead_letter_queue);

@@ -42,16 +42,17 @@ use crate::types::NodeId;
 /// How long to wait for a peer's time. Later answers are ignored.
 const REPLY_TIMEOUT: Duration = Duration::from_millis(200);
 /// The pause between a leader's attempts to find out the time. It is short, because clients wait meanwhile.
-const LEADER_PAUSE: Duration = Duration::from_millis(20);
-const FOLLOWER_PAUSE: Duration = Duration::from_secs(1);
+const LEADER_RETRY_PAUSE: Duration = Duration::from_millis(20);
+/// The pause between a follower's attempts to find out the time after its start.
+const FOLLOWER_RETRY_PAUSE: Duration = Duration::from_secs(1);
 /// How long a leader waits for the times of a majority. On slow links, its followers may always answer too late, so
 /// after this time the answers that did arrive are enough.
 const SLOW_AFTER: Duration = Duration::from_secs(2);
-/// How often the lag behind the wall clock is compared with the stored one, because the wall clock may be set at any
-/// time.
-const NOTE_PAUSE: Duration = Duration::from_secs(1);
-/// The pause before a follower asks a new leader again, which may not have known the time yet.
-const FOLLOW_PAUSE: Duration = Duration::from_millis(100);
+/// How often the queue time's lag behind the wall clock is compared with the stored lag. The wall clock may be set at
+/// any time.
+const LAG_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// The pause before a follower asks a new leader for its time again. The leader may not have known the time yet.
+const ASK_NEW_LEADER_PAUSE: Duration = Duration::from_millis(100);
 
 /// Finds out the queue time of one group.
 pub(crate) struct ClockSync {
@@ -77,8 +78,11 @@ impl ClockSync {
             }
             self.time.note_lag(&self.lag_notes, self.group);
             let is_due = |leader| leader != self.membership.me && followed != Some(now) && !self.peers.is_lost(leader);
-            let pause =
-                if now.leader.is_some_and(is_due) { sleep(FOLLOW_PAUSE) } else { self.peers.ticks().sleep(NOTE_PAUSE) };
+            let pause = if now.leader.is_some_and(is_due) {
+                sleep(ASK_NEW_LEADER_PAUSE)
+            } else {
+                self.peers.ticks().sleep(LAG_CHECK_INTERVAL)
+            };
             tokio::select! {
                 changed = self.leadership.changed() => if changed.is_err() { return },
                 () = pause => {}
@@ -86,7 +90,7 @@ impl ClockSync {
         }
     }
 
-    /// Takes over the time of the leader. Returns `false` if it must be asked again.
+    /// Adopts the leader's queue time. Returns `false` if the leader must be asked again.
     async fn follow(&self, leader: NodeId) -> bool {
         if is_injected(Bug::ReplayLosesTime) {
             return true;
@@ -101,7 +105,7 @@ impl ClockSync {
         }
     }
 
-    /// Asks until the time is known, or until Raft ends.
+    /// Asks the peers for the queue time until it is known, or until Raft ends.
     async fn find_time(&mut self) {
         let mut led_since = None;
         loop {
@@ -127,7 +131,7 @@ impl ClockSync {
                 tracing::info!(?samples, "no node knows the queue time: it is set from the wall clocks");
                 return self.time.settle(term, time);
             }
-            let pause = if leads { LEADER_PAUSE } else { FOLLOWER_PAUSE };
+            let pause = if leads { LEADER_RETRY_PAUSE } else { FOLLOWER_RETRY_PAUSE };
             tokio::select! {
                 changed = self.leadership.changed() => if changed.is_err() { return },
                 () = sleep(pause) => {}

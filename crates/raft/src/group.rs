@@ -407,8 +407,8 @@ impl Group {
     }
 
     /// Tells all groups of this node whether space is short. They then keep as little of the log as they can.
-    pub fn note_lack_of_space(&self, is_so: bool) {
-        self.host.lacks_space.store(is_so, Relaxed);
+    pub fn note_lack_of_space(&self, is_short: bool) {
+        self.host.lacks_space.store(is_short, Relaxed);
     }
 
     /// Keeps at most `bytes` of log entries in memory, as far as they are durable. Returns the excess that still waits

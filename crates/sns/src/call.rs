@@ -34,7 +34,7 @@ pub fn is_asked(request: &Request<Bytes>) -> bool {
     let version = format!("Version={VERSION}");
     let written = [request.uri().query().unwrap_or_default().as_bytes(), request.body()];
     let mut written = written.into_iter().flat_map(|text| text.split(|byte| *byte == b'&'));
-    written.any(|pair| pair == version.as_bytes() || is_action_of_ours(pair))
+    written.any(|pair| pair == version.as_bytes() || is_sns_only_action(pair))
 }
 
 /// Whether a request is for a part of SNS that needs no topic, such as text messages or mobile push.
@@ -51,8 +51,8 @@ pub fn needs_no_topic(request: &Request<Bytes>) -> bool {
     }
 }
 
-/// Two actions exist in SQS as well.
-fn is_action_of_ours(pair: &[u8]) -> bool {
+/// Whether a form parameter names an action that only SNS has. AddPermission and RemovePermission exist in SQS as well.
+fn is_sns_only_action(pair: &[u8]) -> bool {
     let action = pair.strip_prefix(b"Action=");
     let action = action.and_then(|action| std::str::from_utf8(action).ok());
     let operation = action.and_then(Operation::named);
@@ -134,8 +134,8 @@ impl Call {
         self.operation
     }
 
-    /// Keeps a subscription of an HTTP endpoint from storing the address that was called, for a request of the server
-    /// itself. The endpoint then gets links to the node that delivers.
+    /// Keeps a subscription of an HTTP endpoint from storing the address that was called. This is for requests that the
+    /// server makes itself. The endpoint then gets links to the node that delivers.
     pub fn forget_called_address(&mut self) {
         if let Some(Command::Topic(command)) = &mut self.command
             && let TopicCommand::SubscribeHttpEndpoint { topic, subscriber, .. } = &**command
@@ -200,7 +200,7 @@ pub struct Failure {
 }
 
 impl Failure {
-    /// The error for a request that is denied, whatever it asks for.
+    /// The error for a request that is denied regardless of its operation.
     pub fn denied(denial: Denial, why: &str) -> Failure {
         let kind = match denial {
             Denial::Access => Kind::AuthorizationError,

@@ -16,9 +16,11 @@ use crate::topics::ATTRIBUTE_BYTES;
 
 /// The size of the cache of compiled contracts.
 const MAX_CACHED: usize = 256;
-/// A message is validated as a tree of values, in which an object takes about 700 bytes.
+/// The maximum number of JSON objects in a message. Validation builds a tree of values, in which an object takes about
+/// 700 bytes.
 const MAX_OBJECTS: usize = 50_000;
-/// No topic accepts a longer message, but its size is checked only after its contract.
+/// The maximum size of a message that is validated. No topic accepts a longer message, but the topic's limit is checked
+/// only after its contract.
 const MAX_BODY_BYTES: usize = 1 << 20;
 /// Maximum length of a reason, which quotes the message.
 const REASON_CHARACTERS: usize = 300;
@@ -44,7 +46,7 @@ pub(crate) fn checked(text: &str) -> Result<Contract, Error> {
 
 /// The contract in a text, or the location and the cause of its error.
 fn parsed(text: &str) -> Result<Contract, String> {
-    // Editors on Windows put this mark before the text of a file.
+    // Editors on Windows put a byte order mark before the text of a file.
     let text = text.trim_start_matches('\u{feff}');
     serde_json::from_str::<Value>(text).map_err(|why| format!("it is not valid JSON: {why}"))?;
     serde_json::from_str(text).map_err(|why| {
@@ -55,10 +57,10 @@ fn parsed(text: &str) -> Result<Contract, String> {
 
 /// A cache of compiled contracts.
 #[derive(Debug, Default)]
-pub struct Contracts(Mutex<BTreeMap<String, Arc<Ready>>>);
+pub struct Contracts(Mutex<BTreeMap<String, Arc<CompiledContract>>>);
 
 #[derive(Debug)]
-struct Ready {
+struct CompiledContract {
     version: u32,
     mode: Mode,
     /// Absent if this version cannot compile a contract that an older version has accepted.
@@ -72,7 +74,7 @@ pub struct ContractViolation {
     pub version: u32,
     /// Whether such messages are rejected.
     pub mode: Mode,
-    /// Position and reason.
+    /// Where and why the message violates the contract.
     pub why: String,
 }
 
@@ -102,14 +104,14 @@ impl Contracts {
         breaches.collect()
     }
 
-    fn ready(&self, contract: &str) -> Arc<Ready> {
+    fn ready(&self, contract: &str) -> Arc<CompiledContract> {
         // The map is consistent even if a thread panicked while it held the lock.
         let locked = || self.0.lock();
         if let Some(ready) = locked().get(contract) {
             return ready.clone();
         }
         let parsed = Contract::parse(contract);
-        let ready = Arc::new(Ready {
+        let ready = Arc::new(CompiledContract {
             version: parsed.as_ref().map_or(0, |it| it.version),
             mode: parsed.as_ref().map_or(Mode::Observe, |it| it.mode),
             schema: parsed.and_then(|contract| Schema::compile(&contract.schema).ok()),

@@ -54,7 +54,8 @@ impl Backoff {
         }
     }
 
-    /// The part of `span` after `step` of `steps`. AWS publishes no formulas, so these fit delays that were measured.
+    /// The part of `span` by which the delay has grown after `step` of `steps`. AWS publishes no formulas, so these
+    /// curves are fitted to measured delays.
     fn growth(self, span: Duration, step: u32, steps: u32) -> Duration {
         let share = f64::from(step) / f64::from(steps);
         match self {

@@ -51,8 +51,8 @@ pub fn without_password(url: &str) -> String {
     }
 }
 
-/// A URL without its user, its password, and its query, which often holds a token. People paste logs and histories into
-/// tickets.
+/// A URL without its user, its password, and its query, which often holds a token. Logs and histories use this form,
+/// because people paste them into tickets.
 pub fn without_credentials(url: &str) -> String {
     let Some((scheme, rest)) = url.split_once("://") else {
         return url.to_owned();

@@ -14,7 +14,7 @@ use super::reports::Reports;
 use crate::refusals::RefusalCode;
 use crate::responses::Status;
 
-/// What the operator has decided. Field names are part of the API.
+/// The operator's request for a recovery. Field names are part of the API.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct RecoveryRequest {
@@ -24,13 +24,13 @@ pub struct RecoveryRequest {
     pub abandon_groups: BTreeSet<u32>,
     /// Whether the plan is carried out. Otherwise it is only returned.
     pub execute: bool,
-    /// The groups that the operator has seen in a plan, each with its node. If the plan has any other, nothing is
-    /// carried out.
+    /// The groups that the operator has seen in a plan, each with the node from which it continues. If the current plan
+    /// has any other pair, nothing is carried out.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub shown: Option<BTreeSet<(u32, u64)>>,
 }
 
-/// What is still to be done. Field names are part of the API.
+/// The remaining steps of a recovery. Field names are part of the API.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RecoveryPlan {
     /// The groups that continue from one replica.
@@ -47,7 +47,8 @@ pub struct RecoveryPlan {
 }
 
 impl RecoveryPlan {
-    /// Whether it covers all groups. Just after a failure, nodes may still name a leader that is gone.
+    /// Whether the plan covers all groups that need a recovery. Just after a failure, the nodes may still name a leader
+    /// that is gone.
     pub fn is_complete(&self) -> bool {
         let is_planned =
             |group| self.without_data.contains(&group) || self.continued.iter().any(|it| it.group == group);
@@ -65,7 +66,7 @@ impl RecoveryPlan {
         self.continued.iter().map(|it| (it.group, it.node)).collect()
     }
 
-    /// Whether nothing is left to do, and all groups serve that have any data.
+    /// Whether no step is left, and every group that has data serves requests.
     pub fn is_done(&self) -> bool {
         self.continued.is_empty()
             && self.is_complete()
@@ -81,16 +82,17 @@ pub struct Continued {
     pub group: u32,
     /// The node with the longest log.
     pub node: u64,
-    /// How many entries that log lacks of those that were reported as committed. Later ones may be lost as well.
+    /// The number of entries that were reported as committed and are missing from the node's log. Later entries may be
+    /// lost as well.
     pub missing_entries: u64,
-    /// Only if logs of the group are damaged.
+    /// The data that the recovery gives up. Present only if logs of the group are damaged.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub given_up: Option<GivenUp>,
-    /// The order for that node.
+    /// The parameters with which the node restarts the group.
     pub how: Continuation,
 }
 
-/// Why nothing is recovered.
+/// Why a recovery is refused.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RecoveryRefused {
     /// A node was declared destroyed, but responds.
@@ -99,7 +101,7 @@ pub enum RecoveryRefused {
     /// Nodes do not respond, and were not declared destroyed. They may have more data, or even serve it.
     #[error("every node must respond, or be declared destroyed. {0}")]
     NotDeclared(NextStep),
-    /// There is nothing to continue from.
+    /// No responding node has data from which to continue.
     #[error("no node that responds has any data. {}", NextStep::Restore)]
     NoData,
     /// A node does not list its replicas, so its data would count as lost.
@@ -108,7 +110,7 @@ pub enum RecoveryRefused {
 }
 
 impl RecoveryRefused {
-    /// The reason for programs, and the nodes that it is about.
+    /// The machine-readable reason, and the nodes that the refusal is about.
     pub fn code(&self) -> (RefusalCode, BTreeSet<u64>) {
         match self {
             RecoveryRefused::Responds(node) => (RefusalCode::NodeResponds, [*node].into()),

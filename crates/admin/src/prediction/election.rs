@@ -4,10 +4,10 @@ use zonemq_faults::LinkRule;
 
 use super::cluster_view::{ClusterView, ProcessState};
 
-/// Slower votes miss the first round of an election.
+/// The longest time that a vote can take and still arrive in the first round of an election.
 const QUICK_VOTE_MILLIS: u64 = 100;
 
-/// Says when writes go on, once one of the candidates has won.
+/// A sentence that says how soon writes resume, once one of the candidates has won.
 pub(super) fn describe_election(after: &ClusterView, candidates: &[u64]) -> &'static str {
     if is_noticed_late(after) {
         "after an election, which may take 4 s: the leader is heard, but hears nobody"
@@ -31,7 +31,7 @@ fn vote_millis(after: &ClusterView, candidates: &[u64]) -> u64 {
     votes.max().unwrap_or(0)
 }
 
-/// Whether the leader's process has ended, and neither that news nor the votes take extra time.
+/// Whether the leader's process has ended, and no fault delays the detection of that or the votes.
 fn is_noticed_at_once(after: &ClusterView, candidates: &[u64]) -> bool {
     let Some(leader) = after.leader.and_then(|it| after.node(it)) else {
         return false;

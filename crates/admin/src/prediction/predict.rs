@@ -14,11 +14,13 @@ use super::node_names::names;
 pub const ELECTION_TIMEOUT_MILLIS: u64 = 320;
 /// Without responses within this time, a leader accepts no writes.
 pub const MAX_ROUND_TRIP_MILLIS: u64 = 600;
-/// A slow leader hands over after this time at the earliest,
+/// The shortest time after which a slow leader hands over its leadership.
 const SLOW_LEADER_STAYS: Duration = Duration::from_secs(10);
-/// and only for this gain beyond half of its time. It includes what a commit takes without faults.
+/// A slow leader hands over only if its write delay is at least twice that of another voter, plus this margin. The
+/// margin includes the time of a commit without faults.
 const SLOW_LEADER_MARGIN_MILLIS: u64 = 15;
-/// Lost packets are retransmitted. With this loss rate, some packet is lost twice every few seconds, and is late.
+/// The loss rate at which, every few seconds, a packet and its retransmission are both lost, so that the packet is
+/// late.
 const HIGH_LOSS_RATE: f64 = 0.1;
 
 /// Each prediction begins with this term, so it includes an explanation for readers who are new to Raft.
@@ -60,7 +62,7 @@ pub enum Leadership {
         /// Nodes that reach a majority.
         candidates: Vec<u64>,
     },
-    /// Disabled.
+    /// No node leads.
     Nobody,
 }
 
@@ -137,7 +139,7 @@ pub(super) fn leadership(after: &ClusterView, restarted: &[u64]) -> Leadership {
     }
 }
 
-/// What a leader can do for clients that reach it.
+/// The requests that a leader can serve for clients that reach it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Service {
     Everything,
@@ -251,8 +253,8 @@ fn describe_leadership(
     }
 }
 
-/// The number of voters that hear a leader in time, including itself. The others start elections, but get no votes
-/// from these.
+/// The number of voters that hear a leader in time, including the leader. The other voters start elections, but those
+/// who hear the leader refuse to vote for them.
 fn hear_in_time(after: &ClusterView, leader: u64) -> usize {
     let links = after.links();
     let hears = |id: &u64| {
@@ -269,9 +271,9 @@ fn hear_in_time(after: &ClusterView, leader: u64) -> usize {
 struct DelayMillis {
     /// Until a majority has responded.
     round_trip: u64,
-    /// Until a write is durable on a majority,
+    /// Until a write is durable on a majority.
     write: u64,
-    /// and on all connected voters.
+    /// Until a write is durable on all connected voters.
     slowest_write: u64,
 }
 
@@ -399,7 +401,7 @@ fn why_not(after: &ClusterView, id: u64) -> String {
     }
 }
 
-/// `n2 or n3`.
+/// Lists nodes as alternatives: `n2 or n3`.
 pub(super) fn either(ids: &[u64]) -> String {
     match ids {
         [] => String::new(),

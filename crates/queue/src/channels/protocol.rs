@@ -16,7 +16,8 @@ use crate::spread::{Settings, Spreading};
 /// A command that nodes propose to keep a queue group and its channels going. New variants go at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum GroupCommand {
-    /// Tells a group which names it holds, before its first queue. Ignored after the first time.
+    /// Tells a group which queue and topic names it holds, before it gets its first queue. Ignored after the first
+    /// time.
     SetDirectory {
         /// The id of the group that applies this command.
         group: GroupId,
@@ -25,10 +26,11 @@ pub enum GroupCommand {
     },
     /// Removes the items that another group has taken or refused.
     Acknowledge(Acknowledgement),
-    /// Lets dead letters be sent again to a queue that had refused one. It exists again, or no queue uses it any more.
+    /// Lets dead letters be sent again to a queue that had refused one, because that queue exists again or is no longer
+    /// used as a dead-letter queue.
     QueueFound(QueueKey),
-    /// Advances the clock until its total advance, in milliseconds, is that of the cluster's own group. A repetition adds
-    /// nothing.
+    /// Advances this group's clock to match the cluster's own group, whose clock was advanced by this many milliseconds
+    /// in total. Repeating the command has no effect.
     FollowClock(u64),
     /// In the cluster's own group, once all [placed](crate::cluster::members::Members::placement) groups are
     /// bootstrapped: puts the directory into force. Ignored after the first time.
@@ -49,10 +51,12 @@ pub enum GroupCommand {
     /// At the home of a queue: spreads the queue, unless it is spread already. Fails if the queue cannot be spread, or if
     /// a channel has no room for its settings.
     Spread(QueueKey),
-    /// At the home of a spread FIFO queue: ends the hand-over. The leader proposes it once the home has had no messages
-    /// of other owners for five minutes. Since rules 14, it also announces that the home has [stopped
-    /// forwarding](crate::spread::Spread::has_stopped_forwarding), if the home's channels hold no more messages that it
-    /// has taken from other groups to deliver to their owners. It may be repeated for that.
+    /// Ends the hand-over of a spread FIFO queue. The leader of the queue's home proposes it once the home has had no
+    /// messages of other owners for five minutes.
+    ///
+    /// Since rules 14, the command also announces that the home has [stopped
+    /// forwarding](crate::spread::Spread::has_stopped_forwarding). That must wait until no forwarded message is left in
+    /// the home's channels, so the leader may propose the command again.
     EndHandOver(QueueKey, QueueId),
     /// Makes the groups agree on a spread queue again after a recovery. It is applied at the home, and carries the
     /// settings of a partition, if one exists. Since rules 13, it also restores a missing partition in another group.
@@ -126,13 +130,14 @@ impl<C> Delivery<C> {
         items.flat_map(|(item, _)| item.destinations().map(Arc::as_ref))
     }
 
-    /// Whether an item is a change of a spread queue, for whose acknowledgement a client may wait.
+    /// Whether any item is a change of a spread queue (its settings, its deletion or a move task) instead of a message.
+    /// A client may be waiting for the acknowledgement of such an item.
     pub fn has_copies(&self) -> bool {
         self.items.iter().any(|(item, _)| item.content().is_none())
     }
 
     /// Whether a published message lacks its content, and so will be refused. Other refused messages return to their
-    /// queues, but a published one has none, and may be lost.
+    /// source queues. A published message has no source queue, so it may be lost.
     pub fn lacks_published_content(&self) -> bool {
         let mut items = self.items.iter();
         items.any(|(item, content)| content.is_none() && item.publication().is_some())

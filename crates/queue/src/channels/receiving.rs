@@ -103,9 +103,9 @@ impl State {
         }
     }
 
-    /// Adds a dead letter or a moved message to its queue. If it belongs to another owner, this group declines it, or
-    /// sends it to the owner itself: if `forwards` is set, or if it still relays earlier messages of the same message
-    /// group.
+    /// Adds a dead letter or a moved message to its queue. If another group owns the message, this group normally
+    /// declines it. This group sends it to the owner instead if `forwards` is set, or if it is still relaying earlier
+    /// messages of the same message group.
     fn take_transfer(
         &mut self,
         kind: &Kind,

@@ -87,9 +87,9 @@ impl State {
         !could_overtake && !is_injected(Bug::HomeForwardsLetters) && !is_injected(Bug::OwnerNotAwaited)
     }
 
-    /// Whether the home of a spread FIFO queue can announce that it has stopped forwarding, and has not done so yet: its
-    /// channels hold no more messages that it took from other groups for their owners. Since rules 13, it never begins to
-    /// forward another message group, so the announcement stays true.
+    /// Whether the home of a spread FIFO queue should now announce that it has stopped forwarding. This is the case if
+    /// it has not done so yet, and no forwarded message is left in its channels. Since rules 13, the home never begins
+    /// to forward another message group, so the announcement stays true.
     pub fn can_stop_forwarding(&self, queue: &QueueKey) -> bool {
         let Channels { outgoing, forwarded, .. } = &self.channels;
         self.cluster.rules.wait_for_forwarding_home()

@@ -69,8 +69,9 @@ impl State {
         self.channels.messages()
     }
 
-    /// The dead-letter queues in other groups that have refused a dead letter, each with whether a queue here still uses
-    /// it. From time to time, the leader checks whether the used ones exist again, and has the unused ones forgotten.
+    /// The dead-letter queues in other groups that have refused a dead letter, each with a flag that says whether a
+    /// queue of this group still uses it. The leader regularly checks whether the used queues exist again, and removes
+    /// the unused queues from this list.
     pub fn missing_dead_letter_queues(&self) -> impl Iterator<Item = (&QueueKey, bool)> {
         let missing = self.channels.missing.iter();
         missing.map(|queue| (queue, self.catalog.is_dead_letter_queue(queue)))

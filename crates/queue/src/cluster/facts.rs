@@ -49,7 +49,7 @@ impl AccessKeys {
         Some(u128::from_be_bytes(id))
     }
 
-    /// Whether a recovery has removed voters from a cluster that had [`SAFE_COPIES`].
+    /// Whether a recovery has removed voters from a cluster that had at least [`SAFE_COPIES`] replicas.
     pub fn was_replicated(&self) -> bool {
         self.secret(WAS_REPLICATED).is_some()
     }

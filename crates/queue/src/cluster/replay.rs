@@ -1,4 +1,5 @@
-//! The differences between the rules that are only replayed, which are those below [`RulesVersion::OLDEST_SERVED`].
+//! How the rules versions below [`RulesVersion::OLDEST_SERVED`] differ. These versions are used only to replay old
+//! entries.
 //!
 //! A log cannot be converted when it is opened: a starting node does not know which of its entries are committed, and a
 //! lagging follower gets old entries from its leader long after its start. So the state machine applies each entry under the
@@ -98,8 +99,8 @@ impl RulesVersion {
         self.0 >= 14
     }
 
-    /// Whether the log holds the leader's [`Decisions`](crate::command::Decisions). Before, each node evaluates the
-    /// filter policies when it applies a publish, and the policy of a queue stops no topic.
+    /// Whether the log holds the leader's [`Decisions`](crate::command::Decisions). Under earlier rules, each node
+    /// evaluates the filter policies when it applies a publish, and a queue's access policy never blocks a topic.
     pub(crate) fn log_decisions(self) -> bool {
         self.0 >= 17
     }

@@ -73,20 +73,21 @@ impl RulesVersion {
         if self.0 == 12 && goal.0 >= 14 { RulesVersion(14) } else { self.next() }
     }
 
-    /// Whether every node confirms each read by a round of heartbeats. Before, a leader may read from the leases of its
-    /// followers, so these must not end early.
+    /// Whether every node confirms each read by a round of heartbeats. Under earlier rules, a leader may answer reads
+    /// while its lease lasts, so followers must not end that lease early.
     pub fn read_without_lease(self) -> bool {
         self.0 >= 18
     }
 
-    /// Whether every node keeps a send that a regional router may have repeated out of the partitions of a queue that is
-    /// only now being spread. Before, the repeat has to outwait the lease of that first attempt.
+    /// Whether every node keeps the first attempt of a repeatable send away from the partitions of a newly spread
+    /// queue. The regional router may already have repeated that send at the queue's home. Under earlier rules, the
+    /// repeat has to wait until the lease of the first attempt has expired.
     pub fn guard_first_attempts(self) -> bool {
         self.0 >= 18
     }
 
-    /// Whether every queue with a `Deny` is [guarded](crate::queues::withdrawn_grants). Before, a queue is guarded only
-    /// by a change of its policy.
+    /// Whether every queue with a `Deny` is [guarded](crate::queues::withdrawn_grants). Under earlier rules, a queue
+    /// becomes guarded only when its policy is changed.
     pub(crate) fn guard_every_deny(self) -> bool {
         self.0 >= 18
     }

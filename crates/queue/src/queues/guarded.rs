@@ -13,7 +13,8 @@ use crate::ids::{QueueKey, TopicKey};
 use crate::state::State;
 
 impl State {
-    /// Notes that the policy of a queue was set in the catalog. Its partition must still have the previous attributes.
+    /// Guards a queue if its new policy has removed an `Allow` or contains a `Deny`. Call this after the policy was set
+    /// in the catalog, while the queue's partition still has the previous attributes.
     pub(crate) fn note_policy_change(&mut self, queue: &QueueKey) {
         if !self.cluster.rules.log_decisions() {
             return;
@@ -38,7 +39,7 @@ impl State {
         }
     }
 
-    /// Guards a queue whose stored policy has a `Deny`, if the rules do that.
+    /// Guards a queue whose stored policy has a `Deny`. Does nothing before rules 18.
     pub(crate) fn guard_if_denying(&mut self, queue: &QueueKey) {
         if self.cluster.rules.guard_every_deny() && access_policy::has_deny(self.queue_policy(queue).flatten()) {
             self.guarded_queues.get_or_default(queue);

@@ -1,10 +1,10 @@
-//! The permissions that the policies of queues have withdrawn, from which the leader decides whether a topic may still
-//! deliver to a queue.
+//! Records the permissions that were removed from the access policies of queues. The leader uses them to decide whether
+//! a topic may still deliver to a queue.
 //!
-//! A subscription needs no permission in the policy of its queue. So a missing `Allow` does not stop it, but a withdrawn
-//! one does, and so does a `Deny`. The queue's group may not know which topics are subscribed, and this crate evaluates no
-//! policy. So it keeps the `Allow` statements that a change has removed. The leader evaluates them for each topic that
-//! delivers, and logs its [`Decisions`](crate::command::Decisions).
+//! A subscription needs no permission in the policy of its queue, so a missing `Allow` does not block it. A withdrawn
+//! `Allow` does, and so does a `Deny`. The queue's Raft group may not know which topics are subscribed, and this crate
+//! evaluates no policy. The state therefore keeps the `Allow` statements that each change has removed. The leader
+//! evaluates them for each topic that delivers, and logs its [`Decisions`](crate::command::Decisions).
 //!
 //! Only *guarded* queues stop topics. A queue is guarded once a change of its policy, under rules 17 or later, has removed
 //! an `Allow` or left a `Deny`. From rules 18 on, a `Deny` that was stored earlier guards it too.
@@ -23,7 +23,7 @@ const MAX_BYTES: usize = 32 << 10;
 pub struct WithdrawnGrants {
     /// For each change, a policy with the statements that it has removed, oldest first.
     pub policies: VecDeque<String>,
-    /// Whether earlier ones were forgotten.
+    /// Whether older policies were dropped to stay within [`MAX_BYTES`].
     pub is_incomplete: bool,
 }
 

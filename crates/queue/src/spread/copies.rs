@@ -215,8 +215,8 @@ impl State {
         self.policies_without_partitions.mark_queue(queue, marks[1]);
     }
 
-    /// Whether this is the home of a queue, and knows less of it than `known`, which another group has reported. A
-    /// recovery must then have set the home back.
+    /// Whether this group is the home of a queue, and has an older revision of it than `known`, which another group has
+    /// reported. This happens only after a recovery has set the home back.
     pub fn is_behind(&self, queue: &QueueKey, known: Spread) -> bool {
         let revision = self.spread_of(queue).map_or(0, |it| it.revision);
         let knows_less = match self.catalog.find(queue) {

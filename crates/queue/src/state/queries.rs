@@ -139,7 +139,7 @@ impl State {
         self.sessions.has_reply(id)
     }
 
-    /// Whether a reply is kept for this request that has no messages, such as an error. A
+    /// Whether the stored reply to this request has no messages, for example because it is an error. A
     /// [fence](crate::command::Outcome::is_fence) does not count.
     pub fn has_found_nothing(&self, id: RequestId) -> bool {
         self.sessions.reply(id).is_some_and(|reply| !reply.as_ref().is_ok_and(|it| it.has_messages() || it.is_fence()))

@@ -49,7 +49,7 @@ fn publish(logged: &mut LoggedState, names: &[&str]) -> Batch {
     });
     let mut batch =
         logged.next_batch(Command::Publish { topic: Box::new(topic_key(TOPIC)), messages: messages.collect() });
-    // Another session, in which later commands of the test do not finish this request.
+    // Use another session, so that later commands of the test do not mark this request as finished.
     batch.requests[0].id.session.0 += 1;
     logged.evaluate_filters(&mut batch.requests[0]);
     batch

@@ -1,4 +1,4 @@
-//! Logs of earlier rules give the states that they gave when they were written.
+//! Replays logs of earlier rules versions, and checks that they still give the same states.
 //!
 //! A replica that replays an entry differently disagrees with its peers, and stops. So `tests/replay/hashes.txt` must never
 //! change. It has a line for each log, with a hash for each rules version. That covers the state after every entry.

@@ -184,7 +184,7 @@ fn full_channel(rules: RulesVersion) -> Groups {
     groups
 }
 
-/// A function is subscribed, and a message is published before anybody has confirmed that.
+/// A function is subscribed, and a message is published before the subscription is confirmed.
 fn functions(rules: RulesVersion) -> Groups {
     let mut groups = Groups::new(rules, 0);
     let function = url_of_function("arn:aws:lambda:us-east-1:000000000000:function:mail");
@@ -198,7 +198,8 @@ fn functions(rules: RulesVersion) -> Groups {
     groups
 }
 
-/// An endpoint confirms with the name of a topic in its own group, and in another one. Then it leaves.
+/// An endpoint confirms its subscription by naming a topic of its own group, and one of another group. Then it
+/// unsubscribes.
 fn http_endpoints(rules: RulesVersion) -> Groups {
     let mut groups = Groups::new(rules, 2);
     let topic = topic_key("news");

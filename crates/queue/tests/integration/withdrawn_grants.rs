@@ -1,4 +1,4 @@
-//! Which changes of a policy make a queue guarded, and what it keeps of them.
+//! Tests which changes of a policy make a queue guarded, and which withdrawn statements the queue keeps.
 
 use serde_json::{Value, json};
 use zonemq_queue::channels::GroupCommand;

@@ -101,7 +101,7 @@ pub(crate) struct Backlog {
     commit_time: Duration,
     /// When [`Backlog::review`] last ran.
     reviewed: Instant,
-    /// When it last ran after a commit, and so refused sends that had waited too long.
+    /// When [`Backlog::review`] last ran after a commit. Only such a review refuses sends that have waited too long.
     checked_waits: Instant,
     /// When a request last left the backlog for a log entry.
     served: Instant,
@@ -189,12 +189,13 @@ impl Backlog {
         Some(queued.request)
     }
 
-    /// Whether requests wait, and there is no rate yet by which to refuse them.
+    /// Whether requests are waiting, and the throughput that decides which of them to refuse is not known yet.
     pub(crate) fn lacks_rate(&self) -> bool {
         !self.is_empty() && !self.throughput.is_known() && !is_injected(Bug::WindowTakenForCapacity)
     }
 
-    /// Discards a rate that the window has limited. To be called before [`entry_ended`](Self::entry_ended).
+    /// Restarts the measurement of the throughput if a small window has limited it. Call this before
+    /// [`entry_ended`](Self::entry_ended).
     pub(crate) fn follow(&mut self, window: &Window) {
         if !is_injected(Bug::WindowTakenForCapacity) {
             self.throughput.follow(window);
@@ -204,7 +205,7 @@ impl Backlog {
     /// Records the end of an entry: `work` is what it committed, or `None` if it failed. `commit_time` is the average
     /// duration of commits.
     pub(crate) fn entry_ended(&mut self, work: Option<usize>, commit_time: Duration) {
-        // The shorter of two, since a single stall says nothing about the next commit.
+        // Use the shorter of the last two averages, since a single stall says nothing about the next commit.
         let usual_commit = commit_time.min(self.commit_time);
         self.commit_time = commit_time;
         match work {
@@ -411,7 +412,7 @@ mod tests {
         let mut refusals = Vec::new();
         for _ in 0..3 {
             advance(2 * SECOND).await;
-            // As while the window grows.
+            // Restart the measurement, as happens while the window grows.
             backlog.throughput = Throughput::default();
             backlog.entry_ended(Some(BYTES), 2 * SECOND);
             refusals.push(refused(&mut waiting));

@@ -19,9 +19,11 @@
 //!
 //! A known limit: a group cannot tell a slow sync, which needs a larger window, from the load of other groups on the
 //! same disk, which needs a smaller one. `PROBING_CAP_FACTOR` is for the first case, and `STEADY_CAP_FACTOR` for the
-//! second. Neither is right for an overloaded spread queue whose groups share their disks, where a group may get no
-//! rate for seconds, and refuses sends only by their waiting time. Simpler designs did worse in a small event model: requests timed out in 37
-//! of 40 overloaded runs with etcd's fixed bounds, and in 27 with `CoDel` and a fixed window.
+//! second. Neither is right for an overloaded spread queue whose groups share their disks. Such a group may measure no
+//! rate for seconds, and then refuses sends only by their waiting time.
+//!
+//! Simpler designs do worse. In a small event model, requests timed out in 37 of 40 overloaded runs with etcd's fixed
+//! bounds, and in 27 with `CoDel` and a fixed window.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -83,7 +85,8 @@ struct LoneCommit {
 }
 
 impl LoneCommit {
-    /// Whether `work` is at least half as much again. A smaller difference says too little about the cost of more work.
+    /// Whether `work` is at least 1.5 times this commit's work. A smaller difference says too little about the cost of
+    /// more work.
     fn is_much_smaller_than(self, work: usize) -> bool {
         3 * self.work <= 2 * work
     }
@@ -222,8 +225,8 @@ pub(crate) struct Throughput {
 }
 
 impl Throughput {
-    /// Begins an unfinished measurement again if the work in flight has grown by half: the rate so far was that of the
-    /// window, and not the capacity.
+    /// Restarts an unfinished measurement if the work in flight has grown by half. Until then the window limited the
+    /// rate, so the rate did not show the group's capacity.
     pub(crate) fn follow(&mut self, window: &Window) {
         if self.is_known() {
             return;

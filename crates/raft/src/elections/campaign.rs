@@ -151,8 +151,8 @@ impl Elections {
                 return pending().await;
             }
             if let Action::SetLeaseTimer(until) = self.step(Event::ConnectionClosed) {
-                // Only the first refusal after a connection counts. Otherwise, a node that hears its leader, but cannot
-                // call it, would run between any two heartbeats.
+                // Only the first refusal after a connection counts. Otherwise, a node that hears its leader but cannot
+                // connect to it would start an election between any two heartbeats.
                 let refused = timeout_at(self.machine.origin + until, self.until_refused(leader));
                 if was_connected && let Ok(event) = refused.await {
                     match self.step(event) {
@@ -169,10 +169,11 @@ impl Elections {
         }
     }
 
-    /// Connects to the leader again and again, until its machine refuses that.
+    /// Keeps connecting to the leader until the leader's machine refuses a connection.
     async fn until_refused(&self, leader: NodeId) -> Event {
         loop {
-            // A message of the leader that was read after the refusal would renew the lease.
+            // Let unread messages of the leader arrive first. If one were read after the refusal, it would renew the
+            // lease.
             sleep(UNREAD_GRACE).await;
             self.peers.gone(leader, self.guard.group).await;
             if self.peers.refuses_connections(leader) {

@@ -8,8 +8,8 @@ use zonemq_bug_injection::{Bug, is_injected};
 
 use crate::types::NodeId;
 
-/// The followers that have refused the latest heartbeat of a group. Their node runs, but has no replica of the group,
-/// or one that must not follow a leader yet. Clones share them.
+/// The followers that have refused the latest heartbeat of a group. Such a node is running, but either has no replica
+/// of the group, or has a replica that must not follow a leader yet. Clones share the set.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct HeartbeatReplies(Arc<Mutex<BTreeSet<NodeId>>>);
 

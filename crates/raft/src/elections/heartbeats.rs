@@ -1,7 +1,8 @@
 //! The timer of a leader. It sends heartbeats or [delegates them to its node](super::node_heartbeats), and steps down
 //! if the [election state machine](super::machine) says so.
 //!
-//! openraft's own timer is off. It wakes up five times per heartbeat, which was most of the work of an idle node.
+//! openraft's own timer is off, because it wakes up five times per heartbeat, which would be most of an idle node's
+//! work.
 
 use std::pin::pin;
 

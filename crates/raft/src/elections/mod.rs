@@ -1,4 +1,4 @@
-//! Elections: who leads, and how a failed leader is replaced.
+//! Elections: which node leads, and how a failed leader is replaced.
 //!
 //! openraft keeps Raft's rules: one vote per term, which is durable before it is sent, and only for a log that is up to
 //! date. This module decides when to run for leader, how long to wait for votes and which requests to refuse. openraft

@@ -176,13 +176,13 @@ impl Group {
     }
 
     /// Waits until the status fulfils a condition.
-    pub async fn wait_for(&self, is_so: impl Fn(&GroupStatus) -> bool) -> GroupStatus {
+    pub async fn wait_for(&self, is_met: impl Fn(&GroupStatus) -> bool) -> GroupStatus {
         let mut metrics = self.raft().metrics();
         let mut copy = self.service().guard.changes();
         loop {
             copy.mark_unchanged();
             let status = self.status();
-            if is_so(&status) {
+            if is_met(&status) {
                 return status;
             }
             let changed = tokio::select! {

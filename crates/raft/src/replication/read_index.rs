@@ -32,8 +32,8 @@ use crate::transport::frame::Service;
 use crate::transport::peers::Peers;
 use crate::types::{AppendRequest, NodeId, Vote};
 
-/// The most of these heartbeats that one follower has not answered. Without a limit, the rounds that a near majority
-/// allows would flood a narrow link to another follower.
+/// The maximum number of these heartbeats that one follower may leave unanswered. Nearby followers allow many rounds
+/// per second, which would otherwise flood a narrow link to a distant follower.
 const MAX_UNANSWERED: usize = 16;
 
 /// Whether this node leads, has applied everything that was committed before this call, and a majority has accepted a
@@ -72,7 +72,8 @@ impl ReadIndex {
         if is_injected(Bug::LeadershipNotConfirmed) {
             return true;
         }
-        // openraft's lease only lets it name the index at once. The proof is the round of heartbeats after that.
+        // openraft's lease is used only to get the read index without waiting. The round of heartbeats that follows
+        // proves the leadership.
         let option = LinearizerOption::new(None, true).with_wait_timeout(QUORUM_LEASE.get());
         let Ok(read_index) = self.raft.get_read_linearizer(option).await else {
             return false;
@@ -85,7 +86,7 @@ impl ReadIndex {
         }
     }
 
-    /// Only true with an injected bug.
+    /// Whether an injected bug makes this leader skip the round of heartbeats.
     fn trusts_a_lease(&self) -> bool {
         let is_recent = || {
             let accepted_at = self.raft.metrics().borrow_watched().last_quorum_acked;
@@ -121,7 +122,7 @@ impl ReadIndex {
         let recorder = peers.me.recorder_of(group);
         message_summary::about_append(&recorder, follower, Service::Heartbeat, &request);
         let message = append_entries::encode(request).concat().into();
-        // A task of its own keeps the permit until the reply, also if the others are a majority before.
+        // A separate task holds the permit until the reply arrives, even if other followers form a majority first.
         let call = tokio::spawn(async move {
             let _permit = permit;
             let call = peers.call(follower, Service::Heartbeat, group, message);

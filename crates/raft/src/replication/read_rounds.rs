@@ -1,9 +1,9 @@
 //! Lets reads share the rounds of heartbeats that [confirm a leader](super::read_index), as writes share a sync in a group
 //! commit.
 //!
-//! A request only ever joins a round that has not begun. That round begins when the one before has ended, so a busy leader
-//! makes few and large rounds. Between distant zones, that would cost up to a second round trip, so slow rounds overlap:
-//! if they take 80 ms, one begins every 10 ms.
+//! A request only ever joins a round that has not begun. A round begins when the previous round has ended, so a busy
+//! leader runs few rounds with many requests each. Between distant zones, that wait would cost up to a second round
+//! trip, so slow rounds overlap: if they take 80 ms, a new round begins every 10 ms.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,11 +17,12 @@ use tokio::time::{Instant, sleep_until, timeout_at};
 use super::read_index::ReadIndex;
 use crate::coalescing::{Added, coalesce};
 
-/// A round waits for the one before at most for this fraction of the time that the last round took,
-const OVERLAPS: u32 = 8;
-/// or for this time if that is longer.
+/// The number of slow rounds that overlap. While a round is in flight, the next round waits at most for the last
+/// round's duration divided by this number.
+const OVERLAPPING_ROUNDS: u32 = 8;
+/// The shortest time between the beginnings of two overlapping rounds.
 const SHORTEST_INTERVAL: Duration = Duration::from_millis(2);
-const MAX_IN_FLIGHT: usize = 2 * OVERLAPS as usize;
+const MAX_IN_FLIGHT: usize = 2 * OVERLAPPING_ROUNDS as usize;
 
 /// The rounds of heartbeats that the requests of one group share. Clones share them.
 #[derive(Clone, Debug, Default)]
@@ -69,7 +70,7 @@ impl ReadRounds {
         let mut began = Instant::now();
         let mut took = Duration::ZERO;
         loop {
-            let interval = (took / OVERLAPS).max(SHORTEST_INTERVAL);
+            let interval = (took / OVERLAPPING_ROUNDS).max(SHORTEST_INTERVAL);
             let not_before = (!in_flight.is_empty()).then_some(began + interval);
             tokio::select! {
                 biased;

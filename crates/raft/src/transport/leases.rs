@@ -1,8 +1,9 @@
 //! The [leases](crate::lease) of forwarded calls, at the node that serves them.
 //!
-//! This node sends readings of its clock on the connection, and the caller dates its calls by them. So a prompt call costs
-//! no round trip. For calls that are late or run long, this node asks whether the caller still waits. It does so on the
-//! connection for heartbeats, because on a narrow link the answer would go stale behind large requests.
+//! This node sends readings of its clock on the connection, and the caller uses them to timestamp its calls. So a call
+//! that arrives promptly needs no extra round trip. For calls that are late or run long, this node asks whether the
+//! caller is still waiting. It asks on the connection for heartbeats, because on a narrow link the answer would go
+//! stale behind large requests.
 //!
 //! A *grant* says that the caller was still waiting at a certain time. That time is on this node's clock, and derived
 //! from a reading that has already travelled to the caller, so a delay can only make a grant look older, never newer.
@@ -59,7 +60,8 @@ impl Leases {
         Leases { connection, origin: clock.elapsed(), clock, state: Mutex::default(), has_calls: Notify::new() }
     }
 
-    /// Stores the grant for the next calls. Returns a reading of the connection's clock, if the caller is due for one.
+    /// Stores the grant for the next calls. Returns a reading of the connection's clock if it is time to send the
+    /// caller a new reading.
     pub(crate) fn take_grant(&self, at_millis: u64, valid_millis: u32) -> Option<u64> {
         let now = self.clock.elapsed();
         let mut state = self.state.lock();

@@ -33,7 +33,7 @@ use crate::types::NodeId;
 
 /// How long [`Peers::greet`] keeps its connections open: a few round trips on distant links.
 const GREETING_DURATION: Duration = Duration::from_secs(2);
-/// The most nodes that are known only because they have called.
+/// The maximum number of nodes that are known only because they have connected to this node.
 const MAX_CALLERS: usize = 64;
 
 /// The other nodes of the cluster. Cheap to clone; clones share them.
@@ -174,8 +174,9 @@ impl Peers {
         }
     }
 
-    /// Whether a caller may belong to a copy of the cluster that this empty node is waiting for: its cluster is restored,
-    /// and this node knows its id at another address.
+    /// Whether a caller may belong to a restored copy of the cluster that this empty node is waiting for. This is
+    /// suspected if the caller's cluster was restored from a backup, and this node knows the caller's id at another
+    /// address.
     pub(crate) fn may_be_of_a_copy(&self, caller: &Greeting) -> bool {
         let known = self.known.read();
         let is_elsewhere = |peer: &Peer| {

@@ -52,7 +52,6 @@ impl PendingRpcs {
         let _ = replies.send(content).await;
     }
 
-    // Locks the map of waiting RPCs.
     pub(crate) fn locked(&self) -> parking_lot::MutexGuard<'_, BTreeMap<u64, ReplySink>> {
         self.0.lock()
     }

@@ -20,20 +20,21 @@ use crate::types::NodeId;
 /// The time of the first message that the peer has not responded to. Cancelling an RPC does not reset it: otherwise
 /// short RPCs that time out one after the other would keep a dead connection open for ever.
 #[derive(Debug, Default)]
-pub(super) struct Unanswered(Mutex<Question>);
+pub(super) struct Unanswered(Mutex<Probe>);
 
-/// The first message after the peer's latest frame, or else the first one before that frame.
+/// The message from which the peer's silence is measured. While `is_open`, it is the first message that was sent after
+/// the peer's latest frame. Otherwise it is the message that was last in that role, and has been answered.
 #[derive(Debug, Default)]
-struct Question {
+struct Probe {
     sent_at: Option<Instant>,
     is_open: bool,
 }
 
 impl Unanswered {
     pub(super) fn asked(&self) {
-        let mut question = self.0.lock();
-        if !std::mem::replace(&mut question.is_open, true) {
-            question.sent_at = Some(Instant::now());
+        let mut probe = self.0.lock();
+        if !std::mem::replace(&mut probe.is_open, true) {
+            probe.sent_at = Some(Instant::now());
         }
     }
 
@@ -42,8 +43,8 @@ impl Unanswered {
     }
 
     pub(super) fn silence(&self) -> Duration {
-        let question = self.0.lock();
-        let since = question.sent_at.filter(|_| question.is_open);
+        let probe = self.0.lock();
+        let since = probe.sent_at.filter(|_| probe.is_open);
         since.map_or(Duration::ZERO, |it| it.elapsed())
     }
 }
@@ -138,9 +139,9 @@ impl Reachability {
 
     /// Whether the peer is connected, and has responded to something that it was sent within `span`.
     pub(crate) fn has_answered_within(&self, span: Duration) -> bool {
-        let question = self.unanswered.0.lock();
-        let is_recent = question.sent_at.is_some_and(|it| it.elapsed() < span);
-        self.is_met.load(Ordering::Relaxed) && is_recent && !question.is_open
+        let probe = self.unanswered.0.lock();
+        let is_recent = probe.sent_at.is_some_and(|it| it.elapsed() < span);
+        self.is_met.load(Ordering::Relaxed) && is_recent && !probe.is_open
     }
 
     /// Whether a connection has failed or could not be opened while RPCs waited, and no new one has been greeted since.
@@ -159,7 +160,7 @@ impl Reachability {
     }
 
     pub(super) fn lost(&self, peer: &PeerAddresses, error: &io::Error) {
-        // A refusal says more than the error of the network with which the peer was lost.
+        // Log a new refusal even if the peer is already lost, because it says more than the earlier network error.
         let is_new_refusal = error.kind() == io::ErrorKind::Other && self.refusals.admits(&error.to_string());
         if (!self.is_lost.swap(true, Ordering::Relaxed) || is_new_refusal) && self.is_logged {
             let addresses: Vec<String> = peer.addresses().map(Address::to_string).collect();

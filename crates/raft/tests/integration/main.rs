@@ -33,7 +33,7 @@ use zonemq_world::{Network, Random, World};
 const GROUP: GroupId = GroupId(0);
 const TIMEOUT: Duration = Duration::from_secs(20);
 const SEGMENT_BYTES: u64 = 1 << 20;
-/// A few dozen messages.
+/// The log size at which a snapshot is due: a few dozen messages.
 const SNAPSHOT_LOG_BYTES: u64 = 4 << 10;
 /// The limit on connections to each node.
 const MAX_CONNECTIONS: usize = 64;
@@ -56,13 +56,13 @@ impl TestNode {
         self.wal.close().await;
     }
 
-    /// Waits until it has a complete log again.
+    /// Waits until the node has a complete log again.
     async fn until_it_votes(&self) {
         let votes = timeout(TIMEOUT, self.group.until_votes()).await;
         votes.expect("it votes again");
     }
 
-    /// Checks that it cannot win an election.
+    /// Checks that the node cannot win an election.
     async fn assert_not_elected(&self) {
         let elected = self.group.wait_for(|status| status.role == Role::Leader);
         // With a majority, an election takes less than half a second.
@@ -71,7 +71,8 @@ impl TestNode {
     }
 }
 
-/// Lower than the ports of outgoing connections, which could otherwise take the port of a node that is not running.
+/// The ports of test nodes. They are below the ephemeral range, so that an outgoing connection cannot take the port of
+/// a stopped node.
 const PORTS: Range<u16> = 10_000..30_000;
 
 async fn free_addresses() -> BTreeMap<u64, SocketAddr> {

@@ -25,11 +25,11 @@ pub(super) struct Tally {
     since: Time,
     members: Arc<GroupMembers>,
     granted: BTreeSet<NodeId>,
-    /// With those whose connections have failed.
+    /// The nodes that have refused, including those whose connections have failed.
     refused: BTreeSet<NodeId>,
-    /// Whether any of these has answered.
+    /// Whether any node in `refused` has actually sent a refusal.
     has_refusal: bool,
-    /// The latest vote of this node and of those that refused.
+    /// The highest vote that this node or a refusing node has stored.
     highest: Vote,
 }
 
@@ -46,8 +46,7 @@ fn next_vote(view: &View) -> Vote {
 }
 
 impl Machine {
-    /// Whether a node has already voted for this request. Its vote was for the log as it was then, which may only have
-    /// grown.
+    /// Whether `voter` has already granted this request. The vote stays valid if this node's log has grown since.
     pub(crate) fn has_vote_of(&self, voter: NodeId, request: &VoteRequest) -> bool {
         self.candidacy.as_ref().is_some_and(|own| {
             own.request.vote == request.vote
@@ -131,8 +130,9 @@ impl Machine {
         } else if members.is_majority(|node| !tally.refused.contains(&node)) {
             (Phase::Asking(tally), undecided)
         } else {
-            // Longer rounds and pauses help against slow votes and rivals, but not against nodes that are down. They would
-            // only delay the election when one of these returns, and refuses the first round for its lease.
+            // Longer rounds and pauses help against slow votes and rival candidates, but not against nodes that are
+            // down. So reset the backoff if no node has answered. Otherwise it would delay the election when a node
+            // returns, because a node that has just started refuses the first round while it waits out a lease.
             let is_alone = !tally.has_refusal && view.now < tally.since + round_lasts(0);
             if std::mem::replace(&mut self.was_alone, is_alone) || is_alone {
                 self.lost_rounds = 0;

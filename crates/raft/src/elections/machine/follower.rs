@@ -158,20 +158,23 @@ impl Machine {
         }
     }
 
-    /// Whether the next round begins at this node's turn. One lost round does not count against a node that the next
-    /// candidate cannot replace. Later pauses stay random, or that candidate would make its rivals collide again and again.
+    /// Whether the next round begins at this node's [turn](Self::own_turn) instead of after a random pause. This holds
+    /// for the first round, and also for the second if this node has refused a candidate with a shorter log. Later
+    /// pauses must be random, or that candidate would make its rivals collide again and again.
     fn runs_in_turn(&self) -> bool {
         self.lost_rounds <= u32::from(self.has_longer_log)
     }
 
-    /// The time after the turns of the voters with lower ids, except for the leader and the candidates that were refused.
+    /// The time at which this node may run for leader. Each voter with a lower id gets a turn first, except for the
+    /// leader and the candidates that this node has refused.
     fn own_turn(&self, view: &View) -> Time {
         let is_first = |node: &NodeId| *node < view.me && Some(*node) != self.leader && !self.refused.contains(node);
         let first = view.other_voters().filter(is_first);
         view.now + first.map(|_| CANDIDATE_STAGGER.get()).sum::<Duration>()
     }
 
-    /// Runs sooner after this node has refused a candidate for its shorter log, since that one cannot win with its vote.
+    /// Shortens this node's pause after it has refused a candidate for its shorter log. That candidate cannot get this
+    /// node's vote, so there is no reason to wait for it.
     pub(super) fn shorten_pause(&self, view: &View, until: Time) -> (Phase, Action) {
         if self.has_longer_log && self.runs_in_turn() && !is_injected(Bug::EqualElectionTimeouts) {
             pause_until(until.min(self.own_turn(view)))

@@ -136,11 +136,11 @@ pub(crate) struct Machine {
     leader: Option<NodeId>,
     /// When something from a leader last arrived.
     last_heard: Time,
-    /// Whether the leader's machine has refused a connection since then, which has ended the lease.
+    /// Whether the leader's machine has refused a connection since `last_heard`. Such a refusal ends the lease.
     is_leader_gone: bool,
-    /// The candidates that this node has refused since then. It does not wait for their turns.
+    /// The candidates that this node has refused since `last_heard`. This node does not wait for their turns.
     refused: BTreeSet<NodeId>,
-    /// Whether it has refused one of them for its shorter log, and has not run itself since.
+    /// Whether this node has refused a candidate for its shorter log, and has not run for leader since.
     has_longer_log: bool,
     /// `last_heard` at the start of the current pause or request for pre-votes. A change cancels the election.
     heard_before: Time,

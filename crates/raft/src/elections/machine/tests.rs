@@ -35,11 +35,11 @@ struct Node {
     vote_takes: Duration,
     timer: Option<Time>,
     lease_timer: Option<Time>,
-    /// When it tries a new connection to its leader. It does so once after each connection.
+    /// When the node next tries to connect to its leader. It tries once after each lost connection.
     redial: Option<Time>,
     is_connected: bool,
     is_in_round: bool,
-    /// Counts its requests. Replies to earlier ones are dropped, like their futures.
+    /// The number of the node's latest request. Replies to earlier requests are dropped, as in the real node.
     asked: u32,
     /// When each follower last answered a heartbeat.
     answered: BTreeMap<NodeId, Time>,

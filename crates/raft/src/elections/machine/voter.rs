@@ -37,8 +37,8 @@ impl Completeness {
         }
     }
 
-    /// Whether this node may follow a leader with this vote. It must not follow one that may have been replaced with
-    /// the help of a vote that this node has lost.
+    /// Whether this node may follow a leader with this vote. A node that has lost data may have forgotten a vote that
+    /// helped to replace the leader, and then must not follow that leader.
     pub(crate) fn follows(self, leader: &Vote) -> bool {
         match self {
             Completeness::Unknown | Completeness::Complete => true,

@@ -45,8 +45,8 @@ impl Peers {
         client.is_ok_and(|client| client.reach.is_lost())
     }
 
-    /// Whether this peer has responded within this time. Valid for followers of this leader, which get heartbeats. A
-    /// reply to a heartbeat may wait for the follower's disk; this does not.
+    /// Whether this peer has responded within `limit`. Valid only for followers of this leader, which get heartbeats.
+    /// Any frame counts as a response, so a follower with a slow disk does not look silent.
     pub(crate) fn answers_within(&self, node: NodeId, limit: Duration) -> bool {
         let client = self.client(node, Service::Heartbeat);
         client.is_ok_and(|client| client.reach.answers_within(limit))
