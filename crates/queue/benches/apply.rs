@@ -1,7 +1,7 @@
 //! Measures how long the state machine takes for a send, a receive and a delete, with backlogs and batches of several
 //! sizes. The leader and each follower spend this time on one thread.
 //!
-//! Each measure is undone outside the clock, so that the backlog stays as long as its name says.
+//! Each operation is undone outside the measured time, so that the backlog stays as long as the benchmark's name says.
 
 use std::hint::black_box;
 use std::time::{Duration, Instant};
@@ -16,17 +16,17 @@ use zonemq_queue::testing;
 use zonemq_queue::time::Millis;
 
 const BACKLOGS: [u64; 3] = [1_000, 100_000, 1_000_000];
-/// The quick form shows that the benches run, and no figures.
+/// The backlog sizes of the quick form, which only shows that the benchmarks run.
 const QUICK_BACKLOGS: [u64; 1] = [1_000];
 const BATCHES: [u64; 4] = [1, 16, 64, 256];
 const BATCHES_BACKLOG: u64 = 100_000;
 const BODY_BYTES: usize = 1024;
 /// The number of operations that are measured before they are undone. It is small compared with the shortest backlog.
 const CHUNK: u64 = 50;
-/// SQS's longest.
+/// The most messages that SQS returns from one receive.
 const RECEIVED_AT_ONCE: u64 = 10;
 
-/// A state with one queue, and a leader that stamps what it is asked.
+/// A state with one queue, and a stand-in for the leader that stamps each batch.
 struct Backlog {
     state: State,
     queue: QueueKey,
@@ -126,7 +126,7 @@ impl Backlog {
         }
     }
 
-    /// What the state takes for these entries, and what it replied.
+    /// Applies these entries. Returns the time that this took, and the replies.
     fn time(&mut self, entries: &[Entry]) -> (Duration, Vec<Reply<ContentLocation>>) {
         let mut replies = Vec::with_capacity(entries.len());
         let begun = Instant::now();
@@ -209,7 +209,7 @@ fn single_commands(criterion: &mut Criterion) {
         [("send", Backlog::time_sends), ("receive", Backlog::time_receives), ("delete", Backlog::time_deletes)];
     let backlogs = if is_quick() { &QUICK_BACKLOGS[..] } else { &BACKLOGS[..] };
     for messages in backlogs {
-        // Made when the first of its measures is asked for: a filter leaves most of them out.
+        // The backlog is built on first use, because a filter may skip most benchmarks.
         let mut backlog = None;
         let mut group = criterion.benchmark_group("apply");
         for (name, time) in measures {

@@ -140,7 +140,7 @@ mod tests {
 
     #[test]
     fn mapping_from_queue_names_to_raft_groups_is_stable() {
-        // Worked out by a second program.
+        // The expected values were computed by an independent implementation.
         assert_eq!(["orders", "invoices", "a"].map(group_of), [2, 3, 10]);
     }
 

@@ -73,7 +73,8 @@ impl Content {
     }
 
     /// The keyed fingerprint of this encrypted body, which was its deduplication id before rules 8. `None` unless the
-    /// header carries both ids, which it does while messages may still be remembered under the old one.
+    /// header has both the fingerprint and the SHA-256. Headers have both while a queue may still remember messages by
+    /// their fingerprints.
     pub(crate) fn earlier_body_hash(&self) -> Option<String> {
         match EncryptedBody::read(&self.body)?.header.digests {
             BodyDigests::V1 { .. } => None,

@@ -47,9 +47,9 @@ impl Spread {
     /// entries. The bit is never cleared.
     const STOPPED_FORWARDING: u64 = 1 << 48;
 
-    /// Whether the home of this FIFO queue has announced that it *forwards* no more messages. Under rules 12, a home took
-    /// messages from other groups and delivered them to the owners of their message groups itself. Until the last of
-    /// these has arrived, a message that goes straight to an owner could overtake it. Since rules 14.
+    /// Whether the home of this FIFO queue has announced that it *forwards* no more messages. Under rules 12, a home
+    /// takes messages from other groups and delivers them to the owners of their message groups itself. Until the last
+    /// forwarded message has arrived, a message that goes straight to an owner could overtake it. Since rules 14.
     pub fn has_stopped_forwarding(self) -> bool {
         self.revision & Spread::STOPPED_FORWARDING != 0
     }

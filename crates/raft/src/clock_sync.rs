@@ -47,7 +47,7 @@ const LEADER_RETRY_PAUSE: Duration = Duration::from_millis(20);
 const FOLLOWER_RETRY_PAUSE: Duration = Duration::from_secs(1);
 /// How long a leader waits for the times of a majority. On slow links, its followers may always answer too late, so
 /// after this time the answers that did arrive are enough.
-const SLOW_AFTER: Duration = Duration::from_secs(2);
+const MAJORITY_TIMEOUT: Duration = Duration::from_secs(2);
 /// How often the queue time's lag behind the wall clock is compared with the stored lag. The wall clock may be set at
 /// any time.
 const LAG_CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -118,7 +118,7 @@ impl ClockSync {
                 let others = self.membership.others().len();
                 // The samples include this node's own.
                 let is_majority = samples.len() > others.div_ceil(2);
-                let is_slow = |since: Instant| since.elapsed() > SLOW_AFTER;
+                let is_slow = |since: Instant| since.elapsed() > MAJORITY_TIMEOUT;
                 is_majority || (led_since.is_some_and(is_slow) && self.is_followed())
             };
             if let Some(time) = earliest_queue_time(&samples) {
@@ -139,9 +139,9 @@ impl ClockSync {
         }
     }
 
-    /// The time with which this leader continues after a restart of all nodes, or `None` if it must try again. No node
-    /// learns of a corrected time before its entry is committed, so no later leader can use that time without the
-    /// entry.
+    /// The time with which this leader continues after a restart of all nodes, or `None` if it must try again. A
+    /// correction of the time becomes known only after its entry is committed. So no later leader can use the corrected
+    /// time without having that entry.
     async fn time_after_restart(&self, samples: &[ClockSample]) -> Option<Millis> {
         let by_walls = median_wall_clock(samples);
         let began = Instant::now();
@@ -314,7 +314,8 @@ fn with_noted_lag(samples: &[ClockSample]) -> Option<Millis> {
         .map(|(wall, lag)| Millis(wall.0.saturating_add_signed(lag.millis.saturating_neg())));
     let earliest = times.clone().min()?;
     let middle = median(times);
-    // Nodes that were down during a long pause have not noted it. Too large a lag only keeps messages for longer.
+    // Nodes that were down during a long pause have not recorded the lag that it caused. Prefer the larger lag, which
+    // at worst keeps messages for longer.
     let was_missed = middle.millis_since(earliest) > millis(MAX_CLOCK_OFFSET);
     let time = if was_missed { earliest } else { middle };
     (!is_injected(Bug::RestartIgnoresLag)).then_some(time)

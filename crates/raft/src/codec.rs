@@ -1,8 +1,8 @@
 //! Converts values to bytes and back. This is the only module that names bincode.
 //!
-//! The serde values that this crate stores or sends go through here, so a change of their encoding is a change of this
-//! file. bincode writes the position of a field or variant, not its name: structs must never change, and enums may only
-//! grow at the end. Golden bytes in the tests check this.
+//! All serde values that this crate stores or sends go through this module, so their encoding can change only here.
+//! bincode writes the position of a field or variant, not its name: structs must never change, and enums may only grow
+//! at the end. Golden bytes in the tests check this.
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};

@@ -306,8 +306,8 @@ impl DiskTimes {
 
     /// The next disk time while some groups have recovered from a rollback and others have not, and otherwise `None`.
     /// The recovered groups acknowledge entries again, so the peers must be able to detect a return to the previous
-    /// disk. For the other groups, they must still detect the rollback of this disk after a restart. A time that
-    /// neither disk has stored does both.
+    /// disk. For the other groups, the peers must still detect the rollback of this disk after a restart. Reporting a
+    /// time that neither disk has stored achieves both.
     pub(crate) async fn next_unstored(&self) -> Option<DiskTime> {
         let now = (self.0.store.lock().await.as_ref()?.now)();
         let mut notes = self.notes();

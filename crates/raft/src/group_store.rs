@@ -98,8 +98,8 @@ impl GroupStore {
         });
         let loaded = usable(snapshot_store.load(config.progress.clone()).await, &log, knows);
         if group == GroupId::CLUSTER {
-            // The cluster id is in the snapshot, which may have to be fetched first. Until then, the node greets as an
-            // empty one.
+            // The cluster id is in the snapshot, which may have to be fetched first. Until then, the node tells its
+            // peers that it is empty.
             peers.me.cluster_id.set_empty();
         }
         let (latest, applied) = loaded_or_fetched(loaded, &recovered, &log, peers, &others, &snapshot_receiver).await?;

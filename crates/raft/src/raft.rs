@@ -11,8 +11,8 @@ pub(crate) type Raft = openraft::Raft<TypeConfig, StateMachine>;
 
 /// Resolves when Raft has ended.
 pub(crate) fn until_ended(raft: &Raft) -> impl Future<Output = ()> + Send + use<> {
-    // All of openraft's channels close when Raft ends. This one is quiet, while those of metrics would wake the caller
-    // for each entry.
+    // All of openraft's channels close when Raft ends. This channel rarely changes, whereas the channels of the metrics
+    // would wake the caller for each entry.
     let mut snapshots = raft.watch_snapshot_progress();
     async move { while snapshots.changed().await.is_ok() {} }
 }

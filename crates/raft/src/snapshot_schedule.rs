@@ -71,9 +71,9 @@ pub(crate) async fn run(
         if groups.len() < before {
             rounds_owed = ROUNDS_TO_FREE_SPACE;
         }
-        // While space is short, purge all that the snapshots cover. The latest entries of many groups can keep all
-        // segments, and no segment fills up while sends are refused. Also, a follower that is paused for its memory
-        // must get a snapshot, because the log leads through the state that was too large.
+        // While space is short, purge all entries that the snapshots cover. Otherwise the latest entries of many groups
+        // can keep all segments alive, and no segment fills up while sends are refused. Also, a follower that is paused
+        // for lack of memory must get a snapshot. Replaying the log would take it through the state that was too large.
         if lacks_space.load(Relaxed) && last_release.elapsed() >= ROUND_INTERVAL {
             last_release = Instant::now();
             for group in &groups {
@@ -151,8 +151,8 @@ impl Scheduled {
             let _ = self.raft.trigger().purge_log(old).await;
         }
         match snapshot.and_then(|index| Some((applied::state_at(&self.applied, index)?, index))) {
-            // Nothing has changed since the snapshot. Compact anyway: other groups may have left this one alone in
-            // some segments.
+            // Nothing has changed since the snapshot. Compact anyway, because this group may now be the only one with
+            // live data in some segments.
             Some((state, index)) => self.compactor.snapshot_taken(state, index),
             None => drop(self.raft.trigger().snapshot().await),
         }
@@ -179,8 +179,9 @@ impl Scheduled {
     }
 }
 
-/// A number that increases with each change that a node must know after a restart, before this group has a leader: of
-/// the members, and with queue groups also of access keys and rules, without which those groups must not serve.
+/// A number that increases with each change that a node must know after a restart, before this group has a leader.
+/// These are changes of the members. With queue groups, changes of access keys and rules count too, because those
+/// groups must not serve without them.
 fn revision(state: &State) -> u64 {
     let for_queue_groups = state.access_keys().revision() + u64::from(state.cluster().rules.0);
     let has_queue_groups = !state.members().placement().is_empty();

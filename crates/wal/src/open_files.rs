@@ -68,8 +68,8 @@ impl<F> OpenFiles<F> {
     }
 
     /// Prepares for a copy that replaces the file of the current segment and is then set by [`OpenFiles::set_current`].
-    /// Until then, the old file can be read, and is not reported as the current one, so that nobody takes its replacement
-    /// for a removal.
+    /// Until then, the old file can be read, but is not reported as the current one. Otherwise its replacement would
+    /// look like a removal.
     pub(crate) fn expect_copy(&mut self) {
         self.current = None;
     }

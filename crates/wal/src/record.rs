@@ -142,8 +142,8 @@ pub(crate) fn padded(payload_bytes: usize) -> usize {
 }
 
 impl Stored {
-    /// How many copies of the record are written. Peers have the entries too, but not the small records, so those are
-    /// written twice: damage in one location must not lose them.
+    /// How many copies of the record are written. Entries are written once, because peers have them too. The small
+    /// records exist only on this node, so they are written twice to survive damage in one location.
     pub(crate) fn copies(&self) -> usize {
         match self {
             Stored::Record(Record::Entry { .. } | Record::Retained { .. }) => 1,

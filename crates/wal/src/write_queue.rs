@@ -157,7 +157,7 @@ async fn refuse_all(mut messages: mpsc::UnboundedReceiver<Message>, failure: &Wa
             Message::Append { done, .. } | Message::ClearUnknownLoss(done) => {
                 done(Err(failure.clone()));
             }
-            // Nobody waits for these. Live data is reported again after the log is opened.
+            // No caller waits for these messages. Live data is reported again after the log is opened.
             Message::Live { .. } | Message::Removed(_) => {}
             // Dropping the sender tells the caller that the log is closed.
             Message::Close { done } => drop(done),

@@ -42,9 +42,9 @@ impl Messages {
 }
 
 impl State {
-    /// The dead-letter queue of a queue, and its `maxReceiveCount`. `None` if there is none, if it is the queue itself,
-    /// or if no dead letters can go there now because it does not exist or a channel is full. Messages are then delivered
-    /// again instead of being moved.
+    /// The dead-letter queue of a queue, and its `maxReceiveCount`. `None` if the queue has none, or is its own
+    /// dead-letter queue. Also `None` while the dead-letter queue does not exist, or the channel to it is full.
+    /// Messages are then delivered again instead of being moved.
     pub(super) fn dead_letter_queue_of(&self, key: &QueueKey) -> Option<(QueueKey, u32)> {
         let partition = self.partitions.find(key).ok()?;
         let policy = partition.attributes.redrive_policy.as_ref()?;

@@ -1,11 +1,12 @@
 //! The order in which messages of a FIFO queue are received.
 //!
-//! Messages of a group are received strictly in order. Available are those before the first message in flight. So one
-//! receive can return several messages of a group, and the group is blocked while its first message is in flight.
-//! Delayed messages are not part of the order yet.
+//! Messages of a group are received strictly in order, and only those before the first message in flight are available.
+//! So one receive can return several messages of a group, and the group is blocked while its first message is in
+//! flight. Delayed messages are not part of the order yet.
 //!
-//! Groups are ordered by their first message: by its key or, if it became visible again after a delivery, behind all
-//! messages that were there at that time. So a message that cannot be processed only delays its own group.
+//! Groups are ordered by the position of their first message. That position is the message's key. A message that
+//! becomes visible again after a delivery moves behind all messages that are in the queue at that time. So a message
+//! that cannot be processed only delays its own group.
 //!
 //! The [glossary](crate#glossary) explains *message group*, which is what *group* means in this file.
 

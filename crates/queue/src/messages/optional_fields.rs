@@ -131,7 +131,8 @@ impl Optional {
         }
     }
 
-    /// The fields, which are allocated if need be. The caller must set one, or equal messages would differ in layout.
+    /// The fields, which are allocated if necessary. The caller must set at least one field, or equal messages would
+    /// differ in layout.
     pub(super) fn fields_mut(&mut self) -> &mut OptionalFields {
         self.details_mut().fields_mut()
     }

@@ -50,7 +50,8 @@ pub(crate) struct Pages {
     packed: BTreeMap<PageNumber, PackedPart>,
     /// The number of messages in all open parts.
     open_len: usize,
-    /// The cursor of the round-robin packing, by which no page stays open for good, and none is packed again and again.
+    /// The page that was packed last. Packing proceeds in round-robin order, so that no page stays open for ever, and
+    /// no page is packed again and again.
     last_packed: PageNumber,
     totals: Totals,
     /// The memory of the open and packed parts, including the heap memory of open messages.

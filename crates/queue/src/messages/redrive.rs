@@ -107,7 +107,7 @@ impl State {
         let mut count = 0;
         let mut arrived = 0;
         let mut end = None;
-        // No more messages than there were at the start, since some may return as dead letters in the meantime.
+        // Move no more messages than there were at the start, since some may return as dead letters in the meantime.
         for ordinal in 0..messages_due(&task, parts, self.channels.in_transit(id), now) {
             match self.move_first(source, &task, ordinal, context) {
                 Ok(Step::Arrived) => arrived += 1,

@@ -36,7 +36,8 @@ pub(crate) struct Catalog {
     created: u64,
     /// Pairs of dead-letter queue and source. The dead-letter queue may have been deleted.
     dead_letter_sources: PagedSet<(QueueKey, QueueKey)>,
-    /// When each recently deleted queue was deleted. This has all of the last minute, and possibly some older ones.
+    /// When each recently deleted queue was deleted. This has all deletions of the last minute, and possibly some older
+    /// ones.
     deleted: PagedMap<QueueKey, Millis>,
     deleted_by_age: PagedSet<(Millis, QueueKey)>,
 }

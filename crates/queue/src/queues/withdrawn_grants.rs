@@ -23,7 +23,7 @@ const MAX_BYTES: usize = 32 << 10;
 pub struct WithdrawnGrants {
     /// For each change, a policy with the statements that it has removed, oldest first.
     pub policies: VecDeque<String>,
-    /// Whether older policies were dropped to stay within [`MAX_BYTES`].
+    /// Whether older policies were dropped to stay within `MAX_BYTES`.
     pub is_incomplete: bool,
 }
 

@@ -82,7 +82,7 @@ mod tests {
 
     #[test]
     fn state_hashes_are_stable() {
-        // Worked out by a second program. A string is followed by a byte of 0xff.
+        // The expected values were computed by an independent implementation. A string is followed by a byte of 0xff.
         assert_eq!(stable_hash(&"a"), 0x7125_5321_c192_688b);
         assert_eq!(stable_hash(&"a text of 24 characters."), 0xb3e1_af21_032b_2847);
         assert_eq!(stable_hash(&1_u16), 0x33a4_f7d7_b375_b77b);

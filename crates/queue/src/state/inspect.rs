@@ -149,8 +149,9 @@ impl State {
         self.clock.wall()
     }
 
-    /// The start of `ApproximateAgeOfOldestMessage`: when the first message arrived in this queue, also as a dead letter.
-    /// In a standard queue, up to 1,000 messages that were received three times or more are skipped.
+    /// The time from which `ApproximateAgeOfOldestMessage` is measured: when the oldest message arrived in this queue,
+    /// even if it came as a dead letter. In a standard queue, up to 1,000 messages that were received three times or
+    /// more are skipped.
     pub fn waiting_since(&self, queue: &QueueKey) -> Option<Millis> {
         self.partitions.find(queue).ok()?.messages.waiting_since()
     }

@@ -27,8 +27,8 @@ const IDLE_LIMIT_MILLIS: u64 = 600_000;
 /// The maximum number of sessions before rules 11. A node starts a session at each restart, and this is far more than the
 /// restarts within the idle limit.
 const SESSION_LIMIT: usize = 10_000;
-/// The maximum number of sessions since rules 11, when each long poll has one. It is far more than the number of
-/// receivers that get messages from one Raft group.
+/// The maximum number of sessions since rules 11, under which each long poll has its own session. The limit is far
+/// above the number of receivers that get messages from one Raft group.
 const SESSION_LIMIT_WITH_LONG_POLLS: usize = 250_000;
 /// The capacity, in replies, to which the list of a session shrinks after it has grown large.
 const KEPT_CAPACITY: usize = 4_096;

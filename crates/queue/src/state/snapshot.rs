@@ -76,7 +76,8 @@ enum Part {
     Spread(SpreadPart),
     /// The spans that the clock has skipped. Since rules 15.
     SkippedTime(SkippedTime),
-    /// A recently deleted queue. Since rules 17, like the later variants. Before, these are in the metadata.
+    /// A recently deleted queue. Since rules 17, like the later variants. Under earlier rules, deletions are part of
+    /// the metadata.
     Deletion(Deletion),
     /// The move tasks of a queue, newest first.
     MoveTasks(QueueKey, VecDeque<MoveTask>),

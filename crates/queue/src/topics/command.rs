@@ -323,8 +323,8 @@ pub enum Part {
     Message,
     /// A message with a subject, which only the SNS envelope contains.
     WithSubject(String),
-    /// The text for HTTP endpoints, in place of the preceding message. If there are two for plain HTTP, the second is that
-    /// for Lambda functions. Since rules 6.
+    /// The text for HTTP endpoints, in place of the preceding message. If a message has two such texts for plain HTTP,
+    /// the second is for Lambda functions. Since rules 6.
     TextFor(Scheme),
 }
 

@@ -23,8 +23,8 @@ pub enum Endpoint {
     Email(EmailProtocol, String),
 }
 
-/// Begins the URL of a Lambda function. It has no port, because that of the server that runs functions changes. No real
-/// host is in the domain `invalid` (RFC 2606).
+/// The prefix of the URL of a Lambda function. It has no port, because the port of the server that runs functions can
+/// change. No real host is in the domain `invalid` (RFC 2606).
 const FUNCTIONS: &str = "http://lambda.zonemq.invalid/";
 
 /// The URL under which the Lambda function with this ARN is subscribed.

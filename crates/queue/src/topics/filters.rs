@@ -1,8 +1,8 @@
 //! Evaluates the filter policies of a topic for the messages of a publish.
 //!
-//! The leader does this before it encrypts the bodies, and logs only the results. Another entry may change a policy before
-//! the publish is applied. So the results name the policies that were tried, by a digest, and are valid only for these:
-//! optimistic concurrency control.
+//! The leader does this before it encrypts the bodies, and logs only the results. Another entry may change a policy
+//! before the publish is applied. So the results include a digest of the policies that were evaluated, and are valid
+//! only while that digest matches (optimistic concurrency control).
 //!
 //! The [glossary](crate#glossary) explains *rules*.
 

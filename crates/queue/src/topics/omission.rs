@@ -22,8 +22,9 @@ pub enum Omission {
 }
 
 impl Omission {
-    /// Whether the message is rejected only for its form: its body is not JSON, or all failing keys have the wrong type.
-    /// That suggests a mistake, while a message that also fails by a value is meant for other subscribers.
+    /// Whether the message is rejected only for its form: its body is not JSON, or all failing keys have the wrong
+    /// type. That suggests a mistake. A message that also has a non-matching value is probably meant for other
+    /// subscribers.
     pub fn is_of_form(&self) -> bool {
         match self {
             Omission::Filtered(_, keys) => !keys.is_empty() && keys.iter().all(|it| it.wrong_type.is_some()),

@@ -32,8 +32,8 @@ pub struct Publish {
     pub subscriptions: usize,
     /// The request that has published the message, and the position of the message in it.
     pub origin: (RequestId, usize),
-    /// Why filter policies have rejected the message. The log does not say, so this is empty until the leader adds what it
-    /// has found out for [`origin`](Self::origin).
+    /// Why filter policies have rejected the message. The log does not contain the reasons, so this is empty until the
+    /// leader adds those that it recorded for [`origin`](Self::origin).
     pub omissions: Omissions,
 }
 

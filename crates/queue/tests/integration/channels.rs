@@ -29,16 +29,16 @@ const QUEUES: [&str; 6] = ["last", "second", "first", "copies", "spare", UNDELIV
 enum Network {
     /// A leader reads the next delivery of a channel.
     Read(Index),
-    /// After an answer without refusals, it reads on without an acknowledgement.
+    /// After an answer without refusals, the leader reads the next delivery without logging an acknowledgement.
     ReadOn(Index),
     /// A delivery that was read at any time arrives, perhaps again.
     Deliver(Index),
-    /// So does an answer.
+    /// An answer that was given at any time arrives, perhaps again.
     Acknowledge(Index),
     Snapshots,
 }
 
-/// What a client does.
+/// An action of a client.
 #[derive(Clone, Debug)]
 enum Step {
     Publish { message_group: u8 },
@@ -71,7 +71,7 @@ fn step() -> impl Strategy<Value = Step> {
 
 struct Cluster {
     groups: Groups,
-    /// `.fifo`, or nothing.
+    /// The ending of the queue names: `.fifo`, or nothing.
     ending: &'static str,
     now: Millis,
     requests: u64,
@@ -260,7 +260,7 @@ impl Cluster {
     }
 }
 
-/// One of the last few, which are the ones that still matter.
+/// Picks one of the last few elements, because older ones no longer have any effect.
 fn pick<T: Clone>(which: Index, all: &[T]) -> Option<T> {
     let last = &all[all.len().saturating_sub(6)..];
     (!last.is_empty()).then(|| which.get(last).clone())

@@ -45,7 +45,7 @@ impl Form {
         };
         let body = digests.map(|digests| {
             let mut body = BodyHeader::new("", 1, 2, digests).write(TEXT.len());
-            // The state cannot read it: what stands here does not matter.
+            // The state cannot read the encrypted text, so any bytes will do.
             body.extend([0; TEXT.len() + 16]);
             body
         });
@@ -149,7 +149,7 @@ fn fifo_topic_deduplicates_encrypted_bodies() {
         let original = fixture.publish(first);
         fixture.logged.now = fixture.logged.now + Seconds(299);
         assert_eq!(fixture.publish(then), original, "{first:?}, then {then:?}");
-        // The queue knows it, too.
+        // The queue recognizes the duplicate too.
         fixture.send(then);
         assert_eq!(fixture.logged.state.messages_in(&queue()), 1);
     }

@@ -66,7 +66,7 @@ fn step() -> impl Strategy<Value = Step> {
 enum Hidden {
     No,
     DelayedUntil(u64),
-    /// By the current delay of the queue.
+    /// The message is delayed by the current delay of the queue.
     Delayed,
     InFlightUntil(u64),
 }

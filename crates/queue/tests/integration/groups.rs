@@ -90,12 +90,12 @@ impl Groups {
         (replies.pop().expect("one request, one reply"), events)
     }
 
-    /// What the leader of a group would send to another one now.
+    /// The delivery that the leader of a group would send to another group now.
     pub(crate) fn next_delivery(&self, from: GroupId, to: GroupId) -> Option<Delivery> {
         self.delivery_after(from, to, 0)
     }
 
-    /// The same if the leader knows that the items before `taken` were taken.
+    /// The next delivery if the leader knows that the items before `taken` were taken.
     pub(crate) fn delivery_after(&self, from: GroupId, to: GroupId, taken: u64) -> Option<Delivery> {
         let sender = &self.by_number[&from];
         let delivery = sender.state.next_delivery(to, taken)?;
@@ -116,7 +116,7 @@ pub(crate) fn create_topic(name: &str) -> Command {
     }))
 }
 
-/// With raw delivery.
+/// Subscribes a queue with raw delivery.
 pub(crate) fn subscribe(topic: &str, queue: &str, dead_letter_queue: Option<&str>) -> Command {
     let wanted = SubscriptionOptions { form: Some(DeliveryFormat::Raw), ..SubscriptionOptions::default() };
     Command::Topic(Box::new(TopicCommand::SubscribeWith {

@@ -1,4 +1,4 @@
-//! What the home of a spread queue says about changes that other queue groups have not acknowledged.
+//! Tests how the home of a spread queue reports changes that other queue groups have not acknowledged.
 
 use zonemq_queue::channels::GroupCommand;
 use zonemq_queue::cluster::rules::RulesVersion;

@@ -32,7 +32,7 @@ pub(crate) fn topic_command(step: &mut TestCase, queue: &QueueKey) -> Command {
     }
 }
 
-/// One for each line of the input.
+/// The messages of a step, one for each line of the input.
 pub(crate) fn messages(step: &mut TestCase) -> Vec<NewMessage> {
     let delay = number(step, "delay").map(Seconds);
     let message_group = text(step, "group");

@@ -214,7 +214,7 @@ impl Model {
         )
     }
 
-    /// On the leader's clock.
+    /// When the next message becomes visible, on the leader's clock.
     pub(crate) fn next_visible_at(&mut self, stamp: u64) -> Option<u64> {
         self.touch(stamp);
         let hidden = self.messages.iter().filter_map(|message| match message.hidden {

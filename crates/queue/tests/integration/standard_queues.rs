@@ -229,7 +229,8 @@ impl Fixture {
             })
             .collect();
         assert_eq!(predicted, expected);
-        // Readiness does not look at retention: it may report what has expired, never the reverse.
+        // Readiness ignores retention: it may report a message that has expired, but never misses one that is
+        // receivable.
         if !predicted.is_empty() {
             assert_eq!(ready, Readiness::Now);
         }

@@ -10,7 +10,7 @@ use zonemq_queue::queues::attributes::{AttributeChanges, Change, RedrivePolicy};
 use zonemq_queue::testing::{self, LoggedState, queue_key};
 use zonemq_queue::time::Seconds;
 
-/// More than one batch performs, and less than two.
+/// A number of maintenance steps that is more than one batch performs, and less than two perform.
 const MANY: usize = 30_000;
 
 fn message(name: &str) -> NewMessage {
@@ -155,13 +155,13 @@ fn deduplication_ids_expire_before_they_are_removed() {
     let names = (0..MANY).map(|number| number.to_string());
     let first = fixture.send(names.map(|name| in_a_group(&name)).collect());
     fixture.logged.now.0 += 300_000;
-    // The last one that the first batch cannot forget.
+    // Use the last id, which the first batch has no budget left to forget.
     let last = in_a_group(&(MANY - 1).to_string());
     let again = fixture.send(vec![last.clone()]);
     assert_ne!(again[0], first[MANY - 1], "no duplicate");
     assert_eq!(fixture.logged.state.messages(), MANY as u64 + 1);
     fixture.logged.restore_from_snapshot();
-    // By now the first with this id is forgotten, and the second is not.
+    // By now the first message with this id is forgotten, and the second is not.
     for _ in 0..3 {
         assert_eq!(fixture.send(vec![last.clone()]), again, "a duplicate");
     }
@@ -171,7 +171,7 @@ fn deduplication_ids_expire_before_they_are_removed() {
 #[test]
 fn names_of_deleted_queues_expire_before_they_are_removed() {
     let mut fixture = Fixture::new("orders", AttributeChanges::default());
-    // More than one command forgets.
+    // Delete more queues than one command can forget.
     let names: Vec<String> = (0..250).map(|number| format!("gone-{number}")).collect();
     let create = |name: &str| Command::CreateQueue {
         queue: queue_key(name),
@@ -191,7 +191,7 @@ fn names_of_deleted_queues_expire_before_they_are_removed() {
         assert_eq!(fixture.logged.execute(create(name)), too_early);
     }
     fixture.logged.now.0 += 1;
-    // The last one first: it is forgotten last.
+    // Begin with the last name, because it is forgotten last.
     for name in names.iter().rev() {
         assert_eq!(fixture.logged.execute(create(name)), Ok(Outcome::Exists));
     }

@@ -16,8 +16,8 @@ use crate::types::NodeId;
 
 impl Group {
     /// Whether a backup has asked the leader to pause its [channels](zonemq_queue::channels) to other groups, in order
-    /// to find a moment at which all groups are consistent. The pause only helps it to finish: a backup checks what it
-    /// has captured.
+    /// to find a moment at which all groups are consistent. The pause only helps the backup to finish. Correctness does
+    /// not depend on it, because a backup checks the states that it has captured.
     pub fn are_channels_held(&self) -> bool {
         let until = *self.service().backups.held_until.borrow();
         until.is_some_and(|until| Instant::now() < until)

@@ -42,7 +42,7 @@ const ROUND_TRIPS_PER_COMMIT: u32 = 3;
 /// While round trips dominate, this many entries may be in flight however few requests they have. A further entry needs
 /// a sixteenth of the requests in flight, which spreads the entries over the round trip.
 const PIPELINE_ENTRIES: usize = 16;
-/// The rule for dominating round trips adds no entry once this many bytes are in flight.
+/// Even while round trips dominate, no further entry is pipelined once this many bytes are in flight.
 const PIPELINE_BYTES: usize = ENTRIES_IN_FLIGHT * *FULL_BYTES.end();
 /// A queue with this many visible messages keeps all its consumers busy for a while, even if nothing more is sent.
 const LONG_QUEUE_MESSAGES: u64 = 500;
@@ -247,8 +247,8 @@ impl InFlight {
         self.window.expire(Instant::now(), self.entries.is_empty());
     }
 
-    /// Whether the window is filled by one entry at a time. An entry behind another waits for two syncs, so its time would say
-    /// little about the capacity.
+    /// Whether only one entry may be in flight at a time. An entry behind another waits for two syncs, so its commit
+    /// time would say little about the capacity.
     fn is_in_lockstep(&self) -> bool {
         self.window.is_probing && self.window.work() < *FULL_BYTES.end()
     }

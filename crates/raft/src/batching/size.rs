@@ -1,4 +1,4 @@
-//! What a request costs the log and the state machine.
+//! The cost of a request for the log and the state machine.
 
 use std::ops::{Add, AddAssign, SubAssign};
 

@@ -161,8 +161,8 @@ impl Discovery {
         }
     }
 
-    /// The holder of the id of a bootstrap. Only the id of the cluster's own group is announced to peers, so other
-    /// groups get a dummy.
+    /// The cell that stores the id of this bootstrap. Only the id of the cluster's own group is announced to peers, so
+    /// other groups get a cell that nothing reads.
     fn own_cluster_id(&self) -> OwnClusterId {
         match self.group {
             GroupId::CLUSTER => self.peers.me.cluster_id.clone(),
@@ -193,7 +193,7 @@ impl Discovery {
         answers
     }
 
-    /// Has all other nodes note the cluster id. Returns `false` if one of them does not.
+    /// Asks all other nodes to store the cluster id. Returns `false` if one of them does not.
     async fn all_take_part(&self, cluster_id: ClusterId) -> bool {
         let asked = self.others().map(|node| {
             let asked = self.peers.ask(node, Service::Bootstrap, self.group, &cluster_id);

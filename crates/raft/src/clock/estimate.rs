@@ -18,7 +18,7 @@ const SLEW_DIVISOR: u32 = 1_000;
 const MAX_SLEW_INTERVAL: Duration = Duration::from_secs(10);
 /// The most by which the estimate goes back at the first stamp of a new leader. That leader may have applied entries
 /// late, and then starts behind its predecessor.
-const HANDOVER: Duration = Duration::from_secs(4);
+const NEW_LEADER_SETBACK: Duration = Duration::from_secs(4);
 
 /// The estimate of the queue time. Never earlier than the latest stamp, which the applied state relies on.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -58,8 +58,8 @@ impl Estimate {
     }
 
     /// Adjusts the estimate to the stamp of an applied entry. If the estimate is later, the entry may just have been
-    /// applied late, so the estimate goes back only by what the leader may have slewed, or by [`HANDOVER`] for a new
-    /// leader.
+    /// applied late, so the estimate goes back only by what the leader may have slewed, or by [`NEW_LEADER_SETBACK`]
+    /// for a new leader.
     pub(super) fn learn(&mut self, term: u64, stamp: Duration, elapsed: impl FnOnce() -> Duration) {
         let is_next_leader = term > self.term;
         // A leader learns nothing from its own stamps.
@@ -68,7 +68,7 @@ impl Estimate {
         }
         let elapsed = elapsed();
         let now = self.at(elapsed);
-        let back = if is_next_leader { HANDOVER } else { stamp.saturating_sub(self.latest) / SLEW_DIVISOR };
+        let back = if is_next_leader { NEW_LEADER_SETBACK } else { stamp.saturating_sub(self.latest) / SLEW_DIVISOR };
         // Overwrite `latest` even if it is later: stamps that this node gave in an earlier term may have reached no
         // log.
         self.latest = stamp;
@@ -195,7 +195,7 @@ pub(super) mod tests {
             follower.learn(1, EPOCH + seconds(second), || back);
         }
         let late = span(follower.at(back), EPOCH + back);
-        assert!(late <= seconds(4) + HANDOVER, "{late:?}");
+        assert!(late <= seconds(4) + NEW_LEADER_SETBACK, "{late:?}");
     }
 
     #[test]
@@ -236,7 +236,7 @@ pub(super) mod tests {
         one.settle(2, Duration::from_millis(reported.0), seconds(4));
         let visible_at = one.stamp(seconds(5), EPOCH);
         assert!(span(hidden_at, visible_at) <= seconds(3));
-        // The third node goes back with it once it hears of it.
+        // The third node's time goes back too, once it hears of the new leader.
         let mut three = three;
         three.learn(3, visible_at, || seconds(5));
         assert_eq!(three.at(seconds(5)), visible_at);
@@ -248,7 +248,7 @@ pub(super) mod tests {
         leader.learn(1, EPOCH + seconds(1), || seconds(3));
         leader.term = 2;
         let stamps: Vec<Duration> = (3..=9).map(|second| leader.stamp(seconds(second), EPOCH)).collect();
-        // One was away; the other one has just asked a node that was ahead.
+        // One node was away. The other has just asked a node that was ahead.
         let [away, mut asked] = [settled_at(Duration::ZERO); 2];
         asked.settle(1, EPOCH + seconds(9), seconds(9));
         for mut follower in [away, asked] {

@@ -22,7 +22,8 @@ use crate::clock::lag_notes::{LagNotes, NotedLag};
 use crate::clock::wall_clock;
 
 /// How far behind its predecessor a new leader may have started, as assumed by a node that has not heard of that
-/// leader. This is more than happens in practice, and less than the four seconds by which its followers go back.
+/// leader. This is more than happens in practice, and less than the four seconds by which a follower may set its
+/// estimate back for a new leader.
 const MISSED_HANDOVER: Duration = Duration::from_secs(2);
 /// How often the queue time is compared with the wall clock, in order to warn of a wrong clock.
 const COMPARED_EVERY: Duration = Duration::from_secs(1);

@@ -7,7 +7,7 @@ use super::*;
 use crate::codec;
 
 const PEER: NodeId = 2;
-/// Later than the clock.
+/// A disk time that is later than the clock.
 const AHEAD: DiskTime = 1 << 50;
 
 fn notes() -> Notes {

@@ -139,8 +139,8 @@ impl VoteGuard {
         let _ = complete.await;
     }
 
-    /// With `is_known`, waits until the copy is neither empty nor rolled back. Without, waits until it is one of the
-    /// two.
+    /// If `is_known` is true, waits until the copy is neither empty nor rolled back. If it is false, waits until the
+    /// copy is empty or rolled back.
     pub(crate) async fn until_loss_is_known(&self, is_known: bool) {
         let mut completeness = self.completeness.subscribe();
         // The sender lives as long as `self`.
@@ -311,7 +311,7 @@ impl VoteGuard {
     async fn complete_again(&self) -> Result<(), WalFailed> {
         self.set_missing(None).await?;
         let complete = "the log is complete again: this node votes without restrictions";
-        // For queue groups, this is no warning: each move of a replica ends here.
+        // For queue groups, this is not logged as a warning, because every move of a replica ends here.
         match self.group {
             GroupId::CLUSTER => tracing::warn!(group = 0, "{complete}"),
             GroupId(group) => tracing::info!(group, "{complete}"),

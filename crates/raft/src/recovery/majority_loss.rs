@@ -92,8 +92,8 @@ impl Group {
         Ok(guard.set_missing(missing_until).await?)
     }
 
-    /// The node whose data counts: the `named` one, or for a queue group of which that has no data, the one with the
-    /// most recent log.
+    /// The node whose data counts. That is the `named` node, unless it has no data of this queue group. Then it is the
+    /// node with the most recent log.
     fn source(&self, named: NodeId, answers: &[(NodeId, Option<DataStatus>)]) -> Result<NodeId, RecoveryError> {
         if self.id() == GroupId::CLUSTER {
             return Ok(named);

@@ -51,7 +51,7 @@ pub(crate) async fn run(peers: Peers, wal: Wal) {
         tokio::select! {
             // The senders live as long as `peers`.
             _ = met.changed() => {}
-            // Until the peers have a new disk time, they would accept the disk that this one has replaced.
+            // Until the peers have a new disk time, they would not notice a return to the previous disk.
             _ = rollbacks.changed() => informed.send_modify(BTreeMap::clear),
             () = sleep(pause()) => {}
         }

@@ -28,9 +28,9 @@ pub(super) fn failed(error: &(impl std::error::Error + 'static)) -> RaftRpcError
 pub(super) fn decode_reply(reply: &[u8], me: NodeId, follower: NodeId) -> Result<AppendResult, RaftRpcError> {
     let result: StreamAppendResult = codec::decode(reply).map_err(|error| failed(&error))?;
     Ok(result.map_err(|error| match error {
-        // The follower has voted for this node in a later term: it ran again before it knew that it had won. openraft
-        // does not notice that a vote for itself deposes it, so report a vote for the follower in the next term
-        // instead.
+        // The follower has voted for this node in a later term, because this node ran again before it knew that it had
+        // won. openraft does not notice that a vote for itself deposes it, so report a vote for the follower in the
+        // next term instead.
         StreamAppendError::HigherVote(vote) if vote.leader_id.voted_for == me && !vote.committed => {
             AppendError::HigherVote(Vote::new(vote.leader_id.term + 1, follower))
         }

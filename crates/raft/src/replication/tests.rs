@@ -33,7 +33,7 @@ async fn snapshot_of_term_2() -> Snapshot {
     builder.build_snapshot().await.unwrap()
 }
 
-/// Otherwise, hidden messages would become visible too early if this node leads next.
+/// If the time did not go back, hidden messages would become visible too early once this node leads.
 #[tokio::test]
 async fn queue_time_goes_back_with_a_leader_that_is_known_only_from_a_snapshot() {
     let node = TestNode::start().await;

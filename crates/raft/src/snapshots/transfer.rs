@@ -129,9 +129,8 @@ pub(crate) struct ReceivedBodies {
 
 impl ReceivedBodies {
     /// Lets the transfer of the snapshot `info` skip the bodies that previous transfers have delivered, unless a
-    /// recovery lies in between. If `info` is newer than the snapshot of the previous transfer, it needs no other
-    /// bodies from the entries that were delivered. If it is older, it may, but only those of messages whose deletion
-    /// is committed.
+    /// recovery lies in between. A newer snapshot needs no further bodies from the entries that were delivered. An
+    /// older snapshot may refer to further bodies, but only of messages whose deletion is already committed.
     fn continue_with(&mut self, info: &SnapshotInfo) {
         let (id, before) = self.snapshot;
         let next = info.meta.last_log_id;

@@ -1,7 +1,7 @@
 //! Restores damaged message bodies: fetches them from the peers and writes them to the log again.
 //!
-//! Only a scan of all messages tells a damaged body from one whose message was deleted. Ordinary deletes leave thousands
-//! of those, so each scan decides on many bodies.
+//! Only a scan of all messages can distinguish a damaged body from the body of a deleted message. Ordinary deletes
+//! leave thousands of unreadable bodies, so each scan checks many bodies at once.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -91,8 +91,8 @@ impl ContentRepair {
     }
 
     /// Fetches message bodies from the peers, except those of deleted messages. It also writes the bodies of their
-    /// entries to the log again, durably, with two exceptions: an entry that is not purged yet is restored after its
-    /// purge, and an entry that is still on the disk stays as it is unless all its bodies were found.
+    /// entries to the log again, durably, with two exceptions. An entry that is not purged yet is restored after its
+    /// purge. An entry that is still on the disk stays as it is unless all its bodies were found.
     pub(crate) async fn restore_all(&self, locations: &[ContentLocation]) -> Restored {
         let asked: BTreeSet<&ContentLocation> = locations.iter().collect();
         let wanted = self.wanted_in_entries(locations.iter().copied());

@@ -38,8 +38,9 @@ const MEMBERSHIP: u8 = 2;
 /// The offset of the head in a batch: one byte for the kind of entry, and four for the length of the head.
 const HEAD_OFFSET: usize = 5;
 const CHECKSUM_BYTES: usize = 4;
-/// An estimate of what a content has beside the size that SQS counts: lengths, the sender's account, the checksum,
-/// and the header and tag of an encrypted body. If it is too small, the whole entry is copied into a larger buffer.
+/// An estimate of the bytes that a content has in addition to the size that SQS counts: lengths, the sender's account,
+/// the checksum, and the header and tag of an encrypted body. If the estimate is too small, the whole entry is copied
+/// into a larger buffer.
 const OTHER_CONTENT_BYTES: usize = 160;
 /// The estimated bytes in the head for the batch itself and for each request, without the names of queues.
 const REQUEST_HEAD_BYTES: usize = 64;

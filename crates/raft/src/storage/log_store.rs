@@ -156,8 +156,9 @@ impl LogStore {
         self.log.lock()
     }
 
-    /// Appends a record without waiting for it. The log keeps the order, so this is safe for records that only must not
-    /// overtake earlier ones. A failure shows at the next append or vote, and stops the node.
+    /// Appends a record without waiting until it is durable. The log keeps the order, so this is safe for records whose
+    /// only requirement is not to overtake earlier ones. A failure shows at the next append or vote, and stops the
+    /// node.
     fn append_without_waiting(&self, record: Record) {
         self.wal.append(vec![record], Box::new(|_| {}));
     }
@@ -399,7 +400,8 @@ impl RaftLogStorage<TypeConfig> for LogStore {
 
     async fn purge(&mut self, log_id: LogId) -> Result<(), io::Error> {
         if self.last().is_none_or(|last| last.index < log_id.index) {
-            // Entries after a damaged one may be of another leader than this snapshot, and must not follow it.
+            // Entries after a damaged entry may come from another leader than this snapshot, so they must not be kept
+            // after it.
             let group = self.group;
             let index = Some(log_id.index);
             self.append_without_waiting(Record::TruncateAfter { group, index });

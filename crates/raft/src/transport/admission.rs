@@ -33,8 +33,7 @@ pub(crate) async fn admit<S: AsyncRead + AsyncWrite + Send + Unpin + 'static>(
     let (stream, proven) = match timeout(GREETING_TIMEOUT, peers.me.security.accept(stream)).await? {
         Ok(accepted) => accepted,
         Err(error) => {
-            // A connection that was merely closed is not worth a log line: the peer has stopped, or a port scan has
-            // looked in.
+            // A connection that was merely closed is not worth a log line: the peer has stopped, or it was a port scan.
             if matches!(error.get_ref(), Some(reason) if reason.is::<SecurityError>()) {
                 log_refusal(&error.to_string());
             }
@@ -65,7 +64,9 @@ pub(crate) async fn admit<S: AsyncRead + AsyncWrite + Send + Unpin + 'static>(
             peers.note_other_cluster(from);
             Err(GreetingError::OtherCluster { from })
         }
-        Ok(greeting) if peers.may_be_of_a_copy(&greeting) => Err(GreetingError::UnknownCopy { from: greeting.from }),
+        Ok(greeting) if peers.may_belong_to_restored_copy(&greeting) => {
+            Err(GreetingError::UnknownCopy { from: greeting.from })
+        }
         checked => checked,
     };
     match checked {

@@ -1,8 +1,9 @@
 //! The id of the cluster that this node's data belongs to. Two clusters that were bootstrapped under one name have
 //! different entries at the same indexes, so their nodes must never talk to each other.
 //!
-//! A node with data may not know its id: an early release has created its cluster, or it has not applied its log yet. Such
-//! a node is accepted, except by a cluster that was restored from a backup file, whose original it may belong to.
+//! A node with data may not know its id: an early release has created its cluster, or it has not applied its log yet.
+//! Such a node is accepted. Only a cluster that was restored from a backup file refuses it, because the node may belong
+//! to the original cluster.
 //!
 //! An empty node can be connected to a restored cluster and to its original. Before it follows a leader, it therefore takes
 //! the id of that leader, which ends its connections to the other cluster.
@@ -125,8 +126,8 @@ impl OwnClusterId {
         let _ = self.0.subscribe().wait_for(|it| it.differs_from(theirs)).await;
     }
 
-    /// Whether this node is empty, and the caller belongs to a restored cluster that this node did not find when it
-    /// called that node id itself.
+    /// Whether this node is empty, and the caller belongs to a restored cluster. The result is `false` if this node has
+    /// itself called the caller's node id and found that same cluster there.
     pub(crate) fn is_unknown_copy(&self, caller: &Greeting) -> bool {
         let known = self.0.borrow();
         known.is_empty

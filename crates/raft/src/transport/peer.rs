@@ -7,8 +7,8 @@ use zonemq_world::Address;
 pub(crate) struct PeerAddresses {
     /// The addresses from the configuration and the replicated state, the most likely one first.
     pub(crate) known: Vec<Address>,
-    /// The address that the peer itself has announced. It finds a node that has moved before the replicated state has
-    /// its new address.
+    /// The address that the peer itself has announced. It lets this node reach a peer that has moved, before the
+    /// replicated state has the new address.
     pub(crate) heard: Option<Address>,
 }
 

@@ -177,7 +177,7 @@ impl Peers {
     /// Whether a caller may belong to a restored copy of the cluster that this empty node is waiting for. This is
     /// suspected if the caller's cluster was restored from a backup, and this node knows the caller's id at another
     /// address.
-    pub(crate) fn may_be_of_a_copy(&self, caller: &Greeting) -> bool {
+    pub(crate) fn may_belong_to_restored_copy(&self, caller: &Greeting) -> bool {
         let known = self.known.read();
         let is_elsewhere = |peer: &Peer| {
             let addresses = &peer.addresses.borrow().known;

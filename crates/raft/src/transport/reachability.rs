@@ -23,7 +23,7 @@ use crate::types::NodeId;
 pub(super) struct Unanswered(Mutex<Probe>);
 
 /// The message from which the peer's silence is measured. While `is_open`, it is the first message that was sent after
-/// the peer's latest frame. Otherwise it is the message that was last in that role, and has been answered.
+/// the peer's latest frame. Once the peer responds, `is_open` is cleared and `sent_at` stays.
 #[derive(Debug, Default)]
 struct Probe {
     sent_at: Option<Instant>,

@@ -1,5 +1,5 @@
-//! Limits the large appends, or parts of a snapshot, that wait for a connection. Its queue counts frames, not bytes, so a
-//! sender that is faster than its peer would otherwise read up to a gigabyte into memory.
+//! Limits the large appends, or parts of a snapshot, that wait for a connection. The connection's queue counts frames,
+//! not bytes, so a sender that is faster than its peer would otherwise read up to a gigabyte into memory.
 
 use std::sync::Arc;
 

@@ -17,7 +17,7 @@ async fn entries_do_not_wake_a_task_that_waits_for_the_end_of_a_follower() {
     {
         let polls = Cell::new(0);
         let mut ended = pin!(follower.ended());
-        // It polls a future only after that has been woken.
+        // `FuturesUnordered` polls a future only after that future has been woken.
         let mut waiting = FuturesUnordered::from_iter([poll_fn(|context| {
             polls.set(polls.get() + 1);
             ended.as_mut().poll(context)

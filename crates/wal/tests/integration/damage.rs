@@ -100,7 +100,7 @@ fn a_log_fails_when_its_files_are_removed() {
     });
 }
 
-/// Found by the simulator: after a failed sync, the data can be read until the power fails.
+/// After a failed sync, the data can be read until the power fails.
 #[test]
 fn a_write_with_a_failed_sync_is_written_again_on_recovery() {
     run(async {

@@ -76,7 +76,7 @@ fn writes_wait_for_disk_space_and_survive_power_loss() {
         let mut went_on = 0;
         let mut copied = 0;
         for operation in 0..operations(&steps).await {
-            // Never, or in the middle of the following operations.
+            // The power either stays on, or fails during one of the following operations.
             for power in [None, Some(1 + operation % 14)] {
                 let world = FakeWorld::new(9);
                 let disk = world.fake_disk();

@@ -296,7 +296,7 @@ impl FakeDisk {
         self.platter().names.keys().cloned().collect()
     }
 
-    /// The segments among them, in order.
+    /// The paths of the segment files, in order.
     pub(crate) fn segments(&self) -> Vec<PathBuf> {
         let paths = self.paths().into_iter();
         paths.filter(|path| is_segment(path)).collect()

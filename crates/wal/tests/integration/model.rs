@@ -43,7 +43,7 @@ pub(crate) fn without_empty(groups: &Groups) -> Groups {
     groups.filter(|(_, log)| *log != Model::default()).collect()
 }
 
-/// What was recovered, with all entries read again.
+/// The recovered state, with all entries read again.
 pub(crate) async fn held(wal: &Wal, recovered: &Recovered) -> Result<Groups, ReadError> {
     let mut groups = Groups::new();
     for (group, log) in &recovered.groups {

@@ -145,7 +145,7 @@ async fn live(wal: &Wal, start: Groups, steps: &[Step], random: &impl Random) ->
         wal.append(records, done);
         if matches!(step, Step::Wait) || random.next_u64().is_multiple_of(2) {
             receiver.await.expect("every append is answered");
-            // So that the power also fails while an end mark is written.
+            // Wait, so that the power can also fail while an end mark is written.
             tokio::time::sleep(std::time::Duration::from_millis(30)).await;
         }
     }

@@ -51,7 +51,7 @@ fn queued_bytes(logged: &LoggedState) -> u64 {
     logged.state.memory_of_queues().map(|(_, it)| it).sum()
 }
 
-/// Without the few messages that stay open however long a queue is.
+/// The memory of each message. All are packed first, so that the few that stay open do not distort the result.
 fn bytes_of_each(logged: &mut LoggedState) -> u64 {
     let partitions = &mut logged.state.partitions;
     partitions.change_each(|it| it.messages.pack_all());
@@ -114,7 +114,8 @@ fn create_with_redrive_policy(logged: &mut LoggedState) {
     logged.execute(create).unwrap();
 }
 
-/// Fills the queue `q`, which has a dead-letter queue, with the given number of groups. Returns its size and its reserve for each message.
+/// Fills the queue `q`, which has a dead-letter queue, with the given number of groups. Returns its size and its
+/// reserve for each message.
 fn fill_with_redrive_policy(logged: &mut LoggedState, groups: u64) -> [u64; 2] {
     create_with_redrive_policy(logged);
     fill(logged, |logged, number, mut message| {

@@ -31,7 +31,7 @@ fn message(queue: &QueueKey, number: u64) -> NewMessage {
     }
 }
 
-/// Applies these commands as one batch, of a session that finishes with nothing.
+/// Applies these commands as one batch. Their session finishes no request, so all replies are kept.
 fn apply(state: &mut State, session: u64, commands: Vec<Command>) {
     let requests = (1..).zip(commands).map(|(sequence, command)| testing::request(session, sequence, 0, command));
     let batch = Batch {
@@ -39,7 +39,7 @@ fn apply(state: &mut State, session: u64, commands: Vec<Command>) {
         nonce: u128::MAX - u128::from(session),
         requests: requests.collect(),
     };
-    // The widest numbers there are.
+    // Use the numbers with the longest encodings.
     let location = ContentLocation { index: u64::MAX, offset: u32::MAX, length: u32::MAX };
     let logged = batch.logged_at(std::iter::repeat(location));
     let applied = state.apply(&batch, &logged);
@@ -94,7 +94,7 @@ fn state() -> State {
     let joined = Command::Member(Box::new(MemberCommand::Join { disk, addresses }));
     let others = [requires, secret, limited, bootstrapped, joined];
     apply(&mut state, 3, keys.chain(others).collect());
-    // The policy is one of before them.
+    // Raise the rules to 8, which makes the policy a legacy policy.
     let raised = (2..=8).map(|to| Command::RaiseRules { to: RulesVersion(to) });
     apply(&mut state, 4, raised.collect());
     state

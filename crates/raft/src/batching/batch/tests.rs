@@ -165,7 +165,7 @@ async fn copies_of_published_messages_bound_an_entry_and_the_entries_in_flight()
 
 const ROUND_TRIP: Duration = Duration::from_millis(20);
 
-/// The same as `in_flight`, after many commits that have each taken this long.
+/// Like `in_flight`, after many commits that have each taken this long.
 async fn after_commits_of(time: Duration, entries: &[Size]) -> InFlight {
     let mut in_flight = in_flight(entries);
     for _ in 0..50 {

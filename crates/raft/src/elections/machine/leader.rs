@@ -36,10 +36,12 @@ impl Machine {
         self.stall = Stall::default();
     }
 
-    /// Whether the next heartbeat is sent. A follower that hears a leader votes for no other node. With four voters or
-    /// more, a leader without a majority that reaches one of them would keep that vote from the majority that the
-    /// others need; with three it would not. So it pauses its heartbeats from time to time. The Raft paper has no
-    /// leases, and so no such pause.
+    /// Whether the next heartbeat is sent. A leader without a majority pauses its heartbeats from time to time, if the
+    /// group has four voters or more.
+    ///
+    /// A follower that hears a leader votes for no other node. So without the pause, a leader that reaches just one
+    /// follower could keep the other voters from forming a majority. With three voters, one follower already gives the
+    /// leader a majority. The Raft paper has no leases, and so no such pause.
     pub(in crate::elections) fn sends_heartbeat(&self, view: &View) -> bool {
         let leads_for = view.now.saturating_sub(self.led_since);
         let unanswered_for = view.quorum_age.unwrap_or(leads_for);
@@ -51,9 +53,9 @@ impl Machine {
         view.members.all_voters().len() <= 3 || turns % 2 == 1 || holds_paper_elections()
     }
 
-    /// Whether this node leaves its term now: entries have waited for a majority for too long, and the other voters can
-    /// do without it. It then leaves the election to them. `bytes_of` returns the size of entries. In the Raft paper,
-    /// only a later term deposes a leader.
+    /// Whether this leader steps down now: entries have waited for a majority for too long, and the other voters can
+    /// elect a successor without it. `bytes_of` returns the size of entries. In the Raft paper, only a later term
+    /// deposes a leader.
     pub(in crate::elections) fn steps_down(
         &mut self,
         view: &View,

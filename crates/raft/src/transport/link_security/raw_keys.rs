@@ -144,7 +144,7 @@ impl OwnKeys {
     pub(super) fn server_name(&self) -> Result<ServerName<'static>, Error> {
         let fingerprints: Vec<&str> = self.0.iter().map(|own| &*own.fingerprint).collect();
         let name = format!("{}.zonemq", fingerprints.join("-"));
-        // This fails only with more than seven keys, which nobody has.
+        // This fails only with more than seven keys, which would make the name too long.
         ServerName::try_from(name).map_err(|error| Error::General(error.to_string()))
     }
 
@@ -196,7 +196,7 @@ struct OtherNode(NodeId);
 struct Peer {
     provider: Arc<CryptoProvider>,
     expected: Expected,
-    /// The keys of all members, to name one that is not expected.
+    /// The keys of all members, so that an error can name the member whose key was presented unexpectedly.
     members: Expected,
     hints: Vec<DistinguishedName>,
 }
