@@ -29,6 +29,16 @@ const RETRY_PAUSE: Duration = Duration::from_millis(100);
 const PUBLISHED: &str = "-published";
 /// How far the clock is advanced at once: a little more than the five minutes of deduplication and of a hand-over.
 const JUMP_MILLIS: u64 = 301_000;
+/// The share of pairs of successive sends in which the second is forced to use the queue of the first.
+const SAME_QUEUE_SHARE: f64 = 0.6;
+/// The share of direct sends that are batches, in queues with that feature.
+const BATCH_SHARE: f64 = 0.3;
+/// The share of FIFO sends that are repeated as duplicates.
+const DUPLICATE_SHARE: f64 = 0.15;
+/// The share of receives with an attempt id that are repeated, as if their response had been lost.
+const LOST_RESPONSE_SHARE: f64 = 0.3;
+/// The share of failed messages that are made visible at once. The others wait for their visibility timeout.
+const RETURNED_SHARE: f64 = 0.6;
 
 /// The task of one client of an application.
 #[derive(Clone, Debug)]
@@ -175,18 +185,18 @@ impl<N: Network> ApplicationClient<N> {
                 return;
             };
             let mut others = ways.clone();
-            if self.happens(0.6) {
+            if self.happens(SAME_QUEUE_SHARE) {
                 others.retain(|(it, _)| it.name == queue.name);
             }
             for (queue, published) in [(queue, published)].into_iter().chain(self.pick(&others)) {
                 let mut messages = vec![self.message(queue, group, published)];
-                if !published && queue.has(Feature::Batches) && self.happens(0.3) {
+                if !published && queue.has(Feature::Batches) && self.happens(BATCH_SHARE) {
                     for group in [self.any_group(), group] {
                         messages.push(self.message(queue, group, false));
                     }
                 }
                 self.deliver(queue, &messages).await;
-                if queue.settings.fifo && self.happens(0.15) {
+                if queue.settings.fifo && self.happens(DUPLICATE_SHARE) {
                     // Send the same messages again, as if the sender had forgotten the first request.
                     self.deliver(queue, &messages).await;
                 }
@@ -239,7 +249,7 @@ impl<N: Network> ApplicationClient<N> {
                 attempt: queue.has(Feature::AttemptIds).then(|| self.next_name()),
             };
             let (mut result, mut messages) = self.poll(queue, &poll).await;
-            let is_lost = result == CallResult::Unknown || self.happens(0.3);
+            let is_lost = result == CallResult::Unknown || self.happens(LOST_RESPONSE_SHARE);
             if poll.attempt.is_some() && is_working && is_lost {
                 (result, messages) = self.poll(queue, &poll).await;
             }
@@ -272,13 +282,13 @@ impl<N: Network> ApplicationClient<N> {
 
     /// Deletes the received messages. Until draining begins, the processing of a message sometimes fails instead.
     async fn settle(&mut self, queue: &DrawnQueue, messages: Vec<Delivery>, is_working: bool) {
-        let failures = if queue.has(Feature::DeadLettersOut) { 0.3 } else { 0.05 };
+        let failure_share = if queue.has(Feature::DeadLettersOut) { 0.3 } else { 0.05 };
         let mut handles = messages.into_iter().map(|it| it.handle);
         let mut done = Vec::new();
         while let Some(handle) = handles.next() {
-            if !(is_working && self.happens(failures)) {
+            if !(is_working && self.happens(failure_share)) {
                 done.push(handle);
-            } else if self.happens(0.6) {
+            } else if self.happens(RETURNED_SHARE) {
                 // Return the later messages too, since they must not be processed before the failed message.
                 for handle in [handle].into_iter().chain(&mut handles) {
                     self.client.change_visibility(&queue.name, &handle, 0).await;

@@ -49,7 +49,7 @@ struct State {
     /// The time that the workers have spent, for each queue.
     efforts: Vec<Effort>,
     /// The result of each job of the plan.
-    fates: Vec<Fate>,
+    job_results: Vec<JobResult>,
     /// Attempts that were not made because of [`MAX_OPEN`].
     skipped: u64,
     /// Jobs that a sender began late, because its machine was busy.
@@ -57,7 +57,7 @@ struct State {
 }
 
 #[derive(Clone, Copy, Default)]
-struct Fate {
+struct JobResult {
     acknowledged: Option<Duration>,
     /// A bit for each queue whose workers have done the job.
     done_in: u32,
@@ -86,7 +86,7 @@ impl JobBoard {
         let faults = faults.iter().filter(|it| it.fault.kind.hits_workers());
         Some(JobBoard {
             state: Mutex::new(State {
-                fates: vec![Fate::default(); plan.len()],
+                job_results: vec![JobResult::default(); plan.len()],
                 efforts: vec![Effort::default(); settings.queues.len()],
                 ..State::default()
             }),
@@ -142,7 +142,7 @@ impl JobBoard {
 
     /// Whether the workers of all queues have done a job.
     fn is_done(&self, number: usize) -> bool {
-        self.state().fates[number].done_in.count_ones() as usize == self.settings.queues.len()
+        self.state().job_results[number].done_in.count_ones() as usize == self.settings.queues.len()
     }
 
     fn is_working(&self) -> bool {

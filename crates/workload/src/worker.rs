@@ -22,11 +22,17 @@ const MAX_ROUNDS_PER_QUEUE: u32 = 20;
 /// Maximum number of retries for a FIFO message with an unknown result.
 const RETRIES: u32 = 3;
 /// Processing time of a message that blocks others.
-const WORK: Duration = Duration::from_millis(100);
+const PROCESSING_TIME: Duration = Duration::from_millis(100);
 /// The age from which a receipt handle is stale. It is longer than the visibility timeout.
-const STALE: Duration = Duration::from_millis(3_300);
+const STALE_HANDLE_AGE: Duration = Duration::from_millis(3_300);
 /// How far the clock is advanced at once: a little more than the minimum retention period.
 const ADVANCE_MILLIS: u64 = 61_000;
+/// The share of FIFO sends before which an earlier message is repeated as a duplicate.
+const DUPLICATE_SHARE: f64 = 0.1;
+/// The share of sends that are batches.
+const BATCH_SHARE: f64 = 0.2;
+/// The share of undeleted messages whose visibility timeout is changed.
+const VISIBILITY_CHANGE_SHARE: f64 = 0.3;
 
 /// One client of a workload.
 pub struct Worker<N: Network, C> {
@@ -201,13 +207,13 @@ impl<N: Network, C: Random> Worker<N, C> {
         let is_fifo = self.workload.groups().is_some();
         while self.is_working() {
             self.schedules.begin(&self.client.name, due, self.client.recorder.elapsed());
-            if is_fifo && self.client.happens(0.1) {
+            if is_fifo && self.client.happens(DUPLICATE_SHARE) {
                 // The same message again, as if the sender had forgotten the first request.
                 if let Some(again) = sent.pop_front() {
                     self.client.send(queue, vec![again]).await;
                 }
             }
-            let count = if self.client.happens(0.2) { 3 } else { 1 };
+            let count = if self.client.happens(BATCH_SHARE) { 3 } else { 1 };
             let messages: Vec<NewMessage> = (0..count)
                 .map(|_| {
                     number += 1;
@@ -268,7 +274,7 @@ impl<N: Network, C: Random> Worker<N, C> {
                     }
                     quiet_since = Instant::now();
                     if is_slow {
-                        sleep(WORK).await;
+                        sleep(PROCESSING_TIME).await;
                     }
                     self.settle(queue, messages).await;
                 }
@@ -288,7 +294,7 @@ impl<N: Network, C: Random> Worker<N, C> {
             let forgets = is_working && self.client.happens(self.workload.forgetfulness(queue));
             if !forgets {
                 done.push(message.handle);
-            } else if self.client.happens(0.3) {
+            } else if self.client.happens(VISIBILITY_CHANGE_SHARE) {
                 let seconds = if self.client.happens(0.5) { 0 } else { 5 };
                 self.client.change_visibility(queue, &message.handle, seconds).await;
                 // Later messages of its group must wait.
@@ -311,7 +317,7 @@ impl<N: Network, C: Random> Worker<N, C> {
     /// An expired handle must not delete the message, because another receiver may have it.
     async fn try_a_stale_handle(&mut self, queue: &str) {
         if let Some((since, _)) = self.stale.front()
-            && since.elapsed() > STALE
+            && since.elapsed() > STALE_HANDLE_AGE
             && let Some((_, handle)) = self.stale.pop_front()
         {
             self.client.delete(queue, vec![handle]).await;

@@ -58,7 +58,7 @@ impl HistoryBuilder {
         });
     }
 
-    /// Replaces what the last call has got instead of a result.
+    /// Sets the error that the last call, whose result is unknown, received instead of a response.
     pub(crate) fn got(&mut self, instead: &str) {
         if let Some(Event { kind: EventKind::Unknown { why, .. }, .. }) = self.events.last_mut() {
             instead.clone_into(why);
@@ -167,7 +167,7 @@ impl HistoryBuilder {
         self.deliver(queue, deliveries)
     }
 
-    /// The message alone, when it has been delivered before.
+    /// Receives only this message, which has been delivered before.
     pub(crate) fn receive_again(&mut self, queue: &str, group: &str, body: &str, count: u64) -> String {
         let mut delivery = self.delivery(body, body, count);
         delivery.group = Some(group.to_owned());
@@ -239,7 +239,7 @@ impl HistoryBuilder {
         history
     }
 
-    /// What a verdict on this history counts.
+    /// The counts in the verdict on this history.
     pub(crate) fn summary(&self) -> Summary {
         match judge(&self.build()) {
             Verdict::Pass(summary) | Verdict::Violated(summary, _) => summary,

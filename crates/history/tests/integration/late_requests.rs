@@ -1,11 +1,12 @@
-//! A call that was answered with a server error excuses nothing once it has expired.
+//! Tests that a call which was answered with a server error cannot explain any effect once it has expired.
 
 use zonemq_history::Invariant;
 use zonemq_history::event::{EventKind, NewMessage, Operation, Outcome, Settings};
 
 use crate::builder::{HistoryBuilder, fifo, message, passes, standard, violated};
 
-/// The effect of `given_up` that `rest` shows is a violation only after a server error, its expiry, and the event.
+/// Checks a late effect of the call `given_up`, which the calls in `rest` reveal. It violates `broken` only if the
+/// history has the event `RequestsExpire`, the call got a server error, and the call has expired.
 fn check(settings: &Settings, given_up: &Operation, rest: impl Fn(&mut HistoryBuilder), broken: Invariant) {
     let history = |expires, why, pause| {
         let mut history = HistoryBuilder::with("q", settings.clone());

@@ -1,4 +1,4 @@
-//! Histories that tell the state of the cluster: progress, settings, attempt ids, and the order of publishes.
+//! Histories with events about the health of the cluster: progress, settings, attempt ids, and the order of publishes.
 
 use zonemq_history::Invariant;
 use zonemq_history::event::{EventKind, Health, NewMessage, Operation, Outcome, Settings};
@@ -20,7 +20,7 @@ fn by_state(settings: &Settings, requests: impl Fn(&mut HistoryBuilder)) -> [Vec
     })
 }
 
-/// This violation from this many states on, in the order of [`by_state`].
+/// The expected result of [`by_state`] if `invariant` is violated in the states from index `first` on.
 fn from(first: usize, invariant: Invariant) -> [Vec<Invariant>; 4] {
     [0, 1, 2, 3].map(|at| Vec::from_iter((at >= first).then_some(invariant)))
 }

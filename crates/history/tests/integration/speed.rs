@@ -6,7 +6,8 @@ use std::time::Instant;
 use crate::builder::{HistoryBuilder, fifo};
 use zonemq_history::{Verdict, judge};
 
-/// Three calls a message: 300,000. Only the optimized build is meant to be fast, and judged for it.
+/// The number of messages, each of which takes three calls. Only the optimized build has to be fast, so only it gets
+/// the full number.
 const MESSAGES: u64 = if cfg!(debug_assertions) { 1_000 } else { 100_000 };
 const GROUPS: u64 = 100;
 const CALLS_A_SECOND: f64 = 100_000.0;

@@ -21,7 +21,7 @@ impl JobBoard {
     pub(crate) fn due_sends(&self, until: Duration) -> Vec<(String, DueSends)> {
         let state = self.state();
         let of_sender = |(position, name): (usize, &String)| {
-            let own = self.plan.iter().zip(&state.fates).skip(position).step_by(self.senders);
+            let own = self.plan.iter().zip(&state.job_results).skip(position).step_by(self.senders);
             let mut due = DueSends::default();
             for (job, fate) in own.take_while(|(job, _)| job.due < until) {
                 match fate.acknowledged {

@@ -60,7 +60,7 @@ impl<N: Network, C: Random> Sender<N, C> {
             let deadline = board.recorder.elapsed() + Duration::from_millis(arrivals.timeout_millis);
             if self.send(number, attempt).await {
                 let now = board.recorder.elapsed();
-                board.state().fates[number].acknowledged.get_or_insert(now);
+                board.state().job_results[number].acknowledged.get_or_insert(now);
                 if arrivals.wait_for == WaitFor::Acknowledgement
                     || !board.works_until(deadline).await
                     || board.is_done(number)

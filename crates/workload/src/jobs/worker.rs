@@ -42,7 +42,7 @@ pub(crate) async fn work<N: Network, C: Random>(
                 [workers.fail_percent / 100.0, of_faults].into_iter().any(|share| share > 0.0 && client.happens(share));
             if !is_working || !(end.is_err() || is_unlucky || job.is_some_and(|it| it.is_poison)) {
                 if let Some(number) = number {
-                    board.state().fates[number].done_in |= 1 << position;
+                    board.state().job_results[number].done_in |= 1 << position;
                 }
                 delete(client, &queue.name, &message.handle).await;
             }
