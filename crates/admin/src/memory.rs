@@ -8,31 +8,32 @@ use crate::prediction::names;
 
 /// Operators are warned once this share of the capacity is used.
 pub const WARNING_PERCENT: u64 = 65;
-/// From here on, the largest queues take no messages, and smaller ones follow as the memory fills.
+/// From this share on, the largest queues take no messages. Smaller queues follow as the memory fills.
 pub const REFUSAL_PERCENT: u64 = 80;
-/// Below this, such a queue takes messages slowly if it is being consumed.
+/// Below this share, a queue that would be refused still takes messages slowly if it is being consumed.
 pub const SLOWDOWN_END_PERCENT: u64 = 95;
 
 /// The memory of a node, in its status.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MemoryUse {
-    /// What the process may use in all.
+    /// The total memory that the process may use.
     pub budget_bytes: u64,
-    /// The part of it for stored messages.
+    /// The part of the budget for stored messages.
     pub capacity_bytes: u64,
-    /// An estimate of how much of that part is used.
+    /// An estimate of how much of the capacity is used.
     pub used_bytes: u64,
-    /// The number of its queues that hold messages and take no more.
+    /// The number of the node's queues that hold messages and take no more.
     pub refused_queues: u64,
-    /// Whether even empty queues take none.
+    /// Whether even empty queues take no messages.
     pub refuses_all: bool,
-    /// Followers to which it sends no entries, because their budget is too small.
+    /// The followers to which this node sends no entries, because their budgets are too small.
     pub paused_nodes: BTreeSet<u64>,
-    /// Empty below the warning, and on public paths.
+    /// The queues that take the most memory. Empty below [`WARNING_PERCENT`], and on paths that need no authentication.
     pub largest_queues: Vec<LargeQueue>,
 }
 
-/// A queue with the memory of its messages, or a FIFO topic with that of its deduplication ids, as `topic NAME`.
+/// A queue with the memory of its messages. It can also be a FIFO topic, named `topic NAME`, with the memory of its
+/// deduplication ids.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs, reason = "plain data")]
 pub struct LargeQueue {
@@ -60,7 +61,7 @@ impl MemoryUse {
         self.refuses_all || self.refused_queues > 0
     }
 
-    /// Whether an operator should know of it.
+    /// Whether the memory use needs an operator's attention.
     pub fn needs_attention(&self) -> bool {
         self.percent() >= WARNING_PERCENT || self.refuses_sends() || !self.paused_nodes.is_empty()
     }
@@ -69,7 +70,7 @@ impl MemoryUse {
     pub fn warnings<'m>(nodes: impl IntoIterator<Item = (u64, &'m MemoryUse)>) -> Vec<String> {
         let mut nodes: Vec<_> = nodes.into_iter().filter(|(_, it)| it.needs_attention()).collect();
         let paused: BTreeSet<u64> = nodes.iter().flat_map(|(_, it)| &it.paused_nodes).copied().collect();
-        // Their figures are out of date.
+        // Leave out paused nodes, whose figures are out of date.
         nodes.retain(|(node, _)| !paused.contains(node));
         let Some((node, fullest)) = nodes.iter().rev().max_by_key(|(_, it)| it.percent()) else {
             return Vec::new();

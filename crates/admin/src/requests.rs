@@ -12,7 +12,7 @@ use zonemq_queue::spread::Spreading;
 #[serde(tag = "action", rename_all = "lowercase", deny_unknown_fields)]
 #[allow(missing_docs, reason = "the fields are ids of nodes")]
 pub enum MemberChange {
-    /// Adds a node, or returns the other members to one that has lost its disk.
+    /// Adds a node. If the node is a member that has lost its disk, returns the other members to it instead.
     Join(NewNode),
     /// Removes a node, and gives its vote to another one.
     Replace { node: u64 },
@@ -28,21 +28,21 @@ pub enum MemberChange {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct NewNode {
-    /// Identifies its disk, so that a repeated request gets the same id: see [`NewNode::disk_name`].
+    /// Identifies the node's disk, so that a repeated request gets the same id: see [`NewNode::disk_name`].
     pub disk: String,
-    /// Its availability zone.
+    /// The node's availability zone.
     pub zone: String,
-    /// Its address for clients, with a port.
+    /// The node's address for clients, with a port.
     pub api: String,
-    /// Its address for other nodes, with a port.
+    /// The node's address for other nodes, with a port.
     pub peer: String,
-    /// Its previous id, if it is a member that lost its disk.
+    /// The node's previous id, if it is a member that lost its disk.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub id: Option<u64>,
 }
 
 impl NewNode {
-    /// The 32 hexadecimal digits of a number that no other disk has.
+    /// Formats the unique number of a disk as 32 hexadecimal digits.
     pub fn disk_name(number: u128) -> String {
         format!("{number:032x}")
     }
@@ -80,14 +80,14 @@ pub enum KeyChange {
 pub struct PolicyQuestion {
     /// The account of the caller.
     pub account: String,
-    /// An anonymous caller if absent.
+    /// The user who makes the request. If absent, the caller is anonymous.
     pub user: Option<String>,
     /// The address of the caller.
     pub address: Option<IpAddr>,
     /// Whether the caller uses TLS.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub tls: bool,
-    /// As in policies: `sqs:SendMessage`.
+    /// The action as written in policies, such as `sqs:SendMessage`.
     pub action: String,
     /// The name of the queue.
     pub queue: String,
@@ -101,9 +101,9 @@ pub struct PolicyQuestion {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ScaleRequest {
-    /// Default: those that the cluster has, or else twelve.
+    /// The number of queue groups. Default: as many as the cluster has, or else twelve.
     pub queue_groups: Option<u32>,
-    /// Default: busy queues.
+    /// Which queues are spread automatically. Default: busy queues.
     pub spread_queues: Option<Spreading>,
 }
 
@@ -119,6 +119,6 @@ pub struct RecoverFrom {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ClockAdvance {
-    /// By how much.
+    /// The time by which the clock is advanced.
     pub millis: u64,
 }

@@ -14,7 +14,7 @@ pub use switch::{are_election_timers_stopped, set_election_timers_stopped};
 mod switch {
     use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
-    /// One for the process, so that it also holds for nodes that start later.
+    /// Whether the timers are stopped. The flag is global, so that it also holds for nodes that start later.
     static ARE_STOPPED: AtomicBool = AtomicBool::new(false);
 
     /// Whether no node may start an election by itself.

@@ -1,5 +1,5 @@
-//! Limits that no simulated load reaches. The simulator's build can lower them, so that its runs cover what happens
-//! there.
+//! Limits that no simulated load reaches. The simulator's build can lower them, so that its runs cover the behaviour at
+//! those limits.
 
 /// A limit that may be lower in a simulation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -30,10 +30,10 @@ pub enum Limit {
     BytesInAFrame,
 }
 
-/// The number of rules that only the simulator's build knows.
+/// The number of rules versions that only the simulator's build knows.
 pub const RULES_OF_SIMULATION: u16 = if cfg!(feature = "inject") { 1 } else { 0 };
 
-/// The limit for this process. A released program always has its own.
+/// The limit for this process. A released program always uses `released`.
 #[cfg(not(feature = "inject"))]
 #[inline]
 pub const fn limit(_: Limit, released: usize) -> usize {
@@ -50,7 +50,7 @@ mod shrinking {
 
     use super::Limit;
 
-    /// One set per process, because all nodes of a simulation must agree.
+    /// The lowered limits. They are global, because all nodes of a simulation must agree on them.
     static SMALL: OnceLock<BTreeMap<Limit, usize>> = OnceLock::new();
 
     /// The limit for this process.

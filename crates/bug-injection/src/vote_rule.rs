@@ -37,7 +37,7 @@ mod replacement {
 
     use super::VoteRule;
 
-    /// One for the process, so that it also holds for nodes that start later.
+    /// The replacement rule. It is global, so that it also holds for nodes that start later.
     static RULE: OnceLock<Box<VoteRule>> = OnceLock::new();
 
     /// The rule that replaces Raft's, if there is one.

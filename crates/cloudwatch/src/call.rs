@@ -1,4 +1,4 @@
-//! A valid request with its responses, and a rejected one.
+//! Decoded requests and their responses, and rejected requests and their errors.
 
 use std::collections::BTreeSet;
 
@@ -26,7 +26,7 @@ const OPERATIONS: [(&str, Parse); 3] = [
 /// A valid request.
 #[derive(Clone, Debug)]
 pub struct Call {
-    /// What it asks for.
+    /// The validated input of the request.
     pub question: Question,
     operation: &'static str,
     protocol: Protocol,
@@ -68,7 +68,7 @@ fn text(text: &str) -> Output {
 }
 
 impl Call {
-    /// The name of its operation.
+    /// The name of the operation.
     pub fn operation(&self) -> &'static str {
         self.operation
     }
@@ -78,7 +78,7 @@ impl Call {
         QueueKey { account: self.account.clone(), region: self.region.clone(), name: name.to_owned() }
     }
 
-    /// The queues whose samples it needs, each with the seconds between them.
+    /// The queues whose samples the call needs, each with the seconds between two samples.
     pub fn wanted_samples(&self) -> BTreeSet<(String, u64)> {
         let wanted = |series: &Series| Some((series.source.as_ref().ok()?.0.clone(), series.resolution()));
         match &self.question {
@@ -188,7 +188,7 @@ impl Failure {
         Failure { is_unsupported, ..Failure::new(protocol, StatusCode::BAD_REQUEST, names, &message) }
     }
 
-    /// Rejects a request, whatever it asks for.
+    /// Rejects a request regardless of its operation.
     pub fn denied(request: &Request<Bytes>, denial: Denial, why: &str) -> Failure {
         Failure::of_denial(Protocol::of(request), denial, why)
     }

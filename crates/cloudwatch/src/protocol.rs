@@ -16,9 +16,9 @@ const TARGET: &str = "GraniteServiceVersion20100801.";
 const CBOR_PATH: &str = "/service/GraniteServiceVersion20100801/operation/";
 /// CBOR's tag for seconds since 1970.
 const EPOCH_TAG: u64 = 1;
-/// The deepest parameter of these operations has eight parts.
+/// The maximum number of parts in a parameter's name. The deepest parameter of these operations has eight.
 const MAX_DEPTH: usize = 10;
-/// The longest list has 500 queries.
+/// The maximum length of a list. The longest valid list has 500 queries.
 const MAX_MEMBERS: usize = 1000;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -97,7 +97,8 @@ impl Protocol {
         self.response(output, xml, request_id)
     }
 
-    /// An error. `shape` is its name in the newer protocols, and `code` that in the Query protocol.
+    /// An error response. `shape` is the error's name in the JSON and CBOR protocols, and `code` its name in the Query
+    /// protocol.
     pub(crate) fn write_error(
         self,
         status: StatusCode,
@@ -184,7 +185,7 @@ fn cbor_items(mut cbor: &[u8]) -> usize {
     count
 }
 
-/// The parser has limited its depth.
+/// Converts CBOR to JSON. The recursion is safe, because the parser has limited the depth.
 fn from_cbor(value: Cbor) -> Value {
     match value {
         Cbor::Text(text) => json!(text),

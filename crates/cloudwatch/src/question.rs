@@ -17,11 +17,11 @@ const MAX_QUERIES: usize = 500;
 pub(crate) enum Invalid {
     Missing(&'static str),
     Value(String),
-    /// CloudWatch has this, and zonemq does not.
+    /// The input uses a feature of CloudWatch that zonemq lacks.
     Unsupported(String),
 }
 
-/// What a call asks for.
+/// The validated input of a call.
 #[derive(Clone, Debug)]
 #[allow(missing_docs, reason = "plain data")]
 pub enum Question {
@@ -100,7 +100,8 @@ fn series(metric: &Value, form: &Value, input: &Value) -> Result<Series, Invalid
     Ok(Series { source: source(&name, list(metric, "Dimensions"), form["Unit"].as_str()), name, period, start, end })
 }
 
-/// CloudWatch has no error for a metric that does not exist.
+/// The queue and the metric that a request names, or a sentence that says why there is no such metric. That sentence is
+/// not returned as an error, because CloudWatch has none for a metric that does not exist.
 fn source(name: &str, dimensions: &[Value], unit: Option<&str>) -> Result<(String, Metric), String> {
     let known = METRICS.into_iter().find(|it| it.name == name);
     let metric = known
@@ -154,7 +155,8 @@ impl Question {
         let given = list(input, "MetricDataQueries");
         let is_of_queue = |query: &Value| query["MetricStat"]["Metric"]["Namespace"] == NAMESPACE;
         Question::queries(given, input).map_err(|invalid| match invalid {
-            // Another emulator would answer that the queues have no data.
+            // Reject the request here. If it were passed on, another emulator would answer that the queues have no
+            // data.
             Invalid::Unsupported(why) if given.iter().any(is_of_queue) => Invalid::Value(why),
             other => other,
         })

@@ -2,14 +2,14 @@
 
 use std::collections::BTreeMap;
 
-/// What is known of a queue for one minute, or for a shorter period.
+/// The figures of a queue for one minute, or for a shorter period.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Sample {
-    /// In seconds since 1970.
+    /// The start of the sample's period, in seconds since 1970.
     pub start: u64,
-    /// The messages at its end.
+    /// The messages in the queue at the end of the period.
     pub depth: Option<Depth>,
-    /// The messages that passed during it, if any leader has counted them.
+    /// The messages that passed through the queue during the period, if any leader has counted them.
     pub flow: Option<Flow>,
 }
 
@@ -32,7 +32,7 @@ pub struct Flow {
     pub sent: u64,
     pub received: u64,
     pub deleted: u64,
-    /// Dropped by a FIFO queue, and not among the sent ones.
+    /// The messages that a FIFO queue has dropped as duplicates. They are not counted as sent.
     pub duplicates: u64,
     /// False if a leader may have failed with counts that it had not passed on.
     pub is_complete: bool,
@@ -52,7 +52,7 @@ const fn count(name: &'static str, value: fn(&Sample) -> Option<u64>) -> Metric 
 
 const FIFO_ONLY: &str = "NumberOfDeduplicatedSentMessages";
 
-/// Whether a queue has this one of the [`METRICS`].
+/// Whether a queue has this metric, which is one of the [`METRICS`].
 pub(crate) fn is_of_queue(metric: &str, queue: &str) -> bool {
     metric != FIFO_ONLY || queue.rsplit_once('.').is_some_and(|(_, end)| end == "fifo")
 }
@@ -85,24 +85,25 @@ pub struct Series {
     pub(crate) name: String,
     /// The queue and the metric, or a sentence that says why there is no such metric.
     pub(crate) source: Result<(String, Metric), String>,
-    /// In seconds, like the times.
+    /// The length of a period in seconds. `start` and `end` are in seconds too.
     pub(crate) period: u64,
     pub(crate) start: u64,
     pub(crate) end: u64,
 }
 
 impl Series {
-    /// As in AWS, there is one sample for each minute, so the sum of a minute's samples is the number of messages.
+    /// The seconds between two samples. As in AWS, there is one sample for each minute, unless the period is shorter.
+    /// So the sum of a minute's samples is the number of messages.
     pub(crate) fn resolution(&self) -> u64 {
         self.period.min(60)
     }
 
-    /// Its start, rounded down to that of a sample.
+    /// The start of the series, rounded down to the start of a sample.
     fn first(&self) -> u64 {
         self.start / self.resolution() * self.resolution()
     }
 
-    /// The samples within its times with their values, or why there can be none.
+    /// The samples between the start and the end of the series, with their values, or why there can be none.
     fn values<'s>(&self, all: &'s Samples) -> Result<Vec<(&'s Sample, Option<u64>)>, Gap> {
         let (queue, metric) = self.source.as_ref().map_err(|why| Gap("MetricNotOffered", why.clone()))?;
         let missing =
@@ -122,7 +123,7 @@ impl Series {
         periods
     }
 
-    /// What the periods lack, so that it is not taken for an idle queue.
+    /// Describes missing data, so that a client does not mistake it for an idle queue.
     pub(crate) fn gap(&self, all: &Samples) -> Option<Gap> {
         let values = match self.values(all) {
             Ok(values) if values.iter().all(|(_, it)| it.is_none()) => {
@@ -146,7 +147,7 @@ impl Series {
     }
 }
 
-/// One of [`STATISTICS`].
+/// Computes the statistic with this name, which is one of [`STATISTICS`].
 #[expect(clippy::cast_precision_loss, reason = "CloudWatch has only floating-point numbers")]
 pub(crate) fn statistic(name: &str, values: &[u64]) -> f64 {
     let sum = values.iter().sum::<u64>() as f64;

@@ -36,7 +36,7 @@ pub struct LinkRule {
     pub passage: Passage,
     #[serde(skip_serializing_if = "is_zero")]
     pub latency_millis: u64,
-    /// The most additional random latency.
+    /// The maximum additional random latency.
     #[serde(skip_serializing_if = "is_zero")]
     pub jitter_millis: u64,
     /// The share of lost packets. TCP sends them again, so they show as pauses.
@@ -85,7 +85,7 @@ pub struct DiskRule {
     pub fsync_millis: u64,
     /// Whether the disk is full.
     pub is_full: bool,
-    /// The most that all files together can write. An fsync waits for the writes before it.
+    /// The maximum rate at which all files together can be written. An fsync waits for the writes before it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub bytes_per_second: Option<NonZero<u64>>,
 }

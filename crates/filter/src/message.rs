@@ -13,7 +13,7 @@ use serde_json::{Number, Value};
 
 use crate::number::Decimal;
 
-/// The number of the empty path, and of the place that is in no list.
+/// The number of the empty path. It is also the number of the top-level place, which is in no list.
 pub(crate) const TOP: usize = 0;
 
 /// The body or the attributes of a message, for [`crate::FilterPolicy::matches`].
@@ -125,7 +125,7 @@ impl Message {
         &rest[..rest.partition_point(|it| it.path == path)]
     }
 
-    /// Whether the message has the top level of this path.
+    /// Whether the message has the first name of this path at its top level.
     pub(crate) fn has(&self, path: &str) -> bool {
         let mut levels = path.split('.').scan(TOP, |above, name| {
             *above = self.below(*above, name)?;
@@ -158,7 +158,7 @@ impl Part<'_> {
         Ok(())
     }
 
-    /// The place of what this object or list contains.
+    /// The place of the values that this object or list contains.
     fn inner_place(&mut self) -> usize {
         let element = self.list.map(Place::Element);
         element.map_or(self.place, |it| self.message.add_place(it))
@@ -226,7 +226,7 @@ impl<'de> Visitor<'de> for Part<'_> {
                 message.top_level.insert(path);
             }
             members.next_value_seed(Part::at(message, path, place))?;
-            // Of two members with one name, the last counts. No key has the empty path.
+            // Of two members with the same name, the last counts. No key of a policy has the empty path.
             if let Some(earlier) = leaves_by_path.insert(path, first..message.leaves.len()) {
                 message.leaves[earlier].iter_mut().for_each(|it| it.path = TOP);
             }

@@ -6,7 +6,8 @@ use crate::message::Message;
 use crate::rule::{Rule, type_of};
 use crate::search::{self, Missing};
 
-/// AWS's limit. The product, over all keys that must match together, of the number of rules and the depth of the key.
+/// AWS's limit on the combinations of a policy. They are counted as a product over all keys that must match together,
+/// where each key contributes its number of rules times its depth.
 const MAX_COMBINATIONS: usize = 150;
 /// AWS's limit for top-level keys. The limit on combinations allows at most seven nested keys, since each counts at
 /// least twice.
@@ -37,9 +38,9 @@ pub struct FilterPolicy {
 /// A key of a policy that a message fails.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Mismatch {
-    /// Its path from the top level, separated by dots.
+    /// The key's path from the top level, separated by dots.
     pub key: String,
-    /// Whether the message lacks its top level. Otherwise, no rule holds for the value.
+    /// Whether the message lacks the first name of that path. Otherwise, no rule holds for the value.
     pub is_missing: bool,
     /// Present if no rule of the key holds for any value of that type.
     pub wrong_type: Option<WrongType>,

@@ -46,7 +46,8 @@ impl Rule {
         }
     }
 
-    /// For how many rules it counts in the limit on combinations. Each pattern may search the whole value.
+    /// The weight of this rule in the limit on combinations. Each pattern counts, because it may search the whole
+    /// value.
     pub(crate) fn weight(&self) -> usize {
         match self {
             Rule::AnythingButWildcards(patterns) => patterns.len(),
@@ -54,7 +55,7 @@ impl Rule {
         }
     }
 
-    /// The number of comparisons that it can make with one value.
+    /// The number of comparisons that the rule can make with one value.
     pub(crate) fn comparisons(&self) -> usize {
         match self {
             Rule::AnythingBut(others) => others.len(),
@@ -64,7 +65,7 @@ impl Rule {
         }
     }
 
-    /// A part of these sorted values that contains all for which the rule holds.
+    /// Narrows sorted values down to a range that contains every value for which the rule holds.
     pub(crate) fn candidates<'l>(&self, leaves: &'l [Leaf]) -> &'l [Leaf] {
         let range = |first: Rank<'_>, is_in_range: &dyn Fn(Rank<'_>) -> bool| {
             let rest = &leaves[leaves.partition_point(|it| Rank::of(&it.value) < first)..];
@@ -86,7 +87,7 @@ impl Rule {
         }
     }
 
-    /// The only type of values for which it can hold, if there is one.
+    /// The only type of values for which the rule can hold, if there is one.
     pub(crate) fn needed_type(&self) -> Option<&'static str> {
         match self {
             Rule::Equal(value) => type_of(value),

@@ -2,7 +2,7 @@
 
 use crate::error::PolicyError;
 
-/// AWS's limit for one pattern.
+/// AWS's limit on the number of wildcards in one pattern.
 const MAX_WILDCARDS: usize = 3;
 
 /// Strings with a common property.
@@ -11,7 +11,7 @@ pub(crate) enum TextMatch {
     Equal(String),
     Prefix(String),
     Suffix(String),
-    /// The text before the first `*`, those between two of them, and that after the last.
+    /// The text before the first `*`, the texts between two of them, and the text after the last.
     Wildcard(String, Vec<String>, String),
 }
 

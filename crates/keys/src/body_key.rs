@@ -72,7 +72,7 @@ impl DataKey {
         let aad = Aad::from(&*header);
         let nonce = Nonce::assume_unique_for_key(nonce);
         let tag = self.0.seal_in_place_separate_tag(nonce, aad, text);
-        // This fails only for gigabytes.
+        // This fails only for a message of many gigabytes.
         let tag = tag.unwrap_or_else(|_| unreachable!("a body is short"));
         message.extend_from_slice(tag.as_ref());
     }

@@ -1,7 +1,7 @@
 //! The cluster key: its file format, and the secrets that are derived from it.
 //!
 //! ```text
-//! # What a person reads: lines like this one are passed over.
+//! # Comment lines like this one are ignored.
 //! zonemq-cluster-key-1:0123…ef
 //! ```
 
@@ -53,7 +53,8 @@ pub struct AccessKey {
 }
 
 impl Purpose {
-    /// Must never change, because nodes of different releases have to derive the same secrets.
+    /// The label from which the secret is derived. It must never change, because nodes of different releases have to
+    /// derive the same secrets.
     fn label(self) -> String {
         match self {
             Purpose::Node(id) => format!("node {id}"),

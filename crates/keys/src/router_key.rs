@@ -1,4 +1,4 @@
-//! The key with which a router proves to a node who has called it.
+//! The key with which a router proves the identity of its caller to a node.
 
 use ring::hmac;
 
@@ -9,7 +9,7 @@ use crate::cluster_key::{ClusterKey, Purpose};
 pub struct RouterKey(hmac::Key);
 
 impl RouterKey {
-    /// Derives it from the cluster key.
+    /// Derives the router key from the cluster key.
     pub fn new(key: &ClusterKey) -> RouterKey {
         let secret = key.derive(Purpose::Router);
         RouterKey(hmac::Key::new(hmac::HMAC_SHA256, secret.expose()))

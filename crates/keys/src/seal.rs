@@ -38,7 +38,7 @@ impl Sealer {
         let nonce = Nonce::assume_unique_for_key(random);
         let aad = Aad::from(what);
         let done = self.0.seal_in_place_append_tag(nonce, aad, &mut sealed);
-        // This fails only for gigabytes.
+        // This fails only for a secret of many gigabytes.
         assert!(done.is_ok(), "a secret is short");
         [&random[..], &sealed].concat()
     }

@@ -34,8 +34,8 @@ const GLOBAL: [&str; 30] = [
     "VpcSourceIp",
 ];
 
-/// Whether AWS may have this key, which is no [`ConditionKey`](crate::ConditionKey). The keys of other services and of
-/// identity providers cannot be listed, since any host name can be their prefix.
+/// Whether AWS may have this key, although it is not a [`ConditionKey`](crate::ConditionKey). The keys of other
+/// services and of identity providers cannot be listed, since any host name can be their prefix.
 pub(crate) fn exists_in_aws(key: &str) -> bool {
     let key = key.to_ascii_lowercase();
     match key.split_once(':') {

@@ -92,7 +92,8 @@ impl Condition {
         Ok(Condition { test, is_negated, quantifier, when_absent, key: ConditionKey::named(key), values: values? })
     }
 
-    /// Whether the condition is about where, when or how a request is made, so that one caller can meet it and fail it.
+    /// Whether the condition is about where, when or how a request is made, so that the same caller can meet it in one
+    /// request and fail it in another.
     pub(crate) fn is_circumstantial(&self) -> bool {
         use ConditionKey::{CurrentTime, EpochTime, Referer, SecureTransport, SourceIp, UserAgent};
         matches!(self.key, Some(SourceIp | SecureTransport | UserAgent | Referer | CurrentTime | EpochTime))

@@ -106,7 +106,7 @@ condition_keys! {
 }
 
 impl ConditionKey {
-    /// Whether its value can be the ARN of a user, queue or topic.
+    /// Whether the key's value can be the ARN of a user, queue or topic.
     pub(crate) fn is_arn(&self) -> bool {
         use ConditionKey as Key;
         matches!(self, Key::PrincipalArn | Key::SourceArn | Key::SnsEndpoint)

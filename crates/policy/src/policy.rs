@@ -53,9 +53,9 @@ pub enum Decision {
 pub struct Size {
     /// The number of statements.
     pub statements: usize,
-    /// In the statement that has the most of them.
+    /// The largest number of actions in a statement.
     pub actions: usize,
-    /// In the statement that has the most of them.
+    /// The largest number of conditions in a statement.
     pub conditions: usize,
     /// The largest number of different principals in a statement.
     pub principals: usize,
@@ -132,7 +132,7 @@ impl Policy {
         self.absent_keys.iter().map(String::as_str)
     }
 
-    /// The actions in the text of a policy that match none of these, as they are written.
+    /// The actions in the text of a policy that match no action in `known`, as they are written.
     pub fn actions_besides(text: &str, known: &[String]) -> BTreeSet<String> {
         let known: Vec<String> = known.iter().map(|it| it.to_ascii_lowercase()).collect();
         let statements = statements(text).unwrap_or_default();

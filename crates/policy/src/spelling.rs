@@ -1,13 +1,15 @@
-//! Guesses which name was meant by one that is unknown.
+//! Suggests the known name that a misspelled name was probably meant to be.
 
-/// No known name is half as long, and the comparison takes quadratic time.
+/// Names are compared only up to this length, because the comparison takes quadratic time. Known names are less than
+/// half as long.
 const MAX_CHARACTERS: usize = 100;
-/// One wrong letter in three.
+/// The minimum similarity for a suggestion, which allows one wrong letter in three.
 const MIN_SIMILARITY: f64 = 0.66;
-/// A shorter name is a part of too many others.
+/// The minimum length of a name that is matched as a substring. A shorter name would be part of too many others.
 const MIN_PART: usize = 4;
 
-/// The known name that differs in few letters, or of which one contains the other. Case and punctuation do not count.
+/// The known name that is most similar to `name`. It must differ in few letters, or one of the two must contain the
+/// other. Case and punctuation do not count.
 pub fn likely_meant<'k>(name: &str, known: impl IntoIterator<Item = &'k str>) -> Option<&'k str> {
     let letters = |name: &str| -> String {
         let letters = name.chars().filter(char::is_ascii_alphanumeric).take(MAX_CHARACTERS);

@@ -10,7 +10,7 @@ const SPECIAL_CHARACTERS: [&str; 3] = ["*", "?", "$"];
 #[derive(Clone, Copy)]
 pub(crate) struct Values<'r> {
     pub(crate) context: &'r Context<'r>,
-    /// If not, a variable with a default value matches nothing.
+    /// Whether the default values of variables apply. If not, a variable with a default value matches nothing.
     pub(crate) applies_defaults: bool,
 }
 
@@ -59,7 +59,8 @@ impl Values<'_> {
         Some(filled)
     }
 
-    /// The same for a text in which `*` and `?` are wildcards. In the request's values, they are not.
+    /// Like [`filled_in`](Self::filled_in), for a text in which `*` and `?` are wildcards. In the request's values,
+    /// these characters are literal.
     pub(crate) fn pattern(self, text: &str) -> Option<Pattern> {
         let mut pattern = Pattern::default();
         self.fill_in(text, |part| match part {

@@ -36,7 +36,7 @@ impl Pattern {
         matches(text, &self.0)
     }
 
-    /// The same for ARNs, whose first five parts are compared separately.
+    /// Whether an ARN matches the pattern. The first five parts of the ARN are compared separately.
     pub(crate) fn matches_arn(&self, arn: &str) -> bool {
         let is_colon = |symbol: &Symbol| *symbol == Symbol::Character(':');
         let mut parts = arn.splitn(6, ':');
@@ -59,7 +59,7 @@ pub(crate) fn is_like(text: &str, pattern: &str) -> bool {
     Pattern::of(pattern).matches(text)
 }
 
-/// Takes at most as many steps as the product of both lengths.
+/// Whether a text matches a pattern. Takes at most as many steps as the product of both lengths.
 fn matches(text: &str, pattern: &[Symbol]) -> bool {
     let text: Vec<char> = text.chars().collect();
     let mut at = 0;

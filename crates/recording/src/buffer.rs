@@ -12,11 +12,11 @@ use crate::event::{ElectionStep, Event, EventKind, Role};
 
 /// How long events are kept.
 pub const KEPT_MILLIS: u64 = 60_000;
-/// The same as a duration.
+/// [`KEPT_MILLIS`] as a duration.
 pub const KEPT: Duration = Duration::from_millis(KEPT_MILLIS);
-/// The memory for the events of a node. Under load they go back less than [`KEPT`].
+/// The maximum memory for the events of a node. Under load, the events therefore cover less time than [`KEPT`].
 const MAX_BYTES: usize = 8 << 20;
-/// The most events in one answer, the latest ones.
+/// The maximum number of events in one answer. The latest events are returned.
 const MAX_RETURNED_EVENTS: usize = 50_000;
 
 /// Records the events of a node. Clones share the buffer, and so do the recorders of all Raft groups. The default
@@ -34,18 +34,18 @@ struct Shared {
 
 #[derive(Default)]
 struct Buffer {
-    /// Each with its group.
+    /// The events, each with the id of its Raft group.
     events: VecDeque<(u32, Event)>,
     bytes: usize,
     /// The state of each group before the first event.
     before: BTreeMap<u32, NodeState>,
-    /// The faults that were active then.
+    /// The faults that were active before the first event.
     faults_before: ActiveFaults,
-    /// When the first event that is not in the buffer any more happened, or the recording began.
+    /// The time from which no event is missing: that of the last dropped event, or the start of the recording.
     complete_from: u64,
 }
 
-/// The events with which faults began that have not ended, by their numbers.
+/// The `FaultBegan` event of each active fault, by the fault's number.
 #[derive(Clone, Default)]
 struct ActiveFaults(BTreeMap<u64, EventKind>);
 
@@ -68,7 +68,7 @@ pub(crate) struct NodeState {
     pub(crate) durable: u64,
     pub(crate) committed: u64,
     pub(crate) applied: u64,
-    /// The term and the candidate of its latest vote.
+    /// The term and the candidate of the node's latest vote.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) vote: Option<(u64, u64)>,
 }
@@ -104,12 +104,12 @@ impl NodeState {
 /// The events of one node, for other nodes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Recorded {
-    /// The time of the answer, in microseconds of the node's monotonic clock, as all times.
+    /// The time of the answer. Like all times here, it is in microseconds on the node's monotonic clock.
     pub now: u64,
     /// From this time on, no event is missing.
     pub complete_from: u64,
     pub(crate) before: NodeState,
-    /// How the faults began that were active at `complete_from`.
+    /// The `FaultBegan` events of the faults that were active at `complete_from`.
     #[serde(default)]
     pub(crate) faults_before: Vec<EventKind>,
     /// The events, ordered by time.
@@ -153,7 +153,7 @@ impl Recorder {
         Recorder { shared: Some(Arc::new(shared)), group: 0 }
     }
 
-    /// The recorder for a Raft group. A new recorder is that of group 0.
+    /// The recorder for a Raft group. A new recorder records for group 0.
     #[must_use]
     pub fn of_group(&self, group: u32) -> Recorder {
         Recorder { shared: self.shared.clone(), group }
@@ -167,7 +167,7 @@ impl Recorder {
         }
     }
 
-    /// The events of this group and of the whole node during the last time, at most [`KEPT`].
+    /// The events of this group and of the whole node within the last `time`, which is capped at [`KEPT`].
     pub fn last(&self, time: Duration) -> Recorded {
         let Some(shared) = &self.shared else {
             return Recorded::default();
@@ -243,7 +243,7 @@ mod tests {
         for event in [began(1), began(2), EventKind::FaultEnded(1)] {
             recorder.record(event);
         }
-        // The second time, the buffer has dropped these events.
+        // At the second of these times, the buffer has dropped the events above.
         for now in [5_000_000, 90_000_000] {
             clock.store(now, Ordering::Relaxed);
             recorder.record(EventKind::Applied(1));

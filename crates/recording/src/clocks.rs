@@ -10,8 +10,8 @@ pub struct ClockOffset {
 }
 
 impl ClockOffset {
-    /// Measures the offset of a node that read its clock between two moments of this node's clock. Nodes on the same
-    /// machine have the same clock: a difference of zero is exact if it is possible.
+    /// Measures the offset of a node that read its clock between two moments of this node's clock. If the reading lies
+    /// between those moments, the offset is taken to be exactly zero, as it is for nodes on the same machine.
     pub fn measured(asked: u64, answered: u64, theirs: u64) -> ClockOffset {
         if (asked..=answered).contains(&theirs) {
             return ClockOffset::default();

@@ -20,7 +20,7 @@ pub struct Event(
 pub enum EventKind {
     /// A message was sent to another node, or one has arrived.
     Message {
-        /// Its direction, and whether it is a reply.
+        /// The message's direction, and whether it is a reply.
         step: MessageStep,
         peer: u64,
         /// The kind of request: `Append`.
@@ -73,11 +73,11 @@ pub enum EventKind {
     },
     /// A fault was injected.
     FaultBegan {
-        /// Its number, which is the same on all nodes.
+        /// The fault's number, which is the same on all nodes.
         number: u64,
-        /// The command that injected it: `isolate n1`.
+        /// The command that injected the fault, such as `isolate n1`.
         words: Box<str>,
-        /// The links that it cuts, from one node to another.
+        /// The links that the fault cuts, from one node to another.
         cut: Vec<(u64, u64)>,
     },
     /// A fault was undone, or its time is over.
@@ -88,21 +88,21 @@ pub enum EventKind {
     Election(u64, ElectionStep),
 }
 
-/// What a node does in an election, besides its messages. Candidates are ids of nodes.
+/// A step of a node in an election, other than sending a message. Candidates are given by their node ids.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "step", rename_all = "kebab-case")]
 #[allow(missing_docs, reason = "plain data")]
 pub enum ElectionStep {
-    /// It has stored its vote.
+    /// The node has stored its vote.
     Votes { candidate: u64 },
-    /// It has asked for votes in vain, and has not stored one for itself.
+    /// The node has asked for votes in vain, and has not stored a vote for itself.
     Withdraws,
-    /// It does not answer, because it may have lost entries that the candidate lacks.
+    /// The node does not answer, because it may have lost entries that the candidate lacks.
     Abstains { candidate: u64 },
 }
 
 impl EventKind {
-    /// Whether it concerns the node, and not one of its Raft groups.
+    /// Whether the event concerns the whole node, and not one of its Raft groups.
     pub(crate) fn is_of_whole_node(&self) -> bool {
         matches!(self, EventKind::Call { .. } | EventKind::FaultBegan { .. } | EventKind::FaultEnded(_))
     }
@@ -121,7 +121,7 @@ impl EventKind {
     }
 }
 
-/// What a message between nodes says.
+/// A summary of a message between nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs, reason = "plain data")]
 pub enum RpcSummary {
@@ -139,9 +139,9 @@ pub enum RpcSummary {
     },
     /// A candidate asks for a vote.
     Candidate {
-        /// The term in which it wants to lead.
+        /// The term in which the candidate wants to lead.
         term: u64,
-        /// The last entry of its log.
+        /// The last entry of the candidate's log.
         last: u64,
         /// The term of that entry. Earlier releases do not record it.
         #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -149,9 +149,9 @@ pub enum RpcSummary {
     },
     /// The reply to a candidate, or the refusal of entries.
     Vote {
-        /// Whether it gets the vote.
+        /// Whether the candidate gets the vote.
         granted: bool,
-        /// Why not. Earlier releases do not record it.
+        /// The reason for a refusal. Earlier releases do not record it.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         why: Option<Objection>,
     },
@@ -162,19 +162,19 @@ pub enum RpcSummary {
 #[serde(tag = "reason", rename_all = "kebab-case")]
 #[allow(missing_docs, reason = "plain data")]
 pub enum Objection {
-    /// It has reached this term, which is later, or has a leader.
+    /// The node has reached this term, which is later than the sender's or already has a leader.
     LaterTerm { term: u64 },
-    /// It has voted for the node with this id in the same term.
+    /// The node has voted for this candidate in the same term.
     HasVoted { candidate: u64 },
-    /// Its own log is more up to date, and ends with this entry.
+    /// The node's own log is more up to date, and ends with this entry.
     NewerLog { last: u64, last_term: u64 },
-    /// The lease of its leader has not expired.
+    /// The lease of the node's leader has not expired.
     HearsLeader,
-    /// It leads, and a majority answers it.
+    /// The node leads, and a majority answers it.
     Leads,
-    /// It is asking for votes in the same term.
+    /// The node is asking for votes in the same term.
     IsCandidate,
-    /// Its log does not have the entry before the new ones.
+    /// The node's log lacks the entry before the new ones.
     LacksPrevious,
     /// A rule that a student has written says that the candidate's log is not up to date. Only simulated nodes have one.
     ByRule,
@@ -213,7 +213,7 @@ pub enum MessageStep {
 }
 
 impl MessageStep {
-    /// Whether the node that records it is the sender.
+    /// Whether the node that records this step is the sender.
     pub fn is_sent(self) -> bool {
         matches!(self, MessageStep::Ask | MessageStep::Answer)
     }
@@ -230,13 +230,13 @@ impl MessageStep {
 #[allow(missing_docs, reason = "plain data")]
 pub enum Role {
     Down,
-    /// It follows a leader, or waits for one.
+    /// The node follows a leader, or waits for one.
     #[default]
     Follower,
-    /// It is a candidate in an election.
+    /// The node is a candidate in an election.
     Candidate,
     Leader,
-    /// It receives the log, but does not vote.
+    /// The node receives the log, but does not vote.
     Learner,
 }
 
@@ -256,10 +256,10 @@ impl Role {
 /// An entry of a log, and what it contains.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EntryCommand {
-    /// Its index.
+    /// The entry's index.
     pub index: u64,
-    /// The term of the leader that wrote it.
+    /// The term of the leader that wrote the entry.
     pub term: u64,
-    /// Its first command and the queue of that, or another description.
+    /// The entry's first command with its queue, or another description.
     pub command: Box<str>,
 }

@@ -14,16 +14,16 @@ use crate::recording::{
 #[derive(Clone, Debug)]
 #[allow(missing_docs, reason = "plain data")]
 pub struct NodeBuffer {
-    /// Its id, which other nodes use in their events.
+    /// The node's id, which other nodes use in their events.
     pub id: u64,
     pub node: Node,
     pub recorded: Option<Recorded>,
     pub offset: ClockOffset,
-    /// Commands of entries that are in its log.
+    /// The commands of the entries in the node's log.
     pub commands: Vec<EntryCommand>,
 }
 
-/// How many entries of each log are shown that are older than the recording.
+/// The maximum number of entries of each log that are shown although they are older than the recording.
 const MAX_OLD_ENTRIES: usize = 10;
 
 /// Events of one node on the common time scale.
@@ -137,7 +137,7 @@ fn add_log(track: &Track<'_>, commands: &BTreeMap<(u64, u64), String>, recording
             recording.hand_overs.push(HandOver { at, node, words });
         }
         if let EventKind::Opened(last) = *what {
-            // It had them before.
+            // The node had these entries before it started.
             recording.entries.extend(known(first, last));
         }
         if let EventKind::Appended { from, to, term } = *what {
@@ -152,7 +152,7 @@ fn add_log(track: &Track<'_>, commands: &BTreeMap<(u64, u64), String>, recording
     }
 }
 
-/// The last entries that were in the log of a node before its events, while it ended at `last`.
+/// The last entries that a node's log had before its first event. `last` is the index at which the log then ended.
 fn old_entries(track: &Track<'_>, last: u64) -> BTreeMap<u64, EntryCommand> {
     let mut log = BTreeMap::new();
     let mut replaced = u64::MAX;
@@ -220,7 +220,7 @@ fn messages(tracks: &[Track<'_>], clock_error: u64) -> Vec<Rpc> {
         of_messages.map(move |(at, what)| (at, track.index, what))
     });
     let mut events: Vec<(u64, usize, &EventKind)> = events.collect();
-    // An arrival may seem to be earlier than its sending, by the error of the clocks.
+    // An arrival may seem to be earlier than its sending, by up to the error of the clocks.
     events.sort_by_key(|(at, _, what)| match what {
         EventKind::Message { step, .. } if !step.is_sent() => (at + clock_error, true),
         _ => (*at, false),
@@ -245,7 +245,8 @@ fn messages(tracks: &[Track<'_>], clock_error: u64) -> Vec<Rpc> {
     messages.finish()
 }
 
-/// Every node is notified of a fault. It begins and ends at slightly different times on them.
+/// Merges the faults that the nodes have recorded. Every node is notified of a fault, so it begins and ends at slightly
+/// different times on them.
 fn faults(tracks: &[Track<'_>]) -> Vec<Fault> {
     let earlier = tracks.iter().flat_map(|track| &track.recorded.faults_before).map(|began| (0, began));
     let mut events: Vec<(u64, &EventKind)> = earlier.chain(tracks.iter().flat_map(Track::events)).collect();

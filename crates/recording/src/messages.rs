@@ -5,11 +5,11 @@ use std::collections::BTreeMap;
 use crate::event::{MessageStep, RpcSummary};
 use crate::recording::Rpc;
 
-/// One end of a message, as one of the two nodes has recorded it. Nodes are indexes.
+/// One end of a message, as one of the two nodes has recorded it. Nodes are given by their indexes.
 #[derive(Clone, Copy, Debug)]
 #[allow(missing_docs, reason = "plain data")]
 pub struct Transfer<'a> {
-    /// The node that has recorded it.
+    /// The node that has recorded this end.
     pub node: usize,
     pub peer: usize,
     /// The direction, and whether the message is a reply.
@@ -57,7 +57,7 @@ impl Messages {
         self.rpcs.len()
     }
 
-    /// Whether there are none.
+    /// Whether there are no messages.
     pub fn is_empty(&self) -> bool {
         self.rpcs.is_empty()
     }

@@ -16,9 +16,9 @@ pub struct Recording {
     pub complete_from: Vec<Option<u64>>,
     /// The time at which the recording ends.
     pub end: u64,
-    /// The most by which times of different nodes may be apart, because their clocks are.
+    /// The maximum error between times of different nodes, which comes from comparing their clocks.
     pub clock_error: u64,
-    /// How long a follower waits for its leader before it starts an election, at least.
+    /// The minimum time that a follower waits for its leader before it starts an election.
     pub election_timeout: u64,
     /// The roles at the start, and their changes, ordered by time.
     pub roles: Vec<RoleChange>,
@@ -54,9 +54,9 @@ pub struct Election {
 /// A node.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Node {
-    /// Its name, for example `n1`.
+    /// The node's name, for example `n1`.
     pub name: String,
-    /// Its zone, for example `a`.
+    /// The node's zone, for example `a`.
     pub zone: String,
 }
 
@@ -77,7 +77,7 @@ pub struct RoleChange {
 pub struct HandOver {
     pub at: u64,
     pub node: usize,
-    /// Its successor and the reason, as a sentence without a full stop.
+    /// The successor and the reason, as a sentence without a full stop.
     pub words: String,
 }
 
@@ -102,13 +102,13 @@ pub struct Progress {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs, reason = "plain data")]
 pub struct Entry {
-    /// The time at which it was appended.
+    /// The time at which the entry was appended.
     pub at: u64,
     pub node: usize,
     pub index: u64,
-    /// The term of the leader that wrote it.
+    /// The term of the leader that wrote the entry.
     pub term: u64,
-    /// Its first command and the queue of that, or another description; empty if it is unknown.
+    /// The entry's first command with its queue, or another description; empty if it is unknown.
     pub command: String,
 }
 
@@ -118,26 +118,26 @@ pub struct Entry {
 pub struct Rpc {
     pub from: usize,
     pub to: usize,
-    /// Its kind: `append`, `vote`, `snapshot`, `forward`, or a response.
+    /// The kind of message: `append`, `vote`, `snapshot`, `forward`, or a response.
     pub kind: String,
     /// Details, for example entries and term.
     pub words: String,
-    /// The same as fields. A reply that accepts entries has none.
+    /// The details of `words` as structured fields. A reply that accepts entries has none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub says: Option<RpcSummary>,
     /// In a reply: the fields of its request.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub answers: Option<RpcSummary>,
-    /// The time when it was sent.
+    /// The time when the message was sent.
     pub sent: u64,
-    /// The time when it arrived, if it did.
+    /// The time when the message arrived, if it did.
     pub received: Option<u64>,
 }
 
 /// A request of a client.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClientCall {
-    /// The node that has answered it.
+    /// The node that has answered the request.
     pub node: usize,
     /// The operation: `SendMessage`.
     pub operation: String,
@@ -145,7 +145,7 @@ pub struct ClientCall {
     pub queue: Option<String>,
     /// The time when the request arrived.
     pub from: u64,
-    /// The time when it was answered.
+    /// The time when the request was answered.
     pub to: u64,
     /// `OK`, or the error code.
     pub outcome: String,
@@ -154,20 +154,20 @@ pub struct ClientCall {
 /// An injected fault.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Fault {
-    /// The command that injected it: `isolate n1`.
+    /// The command that injected the fault, such as `isolate n1`.
     pub words: String,
-    /// The links that it cuts, from one node to another.
+    /// The links that the fault cuts, from one node to another.
     pub cut: Vec<(usize, usize)>,
-    /// What it does, if it is one of the faults of lessons.
+    /// The effect of the fault, if it is one of the faults that lessons use.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub effect: Option<FaultEffect>,
-    /// The time when the first node has applied it; 0 if that was before the recording.
+    /// The time when the first node applied the fault; 0 if that was before the recording.
     pub from: u64,
-    /// The time when the last node has ended it; `None` if it is still active.
+    /// The time when the last node ended the fault; `None` if it is still active.
     pub to: Option<u64>,
 }
 
-/// What a fault does, and to whom. Nodes have their names.
+/// The effect of a fault. Nodes are given by their names.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "kind", rename_all = "kebab-case")]
 #[allow(missing_docs, reason = "plain data")]
@@ -177,7 +177,7 @@ pub enum FaultEffect {
         node: String,
         holds: bool,
     },
-    /// The same for one link.
+    /// One link is cut. `holds` has the same meaning as in `Isolate`.
     Cut {
         node: String,
         peer: String,

@@ -6,7 +6,7 @@
 use http::header::HOST;
 use http::{HeaderMap, Request, Uri};
 
-/// More combinations than proxies produce in practice.
+/// The maximum number of combinations that are tried, which is more than proxies produce in practice.
 pub(crate) const MAX_COMBINATIONS: usize = 24;
 
 /// A host and a path that the client may have used.

@@ -14,7 +14,7 @@ pub enum Refusal {
     Expired {
         /// The time at which the request was signed.
         signed: UnixSeconds,
-        /// When it may have been made.
+        /// The earliest time of signing that is accepted.
         earliest: UnixSeconds,
         /// The time on this node.
         now: UnixSeconds,
@@ -24,7 +24,7 @@ pub enum Refusal {
     NotYetCurrent {
         /// The time at which the request was signed.
         signed: UnixSeconds,
-        /// When it may have been made.
+        /// The latest time of signing that is accepted.
         latest: UnixSeconds,
         /// The time on this node.
         now: UnixSeconds,

@@ -25,8 +25,8 @@ impl Signature<'_> {
         self.add_with(&mut None, request, now);
     }
 
-    /// The same for a client with many requests, which keeps its last signing key: deriving one takes longer than
-    /// signing.
+    /// Like [`add_to`](Self::add_to), for a client with many requests. `last` caches the signing key, because deriving
+    /// a key takes longer than signing.
     pub fn add_with(&self, last: &mut Option<(Scope, SigningKey)>, request: &mut Request<Bytes>, now: UnixSeconds) {
         let date = now.to_string();
         let day = date.split('T').next().unwrap_or_default().to_owned();

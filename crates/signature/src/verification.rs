@@ -20,7 +20,7 @@ const FALLBACK_SERVICE: &str = "s3";
 const VALID_SECONDS: u64 = 15 * 60;
 const CONTENT_HASH: HeaderName = HeaderName::from_static("x-amz-content-sha256");
 pub(crate) const SIGNED_AT: HeaderName = HeaderName::from_static("x-amz-date");
-/// Longer than any valid combination of access key, region and service.
+/// The maximum length of a credential scope, which exceeds any valid combination of access key, region and service.
 const MAX_SCOPE_BYTES: usize = 512;
 
 /// The signature of a request and the identity that it claims, which must not be trusted before [`Claim::check`].

@@ -42,8 +42,8 @@ pub fn needs_no_topic(request: &Request<Bytes>) -> bool {
     let Ok(input) = parameters(request).map(Parameters) else {
         return false;
     };
-    let is_to_device =
-        input.given("PhoneNumber").is_some() || input.given("TargetArn").is_some_and(crate::publish::is_of_device);
+    let is_to_device = input.given("PhoneNumber").is_some()
+        || input.given("TargetArn").is_some_and(crate::publish::is_mobile_endpoint);
     match input.given("Action").map(Operation::named) {
         Some(Some(Operation::Publish)) => is_to_device && input.given("TopicArn").is_none(),
         Some(None) => input.given("ResourceArn").is_none(),

@@ -8,7 +8,7 @@ use crate::endpoint_url::EndpointUrl;
 use crate::error::Error;
 use crate::parameters::Parameters;
 
-/// The limit of SMTP.
+/// The maximum length of an e-mail address in SMTP.
 const EMAIL_ADDRESS_BYTES: usize = 254;
 const FUNCTION_ARN_BYTES: usize = 512;
 

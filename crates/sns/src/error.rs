@@ -9,7 +9,8 @@ use zonemq_queue::topics::command::TopicError;
 
 use crate::operation::Operation;
 
-/// Among the extensions of a response if a topic or subscription exists with other attributes. SNS has no code for that.
+/// A marker in the extensions of a response: a topic or subscription exists with other attributes. SNS has no error
+/// code for that.
 #[derive(Clone, Copy, Debug)]
 pub struct HasOtherAttributes;
 
@@ -134,7 +135,7 @@ pub(crate) fn refused(error: CommandError, operation: Operation) -> Error {
             Kind::ServiceUnavailable,
             "The cluster's disks are full. Messages can still be received and deleted. Publishing works again once there is space.",
         ),
-        // Not `Throttled` of the API's model, which boto3 does not retry in its standard mode.
+        // The API's model has the code `Throttled` for this, but boto3 does not retry that code in its standard mode.
         CommandError::Overloaded | CommandError::MemoryFull => {
             Error::new(Kind::Throttling, format!("Nothing was published, because {error}. Try again later."))
         }

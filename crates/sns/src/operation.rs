@@ -11,7 +11,7 @@ macro_rules! operations {
         }
 
         impl Operation {
-            /// All of them.
+            /// All operations.
             pub const ALL: &[Operation] = &[$(Operation::$name),+];
 
             /// The name as AWS writes it.

@@ -25,7 +25,7 @@ fn topic(input: &Parameters, caller: &RequestCaller) -> Result<TopicKey, Error> 
         ));
     }
     match input.given("TargetArn") {
-        Some(target) if is_of_device(target) => {
+        Some(target) if is_mobile_endpoint(target) => {
             Err(Error::invalid("TargetArn Reason: No endpoint found for the target arn specified"))
         }
         Some(target) => arn::topic(Some(target), "TargetArn", &caller.region),
@@ -38,8 +38,9 @@ fn topic(input: &Parameters, caller: &RequestCaller) -> Result<TopicKey, Error> 
     }
 }
 
-/// Whether an ARN names an endpoint of mobile push. Some emulators derive it from that of its application.
-pub(crate) fn is_of_device(arn: &str) -> bool {
+/// Whether an ARN names an endpoint of mobile push. Some emulators derive such an ARN from the ARN of the endpoint's
+/// application.
+pub(crate) fn is_mobile_endpoint(arn: &str) -> bool {
     arn.contains(":endpoint/") || arn.contains(":app/")
 }
 

@@ -23,7 +23,7 @@ use crate::parameters::Parameters;
 use crate::topics::{PAGE, after, asked, encode};
 
 const DELIVERY_POLICY_BYTES: usize = 4 << 10;
-/// Limits the size of snapshots, which contain all filter policies.
+/// The maximum size of a filter policy. It limits the size of snapshots, which contain all filter policies.
 const FILTER_POLICY_BYTES: usize = 128 << 10;
 
 pub(crate) fn subscribe(input: &Parameters, caller: &RequestCaller) -> Result<(Command, ResponseEncoder), Error> {

@@ -22,6 +22,10 @@ use crate::permissions::check_policy;
 const NAME_CHARACTERS: usize = 256;
 /// Maximum size of an attribute, including policies.
 pub(crate) const ATTRIBUTE_BYTES: usize = 30_720;
+/// Maximum length of the key of a tag.
+const TAG_KEY_CHARACTERS: usize = 128;
+/// Maximum length of the value of a tag.
+const TAG_VALUE_CHARACTERS: usize = 256;
 pub(crate) const PAGE: u16 = 100;
 /// Attributes that can be set. They are stored and returned as they are.
 const ATTRIBUTES: [&str; 7] = [
@@ -177,7 +181,7 @@ fn is_archive_policy(text: &str) -> bool {
     policy.is_empty() && days.is_some_and(|days| (1..=365).contains(&days))
 }
 
-/// An empty value means the default.
+/// Whether a value is a valid `MaximumMessageSize`. An empty value means the default.
 fn is_message_size(value: &str) -> bool {
     let size = value.parse();
     value.is_empty() || size.is_ok_and(|size: u32| (1_024..=1_048_576).contains(&size))
@@ -188,7 +192,7 @@ fn tags(input: &Parameters) -> Result<BTreeMap<String, String>, Error> {
     for mut tag in input.list("Tags") {
         let key = tag.0.remove("Key").unwrap_or_default();
         let value = tag.0.remove("Value").unwrap_or_default();
-        if !(1..=128).contains(&key.chars().count()) || value.chars().count() > 256 {
+        if !(1..=TAG_KEY_CHARACTERS).contains(&key.chars().count()) || value.chars().count() > TAG_VALUE_CHARACTERS {
             return Err(Error::invalid("Tags"));
         }
         if tags.insert(key, value).is_some() {

@@ -20,8 +20,8 @@ use crate::queue_address::is_region_open;
 use crate::queue_attributes::Ignored;
 use crate::topic_signatures::Signatures;
 
-/// Whether a request is for SQS by its target, its path and its signature, like those of all current SDKs. No other
-/// service needs to look at it then.
+/// Whether the target, the path and the signature of a request all show that it is for SQS, as with all current SDKs.
+/// No other service then needs to look at the request.
 pub fn is_certainly_asked(request: &Request<Bytes>) -> bool {
     json::has_target_of_sqs(request) && request.uri() == "/" && is_signed_for_sqs(request.headers())
 }
@@ -163,7 +163,7 @@ impl Call {
         }
     }
 
-    /// The same for a receive, which must then be answered with these messages.
+    /// Like [`share_sums`](Self::share_sums), for a receive, which must then be answered with these messages.
     pub fn share_sums_of(&mut self, messages: &[ReceivedMessage], shared: &SharedMd5) {
         if let Completion::ReceiveMessage(selection) = &mut self.completion {
             selection.share_sums(messages, shared);
@@ -193,7 +193,7 @@ impl Call {
         }
     }
 
-    /// The response if the queue does not exist, but these of the same name do.
+    /// The response if the queue does not exist, but `others` with the same name exist in other accounts or regions.
     pub fn queue_is_elsewhere(self, others: &[QueueKey], request_id: &str) -> Response<Bytes> {
         let error = Error::queue_is_elsewhere(others);
         self.protocol.refusal(error).into_response(request_id)
@@ -214,7 +214,7 @@ pub struct Failure {
     refusal: Refusal,
 }
 
-/// Why a request is denied, whatever it asks for.
+/// Why a request is denied regardless of its operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Denial {
     /// The caller does not have the permission.
@@ -250,7 +250,7 @@ impl Failure {
         Failure { operation: None, refusal: protocol.refusal(error) }
     }
 
-    /// The error for a request that is denied, whatever it asks for.
+    /// The error for a request that is denied regardless of its operation.
     pub fn denied(request: &Request<Bytes>, denial: Denial, why: &str) -> Failure {
         let code = match denial {
             Denial::Access => ErrorCode::AccessDenied,

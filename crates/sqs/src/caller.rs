@@ -97,7 +97,7 @@ impl<'r> Caller<'r> {
         }
     }
 
-    /// The queue to which the request refers in this way.
+    /// The queue with this account, region and name, unless the server has found that the request means another one.
     pub(crate) fn queue(&self, account: &str, region: &str, name: &str) -> QueueKey {
         self.meant.cloned().unwrap_or_else(|| QueueKey {
             account: account.to_owned(),
@@ -116,8 +116,8 @@ impl<'r> Caller<'r> {
         queue.region == self.region || self.finds_by_name(queue)
     }
 
-    /// Whether a queue may have this dead-letter queue. Both need the same account and region, unless one is found by
-    /// its name, and one is in the account of such queues.
+    /// Whether `source` may have `target` as its dead-letter queue. Usually both need the same account and region. A
+    /// queue that is found by its name alone is exempt, provided that it or the source is in the default account.
     pub(crate) fn may_redrive(&self, source: &QueueKey, target: &QueueKey) -> bool {
         let is_default = |queue: &QueueKey| queue.account == self.defaults.account;
         (source.account == target.account && source.region == target.region)
@@ -204,7 +204,7 @@ fn credential_scope(headers: &HeaderMap) -> Option<CredentialScope<'_>> {
     }))
 }
 
-/// Reads the same from a presigned URL.
+/// Reads the credential scope from a presigned URL.
 fn presigned_scope(query: &str) -> Option<CredentialScope<'_>> {
     let mut parameters = query.split('&');
     let credential = parameters.find_map(|it| it.strip_prefix("X-Amz-Credential="))?;

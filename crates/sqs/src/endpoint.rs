@@ -13,12 +13,13 @@ use crate::defaults::Defaults;
 const FORWARDED_HOST: HeaderName = HeaderName::from_static("x-forwarded-host");
 const FORWARDED_PROTO: HeaderName = HeaderName::from_static("x-forwarded-proto");
 
-/// The beginning of all queue URLs, displayed without a trailing slash. Each receive keeps it, and few display it.
+/// The beginning of all queue URLs, displayed without a trailing slash. It is formatted only on demand, because every
+/// receive stores it and few use it.
 #[derive(Debug)]
 pub(crate) enum Endpoint {
-    /// The operator has named it.
+    /// A URL that the operator has configured.
     Configured(String),
-    /// The request has named it.
+    /// The scheme and the host that the request has used.
     Requested {
         scheme: &'static str,
         host: String,

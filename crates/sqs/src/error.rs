@@ -162,7 +162,8 @@ impl Error {
         Error::new(ErrorCode::QueueDoesNotExist, "The specified queue does not exist.")
     }
 
-    /// The same, with the first places at which a queue of that name exists.
+    /// Like [`queue_does_not_exist`](Self::queue_does_not_exist), but lists the first few regions and accounts that
+    /// have a queue of that name.
     pub(crate) fn queue_is_elsewhere(others: &[zonemq_queue::ids::QueueKey]) -> Error {
         const NAMED: usize = 3;
         let locations = others.iter().take(NAMED);
@@ -368,7 +369,8 @@ pub(crate) fn refused(error: CommandError, subject: &Subject) -> Error {
     }
 }
 
-/// The same for an entry of a batch, where AWS uses shorter messages and a single code for invalid receipt handles.
+/// Like [`refused`], for an entry of a batch. There AWS uses shorter messages, and a single code for
+/// invalid receipt handles.
 pub(crate) fn refused_entry(error: CommandError, subject: &Subject) -> Error {
     let sentence = match error {
         CommandError::ReceiptHandleHasExpired => "The receipt handle has expired".to_owned(),

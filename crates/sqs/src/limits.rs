@@ -27,7 +27,7 @@ pub(crate) const TAG_KEY_CHARACTERS: usize = 128;
 pub(crate) const TAG_VALUE_CHARACTERS: usize = 256;
 pub(crate) const POLICY_BYTES: usize = 8192;
 pub(crate) const POLICY_STATEMENTS: usize = 20;
-/// Limits of one policy statement: this and the next two.
+/// The maximum number of actions in one policy statement. The next two limits also apply to each statement.
 pub(crate) const POLICY_ACTIONS: usize = 7;
 pub(crate) const POLICY_CONDITIONS: usize = 10;
 pub(crate) const POLICY_PRINCIPALS: usize = 50;

@@ -15,7 +15,7 @@ use crate::protocol::json::as_text;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Md5Sum([u8; 16]);
 
-/// Computing all sums side by side takes about as long as this many of the longest body in sequence.
+/// Computing all sums side by side takes about as long as hashing the longest body this many times.
 const SIMD_BREAK_EVEN: usize = 3;
 
 /// The sum of a message body.

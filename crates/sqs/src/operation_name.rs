@@ -11,7 +11,7 @@ macro_rules! operations {
         }
 
         impl OperationName {
-            /// All of them, in alphabetical order.
+            /// All operations, in alphabetical order.
             pub const ALL: &[OperationName] = &[$(OperationName::$name),+];
 
             /// The name as SQS writes it.
@@ -58,7 +58,7 @@ operations!(
 );
 
 impl OperationName {
-    /// Whether its input has a `QueueUrl`.
+    /// Whether the operation's input has a `QueueUrl`.
     pub(crate) fn is_about_a_queue_url(self) -> bool {
         match self {
             OperationName::CancelMessageMoveTask

@@ -16,7 +16,7 @@ const SENTENCE: &str = "This server is zonemq, which has only SQS, SNS and GetCa
                         zonemq-localstack, add the service to the variable SERVICES.";
 const CBOR_PROTOCOL: &str = "smithy-protocol";
 
-/// A request for a service that is not here.
+/// A request for an AWS service that zonemq does not implement.
 #[derive(Clone, Copy, Debug)]
 pub struct OtherService(ErrorForm);
 
@@ -31,13 +31,14 @@ enum ErrorForm {
 }
 
 impl OtherService {
-    /// For a request that is no operation of this server: present if its signature or its target names another service.
+    /// Recognizes a request whose signature or target names another service. Call this only for requests that are no
+    /// operation of this server.
     pub fn of(request: &Request<Bytes>) -> Option<OtherService> {
         ErrorForm::of(request).map(OtherService)
     }
 
-    /// Whether the headers of a request prove that it is for another service. Requests for STS and CloudWatch are not,
-    /// since some of their operations are here.
+    /// Whether the headers of a request prove that it is for another service. This is never so for STS and CloudWatch,
+    /// since zonemq implements some of their operations.
     pub fn is_certain(head: &Request<Bytes>) -> bool {
         let query = head.uri().query().unwrap_or_default();
         let has_action = query.split('&').any(|it| it.starts_with("Action="));
@@ -69,7 +70,7 @@ impl OtherService {
             .map_or_else(|| parameters.any(|it| it.starts_with(b"Action=AssumeRole")), |it| it == "sts")
     }
 
-    /// The refusal.
+    /// The response that refuses the request.
     pub fn into_response(self, request_id: &str) -> Response<Bytes> {
         let OtherService(form) = self;
         let mut response = form.response(StatusCode::BAD_REQUEST, form.code(), SENTENCE);
@@ -79,7 +80,7 @@ impl OtherService {
         response
     }
 
-    /// Any other error for a request with these headers. If they name no service, it is taken for S3.
+    /// An error in the protocol of the service that the headers name. If they name none, S3's protocol is used.
     pub fn error(head: &Request<Bytes>, status: StatusCode, code: &'static str, message: &str) -> Response<Bytes> {
         let form = ErrorForm::of(head).unwrap_or(ErrorForm::S3);
         form.response(status, code, message)
@@ -90,14 +91,15 @@ fn header<'r>(head: &'r Request<Bytes>, name: &str) -> &'r str {
     head.headers().get(name).and_then(|it| it.to_str().ok()).unwrap_or_default()
 }
 
-/// Version 2, with which boto3 presigns URLs by default. That of SQS names its version.
+/// Whether a request has an S3 signature of version 2, with which boto3 presigns URLs by default. A version 2 signature
+/// for SQS differs in having the parameter `SignatureVersion`.
 fn has_old_signature_of_s3(head: &Request<Bytes>) -> bool {
     let has = |name| head.uri().query().unwrap_or_default().split('&').any(|it| it.starts_with(name));
     (has("AWSAccessKeyId=") && has("Expires=") && !has("SignatureVersion=") && !has("Action="))
         || (header(head, "authorization").starts_with("AWS ") && head.method() != Method::POST && !has("Action="))
 }
 
-/// Whether the request that a browser asks about may be for SQS or SNS: these go to the root, or to the URL of a queue.
+/// Whether a CORS preflight may be for SQS or SNS, whose requests go to the root or to the URL of a queue.
 fn may_be_our_preflight(head: &Request<Bytes>) -> bool {
     let first = head.uri().path().split('/').nth(1).unwrap_or_default();
     let is_ours = first == "queue"

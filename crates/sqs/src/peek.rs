@@ -82,7 +82,8 @@ impl Peek {
         (messages, states): (Vec<Notified>, Vec<MessageState>),
         request_id: &str,
     ) -> Response<impl Iterator<Item = Bytes> + use<>> {
-        // A document with two placeholders has the text before, between and after any greater number of messages.
+        // Encode a document with two placeholders. Splitting it at them gives the text before, between and after the
+        // messages.
         let placeholder = Value::from("PLACEHOLDER");
         let output = match messages.len() {
             0 => json!({}),
@@ -104,7 +105,7 @@ impl Peek {
 
     fn message(&mut self, message: Notified, state: MessageState) -> Value {
         let output = self.selection.complete_notified(vec![message]);
-        // The output has its own way to write text, which only this writer knows.
+        // The output serializes its texts in a special way, which only the JSON protocol's writer understands.
         let written = Protocol::Json.success(OperationName::ReceiveMessage, &output, 0, "");
         let mut output: Value = serde_json::from_slice(written.body()).unwrap_or_default();
         let message = output.pointer_mut("/Messages/0").map(Value::take);

@@ -29,7 +29,7 @@ pub(crate) fn is_region_open(queue_url: Option<&Text<'_>>, caller: &Caller<'_>) 
 /// reject any other path.
 #[derive(Debug)]
 pub(crate) struct QueueUrls {
-    /// Without a trailing slash.
+    /// The base URL of the service, without a trailing slash.
     endpoint: String,
 }
 

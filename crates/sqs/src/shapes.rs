@@ -70,7 +70,7 @@ impl Integer {
             .ok_or_else(|| Error::invalid_value(self.0, parameter, reason))
     }
 
-    /// The same, with this sentence as the error message.
+    /// Like [`within`](Self::within), with `sentence` as the error message.
     pub(crate) fn within_or(self, least: u32, most: u32, sentence: &str) -> Result<u32, Error> {
         let within = self.within(least, most, "", "");
         within.map_err(|_| Error::invalid_parameter(sentence))

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::group::GroupDiagnosis;
 use crate::prediction::names;
 
-/// The search gives up after this many sets. With equal zones, its first choice succeeds.
+/// The maximum number of sets of nodes that the search tries. With zones of equal size, the first set succeeds.
 const MAX_ATTEMPTS: u32 = 2_000;
 
 /// Nodes that together have a current replica of each group. Field names are part of the API.
@@ -16,7 +16,7 @@ const MAX_ATTEMPTS: u32 = 2_000;
 pub struct Backup {
     /// The nodes.
     pub nodes: BTreeSet<u64>,
-    /// Whether they can be stopped at the same time. Otherwise, only one at a time can.
+    /// Whether the nodes can be stopped at the same time. Otherwise, they must be stopped one at a time.
     pub at_once: bool,
 }
 
@@ -38,7 +38,8 @@ impl Backup {
     }
 }
 
-/// Adds nodes to `chosen` until each group has a current replica on one of them, those with most missing groups first.
+/// Adds nodes to `chosen` until each group has a current replica on one of them. Nodes that cover the most missing
+/// groups are tried first.
 fn cover(
     groups: &[GroupDiagnosis],
     chosen: &BTreeSet<u64>,

@@ -15,11 +15,11 @@ use crate::responses::{PendingChanges, Status, StatusMember, WantedRole};
 /// The state of a cluster. Field names are part of the API.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Diagnosis {
-    /// By number, beginning with the cluster's own group.
+    /// The diagnosis of each group, ordered by number and beginning with the cluster's own group.
     pub groups: Vec<GroupDiagnosis>,
     /// The nodes that do not respond.
     pub silent: BTreeSet<u64>,
-    /// What to do, in this order. Empty if the cluster is whole.
+    /// The steps that the operator should take, in this order. Empty if the cluster is healthy.
     pub next_steps: Vec<NextStep>,
     /// The nodes to stop for a backup, if all groups keep their majority without them.
     pub backup: Option<Backup>,
@@ -72,8 +72,8 @@ fn next_steps(reports: &Reports<'_>, groups: &[GroupDiagnosis], silent: &BTreeSe
     if let Some([restored, original]) = reports.restored_and_others.clone() {
         return vec![NextStep::Separate { restored, original }];
     }
-    if !reports.strangers.is_empty() {
-        return vec![NextStep::Stop { nodes: reports.strangers.clone() }];
+    if !reports.in_other_cluster.is_empty() {
+        return vec![NextStep::Stop { nodes: reports.in_other_cluster.clone() }];
     }
     let needing = |need| groups.iter().filter(move |it| it.need == need).map(|it| it.group);
     let without_data: BTreeSet<u32> = needing(Need::Data).collect();
@@ -104,8 +104,9 @@ fn next_steps(reports: &Reports<'_>, groups: &[GroupDiagnosis], silent: &BTreeSe
     steps
 }
 
-/// Counts zones and not nodes, because one of two zones would have most votes. Three nodes in a single zone are a
-/// whole cluster, whose votes the leader does not move.
+/// The step that adds nodes after a recovery has left too few zones. It counts zones and not nodes, because with two
+/// zones, one of them would have most votes. Three nodes in a single zone need no step: that is a complete cluster,
+/// whose votes the leader does not move.
 fn add_nodes(reports: &Reports<'_>) -> Option<NextStep> {
     let usable = || reports.members().iter().filter(|it| !is_drained(it));
     let zones: Vec<&str> = usable().map(|it| it.zone.as_str()).collect();
@@ -123,7 +124,7 @@ fn restore_key(reports: &Reports<'_>) -> Option<NextStep> {
     Some(NextStep::UseKey { nodes: reports.without_key(), key })
 }
 
-/// A drained node may be stopped.
+/// Whether a member is drained, so that it may be stopped at any time.
 fn is_drained(member: &StatusMember) -> bool {
     member.wanted == Some(WantedRole::Drained)
 }

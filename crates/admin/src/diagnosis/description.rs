@@ -22,7 +22,7 @@ pub struct Description {
 }
 
 impl Diagnosis {
-    /// Puts it into words.
+    /// Describes the diagnosis in words.
     pub fn describe(&self) -> Description {
         let outage = |group: &GroupDiagnosis| {
             format!("{}.{}", capitalized(&group.to_string()), consequence(group, self.groups.len() > 1))

@@ -1,4 +1,4 @@
-//! What a recovery gives up of damaged logs.
+//! The data of damaged logs that a recovery gives up.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -8,16 +8,17 @@ use serde::{Deserialize, Serialize};
 use crate::prediction::names;
 use crate::responses::Replica;
 
-/// The entries that damaged logs had after the one from which a group continues. Field names are part of the API.
+/// The entries that are lost from damaged logs when a group continues from an earlier entry. Field names are part of
+/// the API.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GivenUp {
     /// The nodes whose logs are damaged. They keep their files.
     pub damaged: BTreeSet<u64>,
     /// How many entries are known to be given up.
     pub entries: u64,
-    /// At least this many of them are intact.
+    /// A lower bound for the number of intact entries that are given up.
     pub intact_entries: u64,
-    /// The most bodies of earlier messages that one of these nodes lacks.
+    /// The largest number of bodies of earlier messages that one of the damaged nodes lacks.
     pub missing_bodies: u64,
     /// Whether there may have been further entries.
     pub is_end_unknown: bool,
@@ -28,7 +29,8 @@ impl GivenUp {
     pub fn of<'r>(replicas: impl Iterator<Item = (u64, &'r Replica)>, kept: u64) -> Option<GivenUp> {
         let of_each = replicas.filter_map(|(node, replica)| {
             let damage = replica.damage?;
-            // The entry after its usable log is damaged, and all other kept ones may be intact.
+            // The entry after the replica's usable log is damaged. All further entries up to `kept` may be intact, and
+            // are not given up.
             let kept_intact = kept.saturating_sub(replica.last_log.1 + 1);
             let usable = replica.last_log.1.saturating_sub(kept);
             Some(GivenUp {

@@ -15,15 +15,15 @@ use crate::responses::{Contents, GroupMembers, Replica, ReplicaCopy};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum GroupState {
-    /// It serves requests, and all its voters are up to date.
+    /// The group serves requests, and all its voters are up to date.
     Available,
-    /// It serves requests, but tolerates fewer failures than it should, or refuses sends.
+    /// The group serves requests, but tolerates fewer failures than it should, or refuses sends.
     Degraded,
     /// The nodes that respond have data of the group, but no leader that can serve it.
     WithoutMajority,
     /// All nodes respond, and none has data of the group.
     Lost,
-    /// It depends on nodes that do not respond, or are starting.
+    /// The state depends on nodes that do not respond, or are starting.
     Unknown,
 }
 
@@ -66,21 +66,21 @@ impl fmt::Display for GroupState {
 /// The diagnosis of one group. Field names are part of the API.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GroupDiagnosis {
-    /// 0 is the cluster's own group.
+    /// The group's id. 0 is the cluster's own group.
     pub group: u32,
-    /// Whether it serves requests.
+    /// Whether the group serves requests.
     pub state: GroupState,
-    /// Why it is not available. Names no queues.
+    /// Why the group is not available. The text names no queues.
     pub reason: Option<String>,
-    /// The node that leads it with a majority.
+    /// The node that leads the group with a majority.
     pub leader: Option<u64>,
-    /// Its members, according to the leader or else to the longest log.
+    /// The group's members, according to the leader or else to the longest log.
     pub members: GroupMembers,
-    /// The voters that respond and are up to date, while it has a leader.
+    /// The voters that respond and are up to date, while the group has a leader.
     pub current: BTreeSet<u64>,
     /// The queues and messages that are unavailable, if a node can tell.
     pub affected: Option<Contents>,
-    /// What the operator should do about it.
+    /// The step that the operator should take for this group.
     pub next_step: Option<NextStep>,
     #[serde(skip)]
     pub(super) need: Need,
@@ -93,9 +93,9 @@ pub(super) enum Need {
     Nothing,
     /// Time, or working links.
     Time,
-    /// The silent nodes, or else a recovery from one of the others.
+    /// The silent nodes must return, or the group must be recovered from another node.
     Recovery,
-    /// The silent nodes or a backup. Otherwise it can only be abandoned.
+    /// The silent nodes must return, or a backup must be restored. Otherwise the group can only be abandoned.
     Data,
 }
 
@@ -175,7 +175,7 @@ struct Voters {
     without_data: Vec<u64>,
     damaged: Vec<u64>,
     behind: Vec<u64>,
-    /// They answer the leader, which sends them no entries.
+    /// Voters that answer the leader, but to which the leader sends no entries.
     paused: Vec<u64>,
     current: BTreeSet<u64>,
     /// Further problems of the group.

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use crate::prediction::names;
 use crate::responses::MissingKey;
 
-/// A step towards a whole cluster. Field names are part of the API.
+/// A step towards a healthy cluster. Field names are part of the API.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "action", rename_all = "snake_case")]
 pub enum NextStep {
@@ -20,7 +20,7 @@ pub enum NextStep {
     Replace {
         /// The node that does not respond.
         node: u64,
-        /// Its zone, if no other node there can take its place.
+        /// The node's zone, if no other node there can take its place.
         add_in_zone: Option<String>,
     },
     /// Start the silent nodes, or declare them destroyed and recover.
@@ -32,10 +32,10 @@ pub enum NextStep {
     },
     /// Stop nodes that have created a second cluster after the loss of their disks.
     Stop {
-        /// They count as silent.
+        /// The nodes of the second cluster. The diagnosis counts them as silent.
         nodes: BTreeSet<u64>,
     },
-    /// No node that responds has any data: start those that have, restore a backup, or create the cluster.
+    /// No node that responds has any data. Start the nodes that have data, restore a backup, or create the cluster.
     Restore,
     /// Choose between a restored cluster and its original, whose member lists have the same addresses.
     Separate {
@@ -46,25 +46,25 @@ pub enum NextStep {
     },
     /// Add nodes, because a recovery has left fewer than three zones.
     AddNodes {
-        /// How many.
+        /// The number of nodes to add.
         count: usize,
     },
     /// Start nodes again with the key that decrypts the stored data.
     UseKey {
-        /// The nodes that lack it.
+        /// The nodes that lack the key.
         nodes: BTreeSet<u64>,
         /// The key.
         key: MissingKey,
     },
 }
 
-/// A list in the form that options take.
+/// A comma-separated list, as command-line options take it.
 fn list<T: fmt::Display>(prefix: &str, all: &BTreeSet<T>) -> String {
     let all: Vec<String> = all.iter().map(|it| format!("{prefix}{it}")).collect();
     all.join(",")
 }
 
-/// How a node gets its data back. Unlike a removal, this also works where ids are fixed.
+/// How to start a node so that it gets its data back. Unlike a removal, this also works where ids are fixed.
 const AS_BEFORE: &str = "with an empty data folder, its old id and no --bootstrap";
 
 fn write_recovery(f: &mut fmt::Formatter<'_>, silent: &BTreeSet<u64>, without_data: &BTreeSet<u32>) -> fmt::Result {

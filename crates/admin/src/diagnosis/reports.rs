@@ -7,19 +7,20 @@ use crate::responses::{MemberStanding, QueueGroup, Replica, ReplicaCopy, Status,
 /// The reports of all nodes that respond.
 pub(super) struct Reports<'s> {
     pub(super) statuses: BTreeMap<u64, &'s Status>,
-    /// By group, then by node.
+    /// The replicas by group, then by node.
     replicas: BTreeMap<u32, BTreeMap<u64, Replica>>,
     /// The report with the latest members.
     latest: Option<&'s Status>,
     /// Members that have created another cluster. They count as silent.
-    pub(super) strangers: BTreeSet<u64>,
-    /// The nodes of restored clusters, and those of others, if there are both.
+    pub(super) in_other_cluster: BTreeSet<u64>,
+    /// The nodes of restored clusters, and the nodes of other clusters. `None` unless both kinds respond.
     pub(super) restored_and_others: Option<[BTreeSet<u64>; 2]>,
 }
 
 impl<'s> Reports<'s> {
     pub(super) fn of(statuses: &'s [Status]) -> Reports<'s> {
-        // Nodes that have all lost their disks know neither the first cluster nor the nodes that have joined it.
+        // Nodes that have all lost their disks may have created a second cluster, which lacks the nodes that joined the
+        // first. So the cluster with the most members counts as the first.
         let first = statuses.iter().filter(|it| it.cluster_fingerprint.is_some());
         let first = first.max_by_key(|it| (it.members.len(), it.last_log_index));
         let first = first.and_then(|it| it.cluster_fingerprint);
@@ -28,7 +29,7 @@ impl<'s> Reports<'s> {
             known.filter(|it| it.is_restored == is_restored).map(|it| it.id).collect()
         };
         let kinds = [of_kind(true), of_kind(false)];
-        let (strangers, statuses): (Vec<&Status>, Vec<&Status>) =
+        let (in_other_cluster, statuses): (Vec<&Status>, Vec<&Status>) =
             statuses.iter().partition(|it| it.cluster_fingerprint.is_some() && it.cluster_fingerprint != first);
         let mut replicas: BTreeMap<u32, BTreeMap<u64, Replica>> = BTreeMap::new();
         for status in &statuses {
@@ -42,7 +43,7 @@ impl<'s> Reports<'s> {
             replicas,
             latest: statuses.into_iter().max_by_key(age),
             restored_and_others: Some(kinds).filter(|it| !it.iter().any(BTreeSet::is_empty)),
-            strangers: strangers.iter().map(|it| it.id).collect(),
+            in_other_cluster: in_other_cluster.iter().map(|it| it.id).collect(),
         }
     }
 
@@ -98,12 +99,13 @@ impl<'s> Reports<'s> {
         self.replicas(group).filter(move |(_, replica)| has_data(replica))
     }
 
-    /// By Raft's order of logs, it has every committed entry that any of the others has.
+    /// The replica with the most up-to-date log in Raft's order. It has every committed entry that any other replica
+    /// has.
     pub(super) fn longest_log(&self, group: u32) -> Option<(u64, &Replica)> {
         self.with_data(group).max_by_key(|(_, it)| (it.last_log, it.copy == ReplicaCopy::Whole, it.may_lead))
     }
 
-    /// What each node has last heard from the leaders of a queue group.
+    /// The latest report from the leaders of a queue group that each node has received.
     pub(super) fn heard(&self, group: u32) -> impl Iterator<Item = &'s QueueGroup> {
         self.statuses.values().filter_map(move |status| queue_group(status, group))
     }

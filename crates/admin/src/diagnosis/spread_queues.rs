@@ -1,4 +1,4 @@
-//! What a diagnosis says of spread queues: which partitions are unavailable, and which changes have not reached them.
+//! The diagnosis of spread queues: which partitions are unavailable, and which changes have not reached them.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -9,7 +9,7 @@ use super::group::{GroupDiagnosis, GroupState, Need};
 use super::reports::Reports;
 use crate::responses::{ChangeKind, PendingChange, PendingChanges, SomeQueues};
 
-/// More would hide the rest of a diagnosis.
+/// The maximum number of listed changes. More would hide the rest of a diagnosis.
 const MAX_CHANGES: usize = 10;
 
 /// Spread queues that have their partitions in the same groups, of which some do not serve. Field names are part of the
@@ -23,7 +23,7 @@ pub struct UnavailablePartitions {
     pub partitions: usize,
     /// The groups that do not serve.
     pub groups: BTreeSet<u32>,
-    /// False if one of them may have a leader that only does not respond, or is starting.
+    /// False if one of these groups may have a leader that merely does not respond, or is starting.
     pub is_certain: bool,
 }
 
@@ -70,7 +70,7 @@ pub(super) fn unavailable_partitions(reports: &Reports<'_>, groups: &[GroupDiagn
     [(others, queue_groups), (in_own_group, groups)].into_iter().filter_map(outage).collect()
 }
 
-/// According to the leader of each home, or else to its longest log.
+/// The pending changes of all groups, according to each group's leader, or else to its longest log.
 pub(super) fn pending_changes(reports: &Reports<'_>, groups: &[GroupDiagnosis]) -> PendingChanges {
     let homes = groups.iter().filter_map(|it| match it.leader {
         Some(leader) => reports.replica(it.group, leader),

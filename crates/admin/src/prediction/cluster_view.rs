@@ -21,12 +21,12 @@ pub struct ClusterViewNode {
     pub id: u64,
     /// The availability zone.
     pub zone: String,
-    /// The state of its process.
+    /// The state of the node's process.
     pub state: ProcessState,
-    /// Whether it is a voter.
+    /// Whether the node is a voter.
     #[serde(default = "yes")]
     pub votes: bool,
-    /// Whether it lacks committed entries, and gets none from a leader. A majority then refuses to vote for it.
+    /// Whether the node lacks committed entries, and gets none from a leader. A majority then refuses to vote for it.
     #[serde(default)]
     pub has_old_log: bool,
 }
@@ -70,7 +70,7 @@ impl ClusterView {
         self.nodes.iter().find(|node| node.id == id)
     }
 
-    /// Whether its process is running.
+    /// Whether the node's process is running.
     pub fn runs(&self, id: u64) -> bool {
         let node = self.node(id);
         node.is_some_and(|node| node.state == ProcessState::Running)
@@ -138,7 +138,7 @@ impl ClusterView {
         self.voters().any(|voter| voter == id) && self.reach(id) >= self.majority()
     }
 
-    /// Whether the node can also win an election: its log is up to date, or the current leader can still bring it there.
+    /// Whether the node can also win an election: its log is up to date, or the current leader can still update it.
     pub fn can_be_elected(&self, id: u64) -> bool {
         let is_old = self.node(id).is_some_and(|node| node.has_old_log);
         self.can_lead(id) && (!is_old || self.leader.is_some_and(|leader| self.connected(id, leader)))

@@ -1,4 +1,4 @@
-//! What full and throttled disks mean for clients.
+//! Predicts the impact of full and throttled disks on clients.
 
 use super::cluster_view::ClusterView;
 use super::node_names::names;

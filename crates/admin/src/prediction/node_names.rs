@@ -1,6 +1,6 @@
 //! Names of nodes in messages.
 
-/// `n1, n2`.
+/// Lists the names of nodes: `n1, n2`.
 pub fn names<'a>(ids: impl IntoIterator<Item = &'a u64>) -> String {
     let names: Vec<String> = ids.into_iter().map(|id| format!("n{id}")).collect();
     names.join(", ")

@@ -1,4 +1,4 @@
-//! What a fault means for queue groups, each of which has its own voters and leader.
+//! Predicts the impact of a fault on queue groups, each of which has its own voters and leader.
 
 use super::cluster_view::ClusterView;
 use super::node_names::names;
@@ -8,11 +8,11 @@ use crate::responses::QueueGroupStatus;
 /// A queue group before a fault.
 #[derive(Clone, Debug)]
 pub struct GroupView {
-    /// Its number.
+    /// The group's number.
     pub group: u32,
-    /// Its leader, if it has a majority.
+    /// The group's leader, if it has a majority.
     pub leader: Option<u64>,
-    /// Its voters.
+    /// The group's voters.
     pub voters: Vec<u64>,
 }
 
@@ -61,7 +61,7 @@ pub fn describe_groups(after: &ClusterView, restarted: &[u64], groups: &[GroupVi
 }
 
 impl QueueGroupStatus {
-    /// What a prediction needs of it.
+    /// The data of this group that a prediction needs.
     pub fn view(&self) -> GroupView {
         GroupView {
             group: self.report.group,

@@ -1,4 +1,4 @@
-//! What a fault means for clients at the regional address.
+//! Predicts the impact of a fault on clients at the regional address.
 
 use zonemq_faults::Effect;
 

@@ -1,4 +1,4 @@
-//! What SQS and SNS are allowed to do, and zonemq does only on request.
+//! Behaviours that AWS's documentation permits SQS and SNS, and that zonemq shows only on request.
 
 use std::fmt;
 
@@ -32,7 +32,7 @@ impl Behaviour {
         Behaviour::EmptyPoll,
     ];
 
-    /// Its name in options and JSON.
+    /// The behaviour's name in options and JSON.
     pub const fn name(self) -> &'static str {
         match self {
             Behaviour::ServerError => "server-error",

@@ -1,4 +1,5 @@
-//! What SQS and SNS are allowed to do to their clients, and the report on what a node has done.
+//! Chaos: rare behaviours that SQS and SNS are allowed to show to their clients, and a report of those that a node has
+//! shown.
 
 mod behaviour;
 mod report;

@@ -6,35 +6,35 @@ use serde::{Deserialize, Serialize};
 
 use super::behaviour::Behaviour;
 
-/// What chaos has done on a node since its start, and what the traffic shows about the clients.
+/// The effects of chaos on a node since its start, and the mistakes of clients that the traffic shows.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Report {
     /// Whether the node allows chaos. Otherwise, it counts nothing.
     pub is_allowed: bool,
-    /// The requests of SQS and SNS that it has executed.
+    /// The number of SQS and SNS requests that the node has executed.
     #[serde(default)]
     pub requests: u64,
-    /// The counts of each behaviour that has had a chance.
+    /// The counts of each behaviour that could have affected at least one request.
     pub behaviours: BTreeMap<Behaviour, Counts>,
-    /// At most one for each kind and certainty.
+    /// The mistakes of clients. There is at most one finding for each kind and value of `is_proven`.
     pub findings: Vec<Finding>,
 }
 
 /// The counts of a behaviour.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Counts {
-    /// Requests of the kind that it changes, whether or not it was on.
+    /// The number of requests that the behaviour could have changed, whether or not it was on.
     pub chances: u64,
-    /// Requests, entries or messages that it has changed.
+    /// The number of requests, entries or messages that the behaviour has changed.
     pub acted: u64,
-    /// Of these, the failed requests and entries that were sent again, the deleted messages that were received
-    /// again, and the second calls that an HTTP endpoint has answered.
+    /// How many of those in `acted` were repeated: failed requests and entries that were sent again, deleted messages
+    /// that were received again, and second calls that an HTTP endpoint has answered.
     pub repeated: u64,
-    /// The first one that it has changed.
+    /// The first request, entry or message that the behaviour has changed.
     pub first: Option<Example>,
 }
 
-/// Where something has happened.
+/// The request or message in which a behaviour or a finding occurred.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Example {
     /// The name of the queue or topic.
@@ -45,7 +45,7 @@ pub struct Example {
     pub message_id: Option<String>,
 }
 
-/// Something that a client has done wrong, or may have.
+/// A mistake that a client has made, or may have made.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs, reason = "plain data")]
 pub struct Finding {
@@ -56,12 +56,12 @@ pub struct Finding {
     pub first: Example,
 }
 
-/// What a client has done.
+/// The kind of a client's mistake.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum FindingKind {
-    /// A batch with both copies of a duplicate was rejected with `BatchEntryIdsNotDistinct`, and neither receipt
-    /// handle was used again. It is no proof if a later delivery was handled.
+    /// A batch with both copies of a duplicate was rejected with `BatchEntryIdsNotDistinct`, and neither receipt handle
+    /// was used again. The mistake is not proven if a later delivery was handled.
     BatchIdsNotDistinct,
     /// A request was not repeated after a server error.
     RequestNotRepeated,

@@ -16,7 +16,7 @@ use super::{Md5Sum, of_bodies, of_body};
 #[derive(Debug, Default)]
 pub struct SharedMd5(Mutex<Weak<Mutex<Group>>>);
 
-/// Once it has sums, it accepts no more bodies.
+/// Bodies whose sums are computed together. Once the sums exist, the group accepts no more bodies.
 #[derive(Debug, Default)]
 pub(crate) struct Group {
     bodies: Vec<Bytes>,

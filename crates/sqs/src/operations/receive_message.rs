@@ -183,7 +183,7 @@ impl Selection {
         }
     }
 
-    /// The same for messages that may come from topics.
+    /// Like [`complete`](Self::complete), for messages that may come from topics.
     pub(crate) fn complete_notified(&mut self, messages: Vec<Notified>) -> Output {
         let links = Links { endpoint: self.endpoint.to_string(), certificate_host: self.certificate_host.clone() };
         let messages = messages.into_iter();

@@ -63,7 +63,7 @@ pub(crate) struct Sums {
     attributes: AttributeSums,
 }
 
-/// The same without the body: a batch computes the sums of its bodies together.
+/// The [`Sums`] without that of the body, because a batch computes the sums of its bodies together.
 #[derive(Debug)]
 pub(super) struct AttributeSums {
     of_user: Option<Md5Sum>,

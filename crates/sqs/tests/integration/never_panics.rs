@@ -189,7 +189,7 @@ fn answer(request: &Request<Bytes>, reply: Option<Result<Outcome, CommandError>>
     response
 }
 
-/// The same over JSON.
+/// Like `answer`, for the JSON protocol. Checks the body, and returns the status.
 fn status(request: &Request<Bytes>, reply: Option<Result<Outcome, CommandError>>) -> StatusCode {
     let response = answer(request, reply);
     let body: Value = serde_json::from_slice(response.body()).expect("JSON");

@@ -32,7 +32,7 @@ pub(super) fn xml(operation: OperationName, output: &Value, request_id: &str) ->
 
 /// An upper estimate of the size of a value in XML.
 fn expected_bytes(value: &Value) -> usize {
-    /// For the tags around each value.
+    /// The estimated size of the tags around each value.
     const TAG_BYTES: usize = 64;
     TAG_BYTES
         + match value {
@@ -55,7 +55,7 @@ pub(crate) fn escaped_characters(text: &[u8]) -> usize {
     text.iter().filter(is_escaped).count()
 }
 
-/// The same as JSON, with maps as lists of entries.
+/// Like [`xml`], but writes JSON, with maps as lists of entries.
 pub(super) fn json(operation: OperationName, output: Value, request_id: &str) -> String {
     let mut response = Map::new();
     if has_result(operation) {

@@ -5,11 +5,12 @@ use std::collections::BTreeMap;
 
 use crate::error::{Error, ErrorCode};
 
-/// More than any request needs: ten entries with ten attributes each are 340 parameters.
+/// The maximum number of parameters. It is more than any request needs: ten entries with ten attributes each are 340
+/// parameters.
 const MAX_PARAMETERS: usize = 10_000;
 /// Maximum number of segments in a name. SQS uses up to seven.
 const MAX_SEGMENTS: usize = 16;
-/// Names consist of SQS's own terms and numbers, so they are short.
+/// The maximum length of a name. Names consist of SQS's own terms and numbers, so they are short.
 const MAX_NAME_BYTES: usize = 1024;
 
 /// A node of the tree: a value, or more names below it.
