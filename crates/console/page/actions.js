@@ -1,12 +1,13 @@
-// Everything that a button does to the cluster goes through `Actions`. One press has at most one effect: the second click
-// of a double click is dropped, and so is a press while the same action is still open. A result is shown only as long as
-// its question stands.
+// Everything that a button does to the cluster goes through `Actions`. One press has at most one effect: the second
+// click of a double click is dropped, and so is a press while the same action is still open. A result is shown only if
+// no later action has begun and the results were not cleared meanwhile.
 
 import { button } from "./controls.js";
 import { element, say } from "./elements.js";
 import { NoAnswer } from "./requests.js";
 
-// Some touch screens report a double tap as two single clicks. Its second tap comes within this time.
+// A button that confirms is disabled for this long, because some touch screens report a double tap as two single
+// clicks.
 const DOUBLE_TAP_MILLIS = 500;
 
 /** @typedef {undefined | string | (string | Node)[]} Result A sentence, as a text or in parts. */
@@ -36,7 +37,7 @@ addEventListener(
 );
 
 /** @param {Error} error */
-const wordsOf = (error) =>
+const errorText = (error) =>
   error instanceof NoAnswer
     ? `This may have happened, so check before you repeat it: ${error.message}`
     : error.message;
@@ -44,7 +45,8 @@ const wordsOf = (error) =>
 /** The actions of one part of the page, which share the place for their results. */
 export class Actions {
   #open = new Set();
-  #question = {};
+  // Replaced by `clear`, so that an open action can tell that its result is outdated.
+  #generation = {};
 
   /**
    * @param {Element} place
@@ -59,12 +61,12 @@ export class Actions {
 
   /** Removes the results, also those that are still to come. */
   clear() {
-    this.#question = {};
+    this.#generation = {};
     say(this.place, "", "");
     this.outdate();
   }
 
-  /** Does something, unless the action of this name is open. Resolves with whether it has succeeded.
+  /** Runs `work`, unless an action of this name is still open. Resolves with whether it has succeeded.
    * @param {unknown} name
    * @param {(isCurrent: () => boolean) => Promise<Result>} work
    * @param {Element} [problem] The place for an error, as long as it is in the page. */
@@ -74,15 +76,15 @@ export class Actions {
     this.#open.add(name);
     this.clear();
     if (problem !== undefined) say(problem, "");
-    const question = this.#question;
-    const isCurrent = () => question === this.#question;
+    const generation = this.#generation;
+    const isCurrent = () => generation === this.#generation;
     try {
       const result = await work(isCurrent);
       if (isCurrent()) this.place.append(...[result ?? []].flat());
       return true;
     } catch (error) {
-      if (problem?.isConnected) say(problem, wordsOf(error));
-      else if (isCurrent()) say(this.place, wordsOf(error), "bad");
+      if (problem?.isConnected) say(problem, errorText(error));
+      else if (isCurrent()) say(this.place, errorText(error), "bad");
       return false;
     } finally {
       this.#open.delete(name);
@@ -96,7 +98,7 @@ export class Actions {
     this.#dialog(title, fields, element("button", { class: "filled" }, verb), work);
   }
 
-  /** Asks before it does what cannot be undone.
+  /** Asks for confirmation before `work`, which cannot be undone.
    * @type {(question: string, details: string, verb: string, work: () => Promise<Result>) => void} */
   confirm(question, details, verb, work) {
     const sure = element("button", { class: "sure", disabled: true }, verb);

@@ -1,46 +1,48 @@
-// Does what a step of a lesson says. Where the terminal kills a process, its links are cut here.
+// Performs the action of a lesson's step on a real cluster. `room` is the lesson's `Classroom`, which holds its queues,
+// faults and requests. A page cannot kill a process, so it cuts the node's links instead.
 
 import { isolated, undo } from "./breaking.js";
 import { leader } from "./cluster.js";
 import { NoAnswer } from "./requests.js";
 
-// How long anything but a send may take, beside what it waits for.
+// The timeout of all requests except sends. A long poll gets its wait time in addition.
 const WITHIN_MILLIS = 10_000;
 // A slow consumer extends the visibility timeout this often, in these intervals.
 const EXTENSIONS = 4;
 const EXTENSION_MILLIS = 1000;
 
-// Such ids have no spaces.
+// A deduplication id must not contain spaces.
 const deduplicationId = (body) => body.replaceAll(" ", "-");
 
-async function breaks(room, fault, node) {
+async function takeAway(room, fault, node) {
   const number = await room.break(fault);
   room.away.add(node);
   room.first ??= { number, node };
 }
 
 const cutOff = (room, node) =>
-  breaks(room, { words: `isolate n${node}`, effects: isolated(node) }, node);
+  takeAway(room, { words: `isolate n${node}`, effects: isolated(node) }, node);
 
-async function inject({ fault, send: letter }, room) {
+async function inject({ fault, send: message }, room) {
   room.noteLeader();
-  const led = leader()?.id;
-  if (led === undefined) throw new Error("there is no leader now");
+  const leaderId = leader()?.id;
+  if (leaderId === undefined) throw new Error("there is no leader now");
   if (fault.kind === "lose_answers") {
     const rule = { requests: "open", answers: "swallowed" };
-    const effects = [{ on: "clients", node: led, rule }];
-    await room.break({ words: `lose-responses n${led}`, effects });
+    const effects = [{ on: "clients", node: leaderId, rule }];
+    await room.break({ words: `lose-responses n${leaderId}`, effects });
   } else if (fault.kind === "swap_sides") {
-    await cutOff(room, led);
+    await cutOff(room, leaderId);
     await undo(room.first.number);
     room.away.delete(room.first.node);
   } else {
-    const node = fault.who === "leader" ? led : room.followers().at(-1)?.id;
+    const node = fault.who === "leader" ? leaderId : room.followers().at(-1)?.id;
     if (node === undefined) throw new Error("there is no follower now");
     await cutOff(room, node);
   }
-  // At once: an old leader does not know yet that it is alone, and writes the message into its log.
-  if (letter !== null) await send(letter, room);
+  // The send follows at once, while the old leader does not know yet that it is cut off, and still writes the message
+  // into its log.
+  if (message !== null) await send(message, room);
 }
 
 async function send({ queue, body, through }, room) {
@@ -68,7 +70,7 @@ async function sendAll({ queue, bodies }, room) {
   for (const body of bodies) await send({ queue, body, through: "former" }, room);
 }
 
-// One ReceiveMessage.
+// Makes one ReceiveMessage request, and records it.
 async function ask(queue, most, seconds, room) {
   const input = {
     QueueUrl: room.queues.get(queue.name),
@@ -93,7 +95,7 @@ async function ask(queue, most, seconds, room) {
   });
 }
 
-// For a person who wants all messages, these are one request, which ends with the last message.
+// Merges the receives from the index `first` on, so that the lesson shows one request that ends with the last message.
 function joinReceives(room, first) {
   const joined = room.receives.splice(first);
   const some = joined.filter(({ bodies }) => bodies.length > 0);
@@ -119,9 +121,9 @@ async function remove({ queue, body }, room) {
 }
 
 async function take(queue, most, seconds, room) {
-  const came = await ask(queue, most, seconds, room);
-  for (const { body } of came) await remove({ queue, body }, room);
-  return came;
+  const messages = await ask(queue, most, seconds, room);
+  for (const { body } of messages) await remove({ queue, body }, room);
+  return messages;
 }
 
 // Receives a message, extends its visibility timeout again and again, and deletes it.
@@ -159,11 +161,11 @@ async function receive({ how, queue, wait_seconds: seconds }, room) {
     return performance.now() - began;
   } else {
     const first = room.receives.length;
-    let came;
+    let messages;
     do {
-      came = await take(queue, 10, 1, room);
-      room.received.push(...came);
-    } while (came.length > 0);
+      messages = await take(queue, 10, 1, room);
+      room.received.push(...messages);
+    } while (messages.length > 0);
     joinReceives(room, first);
   }
   return undefined;
@@ -172,7 +174,7 @@ async function receive({ how, queue, wait_seconds: seconds }, room) {
 const ACTS = {
   fault: inject,
   mend: (_, room) => room.mend(),
-  // What a page cannot do, the learner has done.
+  // The learner has already run these two actions in a terminal.
   add_node: async () => {},
   replace_node: async () => {},
   send,
@@ -181,7 +183,8 @@ const ACTS = {
   delete: remove,
 };
 
-// Does it. An act that has a part whose time matters returns that.
+// Performs an action, and notes its duration. An action can return a duration of its own, such as the wait for a
+// redelivery.
 export async function perform(act, room) {
   await room.current();
   room.noteCommitted();

@@ -1,4 +1,4 @@
-// Breaks things on purpose and mends them, on all nodes at once.
+// Injects and undoes faults, on all nodes at once.
 
 import { cluster, stops } from "./cluster.js";
 import { postOf, request } from "./requests.js";
@@ -12,14 +12,14 @@ export const both = (a, b, rule) => [
   { on: "link", from: b, to: a, rule },
 ];
 
-// All links of a node.
+// The effects that cut all links of a node.
 export function isolated(node) {
   const others = cluster.picture.nodes.map(({ id }) => id).filter((id) => id !== node);
   return others.flatMap((other) => both(node, other, HELD));
 }
 
-// The number of what was broken or mended, and why some nodes did not hear of it. A node that a fault has stopped needs no
-// explanation.
+// Sends a change of faults to all nodes. Resolves with the fault's number, and with the reason for each node that has
+// missed the change. Nodes that a fault has stopped are not listed.
 async function tellAll(method, path, body) {
   const options = { ...(body !== undefined && postOf(body)), method, changes: true };
   const { number, nodes } = await (await request(path, options)).json();
@@ -28,16 +28,16 @@ async function tellAll(method, path, body) {
   return { number, missed: missed.map(({ id, why }) => `n${id}: ${why}`) };
 }
 
-// { words, effects }, which ends by itself after so many milliseconds, if it is not undone.
+// Injects a fault, { words, effects }, which ends by itself after `left` milliseconds.
 export const breakIt = (fault, left) =>
   tellAll("POST", ALL, { number: 0, left_millis: left, ...fault });
 
 export const undo = (number) => tellAll("DELETE", `${ALL}/${number}`);
 
-// It lasts for so long from now, if it is still there.
+// Lets an active fault last for `left` milliseconds from now.
 export const renew = (number, left) => tellAll("POST", `${ALL}/${number}`, { left_millis: left });
 
 export const healAll = () => tellAll("DELETE", ALL);
 
-// For a page that goes: nobody waits for the answer.
+// Undoes all faults while the page is closing, without waiting for the response.
 export const healAtOnce = () => void fetch(ALL, { method: "DELETE", keepalive: true });

@@ -1,4 +1,4 @@
-// Curves over time, with the times shaded in which something else was going on.
+// Draws curves over time. Periods such as faults can be shaded.
 
 import { drawn } from "./elements.js";
 
@@ -6,13 +6,13 @@ const HEIGHT = 130;
 const MARGIN = { left: 42, right: 6, top: 8, bottom: 20 };
 const STEPS = [2, 4, 6, 10];
 
-// A round number that is not smaller, and whose half is whole.
+// The top of an axis: the next round number from `value` on whose half is a whole number too.
 export function ceiling(value) {
   const size = 10 ** Math.floor(Math.log10(Math.max(value, 1)));
   return size * STEPS.find((step) => step * size >= value);
 }
 
-// Parts of a curve between which nothing is known.
+// Splits a curve at its unknown values.
 function parts(values) {
   const found = [[]];
   for (const point of values) {

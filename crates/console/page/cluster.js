@@ -1,4 +1,5 @@
-// What is known of the cluster: the latest picture, and what followed from those before it.
+// Follows the cluster through the stream /console/events. Each event is a "picture": the state of all nodes. A node's
+// field `seen` is its status, or null if it does not respond, and `why` then gives the reason.
 
 import { get, Poll } from "./requests.js";
 import { renewSession } from "./session.js";
@@ -6,8 +7,8 @@ import { renewSession } from "./session.js";
 const FOLLOW_MILLIS = 500;
 
 export const cluster = {
-  // As /console/events tells it: { from, nodes: [{ id, zone, api, why, seen }], stopped, diagnosis,
-  // description, memory_warnings }.
+  // The latest event: { from, nodes: [{ id, zone, api, why, seen }], stopped, diagnosis, description, memory_warnings
+  // }.
   picture: null,
   connected: false,
 };
@@ -18,7 +19,7 @@ export function whenChanged(listener) {
   listeners.add(listener);
 }
 
-// Looks at each picture until it is so; false if it is not within the time.
+// Resolves with true as soon as `isSo()` holds for a picture, or with false after `millis`.
 export function until(isSo, millis) {
   return new Promise((done) => {
     const end = (answer) => {
@@ -35,17 +36,18 @@ export function until(isSo, millis) {
   });
 }
 
+// The statuses of the nodes that respond.
 export const seen = () =>
   (cluster.picture?.nodes ?? []).filter((node) => node.seen !== null).map((node) => node.seen);
 
-// Of those who say that they lead, the one in the latest term.
+// The status of the node that claims to lead in the latest term.
 export const leaderAmong = (nodes) =>
   nodes
     .map((node) => node.seen)
     .filter((node) => node?.role === "leader")
     .sort((a, b) => b.term - a.term)[0];
 
-// That of the cluster's own group.
+// The status of the leader of the cluster's own group.
 export const leader = () => leaderAmong(cluster.picture?.nodes ?? []);
 
 // The diagnosis of each Raft group, by its number.
@@ -66,19 +68,20 @@ export const termAt = (id, group) =>
 
 export const names = (ids) => ids.map((id) => `n${id}`).join(", ");
 
+// The status of the node that serves this page.
 export const own = () =>
   cluster.picture?.nodes.find((node) => node.id === cluster.picture.from)?.seen ?? null;
 
-// How far anybody knows the log to be committed.
+// The highest commit index that any node reports.
 export const committed = () => Math.max(0, ...seen().map((node) => node.committed_index));
 
-// What the leader has a node for: "voter", "incoming", "outgoing" or "learner".
+// A node's membership according to the leader: "voter", "incoming", "outgoing" or "learner".
 export const standing = (id) =>
   (leader()?.members ?? []).find((member) => member.id === id)?.standing ?? "voter";
 
 export const votes = (id) => standing(id) !== "learner";
 
-// A leader that no majority answers goes on to lead, in its own eyes.
+// Whether a node has lost contact with the majority. Such a leader still reports itself as the leader.
 export const isUnheard = (node) => node.hears_majority === false;
 
 export const ALONE = "hears no majority: it acknowledges nothing";
@@ -101,7 +104,7 @@ export function faults() {
 // The faults that have killed or paused nodes: { number, words, how, nodes, until_unix_millis }.
 export const stops = () => cluster.picture?.stopped ?? [];
 
-// The faults of both kinds. Only the first has `effects`, and only the second `nodes`.
+// All faults. Those of links, disks and clients have `effects`, and those of processes have `nodes`.
 export const allFaults = () => [...faults(), ...stops()].sort((a, b) => a.number - b.number);
 
 const isSlow = (rule) =>
@@ -125,11 +128,11 @@ export function link(a, b) {
   return broken;
 }
 
-function tell() {
+function notifyListeners() {
   for (const listener of listeners) listener();
 }
 
-// How much is told: "nodes", or also the last entries of their logs.
+// The parameter `detail` of the stream: "nodes", "stage" or "log".
 let detail = null;
 let events = null;
 // Whether the picture comes from the latest stream.
@@ -142,7 +145,7 @@ const servingNode = new Poll(
   () => {},
 );
 
-// A stream stays with a node that is cut off, while the regional address leads new requests to another one.
+// Reconnects if the regional address now leads to another node. An open stream would stay with a node that is cut off.
 export const followAddress = () => servingNode.whenDue();
 
 // Follows the cluster from now on, with as much detail as is shown.
@@ -154,21 +157,21 @@ export function follow(wanted) {
 
 function connect() {
   events?.close();
-  const mine = new EventSource(`/console/events?detail=${detail}`);
-  [events, isCurrent] = [mine, false];
-  mine.addEventListener("message", (event) => {
+  const stream = new EventSource(`/console/events?detail=${detail}`);
+  [events, isCurrent] = [stream, false];
+  stream.addEventListener("message", (event) => {
     cluster.picture = JSON.parse(event.data);
     [cluster.connected, isCurrent] = [true, true];
-    tell();
+    notifyListeners();
   });
-  // At the regional address another node answers at once, and the browser would wait for seconds.
-  mine.addEventListener("error", () => {
-    if (events !== mine) return;
+  // The page reconnects by itself: the browser would wait for seconds, although another node can answer at once.
+  stream.addEventListener("error", () => {
+    if (events !== stream) return;
     // The browser gives up a stream by itself only if the node has answered with something else.
-    if (mine.readyState === EventSource.CLOSED) renewSession();
-    mine.close();
-    setTimeout(() => events === mine && connect(), cluster.connected ? 250 : 2000);
+    if (stream.readyState === EventSource.CLOSED) renewSession();
+    stream.close();
+    setTimeout(() => events === stream && connect(), cluster.connected ? 250 : 2000);
     cluster.connected = false;
-    tell();
+    notifyListeners();
   });
 }

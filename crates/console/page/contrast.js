@@ -30,8 +30,8 @@ const answersIn = ({ calls }) => [
   ...new Set(calls.map(({ text, answer }) => `${text}: ${answer}`)),
 ];
 
-/** The roles at the end of a step, each with the number of nodes in later terms. Two clusters are equal by this measure
- * if they differ only in who has won an election, or in how many terms that took.
+/** The roles at the end of a step, each with the number of nodes in later terms. Ids and absolute terms are left out,
+ * so that it does not matter which node has won an election, or in which term.
  * @param {Recording} recording */
 function rolesAfter(recording) {
   const roles = recording.nodes.map((_, node) => recording.role(node, recording.end));
@@ -50,13 +50,13 @@ function stepOfLoss(steps) {
   });
 }
 
-/** The step at which a contrast stops, from 0: where its sides differ, but not before a lost message is gone.
+/** The index of the step at which playback stops: where the sides differ, but not before a message is lost.
  * @type {(steps: { recording: Recording }[], without: { recording: Recording }[]) => number} */
 export const decisiveStep = (steps, without) =>
   Math.max(stepOfDifference(steps, without), stepOfLoss(without));
 
-/** The last step in which the clients' answers differ, or else the last one after which the sides differ in their roles, or
- * else in their results.
+/** The last step in which the two sides differ. Differences in the clients' answers count first, then those in roles,
+ * and then those in results.
  * @type {(steps: { recording: Recording }[], without: { recording: Recording }[]) => number} */
 function stepOfDifference(steps, without) {
   for (const measure of [answersIn, rolesAfter, ({ result }) => [result]]) {
@@ -93,7 +93,7 @@ export class ContrastView {
     this.node = element("div", { class: "contrast", hidden: true }, sides);
   }
 
-  // `steps` are recorded with all rules, and `story` without one.
+  // `steps` is the recording with all rules, and `story` the recording with one rule switched off.
   open(lesson, steps, story) {
     [this.node.hidden, this.steps.hidden] = [false, false];
     this.broken = story.broken;

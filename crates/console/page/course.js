@@ -18,8 +18,8 @@ export class CourseView {
     this.linksOf = linksOf;
     this.view = new LessonView(byId("lesson"));
     byId("lessons").append(...lessonItems(course, (lesson) => this.addressOf(lesson)));
-    // A presenter's key starts the lesson that has the focus, or else the first one. This listener comes after that of the
-    // lesson, which may just have ended.
+    // A presenter's key starts the lesson that has the focus, or else the first one. The lesson's own listener runs
+    // first, so a key that has just ended a lesson is ignored here.
     addEventListener("keydown", (event) => {
       if (event.defaultPrevented || byId("lessons").offsetParent === null) return;
       if (presenterKey(event) <= 0) return;
@@ -29,7 +29,7 @@ export class CourseView {
     });
   }
 
-  // Without a lesson, it is the address of the list.
+  // The address of a lesson, or of the list if no lesson is given.
   addressOf(lesson) {
     return `#${this.prefix}${encodeURIComponent(lesson?.name ?? "")}`;
   }
@@ -50,8 +50,8 @@ export class CourseView {
     };
     const all = element("a", { href: this.addressOf() }, "All lessons");
     const { more, codeAddress } = this.linksOf(lesson);
-    const given = new RecordedLesson(lesson, this.recorded[lesson.name]);
-    return this.view.open(this.course, lesson, given, step, {
+    const runner = new RecordedLesson(lesson, this.recorded[lesson.name]);
+    return this.view.open(this.course, lesson, runner, step, {
       next,
       previous: addressBefore(this.course, lesson, (it) => this.addressOf(it)),
       other: [all, ...more],

@@ -1,4 +1,4 @@
-// The details below the picture of a cluster. They are hidden until somebody asks for them.
+// The details below the picture of a cluster. They are hidden until the user opens them.
 
 import { element, say } from "./elements.js";
 import { explain } from "./explanations.js";
@@ -44,7 +44,7 @@ export class DetailsPanel {
     this.node.hidden = true;
   }
 
-  /** Keeps the details true while the replay goes on.
+  /** Updates the details while the replay goes on.
    * @param {number} time */
   follow(time) {
     if (!this.node.hidden) this.show(this.subject, time);

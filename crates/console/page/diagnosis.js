@@ -30,7 +30,7 @@ export function queueNames(contents) {
   return known.join(", ") + (more > 0 ? ` and ${more} more` : "");
 }
 
-// The same without spread queues, which have partitions in other groups too. A node lists them last.
+// Like `queueNames`, but without spread queues, which have partitions in other groups too. A node lists them last.
 export const wholeQueueNames = (contents) =>
   queueNames(
     contents.map((it) => {
@@ -39,11 +39,11 @@ export const wholeQueueNames = (contents) =>
     }),
   );
 
-// The text between backticks is a command.
+// Turns the text between backticks into `code` elements.
 const withCommands = (text) =>
   text.split("`").map((part, at) => (at % 2 === 0 ? part : element("code", {}, part)));
 
-// Leaves the notice alone unless it changes, so that a command in it can be selected.
+// Fills a notice. An unchanged one is left alone, so that a command in it can be selected.
 function fill(notice, headline, first, others) {
   const text = JSON.stringify([headline, first, others]);
   if (notice.dataset.text === text) return;

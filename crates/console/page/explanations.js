@@ -7,7 +7,7 @@
 const entryOfTerm = (index, term) => `entry ${index}${term > 0 ? ` of term ${term}` : ""}`;
 
 /**
- * Why the sender of a reply refuses, in its own record; null if it has recorded no reason.
+ * The reason that a node has recorded for a refusal, in words; null if it has recorded none.
  * @param {Recording} recording
  * @param {Message} reply
  * @param {(index: number) => number} number A caption numbers the entries as the picture does.

@@ -1,13 +1,15 @@
-// The faults since the lab was first opened, whoever has begun them, each with its own prediction and result.
+// The faults since the lab was first opened, including those of the command line, each with its own prediction and
+// result.
 
 import { allFaults, cluster, whenChanged } from "./cluster.js";
 import { severity } from "./diagnosis.js";
 import { availability, leaders, outcome, predict, situation, withFault } from "./outlook.js";
 
-// What a fault causes may end a little later than the fault.
+// A fault is observed for this long after its end, because its effects may outlast it.
 const AFTER_MILLIS = 3000;
 const MOST_ENDED = 4;
-// A node is silent for a moment before its kill is listed. So many pictures reach back further.
+// How many earlier states of the cluster are kept, to find the one before a fault. A killed node is silent for a moment
+// before its fault is listed, so the latest state is not enough.
 const MOST_PICTURES = 50;
 
 /**
@@ -29,10 +31,10 @@ export const knownFaults = [];
 const pictures = [];
 /** Predictions that were made before their faults began, by the words of the fault.
  * @type {Map<string, string>} */
-export const foretold = new Map();
+export const earlyPredictions = new Map();
 let notedAt = 0;
 
-/** Numbers are used again.
+/** The key of a fault. Its number alone is not unique, because numbers are reused.
  * @param {Record<string, any>} fault */
 const keyOf = ({ number, words }) => `${number} ${words}`;
 
@@ -50,15 +52,15 @@ function begin(fault, now) {
     from: now,
     to: null,
     leaders: before?.leaders,
-    predicted: foretold.get(fault.words) ?? "",
+    predicted: earlyPredictions.get(fault.words) ?? "",
     observed: "",
     outage: { millis: 0, words: "" },
     isSettled: false,
   };
-  // What follows now is the result of the new fault.
+  // From now on, effects belong to the new fault, so the results of ended ones are final.
   for (const earlier of knownFaults) earlier.isSettled = earlier.to !== null;
   knownFaults.push(known);
-  if (foretold.delete(fault.words)) return;
+  if (earlyPredictions.delete(fault.words)) return;
   // Several faults can begin between two pictures.
   const unseen = allFaults().filter(
     (it) => it.number < fault.number && !before?.keys.includes(keyOf(it)),

@@ -8,17 +8,17 @@ const LOOK_MILLIS = 1000;
 
 /** @typedef {Record<string, any>} FunctionState */
 
-/** What needs attention, or null.
+/** A function's problem in words, or null if it has none.
  * @type {(state: FunctionState) => string | null} */
 export function troubleOf({ paused, failing, failed_calls: count, recent_error: recent }) {
   if (paused !== null) return `paused, because ${paused}`;
-  // A function that fails for some messages must keep its words and its place between two calls.
+  // A recent error counts too. Otherwise, a function that fails only for some messages would flicker in the list.
   if (recent)
     return `${count === 1 ? "1 call has" : `${count} calls have`} failed, lately: ${recent}`;
   return failing === null ? null : `its last call failed: ${failing}`;
 }
 
-/** Queues are of use even without their functions.
+/** Resolves with the states of the functions, or with none after an error, so that the queues are still shown.
  * @type {() => Promise<FunctionState[]>} */
 export const askForFunctions = () =>
   get("/admin/functions").then(

@@ -1,4 +1,4 @@
-// One Raft group: its picture, how its nodes are, who led when, and their logs.
+// The view of one Raft group: a diagram, the state of each node, the leaders of the latest terms, and the logs.
 
 import {
   ALONE,
@@ -19,15 +19,16 @@ import { get, Poll } from "./requests.js";
 import { termsOf } from "./terms.js";
 import { clock } from "./times.js";
 
-// Under load a follower is always a little behind.
+// A follower is reported as catching up if it lacks more entries than this. Under load, it always lacks a few.
 const FAR_BEHIND = 1000;
 const LOGS_MILLIS = 200;
 
+// The number of the group that is shown.
 let shown = 0;
-// The nodes of a queue group, in the form that those of the cluster's own group have in the picture.
+// The nodes of the shown queue group, in the same form as `cluster.picture.nodes`.
 let replicas = null;
 
-// A response can arrive after another group was chosen.
+// Converts a node of the response to that form. A late response about another group counts as no status.
 const asInPicture = ({ seen: log, ...node }) => ({
   ...node,
   seen: log?.group === shown ? { ...log, id: node.id, log } : null,
@@ -47,44 +48,44 @@ export function chooseGroup(group) {
   poll.reset();
 }
 
-const COPIES = {
+const PROBLEM_OF_COPY = {
   empty: "it has no data, and waits for a leader whom a majority follows",
   rolled_back: "it has lost data, and waits for a leader whom a majority follows",
   filling: "it receives what it lacks from the leader",
   opening: "it reads its data",
 };
 
-// What is wrong with a node, if anything is.
-function problemOf({ id, why, seen }, led) {
-  const whole = cluster.picture.nodes.find((node) => node.id === id);
-  if (seen === null) return whole?.seen ? "it has no replica" : why;
-  if (isUnheard(seen)) return `leads, but ${ALONE}`;
-  const disk = whole?.seen?.disk;
+// Describes what is wrong with a node's replica, or returns null. `leader` is the status of the group's leader.
+function problemOf({ id, why, seen: status }, leader) {
+  const node = cluster.picture.nodes.find((it) => it.id === id);
+  if (status === null) return node?.seen ? "it has no replica" : why;
+  if (isUnheard(status)) return `leads, but ${ALONE}`;
+  const disk = node?.seen?.disk;
   if (disk?.is_full)
     return `its disk is full: ${Math.floor(disk.free_bytes / 2 ** 20)} MiB are left`;
-  const replica = replicaOf(whole, shown);
-  if (replica?.copy in COPIES) return COPIES[replica.copy];
-  if (led === undefined || replica?.leader === null) return "hears no leader";
-  if (seen.leader !== led.id) return "does not follow the leader";
-  const behind = led.committed_index - seen.applied_index;
+  const replica = replicaOf(node, shown);
+  if (replica?.copy in PROBLEM_OF_COPY) return PROBLEM_OF_COPY[replica.copy];
+  if (leader === undefined || replica?.leader === null) return "hears no leader";
+  if (status.leader !== leader.id) return "does not follow the leader";
+  const behind = leader.committed_index - status.applied_index;
   return behind > FAR_BEHIND ? `catching up: ${behind} behind` : null;
 }
 
-// While one set of voters takes the place of another, there are two.
+// Describes a node's vote. The group has two sets of voters during joint consensus, and otherwise one.
 function standingOf(id, [before = [], after = before]) {
   if (before.includes(id)) return after.includes(id) ? "ok" : "loses its vote";
   return after.includes(id) ? "gets a vote" : "has a copy, and no vote";
 }
 
 function drawNodes(nodes, voters) {
-  const led = leaderAmong(nodes);
+  const leader = leaderAmong(nodes);
   keep(
     byId("nodes").tBodies[0],
     nodes,
     (node) => node.id,
     () => element("tr"),
     (row, node) => {
-      const { id, zone, seen } = node;
+      const { id, zone, seen: status } = node;
       const numbers = [
         "term",
         "last_log_index",
@@ -92,13 +93,13 @@ function drawNodes(nodes, voters) {
         "committed_index",
         "applied_index",
       ];
-      const problem = problemOf(node, led);
-      const behind = problem === null ? led.committed_index - seen.applied_index : 0;
+      const problem = problemOf(node, leader);
+      const behind = problem === null ? leader.committed_index - status.applied_index : 0;
       cells(row, [
         `n${id}`,
         zone,
-        seen === null ? "no answer" : roleOf(seen),
-        ...numbers.map((name) => ({ text: String(seen?.[name] ?? "–"), class: "number" })),
+        status === null ? "no answer" : roleOf(status),
+        ...numbers.map((name) => ({ text: String(status?.[name] ?? "–"), class: "number" })),
         {
           text: problem ?? `${standingOf(id, voters)}${behind > 0 ? `, ${behind} behind` : ""}`,
           class: problem === null ? "" : "bad",
@@ -145,7 +146,7 @@ function drawTerms(nodes, leader) {
   );
 }
 
-// Returns whether the nodes of the group are known yet.
+// Draws the shown group. Returns false if its nodes are not known yet.
 export function drawGroup() {
   if (shown > 0) poll.whenDue();
   const [group, nodes] = [groups()[shown], shown === 0 ? cluster.picture.nodes : replicas];

@@ -1,4 +1,4 @@
-// The message groups of a FIFO queue: whose turn it is in each, and who holds it locked.
+// The message groups of a FIFO queue: the next message of each, and the messages in flight that lock it.
 
 import { byId, cells, element, keep, say, visible } from "./elements.js";
 import { duration } from "./times.js";

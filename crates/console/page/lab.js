@@ -1,11 +1,11 @@
-// Injects faults on all nodes at once, and undoes them. Beside each fault stands what would follow from it.
+// Injects faults on all nodes at once, and undoes them. Each possible fault is listed with its predicted effect.
 
 import { Actions } from "./actions.js";
 import { breakIt, healAll, undo } from "./breaking.js";
 import { allFaults, cluster, isSharded, leader, own, stops } from "./cluster.js";
 import { button } from "./controls.js";
 import { byId, element, keep, say } from "./elements.js";
-import { foretold, knownFaults } from "./fault_history.js";
+import { earlyPredictions, knownFaults } from "./fault_history.js";
 import { targets } from "./lab_faults.js";
 import { drawLoad } from "./load.js";
 import { contentsOf, drawMap } from "./map.js";
@@ -32,7 +32,7 @@ async function onAllNodes(change, done) {
 const inject = ({ words, effects }) =>
   actions.run(words, async () => {
     const left = form.left.value === "" ? null : Number(form.left.value);
-    foretold.set(words, (await predict(situation(), [{ effects }]))[0]);
+    earlyPredictions.set(words, (await predict(situation(), [{ effects }]))[0]);
     return onAllNodes(breakIt({ words, effects }, left), "Fault applied.");
   });
 
@@ -40,7 +40,7 @@ const heal = () =>
   actions.run("heal", () => {
     const left = stops().map(({ words }) => words);
     const rest = `, except for ${left.join("; ")}. A page cannot start a process: that takes zonemq fault heal`;
-    // The time keeps the result true when other faults begin or end.
+    // The result names its time, because it stays on the page while other faults begin.
     return onAllNodes(healAll(), `Healed at ${clock(Date.now())}${left.length > 0 ? rest : ""}.`);
   });
 

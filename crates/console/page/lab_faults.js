@@ -1,4 +1,4 @@
-// What can be done to a zone, a node, a link or a queue group.
+// The faults that the lab offers for a zone, a node, a link or a queue group.
 
 import { both, HELD, isolated } from "./breaking.js";
 import { cluster, groups, names } from "./cluster.js";
@@ -58,7 +58,8 @@ function ofGroup(group) {
   ];
 }
 
-// Each has a name, its faults for a delay in milliseconds, and its name for `zonemq fault kill` if it has processes.
+// All targets. Each has a `name`, and `faults(millis)`, where `millis` is the delay of slow disks and links. Zones and
+// nodes also have `processes`, their target in `zonemq fault kill`.
 export function targets() {
   const { nodes } = cluster.picture;
   const ids = nodes.map(({ id }) => id);

@@ -1,4 +1,4 @@
-// The lessons: on this cluster if faults can be injected, or else as the simulator has recorded them.
+// The view "Learn". A lesson runs on this cluster if faults can be injected. Otherwise its recording is played.
 
 import { cluster, isSharded, own } from "./cluster.js";
 import { byId, element, say } from "./elements.js";
@@ -14,11 +14,12 @@ const view = new LessonView(byId("lesson"));
 const recorded = new Map();
 let course = null;
 let isAsking = false;
-// What the address names: "minority", or "minority/3" for a step of its recording.
+// The lesson in the address: "minority", or "minority/3" for a step of its recording.
 let wanted = "";
-// What is shown, and who carries it out.
+// The value of `wanted` for which the view was last opened.
 let shown = null;
-let giver = null;
+// The `LiveLesson` or `RecordedLesson` that performs the steps of the open lesson.
+let runner = null;
 
 async function load() {
   isAsking = true;
@@ -35,21 +36,21 @@ async function load() {
   }
 }
 
-// Lessons are about one log, which holds their queues.
-const canBreak = () => own()?.faults_enabled && !isSharded();
+// A lesson assumes that one log holds all its queues, so it cannot run in a cluster with queue groups.
+const canRunLive = () => own()?.faults_enabled && !isSharded();
 
 async function recordingOf(name) {
   if (!recorded.has(name)) recorded.set(name, await get(`/console/${name}.json`));
   return recorded.get(name);
 }
 
-// Ends the lesson that is given, if one is. Its queues go, and nothing stays broken.
+// Ends the open lesson, if there is one: deletes its queues, and undoes its faults.
 async function leave() {
-  const left = giver;
-  giver = null;
+  const leaving = runner;
+  runner = null;
   view.close();
   try {
-    await left?.leave();
+    await leaving?.leave();
   } catch (error) {
     say(byId("learn-said"), error.message, "bad");
   }
@@ -63,7 +64,7 @@ async function open() {
   byId("learn-file").hidden = lesson !== undefined;
   say(byId("learn-said"), "");
   const opened = wanted;
-  const isLive = canBreak() && !lesson?.is_simulated && step === undefined;
+  const isLive = canRunLive() && !lesson?.is_simulated && step === undefined;
   await leave();
   if (opened !== wanted || lesson === undefined) return;
   const following = course.lessons[course.lessons.indexOf(lesson) + 1];
@@ -81,22 +82,22 @@ async function open() {
       lesson.elections === "paper" ? `${course.real_elections} ` : "",
       element("a", { href: `#learn=${name}/1` }, "Watch a recording"),
     );
-  else if (canBreak() && !lesson.is_simulated)
+  else if (canRunLive() && !lesson.is_simulated)
     other.push(" · Recorded. ", element("a", { href: `#learn=${name}` }, "Do it on your cluster"));
   else
     other.push(
       ` · Recorded by the simulator${isSharded() ? ", because this cluster has queue groups" : ""}`,
     );
   try {
-    const given = isLive
+    const newRunner = isLive
       ? new LiveLesson(course, lesson)
       : new RecordedLesson(lesson, await recordingOf(name));
     if (opened !== wanted) return;
-    giver = given;
+    runner = newRunner;
     // A live lesson begins with its first step.
     const addressOf = (at) => (isLive ? null : `#learn=${name}/${at}`);
     const previous = addressBefore(course, lesson, (it) => `#learn=${it?.name ?? ""}`);
-    await view.open(course, lesson, given, step, {
+    await view.open(course, lesson, newRunner, step, {
       next,
       previous,
       other,
@@ -110,22 +111,22 @@ async function open() {
 
 function drawLearn() {
   if (course === null && !isAsking) load();
-  // Until the first picture has come, nobody knows whether faults can be injected.
+  // Whether faults can be injected is unknown until the first status of the cluster has arrived.
   if (course === null || cluster.picture === null || shown === wanted) return;
   shown = wanted;
   open();
 }
 
 addEventListener("pagehide", () => {
-  giver?.leaveAtOnce?.();
-  giver = null;
+  runner?.leaveAtOnce?.();
+  runner = null;
 });
 
 export const learnView = {
   open(address) {
     wanted = address.get("learn");
-    // The steps of a recording change the address without opening it.
-    if (giver instanceof RecordedLesson) shown = null;
+    // A recording writes its step into the address without calling `open`, so `shown` may be outdated.
+    if (runner instanceof RecordedLesson) shown = null;
   },
   draw: drawLearn,
 };

@@ -1,4 +1,4 @@
-// The lessons in a file of their own.
+// The entry point of the lecture file, which plays recorded lessons without a node.
 
 import { CourseView } from "./course.js";
 import { byId } from "./elements.js";

@@ -1,4 +1,4 @@
-// One step of a lesson at a time: what it says on the left, and what it has caused on the right.
+// Shows one step of a lesson at a time: its text on the left, and the replay of its effects on the right.
 
 import { ContrastView } from "./contrast.js";
 import { element, say } from "./elements.js";
@@ -44,7 +44,7 @@ const CONTROL_LABELS = {
   destroy_disk: "Destroy the disk",
 };
 
-// Where the code of a lesson's rule is. `address` leads to a file of zonemq, if the page has it.
+// The link to the code of a lesson's rule. `address` leads to a file of zonemq, if the page has it.
 function codeOf({ code }, address) {
   if (code === undefined) return [];
   const href = code.startsWith("https://") ? code : address;
@@ -76,7 +76,7 @@ const textsOf = ({ title, says, why }) => [title, says, why];
 const signsOfLesson = ({ picture, shows, voters }) =>
   signsOf(picture === "queue", shows ?? undefined, voters ?? 3);
 
-// What the button of a step says, before it is done.
+// The label of the button that performs a step.
 function labelOf({ act }) {
   const sends = act.send === null || act.send === undefined ? "" : ", and send";
   switch (act.kind) {
@@ -175,9 +175,10 @@ export class LessonView {
     this.player = new Player(this.stage);
     this.player.legend.append(this.glossary);
     parent.append(this.node);
-    this.giver = null;
+    this.runner = null;
     addEventListener("keydown", (event) => this.node.offsetParent !== null && this.onKey(event));
-    // A button that was clicked would take the space bar.
+    // A clicked button gives up the focus. Otherwise, the space bar would press it again instead of advancing the
+    // lesson.
     this.node.addEventListener("click", ({ detail, target }) => {
       const control = /** @type {Element} */ (target).closest("button, summary");
       if (detail > 0 && control === document.activeElement) title.focus({ preventScroll: true });
@@ -192,25 +193,25 @@ export class LessonView {
     if (choice !== undefined && canChoose) this.question.move(choice);
     else if (direction === 0) return;
     else if (direction < 0) this.goBack();
-    // The answer appears before the replay has ended.
+    // The result is shown before the replay ends, so a key first finishes the replay.
     else if (this.phase === "told" && this.player.isPlaying) this.player.finish();
     else this.press();
     event.preventDefault();
   }
 
-  // Shows a step of a lesson, counted from 1. The giver carries it out: on the cluster, or from a recording.
+  // Shows a step of a lesson, counted from 1. The `runner` performs it: on the cluster, or from a recording.
   // `recorded(name)` resolves with a recording, and `addressOf(step)` is null if steps have no addresses. `previous` is
   // the address before the first step.
   async open(
     course,
     lesson,
-    giver,
+    runner,
     step,
     { next, previous, other, addressOf, recorded, codeAddress = undefined },
   ) {
     this.course = course;
     this.lesson = lesson;
-    this.giver = giver;
+    this.runner = runner;
     this.next = next;
     this.previous = previous;
     this.addressOf = addressOf;
@@ -222,14 +223,14 @@ export class LessonView {
     const all = lesson.steps.flatMap(textsOf);
     this.glossary.replaceChildren(...this.definitions((term) => isUsedIn(term, all)));
     const number = Math.min(this.count, Math.max(1, Math.trunc(Number(step)) || 1));
-    // Whoever copies the address shares this step.
+    // The address names the step, so that a copied link leads to it.
     if (addressOf(number) !== null) history.replaceState(null, "", addressOf(number));
     await this.ask(number - 1);
   }
 
   close() {
     this.node.hidden = true;
-    this.giver = null;
+    this.runner = null;
     this.turn = null;
     this.player.toggle(false);
     this.contrast.close();
@@ -270,7 +271,7 @@ export class LessonView {
     this.terms.replaceChildren(...(this.isContrast ? [] : this.definitions(isNew)));
   }
 
-  // What the signs mean that no earlier lesson has. It stands below the picture of the first step.
+  // Explains the symbols that no earlier lesson has used. The text stands below the picture of the first step.
   newSigns({ shows }) {
     const { course, lesson, number } = this;
     const known = course.lessons.slice(0, course.lessons.indexOf(lesson)).flatMap(signsOfLesson);
@@ -281,9 +282,9 @@ export class LessonView {
       .join(" ");
   }
 
-  // The step before it is done.
+  // Shows a step before it is performed, with its question. `number` counts from 0.
   async ask(number) {
-    // What arrives for an earlier turn is dropped.
+    // This token identifies the shown step, so that late results of an earlier one are dropped.
     const turn = {};
     this.number = number;
     this.turn = turn;
@@ -298,7 +299,7 @@ export class LessonView {
     const asked = questions.find((question) => question.step === number + 1);
     this.question = asked === undefined ? null : new Question(asked);
     this.asks.replaceChildren(...(this.question === null ? [] : [this.question.node]));
-    const command = this.isContrast ? null : (this.giver.commandFor?.(this.step) ?? null);
+    const command = this.isContrast ? null : (this.runner.commandFor?.(this.step) ?? null);
     const where = "Run this in a terminal, in the folder in which you started the cluster:";
     this.deed.replaceChildren(
       ...(command === null ? [this.note] : [where, element("pre", {}, command)]),
@@ -306,7 +307,7 @@ export class LessonView {
     say(this.said, "", "");
     say(
       this.button,
-      this.isContrast ? "Play both" : (this.giver.labelOf?.(this.step) ?? labelOf(this.step)),
+      this.isContrast ? "Play both" : (this.runner.labelOf?.(this.step) ?? labelOf(this.step)),
     );
     this.back.hidden = number === 0 || this.addressOf(number) === null;
     this.stage.hidden = this.isContrast;
@@ -324,7 +325,7 @@ export class LessonView {
         this.phase = "asked";
       } else {
         this.phase = "asked";
-        const { recording, at } = await this.giver.before(number);
+        const { recording, at } = await this.runner.before(number);
         if (turn === this.turn && this.phase === "asked")
           this.player.preview(recording, at, this.newSigns(recording));
       }
@@ -335,7 +336,7 @@ export class LessonView {
 
   // What the page does differently from the step's text. It stays beside the replay, which shows the difference.
   get note() {
-    return this.isContrast ? "" : (this.giver.noteOn?.(this.step) ?? "");
+    return this.isContrast ? "" : (this.runner.noteOn?.(this.step) ?? "");
   }
 
   press() {
@@ -353,19 +354,19 @@ export class LessonView {
     this.button.setAttribute("aria-disabled", "true");
     say(this.said, "…", "quiet");
     const failed = (error) => ({ isSo: false, seen: error.message, recording: null });
-    const { isSo, seen, recording } = await this.giver.perform(this.number).catch(failed);
+    const { isSo, seen, recording } = await this.runner.perform(this.number).catch(failed);
     this.button.removeAttribute("aria-disabled");
     if (turn !== this.turn) return;
     if (recording !== null) this.player.show(recording);
     if (!isSo) return this.refuse(seen);
-    // The cluster is left as it was, however long the learner watches.
+    // After the last step, the cluster is cleaned up at once, however long the learner watches the replay.
     if (this.number + 1 === this.lesson.steps.length)
-      this.giver.leave().catch((error) => say(this.said, error.message, "bad"));
+      this.runner.leave().catch((error) => say(this.said, error.message, "bad"));
     this.play();
     if ((await this.player.reached(decidingTime(recording))) && turn === this.turn) this.tell(seen);
   }
 
-  // The step while its replay has not reached the answer.
+  // Shows the step while its replay runs, and its result is still hidden.
   play() {
     this.phase = "playing";
     this.question?.close();
@@ -382,16 +383,16 @@ export class LessonView {
     say(this.button, "Try again");
   }
 
-  // The step after it is done.
+  // Shows the result of the step, and its explanation.
   tell(seen) {
     this.phase = "told";
     this.question?.reveal();
     say(this.why, this.step.why);
-    // The headings of its sides say the same.
+    // A contrast needs no introduction now, because the headings of its two sides repeat it.
     if (this.isContrast) say(this.says, "");
     this.define();
-    // In a recording, the picture shows the same.
-    say(this.said, `✓ ${seen}`, this.giver.isLive || !this.step.why ? "quiet" : "unseen");
+    // A recorded result is shown only to screen readers if the step has an explanation, since the picture shows it too.
+    say(this.said, `✓ ${seen}`, this.runner.isLive || !this.step.why ? "quiet" : "unseen");
     say(this.button, this.number + 1 === this.count ? (this.next.title ?? "All lessons") : "Next");
   }
 

@@ -1,4 +1,4 @@
-// Tells in a recording what the clients of a lesson have sent and received, and by which name each entry is known.
+// Adds the sends and receives of a lesson's clients to a recording, and names each log entry by its message.
 
 // The tolerated difference between times of the page and of the nodes, apart from the delay of the network.
 const SLACK_MICROS = 50_000;
@@ -16,7 +16,7 @@ function appendedDuring({ entries, completeFrom }) {
   return known;
 }
 
-// Names each entry by the message that it has. A message that was sent once more by its node has several entries.
+// Names each entry by the message that it has. A send that its node has retried has several entries.
 function nameEntries(appended, sends, names, lateMicros, start) {
   // A send that has waited since an earlier step got its entry then.
   const known = [...names.values()];
@@ -42,8 +42,8 @@ const NOT_APPENDED = "Unlike the paper’s, this leader appends nothing once it 
 const quoted = (body) => `“${body}”`;
 
 // A send is { queue, body, through, answer, began, ended }, a receive { through, bodies, began, ended }, with times in
-// microseconds of the recording. Those of earlier steps have ended before it: their entries may be written again.
-// The times may be up to `lateMicros` too late.
+// microseconds of the recording. Sends of earlier steps have ended before the recording, but are needed if their
+// entries are written again. The times may be up to `lateMicros` too late.
 export function addCalls(recording, { sends, receives }, names, lateMicros = 0) {
   nameEntries(appendedDuring(recording), sends, names, lateMicros, recording.start);
   recording.names = names;

@@ -1,4 +1,4 @@
-// A lesson on the cluster that the page shows: each step is done, and what the nodes have recorded meanwhile is played.
+// Runs a lesson on the real cluster: performs each step, and replays what the nodes have recorded meanwhile.
 
 import { perform } from "./acts.js";
 import { look } from "./checks.js";
@@ -8,13 +8,15 @@ import { addCalls } from "./lesson_calls.js";
 import { QueueStory } from "./queue_story.js";
 import { record } from "./recording.js";
 
-// Before the step: everything that it causes is in the recording.
+// A recording begins this long before its step, so that it has all effects of the step.
 const BEFORE_MILLIS = 50;
+// The length of the recording whose last moment is shown before a step.
 const STILL_MILLIS = 500;
+// How far back the recording reaches if the learner has run the step in a terminal.
 const TYPED_MILLIS = 15_000;
 
-// Under load, the times of the page are so late that a receive would begin after its log entry. The nodes have recorded
-// the same requests, in the same order, on the clock of the entries.
+// Moves the start of each receive to the time that the nodes have recorded for it. Under load, the page's own times are
+// so late that a receive would seem to begin after its log entry.
 function onNodesClock(receives, { answered }, room) {
   const left = answered.filter(
     ({ operation, queue }) => operation === "ReceiveMessage" && queue?.startsWith(room?.prefix),
@@ -35,21 +37,21 @@ export class LiveLesson {
 
     // The number of log entries from before the lesson, which are not shown.
     this.hiddenEntries = 0;
-    // The step that has broken something already: only its result is looked at again.
+    // The number of the step whose fault is already injected. "Try again" then only checks its result.
     this.broken = null;
   }
 
-  // What a step has observed is not known in advance, so it is worth reading.
+  // The results of a live lesson vary, so the view prints them.
   isLive = true;
 
-  // The command for what a page cannot do.
+  // The command that the learner must run for a step that a page cannot perform, or null.
   commandFor({ act }) {
     if (act.kind === "add_node") return "zonemq member add --zone d";
     if (act.kind === "replace_node") return `zonemq member replace n${this.room?.leaving()}`;
     return null;
   }
 
-  // Where the page does something else than the step says.
+  // A note if the page performs a step differently from its text.
   noteOn({ act }) {
     return act.fault?.kind === "take_away"
       ? "A page cannot stop a process, so it cuts the node off."
@@ -68,7 +70,6 @@ export class LiveLesson {
     const step = this.lesson.steps[number];
     if (this.room === null) await this.begin();
     const room = this.room;
-    // The learner has typed a command before.
     const before = this.commandFor(step) === null ? 0 : TYPED_MILLIS;
     const began = performance.now() - before;
     if (this.broken !== number) await perform(step.act, room);
@@ -87,7 +88,7 @@ export class LiveLesson {
     room.noteLeader();
     try {
       await room.createQueues(this.lesson.queues);
-      // The recording of the first step begins after them.
+      // The entries that have created the queues are hidden, so their commit must be known first.
       await room.current();
       this.hiddenEntries = committed();
     } catch (error) {
@@ -104,7 +105,7 @@ export class LiveLesson {
     // The node ends the recording when it has read the request, so these times are late by a part of its round trip.
     const roundTripMicros = (performance.now() - asked) * 1000;
     const at = (moment) => recording.end - (asked - moment) * 1000;
-    const told = (calls) =>
+    const onRecordingClock = (calls) =>
       calls
         .filter(({ ended }) => ended !== undefined)
         .map((call) => ({
@@ -114,9 +115,9 @@ export class LiveLesson {
         }));
     const { sends = [], receives = [], changes = [], names = new Map() } = this.room ?? {};
     const calls = {
-      sends: told(sends),
-      receives: onNodesClock(told(receives), recording, this.room),
-      changes: told(changes),
+      sends: onRecordingClock(sends),
+      receives: onNodesClock(onRecordingClock(receives), recording, this.room),
+      changes: onRecordingClock(changes),
     };
     addCalls(recording, calls, names, roundTripMicros);
     this.story?.add(recording, asked * 1000 - recording.end, calls);
@@ -126,7 +127,7 @@ export class LiveLesson {
     return recording;
   }
 
-  // Mends what is broken, and removes the queues.
+  // Undoes the lesson's faults, and deletes its queues.
   async leave() {
     const room = this.room;
     this.room = null;

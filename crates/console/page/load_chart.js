@@ -1,4 +1,5 @@
-// The load of the lab as a curve. Faults are shaded, and beside each stands how long no send was acknowledged.
+// The load of the lab as a curve. Faults are shaded, and each is listed with its longest time without an acknowledged
+// send.
 
 import { drawChart } from "./chart.js";
 import { byId, element, keep, say } from "./elements.js";
@@ -25,7 +26,7 @@ export function longestGap(times, from, to) {
  * @param {{ times: number[], began: number, sends: boolean }} load */
 export function drawLoadChart({ times, began, sends }) {
   const now = Date.now();
-  // Nothing is acknowledged while nothing is sent, which is no gap.
+  // Gaps are measured only while the load is sending.
   for (const known of sends ? knownFaults : []) {
     const start = Math.max(known.from, began);
     if (!known.isSettled) known.gap = Math.max(known.gap ?? 0, longestGap(times, start, now));

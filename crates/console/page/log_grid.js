@@ -10,7 +10,8 @@ const DISK = { height: 4, gap: 2 };
 // The label with the term of an entry, which sits on its corner.
 const BADGE = 8;
 const ROW_HEIGHT = CELL.height + DISK.gap + DISK.height + BADGE + 1;
-// The columns with the state of each node. Its term stands at the node itself.
+// The columns with the state of each node. "yours" is the commit index by a student's rule. The term is drawn at the
+// node.
 const STATE = { heads: ["vote", "commit", "yours", "match"], width: 58 };
 // The widths of a node's name, and of the mark for entries that are left out.
 const ROW_NAME = 34;
@@ -32,7 +33,7 @@ export function shortened(words, most) {
   return characters.length > most ? `${characters.slice(0, most - 1).join("")}…` : words;
 }
 
-// The entries that somebody has asked for, in order.
+// The indexes of the entries worth showing, in order: requests of clients, and the first entry of the newest term.
 function shownIndexes(recording, last, time, most) {
   let newest = 0;
   const isShown = (index) => {
@@ -54,7 +55,7 @@ function shownIndexes(recording, last, time, most) {
   );
   const latest = Array.from({ length: Math.max(0, length) }, (_, at) => last - at);
   const shown = latest.filter(isShown);
-  // A new cluster has nothing else.
+  // A new cluster has only entries that set it up, so these are shown instead.
   if (shown.length === 0 && !recording.isLesson) shown.push(...latest.slice(0, most));
   return shown.sort((a, b) => a - b);
 }
@@ -69,7 +70,7 @@ function firstCaughtUp({ isLesson, entries, start }, indexes) {
   return isBehind ? shown[0] : Infinity;
 }
 
-// What an entry says, in one line. During joint consensus, each set of voters has its own.
+// The lines of an entry's label. There is one, or during joint consensus one for each set of voters.
 function entryLines(recording, { term, index, command }) {
   const name = recording.names.get(`${term}:${index}`);
   if (name !== undefined) return [name];
@@ -82,7 +83,8 @@ function entryLines(recording, { term, index, command }) {
   return voters.length > 0 ? voters : [deed(command)];
 }
 
-// A node may have had an entry before its recording began. A committed entry is the same on all nodes.
+// A node's entry at an index. If it is older than the node's recording (term 0) and committed, another node's copy is
+// used, since a committed entry is the same on all nodes.
 function entryOf(recording, node, index, time) {
   const isCommitted = (at) => recording.positions(at, time).committed >= index;
   const own = recording.entry(node, index, time);
@@ -203,7 +205,7 @@ export function drawLogs(svg, recording, time, { top, width }) {
   const before = recording.hiddenEntries ?? 0;
   const last = Math.max(...recording.nodes.map((_, node) => recording.positions(node, time).last));
   const indexes = shownIndexes(recording, last, time, most);
-  // An empty log has the place of its first entry.
+  // An empty log shows an empty cell for its first entry.
   if (indexes.length === 0 && (last <= before || recording.nodes.length === 1) && before < Infinity)
     indexes.push(before + 1);
   const note = (x, y, text, style = "note of-log") =>
@@ -233,8 +235,8 @@ export function drawLogs(svg, recording, time, { top, width }) {
     x + indexes.length * (cellWidth + CELL.gap) + gaps() * LEFT_OUT > right + CELL.gap;
   while (indexes.length > most || (indexes.length > 0 && isTooWide()))
     indexes.splice(indexes[0] < first ? 0 : -1, 1);
-  // The numbers of entries that are left out, so that a commit index can be found among the columns. Only those of a
-  // lesson are short enough.
+  // Labels a gap with the numbers of its entries, so that a commit index can be found among the columns. Only in
+  // lessons are the numbers short enough.
   const drawLeftOut = (from, to) => {
     if (!recording.isLesson) return;
     const words = [...new Set([from, to].map((index) => recording.number(index)))].join("–");

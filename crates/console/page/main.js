@@ -1,4 +1,4 @@
-// Which view is shown, and when it is drawn.
+// The entry point of the console: chooses the view by the address, and schedules its drawing.
 
 import { cluster, follow, followAddress, isSharded, own, whenChanged } from "./cluster.js";
 import { clusterView } from "./cluster_view.js";
@@ -8,7 +8,7 @@ import { Poll } from "./requests.js";
 import { isSignedOut, renewSession } from "./session.js";
 import { noteReasons } from "./terms.js";
 
-// In the order of the links. Each has `open(address)` and `draw()`, and is loaded when somebody looks at it.
+// The views, in the order of their links. Each has `open(address)` and `draw()`, and is loaded on first use.
 const VIEWS = {
   overview: async () => (await import("./overview.js")).overviewView,
   queues: async () => (await import("./queues.js")).queuesView,
@@ -17,8 +17,8 @@ const VIEWS = {
   lab: async () => (await import("./lab.js")).labView,
   learn: async () => (await import("./learn.js")).learnView,
 };
-// Addresses within a view.
-const INSIDE = {
+// The view for each address that names a part of one, such as #queue=orders.
+const VIEW_OF_PART = {
   queue: "queues",
   message: "queues",
   topic: "topics",
@@ -30,7 +30,7 @@ const INSIDE = {
 const SILENT_MILLIS = 3000;
 const SESSION_MILLIS = 3000;
 
-// An open stream outlasts its session, and some views make no other request.
+// Checks the session regularly, because an open stream outlasts it, and some views make no other request.
 const session = new Poll(
   SESSION_MILLIS,
   renewSession,
@@ -41,14 +41,14 @@ const session = new Poll(
 let shown = "overview";
 let view = null;
 let choices = 0;
-let waits = false;
+let isDrawScheduled = false;
 let heardAt = 0;
 
 // An address is like the query of a URL, as in #queue=orders&message=ID. Its first name decides the view.
 async function choose() {
   const address = new URLSearchParams(location.hash.slice(1));
   const [first] = address.keys();
-  const name = Object.hasOwn(INSIDE, first) ? INSIDE[first] : first;
+  const name = Object.hasOwn(VIEW_OF_PART, first) ? VIEW_OF_PART[first] : first;
   if (!Object.hasOwn(VIEWS, name)) return location.replace(`#${shown}`);
   [shown, view] = [name, null];
   for (const other of Object.keys(VIEWS)) if (other !== shown) byId(other).hidden = true;
@@ -56,11 +56,11 @@ async function choose() {
     link.ariaCurrent = link.getAttribute("href") === `#${shown}` ? "page" : null;
   followShown();
   const choice = ++choices;
-  // A browser does not load a script again that was once refused.
+  // The session is renewed first, because a browser does not retry the import of a script that was refused.
   if (own()?.must_sign) await renewSession();
   const loaded = await VIEWS[name]();
   if (choice !== choices) return;
-  // Its controls ignore input until its script has loaded.
+  // The view stays hidden until here, because its controls ignore input until its script has loaded.
   byId(name).hidden = false;
   view = loaded;
   view.open(address);
@@ -85,7 +85,7 @@ function drawState() {
 }
 
 function draw() {
-  waits = false;
+  isDrawScheduled = false;
   drawState();
   if (cluster.picture === null) return;
   if (own()?.must_sign) session.whenDue();
@@ -98,8 +98,8 @@ function draw() {
 }
 
 function drawSoon() {
-  if (waits) return;
-  waits = true;
+  if (isDrawScheduled) return;
+  isDrawScheduled = true;
   requestAnimationFrame(draw);
 }
 

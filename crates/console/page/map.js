@@ -32,13 +32,13 @@ const poll = new Poll(
   () => {},
 );
 
-// The queues and messages of a group, if a node has told them.
+// The queues and messages of a group, if a node has reported them.
 export function contentsOf(group) {
   poll.whenDue();
   return contents[group] ?? groups()[group]?.affected;
 }
 
-// If no node that responds has a replica, these are the nodes that should have one.
+// The voters of a group. If no responding node has a replica, the nodes that should have one.
 export function votersOf({ group, members }) {
   const voters = [...new Set(members.voters.flat())];
   return voters.length > 0 ? voters : (own()?.queue_groups[group - 1]?.wanted ?? []);
@@ -105,7 +105,7 @@ function drawHead(head, nodes) {
 
 const columnOf = (nodes, at) => (nodes[at - 1]?.zone === nodes[at].zone ? "zone" : "zone first");
 
-// `chosen` is the number of the group that stands out.
+// Draws the table, and highlights the group with the number `chosen`.
 export function drawMap(table, chosen) {
   const nodes = [...cluster.picture.nodes].sort((a, b) => a.zone.localeCompare(b.zone));
   drawHead(table.createTHead(), nodes);

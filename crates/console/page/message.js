@@ -15,16 +15,16 @@ const REPLAY_MILLIS = 55_000;
 const BAD_EVENTS = ["failed", "attempt_failed", "dropped", "dead_letter"];
 
 let id = null;
-// The address of the queue beside it, and what the node has reported of that queue.
+// The address of the queue that is shown beside the message, and the node's report on that queue.
 let address = null;
 let queue = null;
 // The message with its content, and the queue that holds it: { name, region, account }.
 let message = null;
 let holder = null;
-// Whether it is the dead letter of a subscription, which has no source queue.
+// Whether the message is the dead letter of a subscription, which has no source queue.
 let isOfSubscription = false;
 
-// JSON with a line for each member, and otherwise sign for sign as it was sent.
+// Indents JSON without re-encoding it, so that numbers and escapes stay as they were sent. Other text is unchanged.
 function indented(text) {
   try {
     if (typeof JSON.parse(text) !== "object") return text;
@@ -51,7 +51,7 @@ function indented(text) {
 }
 
 function drawContent(now) {
-  // A button has removed the message, and goes with it. Its result is the next thing to read.
+  // The focused button disappears with the deleted message, so the focus moves to the action's result.
   if (message === null && byId("message-content").contains(document.activeElement))
     byId("message-said").focus();
   byId("message-content").hidden = message === null;
@@ -111,7 +111,8 @@ function drawLife(life, now, group) {
     make,
     () => {},
   );
-  // Only the group of the queue that holds it now is known.
+  // The first event that can be replayed. A replay needs the Raft group, which is known only for the message's current
+  // queue.
   const first = life.find(
     ({ at_millis: at, queue: name }) =>
       group !== undefined && (group === 0 || name === holder?.name) && now - at <= REPLAY_MILLIS,
@@ -145,12 +146,12 @@ const isBesideItsQueue = () =>
 function whereabouts(traces, { life, nodes, deliveries }) {
   const named = (field) => [...new Set(traces.flatMap((trace) => trace[field] ?? []))];
   const [copies, awaited] = [named("copies"), named("on_its_way_to")];
-  const those = (wanted) =>
+  const subscribersWith = (wanted) =>
     deliveries.filter(({ outcome }) => outcome === wanted).map((it) => visible(it.subscriber.name));
   const way = Object.entries({
     "It is on its way to": awaited,
-    "It waits for": those("waiting"),
-    "Its outcome is not known for": those("unknown"),
+    "It waits for": subscribersWith("waiting"),
+    "Its outcome is not known for": subscribersWith("unknown"),
   })
     .map(([words, names]) => (names.length > 0 ? ` ${words} ${names.join(", ")}.` : ""))
     .join("");
@@ -177,7 +178,7 @@ function whereabouts(traces, { life, nodes, deliveries }) {
   ];
 }
 
-/** How far back the nodes would know of a message without events.
+/** For a message without events, a sentence that says how far back the nodes' records reach.
  * @param {{ life: object[], life_since_millis: number | null }} found */
 const reachOf = ({ life, life_since_millis: since }) =>
   life.length > 0 || since === null ? "" : `Events before ${clock(since)} may be missing.`;

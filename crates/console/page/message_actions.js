@@ -1,4 +1,4 @@
-// What can be done with messages. Each action results in a sentence, as a text or in parts.
+// Sends, edits, redrives and deletes messages. Each action resolves with a sentence about its result.
 
 import { element } from "./elements.js";
 import { MessageFields, valueName } from "./message_fields.js";
@@ -6,14 +6,15 @@ import { fullName, linkTo, pathOf } from "./queue_address.js";
 import { get, post, request } from "./requests.js";
 import { addressOf, sqs } from "./sqs.js";
 
-const share = (done, { length }) =>
+// Such as "3 messages", or "2 of 3 messages".
+const messageCount = (done, { length }) =>
   `${done === length ? "" : `${done} of `}${length} ${length === 1 ? "message" : "messages"}`;
 
 /** What the nodes know of a message.
  * @param {string} id */
 export const traceOf = (id) => get(`/console/messages/${encodeURIComponent(id)}`);
 
-/** The events of a message that was just sent or published. There are none if the nodes do not tell them.
+/** The events of a message that was just sent or published. The list is empty if the request fails.
  * @type {(id: string) => Promise<Record<string, any>[]>} */
 const lifeOf = (id) =>
   traceOf(id).then(
@@ -21,16 +22,17 @@ const lifeOf = (id) =>
     () => [],
   );
 
-/** A FIFO queue or topic answers a duplicate with the id of the original, whose history then has it.
+/** Whether a duplicate of a message was dropped. A FIFO queue or topic answers a duplicate with the id of the original,
+ * so the event is in the original's history.
  * @param {Record<string, any>[]} life */
 export const hasDuplicate = (life) => life.some((event) => event.is_duplicate);
 
 export function askToDelete(actions, queue, messages) {
-  const question = `Delete ${share(messages.length, messages)}?`;
+  const question = `Delete ${messageCount(messages.length, messages)}?`;
   const details = `${messages.length === 1 ? "It is" : "They are"} in ${fullName(queue)}. This cannot be undone.`;
   actions.confirm(question, details, "Delete", async () => {
     const { deleted } = await post(pathOf(queue, "/delete"), { messages });
-    return `${share(deleted, messages)} deleted${deleted < messages.length ? ": the others had left the queue" : ""}.`;
+    return `${messageCount(deleted, messages)} deleted${deleted < messages.length ? ": the others had left the queue" : ""}.`;
   });
 }
 
@@ -38,7 +40,7 @@ export async function redriveMessages(queue, messages) {
   const { returned } = await post(pathOf(queue, "/return"), { messages });
   const rest =
     returned < messages.length ? ": the others are in flight or gone, or have no source queue" : "";
-  return `${share(returned, messages)} redriven${rest}.`;
+  return `${messageCount(returned, messages)} redriven${rest}.`;
 }
 
 // The edited message in the envelope of the original, which also holds the attributes.
@@ -71,7 +73,7 @@ async function send(queue, fields, envelope) {
     },
   });
   const link = element("a", { class: "mono", href: linkTo(queue, MessageId) }, MessageId);
-  // With an id of the page's own, only an earlier attempt to send this very message can be the original.
+  // If the page has generated the deduplication id, a duplicate is only a retry of this message, and counts as sent.
   const isDropped =
     deduplicationId !== fields.newId && queue.fifo && hasDuplicate(await lifeOf(MessageId));
   const words = isDropped
@@ -86,7 +88,7 @@ export function askToSend(actions, queue) {
   actions.ask(`Send to ${fullName(queue)}`, fields.parts, "Send", work);
 }
 
-// The message with all of its body.
+// Resolves with the message and its complete body, which is fetched if it was truncated.
 export async function whole(message) {
   if (!message.body_is_truncated) return message;
   const bytes = await (await request(`/admin/messages/${message.id}/body`)).arrayBuffer();
@@ -97,7 +99,8 @@ export async function whole(message) {
 const hasLeft = ({ name }) =>
   `The original has left ${name} meanwhile. If it was redriven, consumers get both it and the copy.`;
 
-// Sends a changed copy, which is a new message: a dead letter to its source queue, and any other to its own queue.
+// Opens the dialog that sends an edited copy. The copy of a dead letter goes to its source queue, and any other to the
+// same queue.
 export async function askToEdit(actions, queue, message, isOfSubscription) {
   const target = { ...queue, name: message.dead_letter_source ?? queue.name };
   const fields = new MessageFields({ isFifo: queue.fifo, message: await whole(message) });

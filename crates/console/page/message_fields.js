@@ -8,8 +8,8 @@ const TYPES = ["String", "Number", "Binary"];
 const BASE64 = /^(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$/;
 const NO_BASE64 = "Write a Binary value in base64, such as aGVsbG8= for “hello”.";
 
-// A text area ends all lines with LF. An unedited text is sent as it was, and an edited one with CRLF if that is how
-// most of its lines ended.
+// A text area that keeps line endings, which browsers change to LF. An unedited text is returned as it was. An edited
+// one gets CRLF if most of the original lines had it.
 function textArea(properties, original = "") {
   const area = element("textarea", { spellcheck: "false", ...properties });
   area.value = original;
@@ -24,7 +24,7 @@ export class MessageFields {
   #list = element("div", { class: "bare" });
   #lastContent = "";
 
-  // `message` is one of a queue, which fills the fields.
+  // If `message` is given, its content fills the fields.
   constructor({ isFifo, isTopic = false, message = /** @type {Record<string, any>} */ ({}) }) {
     this.isFifo = isFifo;
     this.traceHeader = message.trace_header;
@@ -52,7 +52,7 @@ export class MessageFields {
       this.#add(name, attribute);
   }
 
-  // The next message is no duplicate of the last one. Until then, a repeated attempt with the same content is.
+  // Generates a new deduplication id. Until this is called, a FIFO queue drops a repeated attempt as a duplicate.
   renew() {
     this.newId = randomId(16);
   }
@@ -75,13 +75,13 @@ export class MessageFields {
     );
     const read = () => [name.value, type.value, text.read()];
     const problem = element("p", { class: "bad", role: "status", hidden: true }, NO_BASE64);
-    // The sentence appears when the field is left, and goes as soon as the value is right.
+    // The error appears when the field loses the focus, and disappears as soon as the value is valid.
     const check = (event) => {
       const isWrong = type.value.startsWith("Binary") && !BASE64.test(text.area.value);
       text.area.setCustomValidity(isWrong ? NO_BASE64 : "");
       if (!isWrong || event.type === "change") problem.hidden = !isWrong;
     };
-    // The browser would cover the sentence with a bubble that says the same.
+    // The browser would cover the error with a bubble that says the same.
     text.area.addEventListener("invalid", (event) => {
       if (!text.area.validity.customError) return;
       event.preventDefault();

@@ -1,4 +1,4 @@
-// The messages of a queue, one in each line, and those that contain a text. Looking does not receive them.
+// The table of a queue's messages, with its search. Listing messages does not receive them.
 
 import { Actions } from "./actions.js";
 import { own } from "./cluster.js";
@@ -18,11 +18,11 @@ const BODY_CHARACTERS = 300;
 
 const table = byId("messages");
 let queue = null;
-// The text that is searched, and after which message the page begins.
+// The search text, and the cursors: the page begins `after` one message, and ends with the `last`.
 let search = "";
 let after = null;
 let last = null;
-// A search that continues in the dead-letter queue.
+// The search text to keep when the user follows the link to the dead-letter queue.
 let continued = "";
 
 // How many messages the shown search has found; null without a search.
@@ -36,7 +36,7 @@ export const shownSearch = () =>
 
 const chosen = () => [...table.tBodies[0].querySelectorAll(":checked")].map((box) => box.value);
 
-// Empty for a message that is available.
+// The state of a message in words, or an empty string if the message is available.
 export function stateOf({ state, until_millis: until, group_locked_until_millis: locked }, now) {
   if (locked !== undefined) return `locked, ${duration(Math.max(0, locked - now) / 1000)}`;
   return state === "visible"
@@ -142,7 +142,7 @@ const page = new Poll(LOOK_MILLIS, askForPage, drawPage, (error) =>
 
 export const lookAgain = () => queue !== null && page.now();
 
-// What is done to the shown queue.
+// The actions on the shown queue and its messages.
 export const queueActions = new Actions(byId("queue-said"), { refresh: lookAgain });
 
 export function showMessages(of) {

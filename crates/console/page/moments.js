@@ -1,13 +1,13 @@
-// The moments of a recording that are worth a sentence, and a pace at which people can follow them.
+// Finds the events of a recording that get a caption ("moments"), and a pace at which people can follow them.
 
 import { whyRefused } from "./explanations.js";
 
 /** @import { Recording } from "./recording.js" */
 /** @import { Moment } from "./types" */
 
-// Of more entries than this, only the latest are told.
+// Only this many of the latest entries get captions.
 const MOST_ENTRIES = 40;
-// Of more messages than this, only the latest are slow enough to be seen.
+// The replay slows down only for this many of the latest messages.
 const MOST_MESSAGES = 400;
 // How long a replay takes at most, and how long it takes from one event to the next.
 const LONGEST_MILLIS = 40_000;
@@ -15,11 +15,11 @@ const LONGEST_PAUSE_MILLIS = 1800;
 // The time before the first event of a replay and after its last one, in microseconds.
 const MARGIN = 250_000;
 
-// A caption has at most so many sentences.
+// The most sentences in a caption.
 const MOST_SENTENCES = 3;
 
 const SETUP = "setup";
-// The first entry of each term.
+// The command of the first entry of each term.
 export const FIRST = "new term";
 
 // What an entry does, in a word.
@@ -32,13 +32,14 @@ export function deed(command) {
     JoinMember: "join",
     members: "voters",
   }[name];
-  // All others are about the cluster itself.
+  // A command without a queue is about the cluster itself.
   return (
     known ?? (queue === undefined ? SETUP : name.replace(/(?<=[a-z])[A-Z].*/, "").toLowerCase())
   );
 }
 
-// Whether an entry is about the cluster itself. Nobody has asked for it, so it is only shown where there is nothing else.
+// Whether an entry is about the cluster itself. No client has requested such an entry, so it is shown only if there is
+// no other.
 export const isSetup = (command) => command !== FIRST && deed(command) === SETUP;
 
 /** @type {(recording: Recording) => (Moment & { isWin?: boolean })[]} */
@@ -71,7 +72,7 @@ export function ofRoles(recording) {
   return [...handOvers, ...changes];
 }
 
-/** Who asks for votes, who gives one, and who refuses. Nodes repeat themselves, and each thing is told once.
+/** Captions for requests for votes, and for their answers. A repeated request gets no second caption.
  * @type {(recording: Recording) => Moment[]} */
 function ofVotes(recording) {
   const told = new Map();
@@ -106,7 +107,7 @@ function ofVotes(recording) {
   return [...told.values()];
 }
 
-// Followers that refuse entries, and snapshots.
+// Captions for followers that refuse entries, and for snapshots.
 function ofRepairs(recording) {
   return recording.nodes.flatMap(({ name }, node) => {
     const refusals = new Map();
@@ -145,7 +146,8 @@ function ofRepairs(recording) {
 
 const HELD_BACK = "Packets that the cut has held back arrive now.";
 
-// What each kind of fault does, at its beginning and at its end. A second form is for several targets.
+// The captions for the beginning and the end of each kind of fault. WHO is replaced by the targets, and
+// [singular|plural] by the form that fits their number.
 const FAULTS = {
   isolate: ["WHO [is|are] cut off from the other nodes.", "WHO [is|are] connected again."],
   cut: ["The [link|links] WHO [is|are] cut.", "The [link|links] WHO [works|work] again."],
@@ -167,7 +169,7 @@ const FAULTS = {
 
 /** @type {(recording: Recording) => Moment[]} */
 export function ofFaults(recording) {
-  // The same at several nodes at once is one sentence.
+  // Equal faults at the same moment share one sentence.
   const told = new Map();
   const tell = (at, text, who) => {
     const key = `${at} ${text}`;
@@ -221,7 +223,7 @@ function ofErased(recording) {
   );
 }
 
-// Entries of a former leader that gave way to those of the new one.
+// Captions for entries of a former leader that those of the new one have replaced.
 function ofReplaced(recording) {
   return recording.entries.flatMap((entries, node) => {
     const log = new Map();
@@ -244,7 +246,8 @@ function ofReplaced(recording) {
 /** @type {(entry: { command: string }) => boolean} */
 const isAskedFor = ({ command }) => command !== FIRST && !isSetup(command);
 
-/** What leaders append, and what they commit. Followers only copy that, which is an event if it is held back.
+/** Captions for the entries that leaders append and commit. A follower's copy gets one only if its messages were held
+ * back.
  * @type {(recording: Recording) => Moment[]} */
 function ofEntries(recording) {
   const last = Math.max(...recording.progress.map((all) => all.at(-1)?.last ?? 0));
@@ -322,7 +325,7 @@ export function inOrder(recording, told) {
   const ordered = told
     .filter((moment) => moment.at > recording.start && moment.at <= recording.end)
     .sort((a, b) => a.at - b.at);
-  // What happens at the same moment is one event. What does not fit into its caption follows a microsecond later.
+  // Events at the same time share a caption. Sentences that do not fit into it follow a microsecond later.
   /** @type {Moment[]} */
   const moments = [];
   const sentences = (words) => words.split(/\.(?: |$)/).length - 1;
@@ -354,8 +357,9 @@ export function replayOf(recording, events) {
   return { moments, pace: new Pace(recording, moments, from, at, quietFrom) };
 }
 
-// Converts between the time of the recording and that of the replay, in milliseconds: a message takes a fraction of a
-// millisecond, and nothing happens for seconds. Messages after `quietFrom` change nothing, and do not slow the replay down.
+// Converts between the time of the recording and that of the replay, in milliseconds. In a recording, a message takes a
+// fraction of a millisecond, and then nothing happens for seconds, so the replay shows each interval on a logarithmic
+// scale. Messages after `quietFrom` change nothing, and do not slow the replay down.
 export class Pace {
   constructor(recording, moments, from, to, quietFrom = Infinity) {
     // The picture of a queue has no messages between nodes.
@@ -388,7 +392,7 @@ export class Pace {
   static convert(value, from, to) {
     if (value <= from[0]) return to[0];
     if (value > from.at(-1)) return to.at(-1);
-    // The first time that is not earlier.
+    // A binary search for the first time that is not earlier than `value`.
     let [low, next] = [0, from.length - 1];
     while (low + 1 < next) {
       const middle = (low + next) >> 1;

@@ -1,4 +1,4 @@
-// What should follow from a fault, as the node predicts it, and what has followed.
+// Describes the effect of a fault in words: the node's prediction, and the real outcome.
 
 import { allFaults, cluster, groups, isSharded, leader, stops, termAt, votes } from "./cluster.js";
 import { serves, wholeQueueNames } from "./diagnosis.js";
@@ -69,12 +69,15 @@ function difference(before, after) {
     );
   }
   const all = Object.entries(after.queue_groups);
-  const those = (outlook) =>
+  const groupsWith = (outlook) =>
     all.filter(([, it]) => it.leadership.outlook === outlook).map(([group]) => Number(group));
   const isDown = (group) => before.queue_groups[group].leadership.outlook === "nobody";
-  const [stopped, electing] = [those("nobody").filter((group) => !isDown(group)), those("changes")];
+  const [stopped, electing] = [
+    groupsWith("nobody").filter((group) => !isDown(group)),
+    groupsWith("changes"),
+  ];
   const unchanged =
-    those("nobody").length > 0 ? "No further queue stops." : "All queues stay available.";
+    groupsWith("nobody").length > 0 ? "No further queue stops." : "All queues stay available.";
   const lines = [
     stopped.length > 0 ? `Stops ${listed(stopped)}.${unavailable(stopped)}` : unchanged,
   ];
@@ -91,7 +94,7 @@ function difference(before, after) {
   ).join(" ");
 }
 
-// Who leads each group now.
+// The current leader of each group, with its term.
 export const leaders = () =>
   groups().map(({ group, leader: id }) => ({ id, term: termAt(id, group) }));
 

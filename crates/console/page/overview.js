@@ -1,4 +1,5 @@
-// The first screen: what flows through all queues and topics, and what feeds what. Those that need attention come first.
+// The view "Overview": the rates and backlogs of all queues and topics, and how they are connected. Rows that need
+// attention come first.
 
 import { own } from "./cluster.js";
 import { drawDiagnosis, isOut, sentence, severity } from "./diagnosis.js";
@@ -14,7 +15,8 @@ const OLD_MILLIS = 3000;
 const TYPING_MILLIS = 150;
 const PAGE = 50;
 const MOST_NAMES = 3;
-// The states for the codes of those reasons that would repeat a figure or a link of their row, or lack their subject.
+// Texts that replace the node's `reason`, by `reason_code`. The original would repeat a figure of its row, or be
+// unclear in a table.
 const STATES = {
   in_flight: "",
   new: "",
@@ -22,7 +24,7 @@ const STATES = {
   dead_letters: "dead letters",
   locked: "message groups are locked by consumers",
 };
-// The classes of a state, in the order of the rows. Queues without a consumer are normal during development.
+// The CSS classes of a state, in the order of the rows. Queues without a consumer are normal during development.
 const LOOKS = ["bad", "warn", "quiet"];
 const LOOK_OF_CONDITION = { unavailable: "bad", dead_letters: "bad", no_consumer: "quiet" };
 
@@ -101,7 +103,7 @@ function ofQueue(queue, links) {
   };
 }
 
-/** @type {(topic: Record<string, any>) => [string, string]} Its state and the look of that. */
+/** @type {(topic: Record<string, any>) => [string, string]} The state in words, and its CSS class. */
 function stateOfTopic({ group, subscribers, published }) {
   if (isOut(group)) return ["unavailable: no leader", "bad"];
   if (subscribers.length === 0)
@@ -194,7 +196,7 @@ function show({ queues, topics, functions, search }) {
   const matching = queues.matching + found.length + troubled.length;
   const feeders = feedersOf(topics.topics);
   const listed = queues.queues.map((it) => ofQueue(it, linksOfQueue(it, feeders, functions)));
-  // If all rows fit, traffic does not move them around.
+  // Idle rows go last only if not all rows fit. Otherwise, changes in traffic would move rows around.
   /** @param {Flow} flow */
   const rank = ({ look, figures }) =>
     LOOKS.indexOf(look) + (matching > limit && figures.every(isNothing) ? 0.5 : 0);
@@ -255,7 +257,7 @@ function draw() {
     say(byId("overview-size"), `Old figures, from ${clock(shownAt)}`, "warn");
     byId("flows").classList.add("old");
   }
-  // The header tells of an outage that clients do not notice.
+  // An outage that clients do not notice is shown only in the header.
   byId("overview-outage").hidden = severity() !== "down";
   if (severity() === "down") drawDiagnosis(byId("overview-outage"));
   say(byId("first-region"), own()?.region ?? "");

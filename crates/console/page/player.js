@@ -89,7 +89,7 @@ export class Player {
     );
     this.signs = element("div");
     this.legend = element("details", {}, element("summary", {}, "Legend"), this.signs);
-    // The same story for those who do not see it.
+    // All captions as a list, also for screen readers.
     this.list = element("ol");
     this.all = element("details", {}, element("summary", {}, "Events"), this.list);
     this.more = element("div", { class: "on-demand" }, this.legend, this.all);
@@ -101,7 +101,8 @@ export class Player {
       this.words,
       this.controls,
     );
-    // Before the buttons that the sandbox lays over the picture. A message must stand still until it is clicked.
+    // These listeners capture events before the buttons that the sandbox lays over the picture. Pressing the pointer
+    // pauses the replay, so that a moving message is still there for the click.
     screen.addEventListener(
       "pointerdown",
       (event) => this.subjectAt(event) && this.toggle(false),
@@ -109,7 +110,7 @@ export class Player {
     );
     screen.addEventListener("click", (event) => this.click(event), true);
     parent.replaceChildren(screen, this.details.node, this.more);
-    // Who waits for the replay to reach a moment: { millis, done }.
+    // The open promises of `reached`: { millis, done }.
     this.waiting = [];
     this.isPlaying = false;
     new ResizeObserver(() => this.draw()).observe(this.svg);
@@ -119,7 +120,7 @@ export class Player {
   show(recording) {
     this.load(recording);
     this.arrange(recording.queueStory ? queueMoments(recording) : momentsOf(recording));
-    this.tells(true);
+    this.showControls(true);
     say(this.key, "");
     this.seek(0);
     if (!matchMedia("(prefers-reduced-motion: reduce)").matches) this.toggle(true);
@@ -156,13 +157,14 @@ export class Player {
     this.list.replaceChildren(...moments.map(item));
   }
 
-  // Shows how things stood at the start or the end of a recording, and tells nothing yet. `key` stands in place of a caption.
+  // Shows how things stood at the start or the end of a recording, without captions or controls. `key` stands in place
+  // of a caption.
   preview(recording, at, key = "") {
     this.toggle(false);
     this.load(recording);
     this.moments = [];
     this.pace = new Pace(recording, [], recording.start, recording.end);
-    this.tells(false);
+    this.showControls(false);
     say(this.key, key);
     this.seek(at === "start" ? 0 : this.pace.length);
   }
@@ -231,11 +233,11 @@ export class Player {
     this.seek(this.pace.length);
   }
 
-  // Whether there is something to play.
-  tells(isSo) {
-    this.words.hidden = !isSo;
-    this.controls.hidden = !isSo;
-    this.all.hidden = !isSo;
+  // Shows or hides the caption, the controls and the list of events.
+  showControls(isShown) {
+    this.words.hidden = !isShown;
+    this.controls.hidden = !isShown;
+    this.all.hidden = !isShown;
   }
 
   seek(millis) {
@@ -245,7 +247,7 @@ export class Player {
     this.waiting = this.waiting.filter((waiter) => waiter.millis > this.at);
   }
 
-  // To the next moment, or to the one before.
+  // Jumps to the next event, or with -1 to the previous one.
   step(direction) {
     this.toggle(false);
     const places = this.moments.map((moment) => this.pace.toReplay(moment.at));
@@ -278,7 +280,7 @@ export class Player {
 
   draw() {
     if (this.recording === undefined) return;
-    // Half a microsecond later: what happens at a moment is seen at it.
+    // Half a microsecond is added, so that an event is already visible at its own time.
     const time = this.pace.toRecording(this.at) + 0.5;
     const drawPicture = this.recording.queueStory ? drawQueues : drawStage;
     drawPicture(this.svg, this.recording, this.pace, time);

@@ -1,4 +1,4 @@
-// A Raft group as it is now, for the stage: a recording of one moment, in which no message travels.
+// The current state of a Raft group, with the methods of a `Recording`, so that `drawStage` can draw it.
 
 import { isUnheard, leaderAmong, link } from "./cluster.js";
 import { drawStage } from "./stage.js";
@@ -62,8 +62,8 @@ class Present {
     );
   }
 
-  // A follower that hears its leader does not run out of patience.
-  patience(node) {
+  // A follower that hears its leader has a full election timer. For other nodes, the timer is unknown.
+  electionTimeLeft(node) {
     const { seen } = this.all[node];
     return seen?.role === "follower" &&
       seen.leader === this.leader?.id &&
@@ -94,7 +94,7 @@ class Present {
 
 const drawnAs = new WeakMap();
 
-// Draws the nodes of a group, if they look otherwise than before.
+// Draws the nodes of a group, unless nothing visible has changed.
 export function drawPresent(svg, nodes) {
   const looks = nodes.map(({ id, zone, seen }) => [
     id,

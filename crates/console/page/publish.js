@@ -76,8 +76,8 @@ function inWords({ outcome, says }) {
   return misses(sentence(says));
 }
 
-// What the nodes state about a published message for each subscriber of that time, by the id of its subscription. One that
-// has unsubscribed since has another key.
+// The reported deliveries of a published message, by the id of the subscription. A subscriber that has unsubscribed
+// since has its position in the list as its key.
 export function deliveries({ subscribers }, { deliveries: stated, nodes }) {
   const ids = new Map(subscribers.map(({ id, queue_arn: arn }) => [arn ?? id, id]));
   const found = new Map(stated.map((it, at) => [ids.get(it.subscriber.id) ?? at, inWords(it)]));

@@ -1,4 +1,4 @@
-// A question that is asked before a step shows the answer. Nobody has to answer it.
+// A question that is asked before a step shows the answer. Answering is optional.
 
 import { element, say } from "./elements.js";
 
@@ -27,7 +27,7 @@ export class Question {
     this.options[(from + direction + count) % count].checked = true;
   }
 
-  // The step has begun: it is too late to guess.
+  // Locks the answers, once the step has begun.
   close() {
     for (const option of this.options) {
       option.disabled = true;
@@ -35,7 +35,7 @@ export class Question {
     }
   }
 
-  // The step has shown what is right.
+  // Shows the right answer, and whether it was chosen.
   reveal() {
     const chosen = this.options.findIndex((option) => option.checked);
     const right = this.answers[this.right];

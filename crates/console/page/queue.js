@@ -16,14 +16,14 @@ import { saveSettings, showSettings } from "./settings.js";
 import { addressOf, sqs } from "./sqs.js";
 import { clock, duration } from "./times.js";
 
-// Each change is on the screen soon, without a request for each.
+// The queue is polled this often, so that an action needs no request of its own to show its effect.
 const LOOK_MILLIS = 100;
 const CURVE_MILLIS = 5000;
 
 let address = null;
 // What the node has last reported of the queue at that address.
 let queue = null;
-// Its URL as clients get it, once it was asked for.
+// The queue's URL as clients get it: null before the request, and then { text }, which the response fills.
 let url = null;
 let tab = "messages-tab";
 // The address of a queue that was just created, whose Send button gets the focus.
@@ -94,7 +94,8 @@ function showReport(report) {
   ];
   for (const [at, count] of byId("queue-counts").querySelectorAll("dd").entries())
     say(count, counts[at]);
-  const isTold = queue.reason === "" || ["dead_letters", "unavailable"].includes(queue.condition);
+  const isShownElsewhere =
+    queue.reason === "" || ["dead_letters", "unavailable"].includes(queue.condition);
   const outage = partitionOutage(queue);
   if (outage !== null)
     say(
@@ -102,7 +103,7 @@ function showReport(report) {
       sentence(queue.reason_code === "partitions_unavailable" ? queue.reason : outage),
       "notice degraded",
     );
-  else say(byId("queue-reason"), isTold ? "\u00a0" : sentence(queue.reason), "quiet");
+  else say(byId("queue-reason"), isShownElsewhere ? "\u00a0" : sentence(queue.reason), "quiet");
 }
 
 function showFailure(error) {
@@ -178,7 +179,7 @@ function drawPlace() {
   ]);
 }
 
-// The node knows under which URL clients reach it. Until it has answered, this one works too.
+// Shows the URL that `GetQueueUrl` returns. Until the response arrives, a URL with the page's own origin is shown.
 function drawUrl(isDown) {
   const isUsual = queue.region === own()?.region;
   if (url === null && isUsual && !isDown) {

@@ -37,7 +37,7 @@ export const fullName = ({ name, region, account }) => `${name} (${region}, acco
 export const linkTo = (queue, message) =>
   `#queue=${addressOfQueue(queue)}${message === undefined ? "" : `&message=${message}`}`;
 
-// Where the node tells of a queue.
+// The path of a queue under /admin/queues.
 export function pathOf({ name, region, account }, part = "", parameters = {}) {
   const place = account === undefined ? {} : { account, region };
   return `/admin/queues/${encodeURIComponent(name)}${part}?${new URLSearchParams({ ...place, ...parameters })}`;

@@ -58,7 +58,7 @@ function drawItem(svg, queue, message, now, x, y) {
   if (isLocked) drawLock(svg, x + 20, y + 38);
 }
 
-// Returns the point below each message that is drawn.
+// Draws a queue. Returns each drawn message with the point below it, where the line to its worker ends.
 function drawQueue(svg, queue, now, top, width) {
   const most = Math.floor((width - ITEM.gap) / (ITEM.width + ITEM.gap));
   const more = queue.messages.length - most;
@@ -80,7 +80,7 @@ function drawQueue(svg, queue, now, top, width) {
 }
 
 function drawWorkers(svg, workers, below, top, width) {
-  // Two at least, and the latest three at most.
+  // The picture has at least two workers, and at most the latest three.
   const idle = [1, 2].slice(workers.length).map((number) => ({ number, holds: [], says: "idle" }));
   const shown = [...workers, ...idle].slice(-3);
   const each = Math.min(220, width / shown.length);

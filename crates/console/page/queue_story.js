@@ -42,7 +42,7 @@ class QueueState {
     worker.request = null;
     for (const body of bodies) {
       let message = queue.messages.find((known) => known.body === body && known.holder !== worker);
-      // Its send had no answer, and was committed in a later step.
+      // An unknown message is one whose send had no answer, and was committed in a later step.
       if (message === undefined) {
         message = { body, times: 0 };
         queue.messages.push(message);
@@ -132,7 +132,7 @@ export class QueueStory {
       add("gets", position, Math.max(receive.ended, asked + 1), receive);
     }
     for (const [position, change] of changes.entries()) {
-      // Several receives that are told as one end after the first deletes.
+      // Receives that are shown as one request can end after their first deletes, which are therefore moved behind it.
       const around = receives.find(
         ({ began, ended }) => began < change.ended && change.ended <= ended,
       );
@@ -147,7 +147,8 @@ export class QueueStory {
     const moments = events
       .sort((a, b) => a.at - b.at)
       .flatMap((event) => {
-        // The times of a client are slightly later than those of the queue, whose timer has certainly run out.
+        // A message that is received again has become visible, even if the client's times say that its timer still
+        // runs.
         for (const message of event.kind === "gets" ? state.queue(event.queue).messages : []) {
           if (event.bodies.includes(message.body) && message.hiddenUntil >= event.at)
             message.hiddenUntil = event.at - 1;

@@ -18,7 +18,7 @@ import { sqs } from "./sqs.js";
 
 const LOOK_MILLIS = 1000;
 const PAGE = 40;
-// A letter may follow another.
+// A search waits this long for further keystrokes.
 const TYPING_MILLIS = 150;
 const MESSAGE_ID = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i;
 // Red is for what needs action. Queues without a consumer are normal during development, and get no tag.

@@ -1,11 +1,12 @@
-// A lesson as the simulator has recorded it: each step shows what it has caused then.
+// A lesson as the simulator has recorded it: each step plays its own recording.
 
 import { addCalls, answerByWrittenRule } from "./lesson_calls.js";
 import { QueueStory } from "./queue_story.js";
 import { Recording } from "./recording.js";
 
-// In each millisecond, the simulator runs the nodes one after the other, and then the client. Its clock does not show that.
-// All turns together take less than half a millisecond, so that rounded durations stay the same.
+// In each millisecond, the simulator runs the nodes one after the other, and then the client. Its clock stands still
+// meanwhile, so the replay gives each of these turns this much time. All turns together take less than half a
+// millisecond, so that rounded durations stay the same.
 const TURN_MICROS = 49;
 const CLIENT_TURN = 10;
 
@@ -54,7 +55,7 @@ export class RecordedLesson {
     });
   }
 
-  // How things stand before a step.
+  // The state before a step.
   async before(number) {
     return { recording: this.steps[number].recording, at: "start" };
   }

@@ -2,7 +2,7 @@
 
 /** @import { Entry, FaultEffect, Message, RecordingData, Rpc, StepData } from "./types" */
 
-// Requests between nodes that the replay shows. All others only look after the cluster.
+// Requests between nodes that the replay shows. All others are housekeeping.
 const SHOWN = /^(append|heartbeat|vote|prevote|forward|snapshot)( answer)?$/;
 
 // The number of items, ordered by time, that are not later than a moment.
@@ -46,7 +46,7 @@ function matchesIn({ kind, from, to, says, answers, isRefusal, sent, received })
 }
 
 export class Recording {
-  /** The lessons add these. */
+  /** This and the following fields are set by lessons. */
   isLesson = false;
   /** The entries from before the lesson, which pictures and captions neither show nor count. */
   hiddenEntries = 0;
@@ -149,7 +149,7 @@ export class Recording {
     this.names = new Map();
   }
 
-  // From here on, all nodes have recorded everything.
+  // The time from which the recordings of all nodes are complete.
   get start() {
     return Math.max(0, ...this.completeFrom.filter((from) => from !== null));
   }
@@ -169,7 +169,7 @@ export class Recording {
     return Math.max(0, index - this.hiddenEntries);
   }
 
-  /** The kind of fault by which a node has lost data, until others have made up for it.
+  /** The kind of fault by which a node has lost data, until the node has got that data back.
    * @type {(node: number, time: number) => string | undefined} */
   damage(node, time) {
     const isMended = ({ to, lost }) =>
@@ -199,7 +199,7 @@ export class Recording {
   queue(node, time) {
     const nameOf = (index) => {
       const own = this.names.get(`${this.entry(node, index, time)?.term}:${index}`);
-      // An entry from before the recording, or in a snapshot, has no term. The latest name for its index has prevailed.
+      // An entry from before the recording, or in a snapshot, has no term. It then gets the latest name for its index.
       const last = () => [...this.names].findLast(([key]) => key.endsWith(`:${index}`))?.[1];
       return own ?? last() ?? `entry ${this.number(index)}`;
     };
@@ -291,8 +291,8 @@ export class Recording {
     return this.entries[node].some(isIt);
   }
 
-  // Whether any node knows that this entry is committed, or knew it before a restart. Another leader's entry with the
-  // same index is another one.
+  // Whether any node knows that this entry is committed, or knew it before a restart. An entry of another term at the
+  // same index does not count.
   isCommitted({ index, term }, time) {
     const knows = (recording, node, at) =>
       recording.positions(node, at).committed >= index &&
@@ -303,8 +303,8 @@ export class Recording {
     );
   }
 
-  // Which share of the time is left until a follower starts an election; null if nobody waits.
-  patience(node, time) {
+  // The share of a follower's election timeout that is left, or null if the node's timer is not running.
+  electionTimeLeft(node, time) {
     const { role } = this.role(node, time);
     if (role !== "follower" || this.electionTimeout === 0) return null;
     if (this.hasFault("stop-timers", undefined, time)) return null;
@@ -358,7 +358,7 @@ export class Recording {
     };
   }
 
-  /** A node that is down has the vote that it had before.
+  /** Whether a node is a voter. One that is down keeps its earlier membership.
    * @type {(node: number, time: number) => boolean} */
   isVoter(node, time) {
     const before = this.roles[node].findLast(({ at, role }) => at <= time && role !== "down");
@@ -396,7 +396,7 @@ export class Recording {
   }
 }
 
-// What the nodes of a Raft group have recorded in the last time.
+// What the nodes of a Raft group have recorded in the last `millis`.
 export async function record(millis, group = 0) {
   const answer = await fetch(`/console/recording?millis=${Math.ceil(millis)}&group=${group}`);
   if (!answer.ok) throw new Error(await answer.text());

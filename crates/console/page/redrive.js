@@ -1,4 +1,4 @@
-// Moves all messages of a dead-letter queue back to their source queues, and shows how far that is.
+// Moves all messages of a dead-letter queue back to their source queues, and shows the progress.
 
 import { Actions } from "./actions.js";
 import { own } from "./cluster.js";
@@ -13,13 +13,13 @@ let source = null;
 let available = 0;
 // The latest task of the queue: undefined until it is known, null if there is none.
 let task;
-// Whether it was seen running: how an old task ended is no news.
-let isNews = false;
+// Whether this page has seen the task running. The result of an older task is not shown.
+let wasSeenRunning = false;
 
 function showTask({ Results }) {
   task = Results?.[0] ?? null;
-  isNews ||= task?.Status === "RUNNING";
-  if (!isNews || task === null) return;
+  wasSeenRunning ||= task?.Status === "RUNNING";
+  if (!wasSeenRunning || task === null) return;
   lookAgain();
   const moved = `${task.ApproximateNumberOfMessagesMoved} of ${task.ApproximateNumberOfMessagesToMove} messages moved`;
   say(
@@ -41,27 +41,28 @@ const poll = new Poll(
 
 const actions = new Actions(byId("redrive-said"));
 
-// Another queue is shown.
+// Forgets the task of the previous queue when another queue is shown.
 export function showRedrive() {
-  [task, isNews] = [undefined, false];
+  [task, wasSeenRunning] = [undefined, false];
   poll.reset();
   actions.clear();
 }
 
 export function drawRedrive(queue, isDown) {
   [source, available] = [queue.arn, queue.visible];
-  const [has, runs] = [queue.dead_letter_sources.length > 0, task?.Status === "RUNNING"];
-  byId("redrive-start").hidden = !has || runs;
+  const [hasSources, runs] = [queue.dead_letter_sources.length > 0, task?.Status === "RUNNING"];
+  byId("redrive-start").hidden = !hasSources || runs;
   byId("redrive-start").disabled = isDown || queue.visible === 0;
   byId("redrive-cancel").hidden = !runs;
-  if (has && !isDown && own()?.faults_enabled && (task === undefined || runs)) poll.whenDue();
+  if (hasSources && !isDown && own()?.faults_enabled && (task === undefined || runs))
+    poll.whenDue();
 }
 
 /** @type {(operation: string, parameters: object) => Promise<undefined>} */
 async function change(operation, parameters) {
   const of = source;
   await sqs(operation, parameters);
-  if (of === source) [task, isNews] = [undefined, true];
+  if (of === source) [task, wasSeenRunning] = [undefined, true];
   poll.reset();
   return undefined;
 }

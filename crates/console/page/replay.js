@@ -14,7 +14,7 @@ function show(isReplay) {
   byId("replay-end").hidden = !isReplay;
 }
 
-// Shows the present again. The next replay is of this group.
+// Ends the replay, and shows the current state again. The next replay is of the group `next`.
 export function endReplay(next) {
   group = next;
   player?.toggle(false);
@@ -25,7 +25,7 @@ export function endReplay(next) {
 byId("replay-end").addEventListener("click", () => endReplay(group));
 byId("replay-last").addEventListener("click", () => replay(LAST_MILLIS));
 
-// From shortly before this moment on.
+// Replays from shortly before the Unix time `at`.
 export const replaySince = (at) => replay(Date.now() - at + BEFORE_MILLIS);
 
 async function replay(millis) {

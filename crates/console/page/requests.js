@@ -2,10 +2,10 @@
 
 import { renewSession } from "./session.js";
 
-// Longer than a node tries to reach a leader.
+// The timeout is longer than a node tries to reach a leader, so that the node's own error arrives first.
 const TIMEOUT_MILLIS = 30_000;
 
-// Nobody knows whether a request has taken effect.
+// The error of a request that may or may not have taken effect.
 export class NoAnswer extends Error {}
 
 /** The response to a request, read to its end. `changes` says whether the request can have an effect, and `reasonIn` reads
@@ -25,7 +25,7 @@ export async function request(path, options = {}) {
   }
   if (status < 300) return body;
   if (status === 403 && (await renewSession())) {
-    // Hours may have passed, so a change must be asked for again.
+    // Signing in may have taken hours, so a change is not repeated automatically.
     if (changes) throw new Error("Nothing was done, because the session had ended. Try again.");
     return request(path, options);
   }
@@ -42,7 +42,7 @@ export const postOf = (body) => ({
 
 export const get = async (path) => (await request(path)).json();
 
-// A question with a body, which changes nothing.
+// A POST that changes nothing.
 export const query = async (path, body) => (await request(path, postOf(body))).json();
 
 export const post = async (path, body) =>
@@ -65,18 +65,18 @@ export class Poll {
   }
 
   async now() {
-    const mine = {};
-    [this.#latest, this.#askedAt] = [mine, performance.now()];
+    const token = {};
+    [this.#latest, this.#askedAt] = [token, performance.now()];
     try {
       const response = await this.ask();
-      if (this.#latest === mine) this.show(response);
+      if (this.#latest === token) this.show(response);
     } catch (error) {
-      if (this.#latest === mine) this.fail(error);
+      if (this.#latest === token) this.fail(error);
     }
-    if (this.#latest === mine) this.#latest = null;
+    if (this.#latest === token) this.#latest = null;
   }
 
-  // What was asked for is not wanted any more.
+  // Discards the response to the open request, and makes the next request due at once.
   reset() {
     [this.#latest, this.#askedAt] = [null, Number.NEGATIVE_INFINITY];
   }

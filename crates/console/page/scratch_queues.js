@@ -2,7 +2,7 @@
 
 import { randomId, sqs } from "./sqs.js";
 
-// No lesson or load takes so long.
+// A queue counts as abandoned at this age, which no lesson or load reaches.
 const ABANDONED_SECONDS = 86_400;
 const SCRATCH = /\/(learn|lab)-[0-9a-f]{8}-(letters|orders\.fifo|load\.fifo)$/;
 

@@ -20,7 +20,8 @@ const statusOf = (path) =>
     () => null,
   );
 
-// The files of the page have the same access rule as its data, and no other reason to be refused.
+// Probes the session with a static file, which has the same access rule as the data, and cannot fail for another
+// reason.
 const statusOfPage = () => statusOf("/console/icon.svg");
 
 function showDialog() {

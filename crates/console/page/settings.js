@@ -1,4 +1,4 @@
-// The settings of a queue that people change most, dead letters among them.
+// The form for the most common settings of a queue, including its dead-letter queue.
 
 import { byId, element } from "./elements.js";
 import { pathOf } from "./queue_address.js";
@@ -16,8 +16,8 @@ const NUMBERS = [
 
 const save = byId("settings").querySelector("button");
 
-// The ARN of the queue whose settings are shown, and what they are.
-let of = null;
+// The ARN of the queue whose settings are shown, and their values when the form was filled.
+let shownArn = null;
 let shown = {};
 
 const attributes = async (queue) =>
@@ -25,12 +25,12 @@ const attributes = async (queue) =>
     .Attributes;
 
 async function fill(queue) {
-  const told = await attributes(queue);
-  // Another queue may be looked at by now.
-  if (of !== queue.arn) return;
+  const current = await attributes(queue);
+  // The user may have opened another queue meanwhile.
+  if (shownArn !== queue.arn) return;
   shown = {};
-  for (const name of NUMBERS) shown[name] = told[name];
-  const policy = JSON.parse(told.RedrivePolicy ?? "null");
+  for (const name of NUMBERS) shown[name] = current[name];
+  const policy = JSON.parse(current.RedrivePolicy ?? "null");
   shown.target = policy?.deadLetterTargetArn.split(":").at(-1) ?? "";
   shown.most = String(policy?.maxReceiveCount ?? "");
   for (const [name, value] of Object.entries(shown)) form[name].value = value;
@@ -38,13 +38,13 @@ async function fill(queue) {
 }
 
 export async function showSettings(queue) {
-  of = queue.arn;
-  // Not before it is known what they are.
+  shownArn = queue.arn;
+  // Saving compares the form with the current settings, so it must wait for them.
   save.disabled = true;
   await fill(queue);
 }
 
-// Sets what was changed, and says so.
+// Saves the changed settings, and resolves with a sentence about the result.
 export async function saveSettings(queue) {
   const Attributes = {};
   for (const name of NUMBERS)

@@ -1,4 +1,4 @@
-// Asks the node as any client of SQS and SNS does.
+// Calls the SQS and SNS APIs of the node, like any other client.
 
 import { postOf, request } from "./requests.js";
 
@@ -41,11 +41,11 @@ export async function sns(Action, parameters) {
   return (name) => textIn(xml, name);
 }
 
-// Of any region and account.
+// The URL of a queue, in the form that works for any region and account.
 export const addressOf = ({ region, account, name }) =>
   `${location.origin}/queue/${region}/${account}/${name}`;
 
-// Asks another node, as a client would who waits for so many milliseconds.
+// Calls SQS at another node, with a timeout of `millis`.
 export async function sqsAt(node, operation, input, millis) {
   const options = { ...postOf({ operation, input }), changes: true, millis, reasonIn: messageIn };
   const text = await (await request(`/console/nodes/${node}`, options)).text();
@@ -59,7 +59,8 @@ export function deleteAtOnce(QueueUrl) {
   fetch("/", { method: "POST", keepalive: true, headers, body: JSON.stringify({ QueueUrl }) });
 }
 
-// So many random bytes in hexadecimal. `crypto.randomUUID` is missing where a page comes from another host over HTTP.
+// A random id of this many bytes, in hexadecimal. `crypto.randomUUID` is missing where a page comes from another host
+// over HTTP.
 export const randomId = (bytes) =>
   [...crypto.getRandomValues(new Uint8Array(bytes))]
     .map((byte) => byte.toString(16).padStart(2, "0"))

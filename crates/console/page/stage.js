@@ -5,10 +5,10 @@ import { drawLogs, shortened, termColour } from "./log_grid.js";
 import { between, layoutOf, pairsOf, RING, sidesOf } from "./stage_layout.js";
 
 const RADIUS = 25;
-// A message that does not arrive is seen for so long, in milliseconds of the replay.
+// How long a message that does not arrive stays visible, in milliseconds of the replay.
 const LOST_MILLIS = 1500;
 
-// The ground of each node, which stands for its zone.
+// Draws a disc behind each node, which stands for its zone.
 function drawZones(svg, nodes, places) {
   for (const [node, { x, y }] of places.entries())
     svg.append(
@@ -36,7 +36,7 @@ function prospectOf(recording, nodes, time) {
   return [count, can ? "can commit" : "cannot commit", can];
 }
 
-// One mark between two sides. In a lesson, each side of a cut says whether it can commit.
+// Draws a zigzag between the sides of a partition. In a lesson, each side of a cut says whether it can commit.
 function drawSides(svg, recording, { frames, height, width, places }, time) {
   const isCut = ([a, b]) => recording.isCut(a, b, time) || recording.isCut(b, a, time);
   if (!pairsOf(places).some(isCut)) return;
@@ -74,7 +74,7 @@ function drawLinks(svg, recording, places, time) {
     const names = `${recording.name(a)}-${recording.name(b)}`;
     svg.append(
       drawn("polyline", { class: state, points: line, "data-link": names }),
-      // Easier to hit than the line itself.
+      // A wider, invisible line, which is easier to click.
       drawn("polyline", { class: "grip", points: line, "data-link": names }),
     );
     const middle = points[6];
@@ -118,7 +118,7 @@ function drawGates(svg, recording, { places, frames }, time) {
   }
 }
 
-// What a message says, as short as possible; "" for one that only says that somebody is there.
+// A short label for a message between nodes, or "" for one without content, such as a heartbeat.
 function label(recording, message) {
   if (message.isVote) {
     if (!message.isReply) return message.kind === "prevote" ? "pre-vote?" : "vote?";
@@ -136,7 +136,7 @@ function label(recording, message) {
   return first === last ? `entry ${last}` : `entries ${first}–${last}`;
 }
 
-// How far a message is on its way; null if it is not.
+// The share of its way that a message has covered, or null if it is not in transit.
 function progressOf(recording, pace, message, time) {
   const { from, to, sent, received } = message;
   const waited = recording.isCut(from, to, sent);
@@ -146,7 +146,7 @@ function progressOf(recording, pace, message, time) {
   const now = pace.toReplay(time);
   const left = pace.toReplay(sent);
   if (received === null || waited) {
-    // It comes as far as the cut, and waits there until it is mended.
+    // The message gets as far as the cut, and waits there until the link is repaired.
     const isHeld = received === null || time < received;
     const isForgotten =
       received === null && !recording.isCut(from, to, time) && now - left > LOST_MILLIS;
@@ -168,7 +168,7 @@ function shareUntilCut({ places, frames }, from, to) {
 function drawMessages(svg, recording, pace, layout, marks, time) {
   const { places, width } = layout;
   const held = new Set();
-  // What a label must not cover: [middle, middle, half of the width, half of the height].
+  // The boxes that a label must not cover: [x of the centre, y of the centre, half the width, half the height].
   const taken = [
     ...marks.map(({ x, y }) => [x, y, 12, 14]),
     ...places.map(({ x, y }) => [x, y, RADIUS, RADIUS]),
@@ -182,11 +182,11 @@ function drawMessages(svg, recording, pace, layout, marks, time) {
       message.entries === null &&
       !/^(append answer|snapshot)$/.test(message.kind);
     const way = progressOf(recording, pace, message, time);
-    // Whoever asks in vain for votes does so again and again.
+    // Requests for votes are not drawn at a cut, because a candidate repeats them endlessly.
     if (way === null || (way.isHeld && message.isVote)) continue;
     const isAcross = places[from].side !== places[to].side;
     if (way.isHeld && isSmall) continue;
-    // Of all that waits at a cut, one is enough.
+    // Of the messages that wait at a cut, only one for each sender is drawn.
     const key = from;
     if (way.isHeld && held.has(key)) continue;
     if (way.isHeld) held.add(key);
@@ -202,7 +202,7 @@ function drawMessages(svg, recording, pace, layout, marks, time) {
         cy: y,
         r: isSmall ? 4 : 9,
       }),
-      // Easier to hit than the message itself.
+      // A larger, invisible circle, which is easier to click.
       drawn("circle", {
         class: "subject",
         "data-message": place,
@@ -249,7 +249,7 @@ const DAMAGES = { "truncate-log": "log damaged", "destroy-disk": "data lost" };
 function drawNode(svg, recording, place, node, time) {
   const { role, term, isAlone } = recording.role(node, time);
   const hasTerms = recording.shows.includes("term");
-  const left = hasTerms ? recording.patience(node, time) : null;
+  const left = hasTerms ? recording.electionTimeLeft(node, time) : null;
   const damage = DAMAGES[recording.damage?.(node, time)];
   const [x, y] = [place.x, place.y];
   svg.append(
@@ -312,7 +312,7 @@ function drawNode(svg, recording, place, node, time) {
     recording.isLesson || campaign !== null ? [] : `zone ${recording.nodes[node].zone}`,
   ].flat();
   const lines = [
-    // One node has nobody to lead.
+    // A single node is not called a leader, since it has no followers.
     ["title", recording.nodes.length === 1 && role !== "down" ? "one node" : title],
     damage ? ["title bad", damage] : ["note", notes.join(" · ")],
   ].filter(([, words]) => words !== "");

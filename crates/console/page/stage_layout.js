@@ -2,9 +2,9 @@
 
 // The radius of a node with its timer.
 export const RING = 31;
-// The height of a node where nodes lie below each other.
+// The height of each node's row when the nodes are in one column.
 const ROW = 84;
-// The two lines of text above or below a node.
+// The height of the two lines of text above or below a node.
 const NAME_HEIGHT = 38;
 // The room of a client: beside the nodes in a wide picture, and below them in a narrow one.
 const CLIENT = { width: 200, height: 40 };
@@ -51,7 +51,7 @@ function inRows(count, { left, right }, [top, bottom]) {
   });
 }
 
-// A narrow screen has no room for two long rows.
+// Puts all nodes in one column, for a screen that is too narrow for two long rows.
 function inColumn(sides, width) {
   const order = sides.flat();
   const places = order.map((_, node) => {
@@ -74,7 +74,7 @@ function inSides(sides, width, start, isNarrow) {
   const frames = sides.map((nodes, side) => {
     const frame = { nodes, left: right, right: right + unit * needs[side] };
     right = frame.right;
-    // In tight columns, the texts of single nodes take turns.
+    // In narrow sides, single nodes alternate between the upper and the lower row, so that their texts do not overlap.
     const isLow = nodes.length === 1 && unit < 125 && side % 2 === 1;
     const own = inRows(isLow ? 2 : nodes.length, frame, [top, top + depth]).slice(isLow ? 1 : 0);
     for (const [at, node] of nodes.entries()) places[node] = { ...own[at], side };
@@ -86,7 +86,7 @@ function inSides(sides, width, start, isNarrow) {
   return { width, height, places, frames, lane };
 }
 
-// A point of the way between two nodes. Where nodes lie below each other, ways pass those between them.
+// The point at this `share` of the way from node `a` to `b`. In a column, the way bends around the nodes in between.
 export function between(places, a, b, share) {
   const [from, to] = [places[a], places[b]];
   const bend = from.bend && Math.abs(from.y - to.y) > ROW ? -112 : 0;
@@ -101,7 +101,7 @@ export function between(places, a, b, share) {
 export const pairsOf = (places) =>
   places.flatMap((_, a) => places.slice(a + 1).map((__, at) => [a, a + 1 + at]));
 
-// It has no width yet when it is drawn before it is shown.
+// Whether a picture is narrow. A hidden one has no width yet, so that of the window counts.
 export const isNarrowStage = (svg) => (svg.clientWidth || innerWidth) < 520;
 
 /** A place for each node, a frame for each side, and the middle of the client, if there is one. The nodes end at

@@ -1,4 +1,4 @@
-// Who led which term, as the nodes state it. The page adds only the faults that it saw when a term began.
+// The leaders of the latest terms, as the nodes report them. The page adds the fault that it saw when a term began.
 
 import { cluster, faults, groups, link, stops, termAt } from "./cluster.js";
 
@@ -11,7 +11,7 @@ const reasons = [];
 /** @type {{ term: number, leader: number }[]} The latest leader of each group. */
 const latest = [];
 
-// The fault that has hit a former leader, if there is one.
+// Describes the fault that has hit the former leader with the id `old`, if there is one.
 function reason(old) {
   const { nodes } = cluster.picture;
   const node = nodes.find(({ id }) => id === old);

@@ -1,4 +1,4 @@
-// Topics: who subscribes to each, what its messages must look like, and who gets a message.
+// The view "Topics": the subscriptions and the contract of each topic, and which subscribers get a message.
 
 import { Actions } from "./actions.js";
 import { own } from "./cluster.js";
@@ -29,7 +29,7 @@ let results = new Map();
 let isTested = false;
 // The published message whose results may still change: { id, since, summary }, where `summary` is in the page.
 let followed = null;
-// The ARN of a topic that was just created, whose next step gets the focus.
+// The ARN of a topic that was just created, whose Subscribe button gets the focus.
 let created = null;
 
 const list = new Poll(
@@ -185,12 +185,12 @@ function drawRow(row, subscriber) {
   row.cells[5].hidden = results.size === 0;
 }
 
-/** Shows the deliveries, unless their question is outdated, and sums them up.
+/** Shows the deliveries, unless a later action has begun, and sums them up.
  * @type {(found: Map<string, import("./publish.js").Delivery>, isCurrent: () => boolean, isWhole?: boolean) => string} */
 function showResults(found, isCurrent, isWhole = true) {
   if (isCurrent()) results = found;
   const count = (wanted) => [...found.values()].filter((it) => it.outcome === wanted).length;
-  // A story that is cut does not know all subscribers.
+  // If events are missing, as after a change of leader, not all subscribers are known.
   const reached = isWhole
     ? `${count("gets")} of ${found.size} subscribers`
     : `at least ${count("gets")} of its subscribers`;
@@ -206,7 +206,8 @@ function showStory(found) {
     followed = null;
 }
 
-// Shows what becomes of a published message, beginning with what was found. Returns the sentence that sums it up.
+// Keeps polling the deliveries of a published message. `found` is a first trace, if there is one. Returns the element
+// with the summary.
 function follow(id, found) {
   const summary = element("span");
   followed = { id, since: performance.now(), summary };
@@ -236,7 +237,8 @@ function showForm(message) {
   byId("publish").replaceChildren(...fields.parts, element("div", { class: "row" }, ...buttons));
 }
 
-// Shows who got the message of which this is a copy. If its events are gone, tests the subscriptions as they are now.
+// Shows which subscribers got the published message of which `id` is a copy. If its events are gone, tests the
+// subscriptions as they are now.
 function showRecipients(id) {
   actions.run(id, async (isCurrent) => {
     const { message, life } = await traceOf(id);

@@ -1,4 +1,4 @@
-// Who led each queue group, and for how long nobody did.
+// The table of the leaders of each queue group, with the time in which it had none.
 
 function leaderSpan({ at, leader }, end) {
   const words = leader === null ? "no leader" : nodeName(leader[1]);

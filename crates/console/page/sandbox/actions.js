@@ -75,7 +75,7 @@ export function actionsOfNode(recording, node) {
   ];
 }
 
-// One direction of a link that holds messages.
+// The actions for one direction of a link that holds messages.
 export function actionsOfHeld(recording, { from, to, messages }) {
   const target = `${recording.name(from)}->${recording.name(to)}`;
   return [
@@ -85,7 +85,7 @@ export function actionsOfHeld(recording, { from, to, messages }) {
   ];
 }
 
-/** The cut between two sides.
+/** The actions for the cut between two sides.
  * @type {(recording: import("../recording.js").Recording, links: number[][]) => any[]} */
 export function actionsOfCut(recording, links) {
   const repairs = links.map(([a, b]) => [

@@ -27,10 +27,11 @@ const ofCluster = element("div", { class: "row actions", role: "group", "aria-la
 const waiting = element("ul", { id: "waiting", "aria-label": "Waiting messages" });
 player.more.before(ofCluster, waiting);
 player.speed.value = "2";
-player.tells(false);
+player.showControls(false);
 
 // The script, of which the first `done` steps have been run. The others remain until the user continues differently.
-// `decision` is the one whose rule the user writes, and `judged` the run with the verdict on the script's written rule.
+// `decision` is the kind of rule that the user writes, "vote" or "commit". `judged` is the run with the verdict on that
+// rule.
 let state = {
   script: { step: [] },
   done: 0,
@@ -47,7 +48,7 @@ let pending = 0;
 
 // The steps that the page begins with, unless it was given a script.
 const FIRST_STEPS = [{ do: "send", body: "apple" }];
-// New scripts say this. A script without the key has zonemq's elections, on which the solutions of exercises rely.
+// The keys of a new script. Without `elections`, a script has zonemq's elections, on which solutions of exercises rely.
 const NEW_SCRIPT = { elections: "paper" };
 
 const untilNow = () => ({ ...state.script, step: state.script.step.slice(0, state.done) });
@@ -120,7 +121,8 @@ async function showCounterexample(judged, moment, changes) {
   player.words.scrollIntoView({ block: "nearest" });
 }
 
-// Runs a script with a written rule, and then the prepared scripts. Shows the counterexample, if there is one.
+// Runs a script with a rule that the user has written, and then the prepared scripts. Shows the counterexample, if
+// there is one.
 async function judgeRule(changes, known) {
   const next = { ...state, ...changes };
   const file = fileToRun(next);
@@ -167,7 +169,7 @@ function append(step, keys) {
 
 const change = (keys) => enqueue(() => run({ script: { ...state.script, ...keys } }));
 
-// Without `shown`, the last step is shown.
+// Runs a script file, and shows the step with the number `shown`, by default the last one.
 async function openFile(file, exercise, shown = Infinity) {
   const result = file === "" ? undefined : await simulate(file, exercise);
   const script = { step: [], ...(result?.keys ?? NEW_SCRIPT), ...keysOf(exercise) };
@@ -213,7 +215,7 @@ async function openLink(link) {
   );
 }
 
-// The verdict on the previous script must not be taken for that on a link or file that could not be run.
+// Removes the verdict when a link or file could not be run. The verdict of the previous script would mislead.
 function clearVerdict() {
   say(byId("verdict"), "There is no verdict: the script could not be run.", "verdict");
   say(byId("grade"), "");
@@ -272,7 +274,7 @@ function drawButtons(parent, actions) {
   if (focused?.disabled) parent.querySelector("button:enabled")?.focus({ preventScroll: true });
 }
 
-// The next message of each link that holds some.
+// Lists the next message of each link on which messages are held back.
 function drawWaiting(recording) {
   const nameOf = ({ from, to }) => `${recording.name(from)} → ${recording.name(to)}`;
   const hadFocus = waiting.contains(document.activeElement);
@@ -333,7 +335,7 @@ function isRuleUnchecked() {
   return text.replace(/\r\n?/g, "\n") !== byId("rule").value;
 }
 
-// A student must not hand in an earlier rule than the one in the editor.
+// Asks the student to check the edited rule, and returns true, if a link or file would still contain an earlier rule.
 function refusesUncheckedRule() {
   if (isRuleUnchecked()) say(byId("copied"), "Check your rule first.");
   return isRuleUnchecked();
@@ -372,7 +374,7 @@ function drawSteps(played) {
   const given = state.exercise?.step ?? [];
   const goTo = (count) =>
     enqueue(() => {
-      // A link or a file may have begun otherwise than its exercise.
+      // The first steps come from the exercise, even if a link or file had other ones.
       const step = [...(state.exercise?.step ?? [])];
       step.push(...state.script.step.slice(step.length));
       return run({

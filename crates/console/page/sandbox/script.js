@@ -4,7 +4,7 @@
 // The bodies of messages, which the picture shows.
 const BODIES = ["apple", "bread", "cheese", "date", "egg", "fig", "grape", "honey"];
 
-// TOML reads JSON's numbers, lists and strings, except for one character.
+// A table as lines of TOML, which accepts JSON's numbers, lists and strings, except for an unescaped DEL.
 const tomlLines = (table) =>
   Object.entries(table)
     .filter(([, value]) => value !== undefined)

@@ -6,7 +6,7 @@ import { parameterOf } from "./script.js";
 // What `scripts/sandbox-page` has added to the page: { module, worker, sources, licenses }.
 export const bundle = JSON.parse(byId("bundle")?.textContent ?? "null");
 
-// A slow laptop runs the longest script in less than this.
+// The timeout of a run. Even a slow laptop runs the longest script in less time.
 const LONGEST_RUN_MILLIS = 120_000;
 const LARGEST_FILE_BYTES = 256 << 10;
 

@@ -1,5 +1,5 @@
-// Makes the nodes and links of the picture buttons, each with a menu. They lie in a layer of their own, because the
-// picture is drawn anew for each frame, which would take the focus from them.
+// Lays a button with a menu over each node and link of the picture. The buttons lie in a layer of their own, because
+// the picture is drawn anew for each frame, which would take the focus from them.
 
 import { drawn, element, keep } from "../elements.js";
 import { between, layoutOf, pairsOf, RING } from "../stage_layout.js";
@@ -36,7 +36,7 @@ export class Targets {
     new ResizeObserver(() => this.keepInSight()).observe(this.menu);
   }
 
-  // Call it after the picture has been drawn.
+  // Places the buttons for a recording. Call this after the picture has been drawn.
   show(recording) {
     this.recording = recording;
     this.draw();
