@@ -11,7 +11,7 @@ from typing import Any
 import boto3
 from botocore.config import Config
 
-# The queue repeats a call that has failed.
+# The SDK need not retry, because the queue delivers the message again after a failure.
 table = boto3.resource("dynamodb", config=Config(retries={"total_max_attempts": 1})).Table("usage")
 
 

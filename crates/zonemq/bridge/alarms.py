@@ -1,8 +1,8 @@
 """Evaluates MiniStack's alarms on the metrics of queues, which only zonemq has.
 
-An alarm fires if enough of its last periods breach the threshold. One for too high a value also
-counts the current period, so that a test need not wait for the end of a minute. One for too low a
-value does not, because a sum is low at the beginning of every period.
+An alarm fires if enough of its last periods breach the threshold. An alarm on high values also
+counts the current period, so that a test need not wait for the end of a minute. An alarm on low
+values does not, because a sum is low at the beginning of every period.
 """
 
 import operator
@@ -42,7 +42,7 @@ def state_of_window(alarm: Json, values: list[float]) -> str:
 
 
 def state_of(alarm: Json, complete: list[float], current: list[float]) -> str:
-    """From the values of the complete periods, oldest first, and that of the current one."""
+    """An alarm's state, from the complete periods (oldest first) and the current one."""
     if not alarm["ComparisonOperator"].startswith("Greater"):
         return state_of_window(alarm, complete)
     if complete and state_of_window(alarm, complete) == "ALARM":
@@ -51,7 +51,10 @@ def state_of(alarm: Json, complete: list[float], current: list[float]) -> str:
 
 
 def as_plain_alarm(properties: Json) -> Json:
-    """The CDK writes a metric that has a label as a query. MiniStack evaluates no queries."""
+    """Rewrites an alarm whose only query is a queue's metric as an alarm on that metric.
+
+    The CDK writes a metric that has a label as a query, and MiniStack evaluates no queries.
+    """
     queries = properties.get("Metrics") or []
     stats = [it["MetricStat"] for it in queries if "MetricStat" in it]
     if not any(it["Metric"].get("Namespace") == NAMESPACE for it in stats):
@@ -75,7 +78,7 @@ def refuse_math(
 
 
 def notify(original: Callable[..., None], alarm: Json, *change: str) -> None:
-    """In a notification, the names of a dimension's two fields are in lower case."""
+    """Notifies with the fields of dimensions in lower case, as AWS does."""
     alarm = as_plain_alarm(alarm) if len(alarm.get("Metrics") or []) == 1 else alarm
     listed = [{"name": it["Name"], "value": it["Value"]} for it in alarm.get("Dimensions") or []]
     original(alarm | {"Dimensions": listed}, *change)

@@ -25,7 +25,7 @@ def check_subtype(subtype: str) -> None:
 
 
 def with_body(resolve: Callable[..., Any], expression: str, **request: Any) -> Any:
-    """MiniStack resolves all expressions but `$request.body`, and paths into it."""
+    """Resolves `$request.body` and paths into it, which MiniStack does not support."""
     if not expression.startswith(BODY) or BODY not in request["context_vars"]:
         return resolve(expression, **request)
     body, paths = request["context_vars"][BODY], service("eventbridge")

@@ -29,13 +29,13 @@ def routes_in(body: Json) -> dict[str, Json]:
 def install(patches: Patches, types: ResourceTypes) -> None:
     @patches.replace("app", "_parse_execute_api_url")
     def with_root(parse: Callable[[str, str], Any], host: str, path: str) -> Any:
-        """A stack can print the address of an API without the slash that MiniStack needs."""
+        """Accepts the address of an API without a final slash, as a stack can print it."""
         is_root = path.rpartition("/")[0] == "/_aws/execute-api"
         return parse(host, f"{path}/" if is_root else path)
 
     @patches.replace("services.apigateway_v1", "_import_operation")
     def with_templates(original: Callable[..., None], *operation: Any, **named: Any) -> None:
-        """Without its templates and responses, an integration cannot send to a queue."""
+        """Also imports an integration's templates and responses, which it needs to call SQS."""
         original(*operation, **named)
         *method, given = operation[:4]
         if integration := (given or {}).get(INTEGRATION):

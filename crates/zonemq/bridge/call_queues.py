@@ -46,7 +46,7 @@ VISIBILITY_SECONDS = 30
 # Escapes can make the JSON of an event six times as long.
 MAX_UNPACKED_BYTES = 8 << 20
 ATTRIBUTES = {"MessageRetentionPeriod": str(RETENTION_SECONDS)}
-# Each call is a process.
+# The concurrency is low, because each running call takes a process.
 MAPPING = {"Enabled": True, "BatchSize": 1, "ScalingConfig": {"MaximumConcurrency": 8}}
 INVOCATION_TYPE = "x-amz-invocation-type"
 NOT_STORED = "zonemq has not stored the call"
@@ -61,11 +61,11 @@ class AsyncCall(NamedTuple):
     request_id: str
     # The number of functions that have called each other, by which MiniStack ends a loop.
     depth: int
-    # The id that the publisher of a topic's message or the caller of `Invoke` was told.
+    # The id that the publisher of a topic's message, or the caller of `Invoke`, has got.
     published_id: str | None
 
     def packed(self) -> str:
-        """JSON, unless that is too large: an event can fill a message, and escapes add to it."""
+        """The call as a message body: JSON, or "z" and compressed JSON if that is too large."""
         text = json.dumps(self._asdict())
         if len(text) > MAX_MESSAGE_BYTES:
             plain = json.dumps(self._asdict(), ensure_ascii=False).encode(errors="surrogatepass")
@@ -76,7 +76,7 @@ class AsyncCall(NamedTuple):
 
     @staticmethod
     def unpacked(body: str, function: str) -> "AsyncCall | None":
-        """`None` unless it is a call of this function. Any client can send to its queue."""
+        """Parses a body. `None` unless it is a call of `function`: any client can send here."""
         with contextlib.suppress(AttributeError, RecursionError, TypeError, ValueError, zlib.error):
             text = body.encode()
             if body.startswith("z"):
@@ -146,7 +146,7 @@ class CallQueues:
         request_id: str | None = None,
         published_id: str | None = None,
     ) -> None:
-        """Returns at once."""
+        """Queues an asynchronous call in the outbox, without waiting for zonemq."""
         queue, depth = queue_of(function), service("lambda_svc")._invoke_depth.get()
         call = AsyncCall(
             function, event, time.time(), request_id or str(uuid.uuid4()), depth, published_id
@@ -156,14 +156,18 @@ class CallQueues:
         self._outbox.post(queue, send, self.sender_for(queue))
 
     def sender_for(self, target: str) -> Sender | None:
-        """`None` unless the target of an event is such a queue."""
+        """The function that sends to a queue of calls, or `None` for any other target."""
         is_for_calls = ":sqs:" in target and f":{PREFIX}" in target
         return functools.partial(self._send, function_of(target)) if is_for_calls else None
 
     def _execute(
         self, execute: Callable[..., Json], function: Json, event: Any, *more: Any
     ) -> Json:
-        """Log subscriptions and IoT rules start a thread that runs nothing but this function."""
+        """Runs a synchronous call, but queues one that is really asynchronous.
+
+        Log subscriptions and IoT rules call asynchronously by starting a thread that runs nothing
+        but the patched function.
+        """
         patched = service("lambda_svc")._execute_function_with_config_scope
         if getattr(threading.current_thread(), "_target", None) is not patched:
             return execute(function, event, *more)
@@ -174,7 +178,7 @@ class CallQueues:
         return {}
 
     async def notify(self, arn: str, headers: Json, body: bytes) -> Response:
-        """A node posts a message of a topic, and keeps it until this succeeds."""
+        """Queues the call for a topic's message. The node keeps the message until this succeeds."""
         if headers.get("x-amz-sns-message-type") != "Notification":
             return Response.of(200, {})
         event = topic_event(headers["x-amz-sns-subscription-arn"], envelope := json.loads(body))
@@ -242,7 +246,7 @@ class CallQueues:
                 return set(map(name_in, urls))
 
     def _deleting_functions(self, delete: Callable[..., Any], *arguments: Any, **named: Any) -> Any:
-        """Only a function that this very call has deleted loses its queue."""
+        """Runs `delete`, and deletes the queues of exactly those functions that it has deleted."""
         existing = [it for it in list(self.mappings.values()) if find(it["FunctionArn"])]
         result = delete(*arguments, **named)
         for queue in (it["UUID"] for it in existing if not find(it["FunctionArn"])):
@@ -251,7 +255,7 @@ class CallQueues:
         return result
 
     def _report_dropped(self, queue: str) -> None:
-        """Ends the stories of waiting calls, up to 5 MiB. A trigger reports the running ones."""
+        """Reports up to 5 MiB of waiting calls as dropped. Their trigger reports running ones."""
         function, (account, region) = function_of(queue), Scope.of(queue)
         path = f"/_aws/sqs/messages/{region}/{account}/{name_in(queue)}"
         with contextlib.suppress(OSError, ElementTree.ParseError):
@@ -265,7 +269,7 @@ class CallQueues:
             self._report(function, ids, "the function was deleted", is_dropped=True)
 
     def _report(self, function: str, ids: list[str], why: str, *, is_dropped: bool = False) -> None:
-        """Adds a failure that no trigger sees to the stories of these messages."""
+        """Adds a failure that no trigger sees to the traces of these messages."""
         call: Json = {"function": name_in(unqualified(function)), "queue_arn": queue_of(function)}
         call |= {"message_ids": ids, "error": why, "is_dropped": is_dropped, "millis_ago": 0}
         with contextlib.suppress(OSError):

@@ -11,14 +11,15 @@ from typing import Any, NamedTuple
 
 from ministack.core.responses import get_account_id, get_region
 
-# zonemq spares both from chaos. The account of a scenario has only the requests of the first.
+# The bridge's user agents. Neither meets chaos, and the figures of a scenario count only the
+# requests of the first.
 AGENT_OF_MESSAGES = "zonemq-bridge"
 AGENT_OF_SETTINGS = "zonemq-bridge-settings"
-# Longer than a node takes to give up by itself. Only a node that hangs runs into it.
+# Longer than a node takes to give up by itself, so only a node that hangs causes a timeout.
 TIMEOUT_SECONDS = 8
-PATIENCE_SECONDS = 60
-# All other calls of MiniStack wait while its event loop does.
-PATIENCE_IN_LOOP_SECONDS = 2
+RETRY_FOR_SECONDS = 60
+# Retries in MiniStack's event loop end sooner, because they block all of its other calls.
+RETRY_FOR_IN_LOOP_SECONDS = 2
 RETRY_SECONDS = 0.2
 # A cluster with MiniStack checks no signatures. An access key of twelve digits names its account.
 SECRET = "zonemq"
@@ -29,19 +30,19 @@ Json = dict[str, Any]
 
 
 class Scope(NamedTuple):
-    """Both servers keep the resources of each account and region apart."""
+    """An account and a region. Both zonemq and MiniStack keep resources apart by these."""
 
     account: str
     region: str
 
     @staticmethod
     def current() -> "Scope":
-        """That of the call or the stack on which MiniStack works."""
+        """The scope of the call or stack on which MiniStack is working."""
         return Scope(get_account_id(), get_region())
 
     @staticmethod
     def of(arn: str) -> "Scope":
-        """The current scope for a text that is no ARN, so that zonemq can refuse it."""
+        """The scope in an ARN. Other text gets the current scope, and zonemq then refuses it."""
         parts = arn.split(":")
         return Scope(parts[4], parts[3]) if len(parts) > 5 else Scope.current()
 
@@ -51,7 +52,7 @@ def name_in(arn_or_url: str) -> str:
 
 
 def url_of_queue(arn: str) -> str:
-    """zonemq ignores the host."""
+    """The URL of a queue. Its host is arbitrary, because zonemq ignores it."""
     return f"http://localhost/{Scope.of(arn).account}/{name_in(arn)}"
 
 
@@ -68,7 +69,7 @@ class RefusedError(Exception):
 
     def __init__(self, code: str, message: str, status: int = 400, kind: str = "") -> None:
         super().__init__(message or code)
-        # MiniStack reads these three, as those of its own errors.
+        # MiniStack expects these three attributes, which its own errors have.
         self.code, self.message, self.status = code, message, status
         # The name of the exception in SDKs.
         self.kind = kind or code
@@ -93,7 +94,7 @@ class Call(NamedTuple):
 
     def is_of_deployment(self) -> bool:
         has_messages = "message" in self.operation or "publish" in self.operation
-        # A bucket sends this during its deployment, which must not use up a scenario.
+        # A bucket sends a test event when it is deployed, which must not start a scenario's clock.
         body = self.parameters.get("MessageBody") or self.parameters.get("Message") or ""
         return not has_messages or '"s3:TestEvent"' in str(body)
 
@@ -115,14 +116,14 @@ class Zonemq:
         """Repeats the call while zonemq is unavailable, for as long as this thread may wait."""
         try:
             asyncio.get_running_loop()
-            patience = PATIENCE_IN_LOOP_SECONDS
+            retry_for = RETRY_FOR_IN_LOOP_SECONDS
         except RuntimeError:
-            patience = PATIENCE_SECONDS
+            retry_for = RETRY_FOR_SECONDS
         call = Call(at or Scope.current(), service, operation, parameters)
-        deadline = time.monotonic() + patience
+        deadline = time.monotonic() + retry_for
         while True:
             try:
-                return self.attempt(call, min(patience, TIMEOUT_SECONDS))
+                return self.attempt(call, min(retry_for, TIMEOUT_SECONDS))
             except UnavailableError:
                 if time.monotonic() > deadline:
                     raise
@@ -142,11 +143,11 @@ class Zonemq:
         return response.status_code, {"Content-Type": "text/xml"}, response.content
 
     def ask(self, path: str, body: Json | None = None) -> bytes:
-        """One attempt at a path of zonemq's own. It is a POST if there is a body."""
+        """Requests a path such as `/admin/functions` once, with POST if there is a body."""
         headers = {"content-type": "application/json"} if body else {}
         url, data = self.regional or self.nodes[self._node], body and json.dumps(body).encode()
         request = urllib.request.Request(url + path, data or None, headers)
-        with urllib.request.urlopen(request, timeout=PATIENCE_IN_LOOP_SECONDS) as response:
+        with urllib.request.urlopen(request, timeout=RETRY_FOR_IN_LOOP_SECONDS) as response:
             return bytes(response.read())
 
     def pages(self, service: str, operation: str, member: str, **parameters: Any) -> Iterator[Any]:

@@ -36,13 +36,13 @@ def matching(records: list[Json], mapping: Json) -> list[Json]:
 
 
 def remarks(records: list[Json], kept: list[Json]) -> Json:
-    """Tells a trigger the positions of the other records."""
+    """The remarks for a trigger: the positions of the records that were not kept."""
     handles = {it["receiptHandle"] for it in kept}
     return {"filtered": [at for at, it in enumerate(records) if it["receiptHandle"] not in handles]}
 
 
 def as_document(record: Json) -> Json:
-    """Patterns see into a body that is JSON. A body such as `17` stays text."""
+    """The record as patterns see it, with a JSON object or list as its body parsed."""
     if "kinesis" in record:
         return dict(service("lambda_svc")._kinesis_record_for_match(record))
     with contextlib.suppress(KeyError, ValueError, RecursionError):

@@ -22,7 +22,7 @@ from stacks import Created, ResourceTypes
 
 # Whether the caller shows an error itself, as a trigger does.
 IS_ERROR_REPORTED = contextvars.ContextVar("the error is reported", default=False)
-# The others need Docker.
+# The runtimes that MiniStack can run as plain processes. The others need Docker.
 RUNTIMES = ("nodejs", "provided", "python")
 
 
@@ -41,7 +41,7 @@ def find(arn: str) -> Json | None:
 
 
 def is_served(mapping: Json, lines: Lines) -> bool:
-    """A mapping that could only drop or fail its messages leaves them where they are."""
+    """Whether a mapping may take messages. It may not if it could only drop or fail them."""
     if not (mapping["Enabled"] and (function := find(mapping["FunctionArn"]))):
         return False
     config, problem = function["config"], filters.mistake_in(mapping)
@@ -59,7 +59,7 @@ def is_served(mapping: Json, lines: Lines) -> bool:
 
 
 def with_all_settings(properties: Json, proceed: Callable[[Json], Created]) -> Created:
-    """MiniStack leaves these two properties out of the function of a stack."""
+    """Applies a function's reserved concurrency and dead-letter queue, which MiniStack omits."""
     created, limit = proceed(properties), properties.get("ReservedConcurrentExecutions")
     function = service("lambda_svc")._functions[created[0]]
     function["concurrency"] = None if limit is None else int(limit)
@@ -81,7 +81,8 @@ class Functions:
     def _dispatch(self, run: Callable[..., Json], function: Json, config: Json, *call: Any) -> Json:
         result = runtimes.as_in_lambda(run(function, config, *call))
         if result.get("error") and self.is_stopping.is_set():
-            # The stop has refused its calls, so this failure must use up no attempt.
+            # The failure may be due to the stop, which refuses the function's own requests. So this
+            # thread blocks until the process ends, and no attempt is used up.
             threading.Event().wait()
         if result.get("error") and not IS_ERROR_REPORTED.get():
             error = result.get("body")
@@ -91,7 +92,7 @@ class Functions:
         return result
 
     async def use_address(self, _path: str, _headers: Json, body: bytes) -> Response:
-        """`zonemq with` names its regional address, which exists only once the cluster is ready."""
+        """Switches to the regional address, which `zonemq with` has once the cluster is ready."""
         self._zonemq.regional = url = json.loads(body)
         port = str(urllib.parse.urlsplit(url).port)
         os.environ.update(AWS_ENDPOINT_URL=url, GATEWAY_PORT=port)

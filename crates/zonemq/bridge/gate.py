@@ -36,7 +36,7 @@ class Response(NamedTuple):
         await send({"type": "http.response.body", "body": self.body})
 
 
-# It gets the rest of the path after its name, the headers and the body.
+# A handler of one of the bridge's paths. It gets the rest of the path, the headers and the body.
 Route = Callable[[str, Json, bytes], Awaitable[Response]]
 REFUSAL = Response.of(403, {"message": "Call other services at the address of zonemq."})
 
@@ -54,9 +54,10 @@ class Gate:
             await send({"type": "websocket.close"})
         elif scope["path"].startswith(OWN_PATHS):
             await (await self._answer(scope, receive)).send_to(send)
-        # zonemq does not pass on HTTP/2, which Kinesis needs. Browsers speak it only with TLS.
+        # HTTP/2 needs no secret: zonemq does not pass it on, Kinesis needs it, and browsers use it
+        # only with TLS.
         elif self._has_secret(scope, HEADER_OF_CALLS) or scope["http_version"] == "2":
-            # MiniStack gives headers to functions and back to callers.
+            # The secret is removed, because MiniStack passes headers on to functions and callers.
             scope["headers"] = [it for it in scope["headers"] if it[0] != HEADER_OF_CALLS]
             await self._ministack(scope, receive, send)
         else:

@@ -22,7 +22,7 @@ def create_table(create: Callable[..., Created], logical_id: str, new: Json, sta
 
 
 def update_table(update: Callable[..., Created], name: str, old: Json, new: Json, *at: str) -> Any:
-    """MiniStack would generate the name again, and replace the table if that differs."""
+    """Keeps a table's generated name. MiniStack would generate another, and replace the table."""
     if "TableName" in old | new:
         return update(name, old, new, *at)
     if any(old.get(it) != new.get(it) for it in KEYS):
@@ -32,7 +32,7 @@ def update_table(update: Callable[..., Created], name: str, old: Json, new: Json
 
 
 def delete_table(delete: Callable[..., None], name: str, properties: Json) -> None:
-    """A global table has its protection in each replica."""
+    """Refuses to delete a protected table. A global table has this setting in each replica."""
     settings = [service("dynamodb")._tables.get(name, {}), *properties.get("Replicas", [])]
     if settings[0] and any(is_true(it.get("DeletionProtectionEnabled")) for it in settings):
         raise ValueError(f"The table {name} is protected against deletion")
@@ -58,7 +58,11 @@ def install(patches: Patches) -> None:
 
     @patches.after_import(PROVISIONERS)
     def register(provisioners: Any) -> None:
-        """The handlers were listed before the patches. Those of global tables call by name."""
+        """Puts the patched functions into MiniStack's table of handlers.
+
+        That table was filled before the patches. The handlers of global tables look the functions
+        up by name, and need no change.
+        """
         handlers = provisioners._RESOURCE_HANDLERS
         handlers["AWS::DynamoDB::Table"] |= {
             it: getattr(provisioners, f"_ddb_{it}") for it in guards

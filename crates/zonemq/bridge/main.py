@@ -31,7 +31,7 @@ OPTIONAL_MODULES = {"boto3": "most functions in Python", "samtranslator": "templ
 
 
 def check_installation(settings: dict[str, Any], lines: Lines) -> None:
-    """The adapters replace private names of MiniStack, so no other version can be trusted."""
+    """Exits unless MiniStack has the exact version, whose private names the adapters replace."""
     try:
         found = importlib.metadata.version("ministack")
     except importlib.metadata.PackageNotFoundError:
@@ -56,7 +56,7 @@ def stop_with_file(lock: pathlib.Path) -> None:
 
 
 def hold(lock: pathlib.Path) -> None:
-    """zonemq finds this process as the holder of the file's first byte, until it ends."""
+    """Locks the file's first byte until this process ends. zonemq finds the process that way."""
     file = os.open(lock, os.O_WRONLY | os.O_CREAT, 0o600)
     fcntl.lockf(file, fcntl.LOCK_EX | fcntl.LOCK_NB, 1)
     os.ftruncate(file, 0)
@@ -87,7 +87,8 @@ def main() -> None:
     hold(lock := pathlib.Path(settings["lock"]))
     stop = functools.partial(stop_with_file, lock) if settings["is_detached"] else stop_with_input
     threading.Thread(target=stop, daemon=True).start()
-    # Each open call holds a connection. macOS refuses an unlimited number.
+    # Raises the limit of open files, since each open call holds a connection. This can fail on
+    # macOS, which refuses an unlimited number.
     with contextlib.suppress(ValueError, OSError):
         _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
         resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))

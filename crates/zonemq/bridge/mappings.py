@@ -30,7 +30,7 @@ from stacks import Created, ResourceTypes, is_true
 DEFAULT_CONCURRENCY = 2
 LONG_POLL_SECONDS = 20
 CHECK_SECONDS = 0.05
-# A trigger that stops waits a second for its open receive.
+# How long a change waits for a trigger to stop. Its open receive can take a second.
 STOP_TIMEOUT_SECONDS = 3
 SQS_BATCH = 10
 CHANGING_PATHS = re.compile("/event-source-mappings|/concurrency$|^/v1/pipes/")
@@ -72,7 +72,10 @@ def check_settings(mapping: Json) -> None:
 
 
 def functions_behind(mapping: Json, lines: Lines) -> list[Json] | None:
-    """`None` if it must take no messages. A pipe fails them if one of its functions is missing."""
+    """The functions that a mapping or pipe calls, or `None` if it must take no messages.
+
+    A pipe whose function is missing still takes messages, and fails them.
+    """
     if not (pipe := mapping.get("Pipe")):
         function = is_served(mapping, lines) and find(mapping["FunctionArn"])
         return [function] if function else None
@@ -83,7 +86,7 @@ def functions_behind(mapping: Json, lines: Lines) -> list[Json] | None:
 
 
 def settings_of_trigger(mapping: Json, lines: Lines) -> Json | None:
-    """`None` if it gets no trigger."""
+    """The settings of a mapping's trigger, or `None` if the mapping gets no trigger."""
     if not is_of_queue(mapping) or (functions := functions_behind(mapping, lines)) is None:
         return None
     given, pipe = DEFAULTS | mapping, mapping.get("Pipe")
@@ -108,7 +111,7 @@ def settings_of_trigger(mapping: Json, lines: Lines) -> Json | None:
 
 
 class Readers(NamedTuple):
-    """What serves the batches of triggers, besides the functions of mappings."""
+    """The parts of the bridge that handle batches of asynchronous calls and of pipes."""
 
     queues: CallQueues
     calls: AsyncCalls
@@ -126,9 +129,10 @@ class Mappings:
         lines: Lines,
     ) -> None:
         self._zonemq, self._readers, self._lines = zonemq, readers, lines
-        # What the triggers serve, or have been told to.
+        # The settings of the triggers that run, or that have been told to start.
         self._served: list[Json] = []
-        # Their records by id. A trigger that stops can still post a batch for a deleted mapping.
+        # The mappings by id, including deleted ones that are still served: a trigger that stops can
+        # still post a batch.
         self._records: dict[str, Json] = {}
         patches.replace("services.lambda_svc", "_poll_sqs")(lambda _: False)
         patches.replace("services.lambda_svc", "_create_esm")(self._create)
@@ -180,7 +184,7 @@ class Mappings:
         return self._refusal(current | given) or update(uuid, given)
 
     async def _handle(self, handle: Callable[..., Awaitable[Any]], *request: Any) -> Any:
-        """A mapping that is reported as disabled or deleted takes no further message."""
+        """Delays the response to a change of a mapping until its old trigger has stopped."""
         response = await handle(*request)
         if request[0] != "GET" and CHANGING_PATHS.search(request[1]):
             await self.until_stopped()
@@ -203,7 +207,7 @@ class Mappings:
         return created
 
     def _put_pipe_of_stack(self, properties: Json, proceed: Callable[[Json], Created]) -> Created:
-        """MiniStack would keep the parts that an update has dropped."""
+        """Creates or updates a pipe, and removes dropped properties, which MiniStack keeps."""
         pipe = service("pipes")._pipes[(created := proceed(properties))[0]]
         if ":sqs:" in pipe["Source"]:
             pipe["Enrichment"] = properties.get("Enrichment", "")

@@ -29,12 +29,12 @@ class OpenMessages:
                 del self._calls[id(records)]
 
     def release(self) -> None:
-        """After the next start, these messages need not wait for their visibility timeout."""
+        """Makes all open messages visible, so that they are delivered soon after the next start."""
         for records, _ in list(self._calls.values()):
             self._hide(records, 0)
 
     def _keep_hidden(self) -> NoReturn:
-        """With this heartbeat, a call returns soon after a crash, whatever its timeout is."""
+        """Renews short visibility timeouts, so that long calls are retried soon after a crash."""
         while True:
             time.sleep(VISIBILITY_SECONDS / 3)
             for records, stay_hidden in list(self._calls.values()):

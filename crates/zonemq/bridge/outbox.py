@@ -27,13 +27,14 @@ from client import (
 )
 from lines import Lines
 
-# For all targets together.
+# The limit for the waiting events of all targets together.
 MAX_WAITING_BYTES = 256 << 20
 STUCK_SECONDS = 30
 # A flush gives up if no event has left for this long, which is longer than an election.
 FLUSH_SECONDS = 10
 SQS_BATCH = 10
-# A reset deletes the queues before it tells the bridge. An event that it drops is not lost.
+# A reset deletes the queues before it tells the bridge. So an event for a missing queue waits this
+# long for the news of a reset, before it is reported as lost.
 RESET_GRACE_SECONDS = 1
 
 # The ARN of the dead-letter queue of the rule's target that is being served.
@@ -42,14 +43,14 @@ DEAD_LETTER_QUEUE = contextvars.ContextVar[str | None]("dead-letter queue", defa
 RESETS_AT_CAUSE = contextvars.ContextVar[int | None]("resets at the cause", default=None)
 
 Sender = Callable[[Call], Json]
-# Its result is `None` if zonemq has taken the event, and else the reason.
+# The outcome of an event: `None` if zonemq has taken the event, and else the reason.
 Receipt = Future[RefusedError | UnavailableError | None]
 
 
 class Receipts(list[Receipt]):
     # A thread that has copied the context can post events later, for which nothing waits.
     is_open = True
-    # Whether its owner reports a refusal, which then gets no line here.
+    # Whether the caller reports a refusal itself, so that the outbox prints no warning.
     is_quiet = False
 
 
@@ -60,7 +61,7 @@ class Event(NamedTuple):
     call: Call
     sender: Sender
     receipt: Receipt
-    # Of a caller that waits, and until then neither acknowledges nor deletes the event's cause.
+    # Set if a caller waits for this event. That caller keeps the event's cause until then.
     awaited_by: Receipts | None
     dead_letter_queue: str | None
     resets: int
@@ -70,7 +71,7 @@ class Event(NamedTuple):
 
 @contextlib.contextmanager
 def receipts() -> Iterator[Receipts]:
-    """Each event that is posted meanwhile adds a receipt."""
+    """Collects the receipts of all events that are posted inside the `with` block."""
     token = RECEIPTS.set(collected := Receipts())
     try:
         yield collected
@@ -127,9 +128,9 @@ class Outbox:
         self.post(topic_arn, Call(Scope.of(topic_arn), "sns", "publish", parameters))
 
     def post(self, target: str, call: Call, sender: Sender | None = None) -> Receipt:
-        """Returns at once. All events of a target must have the same sender."""
+        """Queues an event without waiting. All events of a target must have the same sender."""
         at_cause, size, receipt = RESETS_AT_CAUSE.get(), len(str(call)), Receipt()
-        # A caller that stops waiting must not cancel it.
+        # A running future cannot be cancelled by a caller that stops waiting.
         receipt.set_running_or_notify_cancel()
         with self._changed:
             if at_cause not in (None, self.resets):
@@ -161,14 +162,17 @@ class Outbox:
             self._changed.notify_all()
 
     def reset(self) -> None:
-        """No event that was posted before reaches zonemq after this has returned."""
+        """Drops all waiting events. When this returns, none of them can reach zonemq any more."""
         with self._changed:
             self.resets += 1
             self._changed.notify_all()
             self._changed.wait_for(lambda: self._open_sends == 0)
 
     def flush(self) -> list[tuple[str, Event]]:
-        """Waits until no event does. Returns the stuck ones that exist only here, with targets."""
+        """Waits until the outbox is empty, or has made no progress for `FLUSH_SECONDS`.
+
+        Returns the targets and events that are left, unless a waiting caller still has their cause.
+        """
         with self._changed:
             self._last_progress = time.monotonic()
             while self._waiting or self._announced:

@@ -17,14 +17,14 @@ Function = TypeVar("Function", bound=Callable[..., Any])
 
 
 class Patches(importlib.abc.MetaPathFinder):
-    """Modules are named without the package, as in `services.s3`."""
+    """The registered patches. Modules are named without the package, as in `services.s3`."""
 
     def __init__(self) -> None:
         self._patches: dict[str, list[Callable[[Any], None]]] = collections.defaultdict(list)
         sys.meta_path.insert(0, self)
 
     def after_import(self, module: str) -> Callable[[Function], Function]:
-        """The decorated function gets the module."""
+        """A decorator for a function that is called with the module after its import."""
 
         def add(patch: Function) -> Function:
             assert f"ministack.{module}" not in sys.modules, "it is too late to patch this module"
@@ -34,7 +34,7 @@ class Patches(importlib.abc.MetaPathFinder):
         return add
 
     def replace(self, module: str, name: str) -> Callable[[Function], Function]:
-        """The decorated function gets the one that it replaces, and then the arguments."""
+        """A decorator that replaces a function. The new one gets the original as first argument."""
 
         def add(new: Function) -> Function:
             @self.after_import(module)
@@ -69,5 +69,5 @@ def service(name: str) -> Any:
 
 
 def imported_service(name: str) -> Any:
-    """`None` if the service has not been used yet."""
+    """A service of MiniStack, or `None` if it has not been imported yet."""
     return service(name) if f"ministack.services.{name}" in sys.modules else None

@@ -35,20 +35,20 @@ def as_mapping(pipe: Json) -> Json:
 
 
 def mappings() -> Json:
-    """Those of all pipes, by their ARN, which is also their id."""
+    """The mappings of all pipes, by the pipe's ARN, which is also the mapping's id."""
     all_pipes = pipes._pipes.all_values() if (pipes := imported_service("pipes")) else []
     return {it["Arn"]: as_mapping(it) | {"UUID": it["Arn"]} for it in all_pipes}
 
 
 def ids_for_queue(pipe: Json, document: Any) -> Json:
-    """A parameter can be a path into the event, as in `$.messageId`."""
+    """The group id and deduplication id for a target queue. Each can be a path: `$.messageId`."""
     given = (pipe.get("TargetParameters") or {}).get("SqsQueueParameters") or {}
     value_of = service("pipes")._event_bus_value
     return {it: value_of(given[it], document) for it in ID_PARAMETERS if it in given}
 
 
 def as_document(event: Any) -> Any:
-    """Paths see into a body that is JSON."""
+    """The event as paths see it, with its body parsed if that is JSON."""
     has_body = isinstance(event, dict) and isinstance(event.get("body"), str)
     return event | filters.as_document({"body": event["body"]}) if has_body else event
 
@@ -78,7 +78,7 @@ def call_function(arn: str, batch: list[Any]) -> Json:
 
 
 def start_execution(arn: str, batch: list[Any], invocation: str | None) -> Json:
-    """By default, a pipe waits for the end of an express workflow."""
+    """Starts a state machine with a batch. By default, waits only for an express workflow."""
     machines, given = service("stepfunctions"), {"stateMachineArn": arn, "input": as_message(batch)}
     is_express = machines._state_machines.get(arn, {}).get("type") == "EXPRESS"
     if invocation == "FIRE_AND_FORGET" or not (invocation or is_express):
@@ -108,7 +108,8 @@ class QueuePipes:
                 if result.get("error"):
                     return result, remarks
                 returned = result.get("body") or []
-                # Nothing tells which messages the result stands for.
+                # The enriched events cannot be traced back to single messages, so each stands for
+                # the whole batch.
                 enricher = name_in(unqualified(pipe["Enrichment"]))
                 rest = f"and its result to {target}," if returned else "which returned nothing,"
                 remarks["target"] = f"{enricher}, {rest}"
@@ -147,7 +148,11 @@ class QueuePipes:
     def _pass_in_order(
         self, pipe: Json, events: list[tuple[Any, list[Json]]]
     ) -> tuple[set[str], str]:
-        """Returns the ids of the failed messages, and a reason. A failure holds back its group."""
+        """Passes events on one by one. Returns the ids of the failed messages, and a reason.
+
+        After a failure, later messages of the same FIFO message group fail too, to keep their
+        order.
+        """
         failed: set[str] = set()
         blocked, reason, is_fifo = set[str](), "", pipe["Source"].endswith(".fifo")
         for event, messages in events:

@@ -33,7 +33,7 @@ DEFAULTS = {
 
 
 def attributes_in(properties: Json) -> Json:
-    """Those that can change. zonemq refuses the ones that SQS does not have."""
+    """The queue attributes that an update can change. zonemq itself refuses unknown ones."""
     fixed = ("QueueName", "FifoQueue", "Tags")
     return {name: as_text(it) for name, it in properties.items() if name not in fixed}
 
@@ -133,7 +133,7 @@ class Policies:
 def install(patches: Patches, types: ResourceTypes, zonemq: Zonemq) -> None:
     @patches.replace(PROVISIONERS, "_replacing_change")
     def is_replaced(original: Callable[..., bool], kind: str, old: Json, new: Json) -> bool:
-        """A saved stack can have `FifoQueue: false`. Its removal must not cost the messages."""
+        """Treats `FifoQueue: false` in a saved stack as absent, so its removal keeps the queue."""
         is_standard = not any(is_true(it.get("FifoQueue")) for it in (old, new))
         same = {"FifoQueue": None} if is_standard else {}
         return original(kind, old | same, new | same)

@@ -34,7 +34,7 @@ NO_ATTRIBUTES = (
 )
 SUBSCRIPTION_DEFAULTS = {"FilterPolicyScope": "MessageAttributes", "RawMessageDelivery": "false"}
 IDENTITY = ("TopicArn", "Protocol", "Endpoint")
-# Nothing could be delivered by these on a laptop, so a stack is complete without them.
+# Protocols that cannot deliver on a laptop. A stack succeeds without such subscriptions.
 UNDELIVERABLE = ("application", "email", "email-json", "firehose", "sms")
 
 
@@ -85,7 +85,8 @@ class Subscriptions:
     def update(self, arn: str, old: Json, new: Json, _stack: str) -> Created:
         before, after = (attributes_in(it, (*IDENTITY, "Region")) for it in (old, new))
         differing = changes(before, after, SUBSCRIPTION_DEFAULTS)
-        # A nested filter is valid only while the scope is the body.
+        # A nested filter is valid only while the scope is the body. So the scope is set first if it
+        # becomes the body, and otherwise last.
         is_widened = differing.get("FilterPolicyScope") == "MessageBody"
         for name in sorted(differing, key=lambda it: (it == "FilterPolicyScope") != is_widened):
             change = {"AttributeName": name, "AttributeValue": differing[name]}
@@ -154,7 +155,7 @@ class Topics:
         return self.adopt({"TopicArn": arn})
 
     def _update_subscriptions(self, arn: str, old: Json, new: Json) -> None:
-        """Those of the topic's own property `Subscription`."""
+        """Applies the changes of the topic's own property `Subscription`."""
         before, after = (it.get("Subscription") or [] for it in (old, new))
         for added in (it for it in after if it not in before):
             self._subscriptions.subscribe(added | {"TopicArn": arn})

@@ -26,7 +26,7 @@ API = re.compile(rb"https?://([0-9a-f]{8})\.execute-api\.(?:[\w-]+\.amazonaws\.c
 
 
 class Handler(Protocol):
-    """Each method can be repeated, and a failed `create` leaves nothing behind."""
+    """Manages one resource type. Methods can be repeated; a failed `create` leaves nothing."""
 
     def create(self, logical_id: str, properties: Json, stack: str, /) -> Created: ...
     def update(self, physical_id: str, old: Json, new: Json, stack: str, /) -> Created: ...
@@ -41,16 +41,16 @@ class ResourceTypes:
 
         @patches.replace(STACKS, "_runs_on_worker_thread")
         def waits(original: Callable[[str], bool], kind: str) -> bool:
-            """In the event loop, a handler that waits for zonemq would stop all other calls."""
+            """Runs handlers that wait for zonemq in a thread, not in the event loop."""
             return kind in self._own or kind in self._checked or original(kind)
 
         @patches.replace(STACKS, "_sends_back_failed_update")
         def is_rolled_back(original: Callable[[str], bool], kind: str) -> bool:
-            """An update takes several calls, so a failed one may have changed something."""
+            """Rolls a failed update back, since it takes several calls and can be half done."""
             return kind in self._own or original(kind)
 
     def replace(self, kind: str, handler: Handler, replaced_by: tuple[str, ...] = ()) -> None:
-        """A change of a property in `replaced_by` creates a new resource, and deletes the old."""
+        """Takes over a type. A change of a property in `replaced_by` replaces the resource."""
         self._own.add(kind)
 
         @self._patches.after_import(PROVISIONERS)
@@ -62,7 +62,7 @@ class ResourceTypes:
             provisioners._REPLACING_PROPERTIES[kind] = replaced_by
 
     def around(self, kind: str) -> Callable[[Step], Step]:
-        """The decorated function gets the properties, and MiniStack's own creation or update."""
+        """Wraps the creation and update of a type. The wrapper gets properties and `proceed`."""
         self._checked.add(kind)
 
         def add(step: Step) -> Step:
@@ -83,7 +83,7 @@ class ResourceTypes:
 
 
 def as_text(value: Any) -> str:
-    """A property as an attribute of SQS or SNS. Templates have JSON where these have texts."""
+    """A property as an attribute of SQS or SNS. Attributes are texts, even if they hold JSON."""
     return value if isinstance(value, str) else json.dumps(value, separators=(",", ":"))
 
 
@@ -92,7 +92,7 @@ def is_true(value: Any) -> bool:
 
 
 def generated_name(stack: str, logical_id: str, length: int, *, is_fifo: bool = False) -> str:
-    """It is random, so that a stack never takes over what an earlier one has retained."""
+    """A random name, so that no stack takes over a resource that an earlier one has retained."""
     letters = string.ascii_uppercase + string.digits
     end = "-" + "".join(secrets.choice(letters) for _ in range(RANDOM_CHARACTERS))
     end += ".fifo" if is_fifo else ""
@@ -106,7 +106,7 @@ def changes(old: Json, new: Json, defaults: Json) -> Json:
 
 
 def tags_in(properties: Json) -> dict[str, str]:
-    """No client may set the tags that begin with `aws:`, which MiniStack adds."""
+    """The tags of a resource, without the reserved `aws:` tags that MiniStack adds."""
     tags = {str(it["Key"]): as_text(it.get("Value", "")) for it in properties.get("Tags") or []}
     return {key: value for key, value in tags.items() if not key.startswith("aws:")}
 
@@ -119,7 +119,7 @@ def update_tags(zonemq: Zonemq, arn: str, old: Json, new: Json) -> None:
 
 
 def with_callers_host(zonemq: Zonemq, handle: Callable[..., Awaitable[Any]]) -> Callable[..., Any]:
-    """The URLs of queues, and of APIs in outputs, begin with the address that was called."""
+    """Rewrites the URLs of queues and APIs in responses to the address that was called."""
 
     async def rewritten(method: str, path: str, headers: Json, *request: Any) -> Any:
         status, response_headers, body = await handle(method, path, headers, *request)

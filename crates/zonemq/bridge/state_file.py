@@ -58,13 +58,20 @@ def unwrapped(value: Json) -> Any:
 
 
 def unless_item(value: Json) -> Any:
-    """The value of an attribute is an object, and that of a marker never is."""
+    """Decodes a marked value in a file of `FIRST_VERSION`, but leaves a table's item alone.
+
+    An item can have an attribute that is named like a marker. The value of an attribute is an
+    object, and that of a marker never is.
+    """
     is_item = any(isinstance(value.get(it), dict) for it in MARKERS)
     return value if is_item else persistence._json_object_hook(value)
 
 
 def move_times_of_schedules(scheduler: Json) -> None:
-    """The first version has in each schedule when it last fired. Without that, it fires again."""
+    """Moves the time of each schedule's last run out of the schedule, where it used to be.
+
+    Without that time, a schedule of `FIRST_VERSION` would fire again.
+    """
     schedules = scheduler["schedules"]._data
     scheduler["last_fired"] = times = type(scheduler["schedules"])()
     times._data = {key: it.pop("_fired") for key, it in schedules.items() if "_fired" in it}

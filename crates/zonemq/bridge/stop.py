@@ -30,7 +30,7 @@ class UnsentEvents:
         self._removal: asyncio.Task[None] | None = None
 
     def post(self, outbox: Outbox, queues: CallQueues) -> None:
-        """The file stays until the outbox has sent them, so a crash does not lose them either."""
+        """Posts the saved events. The file stays until all are sent, so a crash loses none."""
         try:
             saved = json.loads(self._file.read_bytes(), object_hook=state_file.unwrapped)
             sent = []
@@ -60,7 +60,7 @@ class UnsentEvents:
 
 
 class Stop:
-    """`zonemq down` reads the file `losses` when this process has ended, however it has."""
+    """Runs the stop, and keeps the file `losses`, which `zonemq down` reads after any end."""
 
     def __init__(self, losses: str, has_begun: threading.Event) -> None:
         self._losses, self._has_begun = pathlib.Path(losses), has_begun
@@ -85,12 +85,12 @@ class Stop:
             call.set_result(None)
 
     async def run(self, state: State | None, outbox: Outbox, unsent: UnsentEvents | None) -> str:
-        """Returns what is lost."""
+        """Stops in order. Returns a description of the lost data, or an empty string."""
         self._has_begun.set()
         if self._open_calls:
             await asyncio.wait(self._open_calls, timeout=OPEN_CALLS_SECONDS)
         self._is_saving, losses = True, []
-        # The child of the first try can have inherited a lock.
+        # Saving is tried twice, because the forked child can inherit a lock and fail.
         if state and not (await state.save() or await state.save()):
             losses.append("its state could not be saved, so its last changes are lost")
         stuck = await asyncio.to_thread(outbox.flush)

@@ -27,7 +27,7 @@ class Batch(NamedTuple):
 
 
 def as_in_lambda(record: Json) -> Json:
-    """In an event, the names in `userIdentity` begin in lower case."""
+    """The record as Lambda passes it, with the names in `userIdentity` in lower camel case."""
     identity = {key[0].lower() + key[1:]: it for key, it in record.get("userIdentity", {}).items()}
     return record | ({"userIdentity": identity} if identity else {})
 
@@ -43,7 +43,7 @@ def why_given_up(mapping: Json, oldest: Json, failures: int) -> str | None:
 class Streams:
     def __init__(self, patches: Patches, lines: Lines) -> None:
         self._lines = lines
-        # By the id of their mapping.
+        # The batches that wait for a retry, by the id of their mapping.
         self._retries: dict[str, Batch] = {}
         patches.replace("services.lambda_svc", "_iter_all_esms")(self._served)
         patches.replace("services.lambda_svc", "_poll_dynamodb_streams")(self._poll)

@@ -45,7 +45,7 @@ class Targets:
             self._queues.post(arn, event)
 
     def to_bus(self, entry: Json) -> None:
-        """A bus stores nothing, so this also waits for the targets of its rules."""
+        """Puts an event on a bus, and waits for its rules' targets, since a bus stores nothing."""
         buses, name = service("eventbridge"), name_in(entry["EventBusName"])
         if not buses._event_bus_exists(name):
             raise RefusedError("ResourceNotFoundException", f"there is no event bus {name}")

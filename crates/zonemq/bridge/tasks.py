@@ -24,7 +24,7 @@ def method_of(action: str) -> str:
 
 
 def with_texts(parameters: Json) -> Json:
-    """A message can be given as JSON in place of a text."""
+    """The parameters with each message that was given as a JSON value encoded as text."""
     given = dict(parameters)
     for name in given.keys() & {"MessageBody", "Message"}:
         if not isinstance(given[name], str):
@@ -35,7 +35,7 @@ def with_texts(parameters: Json) -> Json:
 
 
 def call_by_name(zonemq: Zonemq, service: str, action: str, parameters: Json) -> Json:
-    """The result is JSON, with binary values in Base64."""
+    """Calls an action by its AWS name. The result is JSON, with binary values in Base64."""
     response = zonemq.call(service, method_of(action), **with_texts(parameters))
     result: Json = json.loads(
         json.dumps(response, default=lambda it: base64.b64encode(it).decode())
@@ -44,7 +44,7 @@ def call_by_name(zonemq: Zonemq, service: str, action: str, parameters: Json) ->
 
 
 def with_java_names(value: Any) -> Any:
-    """The results of the tasks `aws-sdk` have the names of the SDK for Java."""
+    """Renames fields as the SDK for Java does, whose names the tasks `aws-sdk` return."""
     if isinstance(value, dict):
         return {key.replace("MD5Of", "Md5Of"): with_java_names(it) for key, it in value.items()}
     return [with_java_names(it) for it in value] if isinstance(value, list) else value

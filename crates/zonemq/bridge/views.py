@@ -12,7 +12,7 @@ Record = Mapping[str, Any]
 
 
 class View(Mapping[str, Record]):
-    """Asks zonemq at each read. It cannot be written, since a write would have no effect."""
+    """A read-only mapping that asks zonemq at each read."""
 
     def __init__(self, keys: Callable[[], Iterable[str]], read: Callable[[str], Record]) -> None:
         self._keys, self._read = keys, read
@@ -88,7 +88,7 @@ def remove_tags(zonemq: Zonemq, arn: str, keys: Iterable[str]) -> None:
 
 
 def install(patches: Patches, zonemq: Zonemq) -> None:
-    """The tagging API is the only one that writes to these records."""
+    """Redirects the tagging API to zonemq. No other API writes to these records."""
 
     @patches.after_import("services.tagging")
     def tag_in_zonemq(tagging: Any) -> None:
