@@ -9,7 +9,7 @@ use zonemq_edge::refusal::Refusal;
 use zonemq_edge::url_query::message_id;
 use zonemq_node::Inspector;
 
-/// The state of a message on all nodes, and its life.
+/// The state of a message on all nodes, and its timeline.
 #[derive(Debug, Serialize)]
 pub(crate) struct Traces {
     nodes: Vec<NodeTrace>,
@@ -35,8 +35,8 @@ pub(crate) async fn everywhere(State(node): State<Inspector>, Path(id): Path<Str
     let mut asked = Vec::new();
     for member in node.members().iter().cloned() {
         let node = node.clone();
-        let its = member.clone();
-        let asking = tokio::spawn(async move { node.trace(&its, id).await });
+        let target = member.clone();
+        let asking = tokio::spawn(async move { node.trace(&target, id).await });
         asked.push((member, asking));
     }
     let mut nodes = Vec::new();

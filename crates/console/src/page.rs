@@ -6,16 +6,16 @@ use axum::response::{IntoResponse, Response};
 
 use crate::lecture::lecture_page;
 
-/// The page that works without a node.
+/// The name of the file with the recorded lessons, which works without a node.
 const LECTURE: &str = "lecture.html";
-/// The browser runs scripts of this node only, never the content of a message.
+/// The content security policy. The browser runs only scripts of this node, never the content of a message.
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; \
                       connect-src 'self'; img-src 'self'; base-uri 'none'; form-action 'none'; \
                       frame-ancestors 'none'";
 
 const FRAME: &str = include_str!("../page/console.html");
 
-/// Pairs each name with the file of that name in `page/`. Colours and controls are those of reports.
+/// Pairs each name with the file of that name in `page/`. The styles of colours and controls are shared with reports.
 macro_rules! parts {
     ($($name:literal)+) => {
         &[

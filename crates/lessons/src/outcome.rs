@@ -12,7 +12,7 @@ use crate::{Action, Check, Column, EntryNode, Lesson, Message, Picture};
 pub struct Notes {
     /// The node that led before the last fault, or before the last send to the leader.
     pub former: u64,
-    /// Its term.
+    /// The term of that former leader.
     pub former_term: u64,
     /// The last committed entry before the step.
     pub committed: u64,
@@ -22,7 +22,7 @@ pub struct Notes {
     pub leaving: Option<u64>,
     /// What the client has seen.
     pub client: ClientNotes,
-    /// The lesson's picture, whose name for the receiver the results use.
+    /// The lesson's picture. It decides whether results call the receiver "a worker" or "the client".
     picture: Picture,
     /// Whether the results leave out terms, because the lesson does not show them.
     hides_terms: bool,
@@ -31,17 +31,17 @@ pub struct Notes {
 /// What the client of a lesson has seen.
 #[derive(Clone, Debug, Default)]
 pub struct ClientNotes {
-    /// The messages that it has sent, the last one at the end.
+    /// The sent messages, oldest first.
     pub sent: Vec<Sent>,
-    /// Its requests for messages, the last one at the end.
+    /// The receives, oldest first.
     pub asked: Vec<Asked>,
-    /// Its deletes and extensions, the last one at the end.
+    /// The deletes and the extensions of visibility timeouts, oldest first.
     pub changes: Vec<Change>,
     /// The messages that were received last, in their order.
     pub received: Vec<Received>,
     /// The messages that the second of two consumers received.
     pub received_by_second: Vec<Received>,
-    /// Duration of the last step, or of its part that matters.
+    /// The duration that the result of the last step names, such as the wait for a redelivery.
     pub took: Duration,
 }
 
@@ -134,7 +134,7 @@ pub struct Received {
 #[allow(missing_docs, reason = "plain data")]
 pub struct NodeView {
     pub id: u64,
-    /// Its role: `leader`. Empty if it does not respond.
+    /// The node's role, such as `leader`. Empty if the node does not respond.
     pub role: String,
     pub term: u64,
     /// The last entry that it knows to be committed.
@@ -149,9 +149,9 @@ pub struct NodeView {
 pub enum Outcome {
     /// The step has shown what it should.
     Seen(String),
-    /// It has not yet, but may do so soon.
+    /// The expected result is still missing, but may come.
     NotYet(String),
-    /// It has shown something else.
+    /// The step has had another result.
     Missed(String),
 }
 
@@ -247,7 +247,7 @@ impl Notes {
             Action::Receive(_) => Check::ReceivedAtLeast { bodies: Vec::new() },
             Action::Delete { .. } => Check::Done,
             _ => {
-                // One node has nobody to lead.
+                // A single node "runs", since it has no followers.
                 let leads = if nodes.len() == 1 { "runs" } else { "leads" };
                 let leaders = nodes
                     .iter()
@@ -329,7 +329,8 @@ impl Notes {
         Outcome::Seen(format!("{before}; now {}{itself}.", self.leads(nodes)))
     }
 
-    /// A new leader needs a moment until it knows what was committed before the step.
+    /// Checks that all nodes have caught up, also with the entries that were committed before the step. A new leader
+    /// needs a moment until it knows that these are committed.
     fn converged(&self, nodes: &[NodeView]) -> Outcome {
         let now = self.leads(nodes);
         if !have_converged(nodes) || committed(nodes) < self.committed {
@@ -406,7 +407,7 @@ impl ClientNotes {
             Answer::Acknowledged => (true, format!("n{through} acknowledged “{body}” in {took}.")),
             Answer::Unknown => (false, format!("n{through} did not acknowledge “{body}” within {took}.")),
             Answer::Waiting => return Err(format!("“{body}” waits for an answer of n{through}.")),
-            // A rejected sender knows that the message was not stored. That is another lesson.
+            // A refusal is not an unknown result, so it satisfies neither expectation.
             Answer::Refused(why) => return Err(format!("“{body}” was rejected: {why}")),
         };
         if is_acknowledged == expects_acknowledgement { Ok(description) } else { Err(description) }

@@ -1,5 +1,5 @@
-//! Who led each term of a run. A node states its role together with its term, so a term has two leaders only if a planted
-//! bug has elected two.
+//! Finds the leader of each term of a run. A node states its role together with its term, so a term has two leaders
+//! only if a planted bug has elected two.
 
 use serde::Serialize;
 use zonemq_recording::Role;

@@ -9,7 +9,7 @@ use crate::queue::Recovery;
 use crate::queue_figures::{DEAD_SHARE, REPEATED};
 use crate::timeline::{Fault, Timeline};
 
-/// More kinds of faults are not named.
+/// If a run has more kinds of faults, the opening gives only their number.
 const MAX_KINDS: usize = 4;
 
 impl Timeline {
@@ -37,7 +37,7 @@ impl Timeline {
         format!("From {} to {}, the run had {}.", time(from), time(to), all.join(" and "))
     }
 
-    /// A further sentence, if the run had faults outside of its plan.
+    /// A sentence about the faults that the simulator added to the plan, or an empty string.
     fn surprises(&self) -> String {
         let all = self.faults.iter().filter(|it| it.number.is_none());
         let all: Vec<String> = all.map(|it| format!("{} at {}", self.describe(it), time(it.from))).collect();
@@ -94,7 +94,7 @@ fn effect(run: &Measurements) -> String {
             format!("The longest time without an acknowledged send in a zone was {gap}")
         }
         (Some(share), Some(gap)) => {
-            // While all are in time, a gap is only the pause between two sends.
+            // If all sends were acknowledged in time, a gap is only the pause between two sends.
             let gaps = if share < 100.0 { format!(", with gaps of up to {gap}") } else { String::new() };
             let share = AVAILABILITY.with_unit(Some(share));
             format!("{share} of the sends were acknowledged in time{gaps}")

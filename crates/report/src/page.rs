@@ -49,7 +49,8 @@ pub fn render(timeline: &Timeline) -> String {
         hash(&script),
         hash(&style),
     );
-    // The data is inserted last, so that placeholders in it are not replaced. Other text can name a zone or a queue.
+    // The data is inserted last, so that placeholders in it are not replaced. The other parts contain names of zones
+    // and queues, so their braces are escaped.
     let inert = |html: String| html.replace('{', "&#123;");
     FRAME
         .replacen("{{policy}}", &policy, 1)

@@ -14,7 +14,7 @@ use crate::measurements::Measurements;
 use crate::parts::{Part, divisions};
 use crate::timeline::Verdict;
 
-/// Random faults can give each run warnings of its own.
+/// The most warnings that are listed. With random faults, each run can have different ones.
 const MAX_WARNINGS: usize = 10;
 
 /// Reads a figure from a run.
@@ -57,16 +57,16 @@ pub struct SweepRun {
     pub seed: u64,
     pub verdict: Verdict,
     pub measurements: Measurements,
-    /// Its figures that the scenario sets limits for.
+    /// The run's figures for which the scenario sets limits.
     pub expectations: Vec<Expectation>,
-    /// Where it, or its scenario, differs from what was asked for.
+    /// Sentences about how the run differed from its scenario, or why its figures could mislead.
     pub warnings: Vec<String>,
-    /// The path of its own report, relative to the page of the sweep.
+    /// The path of the run's report, relative to the page of the sweep.
     pub report: String,
 }
 
 impl SweepRun {
-    /// Whether its figures are those of a cluster without the faults that were asked for.
+    /// Whether no fault of the run hit anything, so that its figures are those of a healthy cluster.
     fn has_missed_its_faults(&self) -> bool {
         matches!(self.verdict, Verdict::Unknown { missed_faults, .. } if missed_faults)
     }
@@ -77,12 +77,12 @@ impl SweepRun {
         missed.map(|it| it.figure.as_str()).collect()
     }
 
-    /// Whether it has kept all guarantees, and met all expectations.
+    /// Whether the run has kept all guarantees, and met all expectations.
     fn has_passed(&self) -> bool {
         self.verdict == Verdict::Pass && self.missed().is_empty()
     }
 
-    /// Its verdict and its missed expectations in a few words. A run that has missed one is not called a pass.
+    /// The verdict and the missed expectations in a few words. A run that has missed one is not called a pass.
     fn result(&self) -> String {
         let verdict = self.verdict.name();
         let missed = self.missed().join(", ");
@@ -93,12 +93,12 @@ impl SweepRun {
         }
     }
 
-    /// Its value on the horizontal axis.
+    /// The run's value on the horizontal axis.
     fn x(&self) -> &str {
         self.values.first().map_or("", String::as_str)
     }
 
-    /// The values that select its curve.
+    /// The values that select the run's curve.
     fn curve(&self) -> &[String] {
         self.values.get(1..).unwrap_or_default()
     }
@@ -144,7 +144,8 @@ impl Sweep {
         Table { header: self.keys.iter().cloned().chain(titles).collect(), rows: rows.collect() }
     }
 
-    /// The same with a row for each queue, each tenant and each zone, if these have any of the figures. Each table has a name.
+    /// Named tables like [`Self::table`], with rows by queue, by tenant and by zone. Tables without figures are left
+    /// out.
     pub fn tables_of_parts(&self) -> Vec<(String, Table)> {
         let mut figures = self.shown();
         let mut tables = Vec::new();
@@ -162,7 +163,8 @@ impl Sweep {
         tables
     }
 
-    /// `value` reads a column for one of the `names`. Rows without any value are left out.
+    /// A table with a row for each combination of values and each of the `names`. `value` reads one cell from a run.
+    /// Rows without any value are left out.
     fn table_by(
         &self,
         title: &str,

@@ -12,7 +12,7 @@ use crate::expectation::{EXPECTATION_MISSED, Expectation};
 use crate::group_leaders::LeaderChange;
 use crate::measurements::Measurements;
 
-/// More messages make the page slow.
+/// The most messages between nodes in a report. More would make the page slow.
 const MAX_RPCS: usize = 60_000;
 
 /// The data of a run.
@@ -104,7 +104,8 @@ impl Timeline {
         self.faults.iter().filter(|it| it.number.is_some())
     }
 
-    /// Adds a warning if a fault has hit a zone without senders, but not all zones. The figures then flatter the run.
+    /// Adds a warning if a fault has hit a zone without senders, but not all zones. The figures then look better than
+    /// clients in that zone would find.
     pub fn warn_of_zones_without_senders(&mut self) {
         let all: BTreeSet<&str> = self.nodes.iter().map(|it| it.zone.as_str()).collect();
         let hit = self.planned_faults().map(|fault| {
@@ -174,7 +175,7 @@ pub enum Verdict {
     Unknown {
         /// The reason.
         reason: String,
-        /// Whether that is because no fault has hit anything.
+        /// Whether the verdict is unknown because no fault has hit anything.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         missed_faults: bool,
     },

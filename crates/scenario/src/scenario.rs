@@ -51,7 +51,7 @@ pub struct Scenario {
     /// `queues.billing.backlog_peak`.
     #[serde(default, deserialize_with = "expectations")]
     pub expect: BTreeMap<String, Limits>,
-    // These five move into the workload.
+    // After parsing, the next five tables are combined into `workload.jobs`.
     arrivals: Option<Arrivals>,
     workers: Option<Workers>,
     queue: Option<JobQueue>,
@@ -85,7 +85,7 @@ impl<'de> Deserialize<'de> for Scenario {
     }
 }
 
-/// The values that a figure may have, including these two.
+/// The inclusive range of values that a figure may have.
 #[derive(Clone, Copy, Debug, PartialEq, Deserialize)]
 #[serde(deny_unknown_fields, expecting = "a limit, as in `backlog_peak.max = 100`")]
 #[allow(missing_docs, reason = "plain data")]
@@ -135,11 +135,11 @@ pub struct Store {
     pub scrub_pause_millis: u64,
     /// The memory budget of each node.
     pub memory_bytes: u64,
-    /// Another one for n1.
+    /// A different memory budget for n1.
     pub first_node_memory_bytes: Option<u64>,
 }
 
-/// A log file must hold its header and its first record, and its offsets have 32 bits.
+/// Reads the size of a log file. The file must hold its header and its first record, and its offsets have 32 bits.
 fn segment_bytes<'de, D: Deserializer<'de>>(from: D) -> Result<u64, D::Error> {
     within(from, 4288..=u32::MAX.into())
 }
@@ -161,7 +161,7 @@ impl Default for Store {
 #[serde(default, deny_unknown_fields)]
 #[allow(clippy::struct_excessive_bools, reason = "independent keys of a file")]
 pub struct RunLength {
-    /// Its length.
+    /// The duration of the load.
     #[serde(deserialize_with = "seconds")]
     pub seconds: Duration,
     /// Whether the seed of a simulation also chooses small limits, old builds, nodes that stay dead, and cuts that drop
@@ -287,7 +287,7 @@ impl RandomFaults {
     /// The kinds with their weights.
     pub(crate) fn weights(&self) -> Vec<(Kind, u32)> {
         if self.weights.is_empty() {
-            // Another kind in this list would change the faults of every seed.
+            // Kinds after `ClockDrift` are left out, because a longer list would change the faults of every seed.
             let kinds = Kind::ALL.into_iter().filter(|kind| *kind <= Kind::ClockDrift);
             return kinds.map(|kind| (kind, 1)).collect();
         }

@@ -61,7 +61,7 @@ impl Default for Latency {
 }
 
 impl Network {
-    /// Only the links between one pair of zones, such as `a-b`, have a latency.
+    /// A network in which only the links between one pair of zones, such as `a-b`, have a latency.
     pub(crate) fn with_one_slow_pair(pair: &str, millis: u64) -> Network {
         Network { latency_millis: Latency::Between([(pair.to_owned(), Millis(millis))].into()), ..Network::default() }
     }
@@ -77,7 +77,7 @@ impl Network {
         }
     }
 
-    /// Whether any two zones are apart.
+    /// Whether any link has a latency or jitter.
     pub fn has_distances(&self) -> bool {
         let is_far = |Millis(millis): &Millis| *millis > 0;
         self.jitter_millis > 0

@@ -18,11 +18,11 @@ use crate::remarks::{Attempt, Remarks};
 use crate::response::Outcome;
 use crate::server::Turn;
 
-/// A batch whose function cannot be reached is hidden for this time, again and again.
+/// The visibility timeout of a batch that waits for its function. It is renewed after a third of this time.
 const HOLD: Duration = Duration::from_mins(1);
 /// A shorter pause is not reported: a function may start a moment after its trigger.
 const REPORT_PAUSE_AFTER: Duration = Duration::from_secs(3);
-/// A batch that waits longer for its turn is held.
+/// A batch that waits longer than this for its turn gets the visibility timeout [`HOLD`].
 const HOLD_AFTER: Duration = Duration::from_millis(100);
 
 /// What a trigger has done.
@@ -51,7 +51,7 @@ pub(crate) struct Delivery {
     pub(crate) queue: Queue,
     pub(crate) function: Function,
     pub(crate) notices: mpsc::Sender<Notice>,
-    /// Its sender sets it to true, or is dropped.
+    /// The trigger stops when this becomes true, or its sender is dropped.
     pub(crate) stop: watch::Receiver<bool>,
     pub(crate) has_warned: AtomicBool,
     /// Whether messages have failed in the last call.
@@ -109,8 +109,9 @@ impl Delivery {
         totals
     }
 
-    /// Waits for the open call of another function with the same URL. The messages stay hidden meanwhile, and then get their
-    /// whole visibility timeout. Only those that are still ours remain in `records`, and none if the trigger stops.
+    /// Waits for the open call of another function with the same URL. The messages stay hidden meanwhile, and then get
+    /// their whole visibility timeout. Messages whose receipt handle has become invalid are removed from `records`, and
+    /// all if the trigger stops.
     async fn wait_for_turn(&self, queue: &Description, records: &mut Vec<Record>) -> Option<Turn> {
         let mut waiting = pin!(self.function.turn());
         let mut renewal = None;
@@ -138,8 +139,8 @@ impl Delivery {
         }
     }
 
-    /// Keeps messages until the function answers, so that they use up no further receive. Returns those that are still
-    /// ours then, and none if the trigger stops.
+    /// Keeps messages hidden until the function answers, so that their receive count does not grow. Returns those whose
+    /// receipt handles are still valid then, and none if the trigger stops.
     async fn hold(&self, queue: &Description, mut records: Vec<Record>) -> Vec<Record> {
         let mut renewal = Instant::now();
         while !records.is_empty() {
@@ -148,7 +149,7 @@ impl Delivery {
                 renewal = Instant::now() + HOLD / 3;
             }
             if self.is_stopped() {
-                // If this fails, they return when the hold ends.
+                // If this fails, the messages return after `HOLD`.
                 let _ = self.queue.hide(queue, &records, Duration::ZERO).await;
                 break;
             }
@@ -194,7 +195,8 @@ impl Delivery {
             (None, None) if *outcome == Outcome::IgnoredFailures => {
                 (!self.has_warned.swap(true, Ordering::Relaxed)).then_some(Notice::IgnoredFailures)
             }
-            // The queue of a function outside of `MiniStack` is subscribed, so the story of the copy shows its end.
+            // Only `MiniStack`'s calls need this notice. For other functions, `zonemq trace` shows the delete in their
+            // queue.
             (None, Some(Attempt { id, .. })) if self.function.is_trusted => Some(Notice::Handled { id, at }),
             (None, _) => None,
         };
@@ -242,7 +244,7 @@ impl Delivery {
     }
 
     pub(crate) async fn tell(&self, notice: Notice) {
-        // The work goes on without a listener.
+        // Deliveries continue even if the receiver of notices is gone.
         let _ = self.notices.send(notice).await;
     }
 

@@ -39,7 +39,7 @@ struct Attribute {
 /// A message as a part of an event.
 #[derive(Clone, Debug)]
 pub(crate) struct Record {
-    /// The id that the sender was told.
+    /// The id that the sender or publisher got in its response.
     pub(crate) id: String,
     /// Its id in the queue, which differs for the copy of a published message.
     pub(crate) id_in_queue: String,

@@ -94,13 +94,14 @@ pub(crate) enum CallError {
 pub(crate) struct Function {
     url: FunctionUrl,
     http: reqwest::Client,
-    /// When it has last answered; `None` if it has not since the start, or since it failed to.
+    /// When the server last answered. `None` before the first answer, and after a failure.
     answered: watch::Sender<Option<Instant>>,
     server: Arc<Server>,
-    /// Whether calls must never overlap. A higher concurrency shows that the server is not the emulator.
+    /// Whether calls must never overlap, because the runtime interface emulator would exit. A user who sets a
+    /// concurrency above 1 must have another server.
     takes_turns: bool,
     returns_nothing: bool,
-    /// Whether zonemq runs the server itself.
+    /// Whether the server is the bridge to `MiniStack`, which zonemq runs itself.
     pub(crate) is_trusted: bool,
     pub(crate) memory: Memory,
 }
@@ -148,7 +149,8 @@ impl Function {
         Ok(response)
     }
 
-    /// Returns `None` after the `limit`. The call then stays open in a task of its own, which keeps the turn.
+    /// Posts an event during a turn. Returns `None` after the `limit`. The call then stays open in a task of its own,
+    /// which keeps the turn.
     async fn post_in_turn(
         &self,
         event: String,
@@ -199,7 +201,8 @@ impl Function {
                 CallError::Failed(format!("the connection ended without a response: {}", cause(&error)))
             }
         };
-        // On a connection that is used again, a server that has stopped would look like a crash of the function.
+        // Each call gets a new connection. On a reused one, a server that has stopped would look like a crash of the
+        // function.
         let request = self.http.post(self.url.0.clone()).header(CONNECTION, "close");
         let request = request.header(CONTENT_TYPE, "application/json").body(event);
         let mut response = request.send().await.map_err(failed)?;
@@ -251,8 +254,8 @@ impl Function {
         probed.map_err(|error| self.no_answer(&error))
     }
 
-    /// The system also accepts connections for a process that is stopped, as in a debugger. So a server that `is_in_doubt`
-    /// must keep the connection while we do, and then close it.
+    /// Connects to the server. The kernel also accepts connections for a process that is stopped, as in a debugger. So
+    /// with `is_in_doubt`, the server must keep the connection open at first, and react when this side closes it.
     async fn connect(&self, is_in_doubt: bool) -> std::io::Result<()> {
         let url = &self.url.0;
         let host = url.host_str();
@@ -264,7 +267,7 @@ impl Function {
                 return Err(std::io::ErrorKind::ConnectionReset.into());
             }
             stream.shutdown().await?;
-            // The end of the stream, a reset and a complaint all come from a running server.
+            // The end of the stream, a reset and an error response all come from a running server.
             let _ = stream.read_u8().await;
         }
         Ok(())

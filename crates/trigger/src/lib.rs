@@ -1,9 +1,9 @@
 //! Calls a function with the messages of a queue, as an event source mapping of AWS Lambda does. The function runs in
 //! another program, which serves Lambda's Invoke API. To the cluster, a trigger is an ordinary client.
 //!
-//! `poller` receives a batch whenever a call can start, and `delivery` takes it from there: it calls the `function`, and
-//! deletes from the `queue` what has succeeded. Functions with the same URL share a `server`, and all
-//! triggers of a process their `memory`. The decisions are pure:
+//! `poller` receives a batch whenever a call can start, and `delivery` calls the `function` with it, and deletes the
+//! successful messages from the `queue`. Functions with the same URL share a `server`, and all triggers of a process
+//! their `memory`. The decisions are pure:
 //!
 //! - `mapping`: which settings AWS accepts
 //! - `event`: what the function gets

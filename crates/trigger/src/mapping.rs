@@ -12,7 +12,7 @@ pub(crate) const SQS_BATCH: usize = 10;
 const BATCH_SIZES: RangeInclusive<usize> = 1..=10_000;
 const WINDOW_SECONDS: RangeInclusive<usize> = 0..=300;
 const CONCURRENCIES: RangeInclusive<usize> = 1..=1_000;
-/// The default of Lambda.
+/// Lambda's default timeout of a function.
 const SHORTEST_DEFAULT_TIMEOUT: Duration = Duration::from_secs(3);
 pub(crate) const MAX_TIMEOUT: Duration = Duration::from_mins(30);
 
@@ -85,7 +85,7 @@ pub enum SettingError {
 }
 
 impl Mapping {
-    /// Checks all that does not depend on the attributes of the queue.
+    /// Checks the settings that do not depend on the attributes of the queue.
     pub fn check(&self) -> Result<(), SettingError> {
         let Batching { size, window, .. } = self.batching();
         let seconds = usize::try_from(window.as_secs()).unwrap_or(usize::MAX);

@@ -8,7 +8,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use crate::event::{MAX_PAYLOAD_BYTES, Record};
 
-/// A response up to this size never waits.
+/// A response up to this size is read without waiting for memory.
 pub(crate) const SMALL_RESPONSE_BYTES: usize = 64 << 10;
 
 /// The memory of triggers. Clones share it.
@@ -24,7 +24,7 @@ pub struct Memory {
 #[derive(Debug)]
 pub(crate) struct HeldBatch {
     bytes: usize,
-    of_all: Arc<AtomicUsize>,
+    total_bytes: Arc<AtomicUsize>,
 }
 
 impl Memory {
@@ -45,8 +45,8 @@ impl Memory {
     pub(crate) fn hold(&self, records: &[Record]) -> HeldBatch {
         let bytes = records.iter().map(Record::size_bytes).sum();
         self.batches_bytes.fetch_add(bytes, Relaxed);
-        let of_all = self.batches_bytes.clone();
-        HeldBatch { bytes, of_all }
+        let total_bytes = self.batches_bytes.clone();
+        HeldBatch { bytes, total_bytes }
     }
 
     /// Waits until a response may grow beyond [`SMALL_RESPONSE_BYTES`].
@@ -58,6 +58,6 @@ impl Memory {
 
 impl Drop for HeldBatch {
     fn drop(&mut self) {
-        self.of_all.fetch_sub(self.bytes, Relaxed);
+        self.total_bytes.fetch_sub(self.bytes, Relaxed);
     }
 }

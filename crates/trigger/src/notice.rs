@@ -1,12 +1,12 @@
-//! What a trigger tells its user, each time in one line. Pure.
+//! The notices of a trigger, each of which is one line for the user. Pure.
 
 use std::fmt;
 use std::time::{Duration, Instant};
 
-/// The error of a function can contain a whole message.
+/// Reasons are cut to this length, because the error of a function can contain a whole message.
 const MAX_REASON_CHARACTERS: usize = 300;
 
-/// Something that has gone wrong, or is right again.
+/// An event that a trigger reports: a failure, its end, or the outcome of a message.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[allow(missing_docs, reason = "the fields are plain data")]
 pub enum Notice {
@@ -14,6 +14,7 @@ pub enum Notice {
     BatchFailed {
         /// Their ids.
         failed: Vec<String>,
+        /// The size of the batch.
         of: usize,
         /// The end of the call, before the others were deleted.
         at: Instant,
@@ -21,7 +22,7 @@ pub enum Notice {
     },
     /// An asynchronous call has failed, such as that for a message of a topic. Without `retry_in`, it is deleted.
     AttemptFailed {
-        /// The id that the publisher was told.
+        /// The id that the publisher got in its response.
         id: String,
         /// The id of its copy in the queue of the function.
         copy: String,
@@ -29,11 +30,11 @@ pub enum Notice {
         at: Instant,
         attempt: u32,
         retry_in: Option<Duration>,
-        /// The destination or dead-letter queue that has it after the last attempt.
+        /// The destination or dead-letter queue that has the call after the last attempt.
         kept_in: Option<String>,
         reason: String,
     },
-    /// An asynchronous call has succeeded. It has the id that the publisher was told.
+    /// An asynchronous call has succeeded. `id` is the id that the publisher got in its response.
     Handled { id: String, at: Instant },
     /// The target of a pipe has taken messages.
     PassedOn { ids: Vec<String>, target: String, at: Instant },
@@ -56,7 +57,7 @@ pub enum Notice {
 }
 
 impl Notice {
-    /// Whether a person wants a line for it. The others only complete the state of the function, or the story of a message.
+    /// Whether the notice is printed. The others only update the function's state, or the trace of a message.
     pub fn is_news(&self) -> bool {
         !matches!(
             self,
@@ -68,7 +69,7 @@ impl Notice {
         )
     }
 
-    /// Whether it is about the settings of the function, and so holds for every run.
+    /// Whether the notice is about the settings of the function, and so holds for every run.
     pub fn is_warning(&self) -> bool {
         matches!(self, Notice::IgnoredFailures | Notice::WindowAboveVisibility)
     }

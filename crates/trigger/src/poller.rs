@@ -51,8 +51,8 @@ impl Trigger {
         })
     }
 
-    /// Says that zonemq runs the function's server itself. An accepted connection then proves that it answers, its remarks
-    /// are obeyed, and it enforces the timeout of the function.
+    /// Marks the function's server as one that zonemq runs itself. An accepted connection then proves that the server
+    /// is up, its remarks are obeyed, and it enforces the function's timeout.
     pub fn trust_server(&mut self) {
         self.function.is_trusted = true;
     }
@@ -62,8 +62,8 @@ impl Trigger {
         &self.description.arn
     }
 
-    /// Delivers messages until `stop` is true or its sender is gone, and then until the open calls have ended. It outlasts
-    /// all failures, and reports them to `notices`.
+    /// Delivers messages until `stop` is true or its sender is gone, and then until the open calls have ended. No
+    /// failure ends the trigger: failures are reported to `notices`.
     pub async fn run(self, stop: watch::Receiver<bool>, notices: mpsc::Sender<Notice>) -> Totals {
         let mut description = Arc::new(self.description);
         let delivery = Arc::new(Delivery {
@@ -134,7 +134,8 @@ async fn next_batch(delivery: &Delivery, queue: &mut Arc<Description>) -> Result
         };
         let messages = match received {
             Ok(messages) => messages,
-            // Its messages are gone too. A test may create it again, with other attributes.
+            // The messages received so far are gone with the queue. A test may create the queue again, with other
+            // attributes.
             Err(error @ SqsError::NoQueue(_)) => {
                 *queue = Arc::new(until_created(delivery).await.ok_or_else(|| error.to_string())?);
                 return Ok(Vec::new());

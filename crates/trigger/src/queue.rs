@@ -20,7 +20,8 @@ use crate::memory::Memory;
 pub const USER_AGENT: &str = "zonemq-trigger";
 /// A trigger that stops waits for its open receive, since messages may be on their way. So receives are short.
 const WAIT_SECONDS: u32 = 1;
-/// Longer than an election, and short enough to leave a node that hangs within a usual visibility timeout.
+/// The timeout of a request: longer than an election, and short enough to leave a node that hangs within a usual
+/// visibility timeout.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(6);
 /// How long requests other than receives are repeated.
 const RETRY_FOR: Duration = Duration::from_secs(30);
@@ -73,7 +74,7 @@ pub(crate) struct Queue {
     service: Service,
     name: String,
     owner: Option<String>,
-    /// Counts the changes of the endpoint.
+    /// How often the endpoint has changed. Modulo the number of endpoints, it is the index of the current one.
     failovers: AtomicUsize,
     requests: AtomicU64,
 }
@@ -111,8 +112,8 @@ impl Queue {
         })
     }
 
-    /// Resolves when an open receive of a trigger that stops need not be awaited: its server is temporary, and the queue has
-    /// no message that could be on its way.
+    /// Resolves when a stopping trigger may abandon its open receive: the server is temporary, and the queue has no
+    /// message that the receive could be returning.
     pub(crate) async fn until_dispensable(&self, queue: &Description) {
         let names = ["ApproximateNumberOfMessages", "ApproximateNumberOfMessagesNotVisible"];
         let input = json!({ "QueueUrl": queue.url, "AttributeNames": names });
@@ -147,7 +148,7 @@ impl Queue {
         self.for_each("DeleteMessageBatch", queue, records, &json!({})).await.map(drop)
     }
 
-    /// Hides messages for this time from now on, and returns those that were still ours.
+    /// Hides messages for this time from now on, and returns those whose receipt handles were still valid.
     pub(crate) async fn hide(
         &self,
         queue: &Description,
@@ -169,7 +170,7 @@ impl Queue {
     ) -> Result<Vec<&'r Record>, SqsError> {
         let mut succeeded = Vec::new();
         for batch in records.chunks(SQS_BATCH) {
-            // Numbers, because a batch can have a message twice.
+            // Entries are identified by their position, because a batch can contain a message twice.
             let entries = batch.iter().enumerate().map(|(number, record)| {
                 let mut entry = fields.clone();
                 entry["Id"] = json!(number.to_string());
@@ -220,7 +221,7 @@ impl Queue {
             }
             Err(error) => cause(&*error),
         };
-        // Requests that fail at the same endpoint move on by one, and not each by one.
+        // With `fetch_max`, concurrent requests that fail at the same endpoint advance the index only once.
         self.failovers.fetch_max(failovers + 1, Ordering::Relaxed);
         Err(SqsError::Unavailable(endpoint.to_owned(), reason))
     }

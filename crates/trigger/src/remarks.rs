@@ -6,7 +6,7 @@ use serde::Deserialize;
 
 use crate::event::Record;
 
-/// Its value is [`Remarks`] in JSON. Only a trusted server may send it, because it deletes messages.
+/// The header that holds [`Remarks`] as JSON. It is read only from a trusted server, because it can delete messages.
 pub(crate) const HEADER: &str = "x-zonemq-remarks";
 /// The waits of Lambda after the first and the second failure of an asynchronous call.
 const RETRY_SECONDS: [u64; 2] = [60, 120];
@@ -27,11 +27,11 @@ pub(crate) struct Remarks {
 /// An attempt of an asynchronous call, and what follows if it has failed.
 #[derive(Debug, Deserialize)]
 pub(crate) struct Attempt {
-    /// The id that the publisher was told, or else that of the message in the queue.
+    /// The id that the publisher got in its response, or else that of the message in the queue.
     pub(crate) id: String,
-    /// Counted from 1.
+    /// The number of the attempt, counted from 1.
     pub(crate) number: u32,
-    /// `None` after the last attempt.
+    /// The delay before the next attempt. `None` after the last one.
     retry_seconds: Option<u64>,
     /// The destination or dead-letter queue that has the call after its last attempt.
     pub(crate) kept_in: Option<String>,

@@ -29,7 +29,8 @@ pub(crate) struct Response {
     pub(crate) _room: Option<OwnedSemaphorePermit>,
 }
 
-/// The members of a response that matter, as JSON text. A tree of all its values could take eighty times its size.
+/// The members of a response that matter, as JSON text. Parsing the whole response could take eighty times its size in
+/// memory.
 #[derive(Default)]
 struct Members<'b> {
     error_type: Option<&'b RawValue>,
@@ -37,7 +38,7 @@ struct Members<'b> {
     failures: Option<&'b RawValue>,
 }
 
-/// Reads [`Members`] from an object. A derived reader would take a list for one too, and refuse a repeated name.
+/// Reads [`Members`] from an object. A derived `Deserialize` would also accept a list, and refuse a repeated name.
 impl<'b> Visitor<'b> for Members<'b> {
     type Value = Self;
 
@@ -70,7 +71,7 @@ struct Entry<'b> {
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Outcome {
     Succeeded,
-    /// It counts as a success although the response lists failures, because partial failures are off.
+    /// The call counts as a success although the response lists failures, because partial failures are off.
     IgnoredFailures,
     /// The messages with these ids have failed, and the others have succeeded.
     Partial(BTreeSet<String>),

@@ -24,11 +24,12 @@ use zonemq_world::{Clock, World};
 use crate::failure::Failure;
 use crate::files::text_file;
 
-/// Finds a node: a local one responds within milliseconds, and a paused one never.
+/// The default timeout, which tells whether a node runs: a local one responds within milliseconds, and a paused one
+/// never.
 const TIMEOUT: Duration = Duration::from_millis(500);
-/// The node that the user has named may be distant or busy, and no other one can answer for it.
+/// The timeout for the node at `--endpoint`, which may be distant or busy, and for which no other node can answer.
 const ENDPOINT_TIMEOUT: Duration = Duration::from_secs(6);
-/// For a node that was found, whose response may take much work.
+/// The timeout for a node that is known to respond, and may need time to compute its response.
 const WORK_TIMEOUT: Duration = Duration::from_secs(30);
 const JSON: &str = "application/json";
 /// The service and the region in the signatures of an operator.
@@ -42,7 +43,7 @@ pub(crate) struct Client {
     timeout: Option<Duration>,
     /// The URL that the user has named.
     endpoint: Option<String>,
-    /// Added to each timeout, for the way to the cluster.
+    /// Added to each timeout, to allow for the latency of the network.
     allowance: Duration,
     /// Connections that are shared by clones. Commands that poll would otherwise use up the local ports.
     pool: Arc<OnceLock<reqwest::Client>>,
@@ -61,7 +62,7 @@ impl Client {
         Ok(Client { trust: trust(endpoint.parse().ok().as_slice(), ca)?, ..Client::default() })
     }
 
-    /// The same for a node that the user has named, which gets more time than others.
+    /// Like [`Self::trusting`], for the node at `--endpoint`, which gets [`ENDPOINT_TIMEOUT`].
     pub(crate) fn of_endpoint(endpoint: &str, ca: Option<&Path>) -> Result<Client, Failure> {
         Ok(Client { endpoint: Some(format!("{}/", endpoint.trim_end_matches('/'))), ..Client::trusting(endpoint, ca)? })
     }
@@ -85,7 +86,7 @@ impl Client {
         Client { timeout: Some(timeout), ..self.clone() }
     }
 
-    /// The same client for a node that is known to respond, unless it has a timeout of its own.
+    /// This client with [`WORK_TIMEOUT`], unless it already has a timeout of its own.
     pub(crate) fn patient(&self) -> Client {
         self.with_timeout(self.timeout.unwrap_or(WORK_TIMEOUT))
     }
@@ -97,7 +98,7 @@ impl Client {
     /// The status of the node at an address. It is public, and nodes serve it over plain HTTP even if they require TLS.
     pub(crate) async fn status(&self, api: impl Display) -> anyhow::Result<Status> {
         let url = url(api, "/admin/status");
-        // All nodes are asked, and the slowest delays the result.
+        // Even the named node gets the short timeout, because callers ask all nodes and wait for the slowest.
         let client = Client { endpoint: None, key: None, ..self.clone() };
         client.get(&url).await?.json()
     }
@@ -166,7 +167,7 @@ impl Client {
             .tls_backend_preconfigured(self.trust.config()?)
             .no_proxy()
             .redirect(redirect::Policy::none());
-        // Each command decides how long a node may be silent.
+        // TCP's own timeouts are off, because each command decides how long a node may be silent.
         #[cfg(target_os = "linux")]
         let builder = builder.tcp_user_timeout(None);
         Ok(builder.tcp_keepalive(None))
@@ -244,7 +245,8 @@ pub(crate) fn no_response(target: &str, error: anyhow::Error) -> anyhow::Error {
     error.context(format!("{target} does not respond"))
 }
 
-/// Explains why a node has refused the operator. To a node in a container, its host is another machine.
+/// Explains why a node has refused the operator. A common cause: a node in a container sees its host as another
+/// machine.
 pub(crate) fn forbidden(why: &str) -> Failure {
     Failure::Usage(format!("{why} If the node runs in a container, you can run this command there."))
 }

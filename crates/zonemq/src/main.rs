@@ -12,7 +12,7 @@
 //! - `local`: the local cluster, its folder and its processes
 //! - `options`, `terminal`, `files`: what all of them need
 
-// These macros panic if the output is closed; `print_line` does not.
+// `println!` and `eprintln!` panic if the output is closed; `print_line` does not.
 #![deny(clippy::print_stdout, clippy::print_stderr)]
 
 mod cli;
@@ -143,7 +143,8 @@ async fn run_command(command: Command) -> Result<ExitCode, Failure> {
     done.map(|()| ExitCode::SUCCESS)
 }
 
-/// The exit code of a command that judges a run. The usual codes of failures would look like verdicts.
+/// The exit code of a command that judges a run. A failure gets a code of its own, because the usual ones would look
+/// like verdicts.
 fn verdict(judged: Result<ExitCode, Failure>) -> ExitCode {
     judged.unwrap_or_else(|failure| {
         print_error!("{failure}");
@@ -163,7 +164,7 @@ fn fail(failure: &Failure) -> ExitCode {
 fn reject(error: &clap::Error) -> ExitCode {
     match error.kind() {
         ErrorKind::DisplayHelp | ErrorKind::DisplayVersion | ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand => {
-            // There is no other way to report this.
+            // If the help cannot be printed, neither can that error.
             let _ = error.print();
             if error.use_stderr() { Failure::USAGE.into() } else { ExitCode::SUCCESS }
         }

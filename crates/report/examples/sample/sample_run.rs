@@ -6,13 +6,13 @@ use zonemq_report::{
     Call, CallEnd, Fault, LogLine, Measurements, Node, Progress, Role, RoleChange, Rpc, Timeline, Verdict, Violation,
 };
 
-/// What tries to break out of the page wherever text is shown.
+/// Markup that would run as a script wherever a report fails to escape text.
 pub(crate) const HOSTILE: &str = "</script><script>alert(1)</script><img src=x onerror=alert(2)>";
 
 /// How much there is to draw.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Size {
-    /// What a scenario of half a minute gives.
+    /// As many events as in a scenario of half a minute.
     Readable,
     /// 50,000 RPCs and 20,000 calls.
     Large,
@@ -26,7 +26,7 @@ const ELECTED: u64 = CRASH + 1_180 * MILLISECOND;
 const RESTART: u64 = 16 * SECOND;
 const SLOW: std::ops::Range<u64> = 20 * SECOND..23_500 * MILLISECOND;
 
-/// The run.
+/// Builds the sample run.
 pub(crate) fn leader_kill(size: Size) -> Timeline {
     let (rpcs, calls) = match size {
         Size::Readable => (6_000, 1_800),

@@ -63,7 +63,7 @@ impl View {
             .map_err(|error| no_response(endpoint, error))?
             .json()
             .map_err(|_| anyhow!("{endpoint} is not a zonemq node"))?;
-        // On its own machine, a node may give 127.0.0.1 access that it denies to its other address.
+        // The named node is called at `endpoint`, not at its listed address: it may grant more access at 127.0.0.1.
         let (scheme, _) = endpoint.split_once("://").unwrap_or_default();
         let nodes = status.members.into_iter().map(|member| ViewedNode {
             base_url: if member.id == status.id { endpoint.to_owned() } else { format!("{scheme}://{}", member.api) },
@@ -109,12 +109,13 @@ impl View {
         self.nodes.iter().find(|node| self.named == Some(node.id))
     }
 
-    /// Its URL, as it was given.
+    /// The URL in `--endpoint`.
     pub(crate) fn endpoint(&self) -> Option<&str> {
         self.named().map(|node| node.base_url.as_str())
     }
 
-    /// The body of the response of a node that was found to respond. An error response becomes a [`Failure`] with its text.
+    /// Requests a path from a node that is known to respond, and returns the body. An error response becomes a
+    /// [`Failure`] with its text.
     pub(crate) async fn get_text(&self, node: &ViewedNode, path: &str) -> Result<String, Failure> {
         let response = self.client.patient().get(&node.url(path)).await;
         let response = response.map_err(|error| no_response(&node.base_url, error))?;
@@ -124,7 +125,7 @@ impl View {
         Ok(response.text)
     }
 
-    /// The same for any node. One that is paused or down fails soon.
+    /// Like [`Self::get_text`], but first checks that the node responds, so that a paused or dead node fails quickly.
     pub(crate) async fn get_text_if_alive(&self, node: &ViewedNode, path: &str) -> Result<String, Failure> {
         node.check_alive(&self.client).await?;
         self.get_text(node, path).await

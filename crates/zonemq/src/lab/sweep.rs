@@ -18,9 +18,9 @@ use crate::terminal::output::{print_error, print_line};
 use crate::terminal::stop_signal::StopSignal;
 use crate::terminal::table;
 
-/// A number of runs that would take a night on real processes.
+/// The most runs of a sweep. On real processes, they take a night.
 const MAX_RUNS: usize = 2_000;
-/// All variants are checked, and kept, before the first one runs.
+/// The limit for the texts of all variants, which are checked before the first run, and stay in memory.
 const MAX_VARIANTS_BYTES: usize = 64 << 20;
 
 /// Options of `zonemq sweep`.
@@ -136,7 +136,7 @@ pub(crate) async fn run(args: &SweepArgs) -> Result<ExitCode, Failure> {
             for missed in finished.expectations.iter().filter(|it| !it.met) {
                 print_line!("  {}", missed.line());
             }
-            // The results count the runs that have each warning.
+            // Each warning is printed only once here. The final results say how many runs had it.
             let is_new = |it: &&String| sweep.runs.iter().all(|run| !run.warnings.contains(it));
             for warning in finished.warnings.iter().filter(is_new) {
                 print_line!("  warning: {warning}");
@@ -196,7 +196,7 @@ fn exit_code(sweep: &Sweep) -> u8 {
     }
 }
 
-/// A fault to which the sweep gives no duration is the baseline of the experiment, and has not missed.
+/// Accepts a run whose fault hit nothing because the sweep set `lasts=0`: that run is the experiment's baseline.
 fn accept_baseline(run: &mut Timeline, set: &[Variation], variant: &Variant) {
     let is_zero = |value: &str| !value.contains(|it| matches!(it, '1'..='9'));
     if set.iter().zip(&variant.values).any(|(it, value)| it.key().contains("lasts") && is_zero(value)) {

@@ -25,7 +25,7 @@ const HOST: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
 pub(crate) const DEFAULT_PORT: u16 = 9324;
 const DEFAULT_ZONES: [&str; 3] = ["a", "b", "c"];
 pub(crate) const PEER_PORT_OFFSET: u16 = 100;
-/// More voters make writes slower, but not safer.
+/// The most nodes of a local cluster.
 pub(crate) const MAX_NODES: usize = 9;
 /// Range for `--port 0`. It is below the ports that systems use for outgoing connections, which could otherwise take
 /// the port of a stopped node.
@@ -68,13 +68,13 @@ pub(crate) struct Cluster {
     /// Whether other machines can connect over IPv6 too, if they are part of the audience.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) listens_on_ipv6: bool,
-    /// Whether its data is deleted when it stops.
+    /// Whether the data is deleted when the cluster stops.
     #[serde(default)]
     pub(crate) temporary: bool,
     /// Whether the cluster runs a scenario, whose figures depend on the time of a sync.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) is_measured: bool,
-    /// Whether its nodes stop by themselves when `zonemq up` ends.
+    /// Whether the nodes stop by themselves when `zonemq up` ends.
     #[serde(default)]
     pub(crate) follows_up: bool,
     /// The regional address. Temporary clusters have none.
@@ -108,8 +108,9 @@ pub(crate) enum Audience {
     ThisMachine,
     /// Everybody who reaches this machine.
     Network,
+    /// A server for tests that only this machine can reach.
     LocalTests,
-    /// Everybody, and callers from private networks may do what only test servers allow.
+    /// A server for tests that everybody can reach. Callers from private networks count as operators.
     Tests,
 }
 
@@ -219,7 +220,8 @@ impl Cluster {
         Ok(())
     }
 
-    /// Moves the cluster to consecutive ports, and its regional address with them. With 0, they stay.
+    /// Moves the cluster to consecutive ports, and its regional address with them. Without a port, or with 0, nothing
+    /// changes.
     pub(crate) fn on_port(mut self, first: Option<u16>) -> Result<Cluster, Failure> {
         if let Some(first) = first.filter(|first| *first != 0) {
             let ports = ports_from(first, self.nodes.len())?;
@@ -233,12 +235,13 @@ impl Cluster {
         Ok(self)
     }
 
-    /// Whether the cluster's only node need not sync. A sync only guards against a crash of the machine, which ends a temporary cluster.
+    /// Whether the cluster's only node need not sync. A sync only guards against a crash of the machine, which ends a
+    /// temporary cluster.
     pub(crate) fn skips_syncs(&self) -> bool {
         self.temporary && self.nodes.len() == 1 && !self.is_measured
     }
 
-    /// Whether its nodes allow chaos. An image that keeps its data may hold messages that matter.
+    /// Whether the nodes allow chaos. A server for tests that keeps its data does not, since its messages may matter.
     pub(crate) fn allows_chaos(&self) -> bool {
         (self.temporary || !self.audience.is_of_tests()) && self.service.auth != Some(Auth::On)
     }

@@ -25,7 +25,8 @@ use crate::options::{Switch, word};
 
 /// A node that takes longer to hand over leadership and sync its log is killed.
 pub(crate) const STOP_TIMEOUT: Duration = Duration::from_secs(15);
-/// The router gives running requests three seconds, and the calls of functions get five.
+/// How long [`stop_holder`] waits. It is longer than the router waits for open requests (3 s), and triggers for calls
+/// (5 s).
 const HOLDER_STOP_TIMEOUT: Duration = Duration::from_secs(10);
 /// Polling interval for the end of a process.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
@@ -61,14 +62,14 @@ pub(crate) fn start(
     let made = RealWorld::new().disk().create_folder(&home);
     made.with_context(|| format!("{} cannot be created", home.display()))?;
 
-    // Cooldowns slow tests down.
+    // Cooldowns are off by default, because they slow tests down.
     let cooldowns = cluster.service.aws_cooldowns.unwrap_or(Switch::Off);
     let mut command = server("node", folder, &log_file(folder, node), lifetime)?;
     command
         .arg("--enable-faults")
         .arg("--stopped-nodes")
         .arg(folder.faults_file())
-        // `up` decides whether to show them.
+        // Nodes always log hints, and `up` decides whether to show them.
         .arg("--hints=on")
         .args(["--cluster", &cluster.name])
         .args(["--id", &node.id.to_string()])
@@ -77,7 +78,7 @@ pub(crate) fn start(
         .args(["--account", &cluster.service.account])
         .args(["--region", &cluster.service.region])
         .args(["--aws-cooldowns", &word(&cooldowns)])
-        // All nodes run the same release.
+        // All local nodes run the same release, so new rules need no delay.
         .args(["--raise-rules", "now"])
         .args(["--request-timeout", &cluster.service.request_timeout.to_string()])
         .args(["--scrub-pause", &cluster.service.scrub_pause.to_string()]);
@@ -105,12 +106,12 @@ pub(crate) fn start(
         command.arg("--kms-keys").arg(keys);
     }
     command.args(cluster.other_services.words());
-    // For warnings about forwarded calls. A restarted node would keep the pipe of a command open that has ended.
+    // Lets the user see warnings about forwarded calls, but only at the cluster's first start: a restarted node would
+    // keep the pipe of a finished command open.
     let others = &cluster.other_services;
     if others.other_services.is_some() && !others.other_services_bridged && !cluster.formed {
         command.stdout(std::io::stderr());
     }
-    // Nor has it a setup.
     if folder.setup_file().exists() {
         command.arg("--setup").arg(folder.setup_file());
     }

@@ -8,7 +8,7 @@ use zonemq_edge::memory_budget::MemoryBudget;
 
 use crate::failure::Failure;
 
-/// If the system tells nothing, the budget limits nothing.
+/// The budget if no limit can be found. It is too large to have an effect.
 const UNKNOWN_BYTES: u64 = 1 << 40;
 /// The least that `ulimit -d` counts although it is not used: stacks, and pages that the allocator has freed.
 const UNUSED_DATA_BYTES: u64 = 38 << 20;
@@ -32,11 +32,12 @@ pub(crate) fn budget(given: Option<u64>, nodes: NonZero<u64>) -> Result<MemoryBu
     )))
 }
 
-/// The budget of one of this many nodes on this machine. Limits of the process are not shared.
+/// The budget of one of this many nodes on this machine. The nodes share the limits of the container and the machine,
+/// but not those of a process.
 pub(crate) fn default_budget(nodes: NonZero<u64>) -> MemoryBudget {
     let read = |path: &Path| std::fs::read_to_string(path).ok();
     let shared = [of_cgroups(read), of_machine(read)].into_iter().flatten().map(|it| it / nodes);
-    // These also count what is mapped or reserved, and never used.
+    // `ulimit -d` and `-v` also count memory that is reserved but never used, so only a part of each is available.
     let own = [
         getrlimit(Resource::Data).current.map(|it| (it / 10 * 9).min(it.saturating_sub(UNUSED_DATA_BYTES))),
         getrlimit(Resource::As).current.map(|it| it / 2),
@@ -73,7 +74,8 @@ fn of_cgroups(read: impl Fn(&Path) -> Option<String>) -> Option<u64> {
     limits.into_iter().min()
 }
 
-/// A file has a single number, or `max`. Only `memory.stat` has the limit of parents that a container cannot see.
+/// The limit in a file of a control group, which has a single number or `max`. `memory.stat` is read too, because only
+/// it has the limit of parents that a container cannot see.
 fn limit_in(file: &str) -> Option<u64> {
     let mut lines = file.lines();
     lines.find_map(|it| it.trim_start_matches("hierarchical_memory_limit").trim().parse().ok())

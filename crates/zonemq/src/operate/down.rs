@@ -34,7 +34,7 @@ pub(crate) async fn run(args: DataArgs) -> Result<(), Failure> {
         }
     }
     detached::stop(&folder).await?;
-    // After the triggers, which call it, and before the nodes, which take its last events.
+    // MiniStack stops after the triggers, which call it, and before the nodes, which take its last events.
     ministack::stop(&folder).await?;
     stopped_nodes::forget(&folder)?;
     let killed = launch::stop(&folder, &cluster.nodes).await?;

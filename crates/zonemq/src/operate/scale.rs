@@ -22,7 +22,7 @@ use crate::terminal::output::{print_error, print_line};
 use crate::terminal::paragraph::for_terminal;
 
 /// How long a command waits for the next step of its change.
-const PATIENCE: Duration = Duration::from_secs(30);
+const STEP_TIMEOUT: Duration = Duration::from_secs(30);
 
 #[derive(Args, Debug)]
 pub(crate) struct ScaleArgs {
@@ -106,8 +106,8 @@ async fn until_done(cluster: &ClusterArgs, request: &AdminRequest) -> Result<Str
         if steps.insert(step.clone()) {
             print_error!("waiting: {step}");
             progressed = Instant::now();
-        } else if progressed.elapsed() > PATIENCE {
-            let seconds = PATIENCE.as_secs();
+        } else if progressed.elapsed() > STEP_TIMEOUT {
+            let seconds = STEP_TIMEOUT.as_secs();
             return Err(anyhow!(
                 "no progress for {seconds} s: {step}. The change continues by itself: see `zonemq status`"
             )

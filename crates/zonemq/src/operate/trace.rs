@@ -20,7 +20,7 @@ use crate::options::ClusterArgs;
 use crate::terminal::output::{self, print_line};
 use crate::terminal::table;
 
-/// The copies of a published message whose own events are shown.
+/// The most copies of a published message whose own events are shown.
 const MAX_FOLLOWED: usize = 10;
 
 #[derive(Args, Debug)]
@@ -99,7 +99,7 @@ pub(crate) async fn run(args: TraceArgs) -> Result<(), Failure> {
         print_line!("{}", serde_json::to_string_pretty(&nodes)?);
     } else {
         let events = story(&nodes).life.into_iter().filter(|it| it.event == "copied");
-        // At once, since each waits for a node that hangs.
+        // The copies are traced concurrently, because each trace would wait for a node that hangs.
         let asking = events
             .take(MAX_FOLLOWED)
             .map(async |event| Some((event.queue, traces(&view, &event.other_id?).await.ok()?)));

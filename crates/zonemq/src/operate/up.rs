@@ -73,7 +73,7 @@ pub(crate) struct UpArgs {
     /// The cluster runs a scenario
     #[arg(long, hide = true, requires = "temporary")]
     pub(crate) measured: bool,
-    /// Whether it stops with the standard input, if it is a server for tests. All other temporary clusters do
+    /// Whether a server for tests stops when its standard input ends. All other temporary clusters do
     #[arg(skip)]
     pub(crate) stop_with_input: bool,
     /// Let other machines and containers connect. Clients must sign their requests then, unless you add --auth off
@@ -87,7 +87,7 @@ pub(crate) struct UpArgs {
     /// Who can connect, unless --listen decides that
     #[arg(skip)]
     pub(crate) audience: Audience,
-    /// Whether they can connect over IPv6 too
+    /// Whether other machines can connect over IPv6 too
     #[arg(skip)]
     pub(crate) listens_on_ipv6: bool,
     /// The behaviour of chaos that is on from the start
@@ -101,7 +101,7 @@ pub(crate) struct UpArgs {
 }
 
 impl UpArgs {
-    /// Whether another command has started it, such as `with` or `run`.
+    /// Whether another command has started this `up`, such as `with` or `run`.
     fn is_internal(&self) -> bool {
         self.temporary && !self.audience.is_of_tests()
     }
@@ -140,7 +140,7 @@ pub(crate) fn hold_warnings_for_json(matches: &ArgMatches) {
 /// Reads the files of the options, and names input that has no effect. A server for tests keeps its data if a setting of
 /// another emulator asks for that.
 fn read_input(args: &mut UpArgs) -> Result<SetupPlan, Failure> {
-    // `with` names them itself, once for all its clusters.
+    // `with` warns of ignored variables itself, once for all its clusters.
     if !args.is_internal() {
         ignored_input::of_local_cluster();
     }
@@ -212,7 +212,7 @@ pub(crate) async fn run(mut args: UpArgs) -> Result<(), Failure> {
         others.until_ready(&cluster).await?;
         set_up(&folder, &cluster, &plan, setup).await?;
         if args.is_internal() || args.detach {
-            // From now on, `with` calls the functions at the address of its command, or a process of their own does.
+            // From now on, the triggers run elsewhere: in `with`, or after `--detach` in a process of their own.
             others.stop_triggers().await;
         }
         if let Some(behaviour) = args.chaos {
@@ -230,14 +230,14 @@ pub(crate) async fn run(mut args: UpArgs) -> Result<(), Failure> {
         children.give_up(&folder, &cluster).await?;
         if let Some(temporary) = temporary.filter(|_| ready.is_err()) {
             keep_logs(&folder, &cluster).context("the temporary folder was not removed")?;
-            // The error message contains its path.
+            // The folder is kept, because the error message refers to the logs in it.
             let _ = temporary.keep();
         }
         return ready.and(saved.map_err(Failure::from));
     };
     undo.cancel();
     print_ready(&args, &folder, &cluster, lifetime, started.elapsed()).await?;
-    // Programs expect a single line.
+    // With `--json`, programs expect only that one line.
     let announce = |news: &str| {
         if !args.json {
             print_line!("{news}");
@@ -298,7 +298,7 @@ async fn set_up(folder: &DataFolder, cluster: &Cluster, plan: &SetupPlan, setup:
     }
     let runner = || ScriptRunner::new(folder, cluster);
     let progress = plan.run_scripts(&nodes, runner).await?;
-    // A node that is restarted has nothing to wait for.
+    // The finished setup is saved, so that a restarted node does not wait for the scripts.
     Ok(folder.save_setup(&Setup { progress, ..setup })?)
 }
 
@@ -337,7 +337,7 @@ async fn prepare_cluster(args: &UpArgs, plan: &SetupPlan, folder: &DataFolder) -
             return Err(already_running(folder));
         }
     }
-    // They are left if all nodes were killed.
+    // These processes of an earlier start may still run if only its nodes were killed.
     detached::stop(folder).await?;
     ministack::stop(folder).await?;
     router::stop(folder).await?;

@@ -1,6 +1,6 @@
 //! Sizes of memory on the command line.
 
-/// A smaller size is likely to lack its unit.
+/// The smallest size that is accepted. A smaller number has probably lost its unit.
 const MIN_BYTES: u64 = 1 << 20;
 /// The value of `auto`: as much as the limits allow.
 pub(crate) const AUTO: u64 = u64::MAX;

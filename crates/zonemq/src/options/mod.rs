@@ -66,7 +66,7 @@ pub(crate) struct CaArgs {
     pub(crate) ca: Option<PathBuf>,
 }
 
-/// An address without a scheme is one for HTTP.
+/// Parses an endpoint, and adds `http://` if it has no scheme.
 #[expect(clippy::unnecessary_wraps, reason = "clap expects a result")]
 fn endpoint(text: &str) -> Result<String, String> {
     Ok(if text.contains("://") { text.to_owned() } else { format!("http://{text}") })
@@ -226,7 +226,7 @@ pub(crate) fn zone(name: &str) -> Result<String, String> {
     Ok(name.to_owned())
 }
 
-/// The name becomes part of a URL.
+/// Parses the name of a queue, which must be safe as a part of a URL.
 pub(crate) fn queue_name(name: &str) -> Result<String, String> {
     let fits = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
     // In the path of a URL, dots alone would name another path.

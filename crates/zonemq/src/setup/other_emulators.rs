@@ -1,5 +1,5 @@
 //! Settings and folders of other emulators in the images. After a swap of the image, an application would look for its
-//! queues at another port or in another region, or find none, so each that is not obeyed gets a warning.
+//! queues at another port or in another region, or find none, so each setting that is not obeyed gets a warning.
 
 use std::net::{Ipv6Addr, TcpListener};
 use std::path::Path;
@@ -10,7 +10,7 @@ use super::image::has_files;
 use crate::options::service::ServiceArgs;
 use crate::terminal::output::print_error;
 
-/// Each has a port, or a list of addresses.
+/// The variables that set the port of another emulator. Each holds a port, or a list of addresses.
 const PORT_VARIABLES: [&str; 7] = [
     "GATEWAY_LISTEN",
     "EDGE_PORT",
@@ -31,7 +31,7 @@ const SCRIPT_FOLDERS: [&str; 5] = [
 ];
 const GOAWS_FILES: [&str; 2] = ["/conf/goaws.yaml", "/app/conf/goaws.yaml"];
 
-/// A variable of LocalStack, which also reads it with its own name in front.
+/// The value of a variable of LocalStack, with or without the prefix `LOCALSTACK_`.
 fn of_localstack(name: &str) -> String {
     let value = std::env::var(name).or_else(|_| std::env::var(format!("LOCALSTACK_{name}")));
     value.unwrap_or_default()
@@ -68,13 +68,13 @@ pub(crate) fn hosts_of_pages() -> Vec<String> {
     hosts.collect()
 }
 
-/// `None` for a wildcard, with which any site that a developer visits could use the queues.
+/// The host of an origin. `None` for a wildcard, with which any site that a developer visits could use the queues.
 fn host_of_origin(origin: &str) -> Option<String> {
     let uri: Uri = origin.parse().ok().filter(|_| !origin.contains('*'))?;
     Some(uri.host()?.trim_matches(['[', ']']).to_owned())
 }
 
-/// Warns for a server with this port and these settings, which runs the init scripts at this path.
+/// Warns of settings and files of other emulators that this server ignores. It runs the init scripts in `scripts`.
 pub(crate) fn warn_of_ignored(port: u16, service: &ServiceArgs, scripts: Option<&Path>) {
     let variable = |name: &str| std::env::var(name).ok().filter(|it| !it.is_empty());
     let mut warnings = of_variables(variable, port, [&service.region, &service.account]);
@@ -83,7 +83,7 @@ pub(crate) fn warn_of_ignored(port: u16, service: &ServiceArgs, scripts: Option<
         variable("INIT_SCRIPTS_PATH").filter(|it| !SCRIPT_FOLDERS.contains(&it.trim_end_matches('/')));
     let folders = SCRIPT_FOLDERS.into_iter().chain(of_old_localstack.as_deref()).map(Path::new);
     warnings.extend(folders.filter(|it| has_files(it) && !is_run(it)).map(|folder| {
-        // The folder of floci has one for each stage.
+        // floci's folder already has a subfolder for each stage.
         let stage = if folder.starts_with("/etc/floci") { "" } else { "/ready.d" };
         let place = scripts.map_or(format!("/etc/localstack/init{stage} of the image zonemq-localstack"), |it| {
             it.display().to_string()

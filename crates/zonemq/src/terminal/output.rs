@@ -1,7 +1,7 @@
 //! Writes to standard output and standard error. All output of commands goes through this file.
 //!
-//! A reader may go before all is said, as `head` does. What a command was asked to do it does all the
-//! same, to its own exit code: a fault would otherwise be half done, and a verdict lost.
+//! A reader such as `head` may close the pipe early. The command then still finishes its work and returns its usual
+//! exit code. Otherwise, a fault could be half injected, or a verdict lost.
 //!
 //! Messages quote files, message bodies and responses of nodes. So everything is [`escaped`] here, and coloured only
 //! afterwards.
@@ -105,7 +105,7 @@ fn check_written(written: io::Result<()>) {
     }
 }
 
-/// A closed terminal fails with the same error as a broken disk.
+/// Whether the error comes from a closed terminal. A broken disk gives the same error, so the file type decides.
 fn is_closed_terminal(error: &io::Error) -> bool {
     Errno::from_io_error(error) == Some(Errno::IO)
         && fstat(io::stdout()).is_ok_and(|it| FileType::from_raw_mode(it.st_mode) == FileType::CharacterDevice)

@@ -8,7 +8,7 @@ use zonemq_node::Spreading;
 use super::{ClusterStatus, best_node};
 use crate::client::view::{View, ViewedNode};
 
-/// Twice the usual number of voters.
+/// From this many nodes on, twice the usual number of voters, a cluster is advised to use queue groups.
 const LARGE_NODES: usize = 6;
 
 /// Which queues are spread by themselves, in a sentence.
@@ -47,7 +47,8 @@ impl ClusterStatus {
         queues.into_iter().chain(is_news.then(|| rule.to_owned())).collect()
     }
 
-    /// Only the operator's paths name queues. If this command may not read them, it shows their number.
+    /// Adds the names of spread queues, which only the operator may read. Without that access, only their number is
+    /// shown.
     pub(crate) async fn add_spread_names(&mut self, view: &View) {
         let Some(spread) = self.spread.as_mut().filter(|it| it.queues > 0) else {
             return;
@@ -59,8 +60,8 @@ impl ClusterStatus {
         }
     }
 
-    /// The same for the spread queues in the diagnosis. Each node is asked, because only the home of a queue knows its
-    /// pending changes, and the diagnosis of a node can be too old to have them.
+    /// Adds the names of the spread queues in the diagnosis. Each node is asked, because only the home of a queue knows
+    /// its pending changes, and the diagnosis of a node can be too old to have them.
     pub(crate) async fn add_names_of_troubled_spread_queues(&mut self, view: &View) {
         let found = &mut self.diagnosis;
         if found.unavailable_partitions.is_empty() && found.pending_changes.is_empty() {
@@ -88,7 +89,7 @@ impl ClusterStatus {
     }
 }
 
-/// Unlike `/admin/status`, an overview has the names of queues.
+/// A node's status from `/admin/overview`, which unlike `/admin/status` has the names of queues.
 async fn status_with_names(view: &View, node: &ViewedNode) -> Option<Status> {
     let overview = view.get_text_if_alive(node, "/admin/overview?queues=none").await;
     serde_json::from_str(&overview.ok()?).ok()

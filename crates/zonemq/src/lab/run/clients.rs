@@ -60,7 +60,7 @@ impl Clients {
             zones.insert(name.clone(), home.zone.clone());
             let world = world_in(&home.zone, &scenario.network, cluster);
             let nodes = if load.address.is_regional(number) {
-                // If zones are apart, each has a router, which pays the distances for its clients.
+                // If zones are apart, each has a router, whose connections have the latencies of that zone.
                 let zone = scenario.network.has_distances().then_some(&home.zone);
                 let router = match routers.entry(zone.cloned().unwrap_or_default()) {
                     Entry::Occupied(running) => running.into_mut(),
@@ -103,7 +103,8 @@ impl Clients {
     }
 }
 
-/// The world of a client in this zone, whose connections to the nodes of other zones have the distances of the scenario.
+/// The world of a client in this zone, whose connections to the nodes of other zones have the latencies of the
+/// scenario.
 fn world_in(zone: &str, network: &Network, cluster: &Cluster) -> FaultyWorld<RealWorld> {
     /// No node has this id.
     const CLIENT: u64 = 0;

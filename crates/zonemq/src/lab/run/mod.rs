@@ -118,7 +118,7 @@ pub(crate) fn load(name: &str) -> Result<(String, Scenario), Failure> {
     Ok((text, scenario))
 }
 
-/// What a scenario asks for in vain, as far as that is known before its run.
+/// Warnings about settings that will be ignored, and about expectations that cannot be measured.
 pub(crate) fn warnings(scenario: &Scenario) -> Vec<String> {
     let ignored = scenario.ignored_settings().into_iter();
     ignored.chain(unmeasurable(scenario)).collect()
@@ -136,7 +136,7 @@ pub(crate) fn is_bundled(name: &str) -> bool {
 
 /// Lists the bundled scenarios with one sentence each.
 fn list() -> ExitCode {
-    // Scripts take the first word of each line that is not indented for a name.
+    // Headings go only to a terminal, because scripts read each line that is not indented as a scenario's name.
     let heading = |text: &str| {
         if io::stdout().is_terminal() {
             print_line!("{text}\n");
@@ -194,7 +194,7 @@ async fn on_processes(args: &RunArgs, stop: &mut StopSignal) -> Result<(Timeline
     Ok((timeline, all))
 }
 
-/// Fails before a run, not after it. Existing contents stay until then.
+/// Checks before a run that its output files can be written. Existing files are not truncated.
 pub(super) fn check_writable<'p>(files: impl Iterator<Item = &'p PathBuf>) -> Result<(), Failure> {
     for file in files {
         let opened = OpenOptions::new().append(true).create(true).open(file);
@@ -245,9 +245,9 @@ async fn play(
     let observer = Observer::begin(&test_cluster.folder, nodes, &recorder);
     let set_up = timeout(SET_UP_TIMEOUT, clients.pool.start.until_set_up()).await;
     clients.pool.begin(started.elapsed());
-    let many = clients.zones.len();
-    let of = nodes.len();
-    announce(&format!("{many} clients are working on {of} nodes"));
+    let client_count = clients.zones.len();
+    let node_count = nodes.len();
+    announce(&format!("{client_count} clients are working on {node_count} nodes"));
     faults.run(&recorder, |step| announce(&step.describe())).await;
 
     let mut violations = crashed_nodes(test_cluster)?;
@@ -313,10 +313,10 @@ fn names(test_cluster: &TestCluster) -> Names {
     }
 }
 
-/// A node must not stop by itself, whatever the effect on clients.
+/// A violation for each node that has ended without being stopped, even if no client has noticed.
 fn crashed_nodes(test_cluster: &TestCluster) -> anyhow::Result<Vec<Violation>> {
-    let fallen = test_cluster.crashed_nodes()?.into_iter();
-    let violations = fallen.map(|name| Violation {
+    let crashed = test_cluster.crashed_nodes()?.into_iter();
+    let violations = crashed.map(|name| Violation {
         promise: "a node goes on".to_owned(),
         story: format!("{name} has ended, but was not stopped"),
         ..Violation::default()

@@ -11,9 +11,9 @@ use super::fault_driver::ExecutedStep;
 use super::observer::Observations;
 use super::test_cluster::TestCluster;
 
-/// More requests make the page slow.
+/// The most requests in a report. More would make the page slow.
 const MAX_CALLS: usize = 30_000;
-/// A process needs some time to start.
+/// A fault may be this late without a warning, because a process needs some time to start.
 const TOLERATED_DELAY_MICROS: u64 = 1_000_000;
 
 /// The results of a run.
@@ -101,7 +101,7 @@ pub(in crate::lab) fn timeline(
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Delay {
     start: u64,
-    /// In addition to that of the start.
+    /// How much longer than planned the fault has lasted.
     end: u64,
 }
 

@@ -25,11 +25,11 @@ use crate::terminal::paragraph::for_terminal;
 use crate::terminal::read_progress;
 use crate::terminal::stop_signal::StopSignal;
 
-/// A backup starts over if one of its nodes fails.
+/// The most attempts at a backup, which starts over if one of its nodes fails.
 const MAX_ATTEMPTS: usize = 5;
-/// Longer than a node waits for a leader, or for a part of the backup.
+/// How long a node may send nothing. It is longer than a node waits for a leader, or for a part of the backup.
 const SILENCE_LIMIT: Duration = Duration::from_secs(75);
-/// One sync at the end would stall a node on the same disk.
+/// The file is synced after this many bytes. One sync at the end would stall a node on the same disk.
 const SYNC_BYTES: usize = 8 << 20;
 const MAX_REFUSAL_BYTES: usize = 64 << 10;
 
@@ -37,8 +37,9 @@ const MAX_REFUSAL_BYTES: usize = 64 << 10;
 enum Failed {
     /// Another node may be able to make the backup.
     Node(anyhow::Error),
-    /// The node has worked, and one that it read from has not.
+    /// The node works, but another node from which it reads has failed.
     Source(anyhow::Error),
+    /// No further attempt can succeed.
     ForGood(Failure),
 }
 
@@ -193,7 +194,7 @@ async fn from_node(
 fn refusal(node: &ViewedNode, status: StatusCode, text: &str) -> Failed {
     Failed::ForGood(match status {
         StatusCode::FORBIDDEN => forbidden(text),
-        // It may be cut off from the other nodes.
+        // This node may be cut off from the others, so another one is tried.
         StatusCode::SERVICE_UNAVAILABLE => return Failed::Node(anyhow!("n{}: {text}", node.id)),
         _ => anyhow!("n{} responds with {status}: {text}", node.id).into(),
     })

@@ -55,7 +55,7 @@ pub(super) async fn run(file: &Path, node: &Path, key: Option<&Path>) -> Result<
     Ok(())
 }
 
-/// Reads a whole backup file. The outer error is not about its contents.
+/// Reads a whole backup file. The outer error means that it cannot be read, and the inner one that it is invalid.
 pub(crate) async fn read_contents(file: &Path) -> Result<Result<Contents, RestoreError>, Failure> {
     let opened = RealWorld::new().disk().open(file, OpenMode::Read).await;
     let opened = opened.map_err(|error| Failure::Usage(format!("{} cannot be read: {error}", file.display())))?;
@@ -128,7 +128,7 @@ impl CheckedFile {
             if let Some(key) = key {
                 note_key(world.disk(), node, &key.fingerprint())?;
             }
-            // Last, so that no node starts with incomplete data.
+            // The identity is written last, so that no node starts with incomplete data.
             Identity::unclaimed(RESTORED_NODE).write(world.disk(), node)
         };
         let Err(error) = written.await else {
@@ -145,7 +145,8 @@ impl CheckedFile {
     }
 }
 
-/// `same_cluster` has the options with which another command reaches the cluster.
+/// The notice that a restored cluster does not call `count` HTTP endpoints. `same_cluster` has the options with which
+/// another command reaches that cluster.
 pub(crate) fn paused_webhooks(count: usize, same_cluster: &str) -> String {
     format!(
         "HTTP endpoints of the original cluster that are not called: {count}. Their messages wait until you run \

@@ -6,7 +6,7 @@ use serde::Deserialize;
 use crate::client::view::{View, ViewedNode};
 use crate::failure::Failure;
 
-/// More queues would not fit on the screen.
+/// The request for the first 20 queues. More would not fit on the screen.
 const PATH: &str = "/admin/queues?limit=20&partial=true";
 
 /// The first page of queues.
@@ -14,7 +14,7 @@ const PATH: &str = "/admin/queues?limit=20&partial=true";
 pub(super) struct QueuePage {
     /// The number of all queues.
     pub(super) all: usize,
-    /// Those that need attention.
+    /// The number of queues that need attention.
     pub(super) attention: usize,
     pub(super) queues: Vec<Queue>,
     /// Why the queues of some groups are missing.

@@ -20,16 +20,16 @@ use crate::failure::Failure;
 use crate::local::bridge::{self, Bridge};
 use crate::terminal::output::print_error;
 
-/// A trigger that stops waits a second for its open receive. Its calls can take longer.
+/// The time within which a stopped trigger ends its open receive, a long poll of one second. Its calls can take longer.
 const RECEIVE_ENDS_IN: Duration = Duration::from_millis(1500);
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
-/// A reset deletes queues before their mappings, so a short absence of a queue gets no line.
+/// A missing queue is reported only after this time, because a reset deletes queues shortly before their mappings.
 const REPORT_AFTER: Duration = Duration::from_secs(3);
 
 /// An enabled mapping, as the bridge describes it. Times are in seconds.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 struct Enabled {
-    /// First, because the bridge sorts by it too.
+    /// This field must come first, so that mappings are sorted as the bridge sorts them.
     id: String,
     function: String,
     account: String,
@@ -58,7 +58,8 @@ struct Follower {
 }
 
 impl Mappings {
-    /// Prints nothing if `is_quiet`. Without a bridge, there are no mappings.
+    /// Starts and stops triggers as the bridge's mappings change. Prints nothing if `is_quiet`, and does nothing
+    /// without a bridge.
     pub(crate) fn follow(bridge: Option<Bridge>, connection: &Connection, is_quiet: bool) -> Mappings {
         let stop = watch::Sender::new(false);
         let (ended, has_ended) = watch::channel(false);
@@ -78,7 +79,7 @@ impl Mappings {
         }
     }
 
-    /// Receives no more, and waits a few seconds for the open calls.
+    /// Stops receiving, and waits a few seconds for the open calls.
     pub(crate) async fn stop_soon(self) -> Outcome {
         self.stop.send_replace(true);
         match self.task {
@@ -115,7 +116,7 @@ impl Follower {
                 (gone.map(|(_, (_, task))| task).collect(), Instant::now() + RECEIVE_ENDS_IN);
             for mut task in gone {
                 match timeout_at(deadline, &mut task).await {
-                    Ok(its) => outcome = outcome.and(its.unwrap_or_default()),
+                    Ok(ended_with) => outcome = outcome.and(ended_with.unwrap_or_default()),
                     Err(_) => stopping.push(task),
                 }
             }

@@ -15,13 +15,13 @@ use crate::http::Client;
 
 /// The interval at which unchanged states are posted. Nodes forget a state after three intervals.
 const HEARTBEAT: Duration = Duration::from_secs(5);
-/// News within this time share a post.
+/// The pause between two posts. Changes within it are posted together.
 const PAUSE: Duration = Duration::from_millis(100);
 /// A node that wants the operator's signature is asked again after this time.
 const AFTER_REFUSAL: Duration = Duration::from_mins(1);
 /// For this long, the state of a function has the error of a failed call, even if later calls succeed.
 const RECENT: Duration = Duration::from_mins(1);
-/// Of the calls that wait for a post, as JSON. A node takes twice as much.
+/// The limit for the JSON of the calls that wait for a post. A node accepts twice as much.
 const MAX_WAITING_BYTES: usize = 1 << 20;
 
 /// What has gone wrong in the functions of this process.
@@ -31,9 +31,9 @@ pub(crate) struct Reports {
     /// Calls that no node knows yet, each with its time and its size.
     waiting: VecDeque<(ReportedCall, Instant, usize)>,
     waiting_bytes: usize,
-    /// Calls that were before those.
+    /// The number of calls that have left `waiting` so far, because they were posted or dropped.
     gone: usize,
-    /// The warnings of triggers that are quiet, each as its line.
+    /// The warnings that quiet triggers have not printed, one line each.
     pub(crate) unprinted_warnings: Vec<String>,
 }
 
@@ -43,12 +43,12 @@ struct Function {
     last_failure: Option<Instant>,
     /// Messages of a topic that have failed in their last attempt.
     dropped: u64,
-    /// It stays after a success.
+    /// The error of the last failed call, which is kept after a success.
     last_error: String,
 }
 
 impl Reports {
-    /// For functions with these names and ARNs of queues.
+    /// Empty reports for these functions, each given as its name and the ARN of its queue.
     pub(super) fn of(functions: impl Iterator<Item = (String, String)>) -> Reports {
         let functions = functions.map(|(name, queue_arn)| Function {
             state: FunctionState { name, queue_arn, ..FunctionState::default() },
@@ -57,7 +57,7 @@ impl Reports {
         Reports { functions: functions.collect(), ..Reports::default() }
     }
 
-    /// Takes note of what the trigger of the function at this position has told.
+    /// Records a notice of the function with the index `at`.
     pub(super) fn note(&mut self, at: usize, notice: &Notice) {
         let function = &mut self.functions[at];
         let (ids, ended, end, reason) = match notice {
@@ -102,7 +102,7 @@ impl Reports {
         }
     }
 
-    /// Drops waiting calls until `count` are gone in all.
+    /// Drops the oldest waiting calls until `gone` has reached `count`.
     fn forget_until(&mut self, count: usize) {
         while self.gone < count
             && let Some((.., bytes)) = self.waiting.pop_front()
@@ -163,7 +163,7 @@ struct Target {
 }
 
 impl Poster {
-    /// For the nodes at these URLs.
+    /// A poster for the nodes at these URLs.
     pub(super) fn new(client: Client, nodes: &[String], reports: watch::Sender<Reports>) -> Poster {
         let nodes = nodes.iter().map(|node| Target {
             url: format!("{node}{FUNCTIONS_PATH}"),
@@ -173,7 +173,7 @@ impl Poster {
         Poster { client, nodes: nodes.collect(), reports }
     }
 
-    /// Posts news until `stop` is true or its sender is gone, and then the calls that still wait.
+    /// Posts changes until `stop` is true or its sender is gone, and then the calls that still wait.
     pub(super) async fn run(mut self, mut stop: watch::Receiver<bool>) {
         let mut news = self.reports.subscribe();
         loop {
@@ -206,7 +206,7 @@ impl Poster {
             let reports = self.reports.borrow();
             (reports.report(), reports.gone + reports.waiting.len())
         };
-        // A report has only texts and numbers.
+        // Serialization cannot fail, because a report has only texts and numbers.
         let json = |report: &FunctionReport| serde_json::to_string(report).unwrap_or_default();
         let mut whole = json(&report);
         report.calls.clear();

@@ -22,7 +22,7 @@ use crate::terminal::output::print_error;
 /// The time for open calls when a server stops. Docker kills a container after twice as long.
 pub(super) const GRACE: Duration = Duration::from_secs(5);
 
-/// The ways to a cluster.
+/// How triggers reach a cluster: SQS for messages, and the nodes for reports.
 #[derive(Clone)]
 pub(crate) struct Connection {
     pub(super) sqs: Service,
@@ -78,7 +78,7 @@ pub(crate) fn local_connection(
 
 /// Triggers that can start.
 pub(crate) struct Triggers {
-    /// Each with the words that begin its lines.
+    /// The triggers, each with the prefix of the lines that it prints.
     all: Vec<(String, Trigger)>,
     reports: watch::Sender<Reports>,
     poster: Poster,
@@ -97,13 +97,13 @@ pub(crate) struct Running {
 /// What triggers have done until they stopped.
 #[derive(Debug, Default)]
 pub(crate) struct Outcome {
-    /// Without those of triggers whose open calls were given up.
+    /// The sum of all totals, except for triggers whose open calls were given up.
     pub(crate) totals: Totals,
     pub(crate) has_given_up_calls: bool,
     /// One sentence for each function that has failed.
     pub(crate) failures: Vec<String>,
     pub(crate) states: Vec<FunctionState>,
-    /// The warnings of triggers that are quiet, each as its line.
+    /// The warnings that quiet triggers have not printed, one line each.
     pub(crate) unprinted_warnings: Vec<String>,
 }
 
@@ -119,7 +119,8 @@ impl Outcome {
 }
 
 impl Triggers {
-    /// Fails if a queue does not exist, or does not fit the settings. A function without a name is known by its URL.
+    /// Prepares a trigger for each mapping. Fails if a queue does not exist, or does not fit the settings. A function
+    /// without a name is known by its URL.
     pub(crate) async fn check(
         mappings: impl IntoIterator<Item = (Option<String>, Mapping)>,
         connection: &Connection,
@@ -192,7 +193,7 @@ impl Triggers {
 }
 
 impl Running {
-    /// Receives no more, and waits for the open calls until the `limit`.
+    /// Stops receiving, and waits for the open calls until the `limit`.
     pub(crate) async fn stop(self, limit: impl Future<Output = ()>) -> Outcome {
         self.stop.send_replace(true);
         let each = tokio::select! {
@@ -222,7 +223,7 @@ impl Running {
         }
     }
 
-    /// The same before a server stops, which waits for a few seconds at most.
+    /// Like [`Self::stop`], with [`GRACE`] as the limit, for a server that is stopping.
     pub(crate) async fn stop_soon(self) -> Outcome {
         self.stop(tokio::time::sleep(GRACE)).await
     }

@@ -39,7 +39,7 @@ pub(super) fn check(service: &ServiceArgs, is_temporary: bool) -> Result<(), Fai
     python.map(drop)
 }
 
-/// The queues of a cluster that keeps its data never depend on `MiniStack`.
+/// Adds advice to a failure of `MiniStack`: a cluster that keeps its data can start its queues alone.
 fn with_way_out(failure: Failure, is_temporary: bool) -> Failure {
     match failure {
         _ if is_temporary => failure,
@@ -48,12 +48,12 @@ fn with_way_out(failure: Failure, is_temporary: bool) -> Failure {
     }
 }
 
-/// Does nothing for a cluster without `MiniStack`.
+/// The process of `MiniStack` and its triggers. Without `MiniStack`, all methods do nothing.
 pub(super) struct OtherServices {
     folder: DataFolder,
     lifetime: Lifetime,
     is_temporary: bool,
-    /// Has one task, until the process has ended.
+    /// The task that waits for the process. The set is empty if none runs.
     process: JoinSet<anyhow::Result<ExitStatus>>,
     mappings: Option<Mappings>,
 }
@@ -106,7 +106,7 @@ impl OtherServices {
     async fn start_failure(&mut self) -> Failure {
         let ended = self.ended().await;
         if self.lifetime == Lifetime::Detached {
-            // The process has printed the reason there.
+            // A detached process has printed the reason only to its log.
             error_text(&std::fs::read_to_string(self.folder.ministack_log()).unwrap_or_default());
         }
         match ended {
@@ -116,7 +116,7 @@ impl OtherServices {
         }
     }
 
-    /// Never returns without a process.
+    /// Waits until the process of `MiniStack` ends. Never returns if there is none.
     async fn ended(&mut self) -> anyhow::Result<ExitStatus> {
         match self.process.join_next().await {
             Some(ended) => ended.context("cannot wait for MiniStack")?,
@@ -124,7 +124,8 @@ impl OtherServices {
         }
     }
 
-    /// Returns if `MiniStack` ends, and the cluster must stop for that. `with` stops its command first, and then the cluster.
+    /// Returns when `MiniStack` ends, but only in a server for tests, which must then stop. Other clusters only print
+    /// the failure: `up` goes on, and `with` stops the cluster itself after its command.
     pub(super) async fn failed(&mut self, cluster: &Cluster) -> Failure {
         let how = self.ended().await.map_or_else(|error| format!("{error:#}"), |it| it.to_string());
         let failure = anyhow!("MiniStack has ended ({how})");
@@ -144,7 +145,8 @@ impl OtherServices {
         }
     }
 
-    /// Call this before the nodes stop, which take the last events. Fails if `MiniStack` has lost something.
+    /// Stops the triggers and `MiniStack`. Call this while the nodes still run, since they take its last events. Fails
+    /// if `MiniStack` has lost something.
     pub(super) async fn stop(&mut self) -> anyhow::Result<()> {
         self.stop_triggers().await;
         let is_saving = !self.is_temporary && ministack::is_running(&self.folder)?;

@@ -16,14 +16,14 @@ pub(super) const HELP: &str = "It remembers --auth, --tls, --kms-keys, --sync-en
 /// The value of `--kms-keys` that forgets the file of the last start.
 const NONE: &str = "none";
 
-/// Where these options are, as they were given.
+/// The remembered options of this start, which [`Self::complete_from`] fills in.
 pub(super) struct Protections<'o> {
     pub(super) service: &'o mut ServiceArgs,
     pub(super) kms_keys: &'o mut Option<PathBuf>,
 }
 
 impl Protections<'_> {
-    /// Takes each option that is not given from the `last` start. Returns those, as they would be typed.
+    /// Takes each option that is not given from the `last` start. Returns the options so taken, as they would be typed.
     pub(super) fn complete_from(self, last: &Cluster) -> Vec<String> {
         let now = self.service;
         let before = &last.service;

@@ -52,7 +52,7 @@ pub(crate) struct Runner {
     functions: Functions,
     /// How many requests the triggers have made in the last run, apart from one for each delivery.
     requests_of_triggers: u64,
-    /// The warnings of their triggers in all unattended runs.
+    /// The warnings of the functions' triggers in all unattended runs.
     pub(super) unprinted_warnings: BTreeSet<String>,
     entry: Entry,
     /// The port of the entry, unless it is a free one.
@@ -67,7 +67,7 @@ pub(crate) struct Runner {
 /// The address that the command gets.
 pub(crate) enum Entry {
     FirstNode,
-    /// That of a router in this process.
+    /// The address of a router in this process.
     Regional {
         /// Whether the router repeats the requests of a node that fails.
         repeats: bool,
@@ -76,7 +76,7 @@ pub(crate) enum Entry {
     },
 }
 
-/// A run that nobody watches.
+/// The settings of a run whose output goes to a file, as under chaos.
 pub(crate) struct Unattended {
     /// Gets everything that the command prints.
     pub(super) output: File,
@@ -175,7 +175,8 @@ impl Runner {
         };
         let run = running.await;
         let data = own.data().to_owned();
-        // First, because the command may have started nodes.
+        // The cluster ends before leftover processes are stopped, because the command may have started some of its
+        // nodes.
         own.end().await?;
         if let Some(group) = self.group.take() {
             leftovers::stop(group, &data, self.port.is_some()).await;
@@ -206,8 +207,8 @@ impl Runner {
         let bridge = Bridge::of(folder, cluster)?;
         if let Some((bridge, address)) = bridge.as_ref().zip(regional) {
             let url = http::url(address, "");
-            let told = bridge.call::<IgnoredAny>("address", &url).await;
-            told.context("MiniStack has not taken the regional address")?;
+            let response = bridge.call::<IgnoredAny>("address", &url).await;
+            response.context("MiniStack has not taken the regional address")?;
         }
         let mappings = Mappings::follow(bridge, &connection, unattended.is_some());
         let code = self.run_in(&environment, unattended.as_ref(), &mappings).await;
@@ -226,7 +227,7 @@ impl Runner {
             match (summary, unattended) {
                 (None, _) => {}
                 (Some(text), None) => error_text(&text),
-                // The exit code tells the result even without it.
+                // A failed write is ignored, because the exit code tells the result anyway.
                 (Some(text), Some(mut run)) => {
                     drop(run.output.write_all(escaped(&text).as_bytes()));
                 }

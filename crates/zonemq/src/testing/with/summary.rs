@@ -10,11 +10,11 @@ use zonemq_admin::messages::{Peeked, TimelineEvent, Undelivered};
 
 use crate::client::view::View;
 
-/// The command may have left nodes stopped or paused.
+/// The time limit for asking the nodes, which the command may have left stopped or paused.
 const TIMEOUT: Duration = Duration::from_secs(5);
-/// Of each kind.
+/// The most lines of each kind in the summary.
 const MAX_LINES: usize = 5;
-/// For one message.
+/// The most reasons that are listed for one message.
 const MAX_REASONS: usize = 3;
 
 #[derive(Deserialize)]
@@ -63,7 +63,7 @@ pub(super) async fn of(view: &View, failures: Vec<String>, functions: &[Function
         kinds.extend([letters, others.into_iter().map(|it| left(it, functions)).collect()]);
         Some(())
     };
-    // What is known by then is still true.
+    // After a timeout, the summary has the lines that were collected until then.
     let _ = tokio::time::timeout(TIMEOUT, asking).await;
     kinds.push(silent);
     text(kinds)
@@ -106,7 +106,8 @@ fn counted(count: u64, noun: &str) -> String {
     format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
 }
 
-/// Messages that nobody took, or else the subscribers that got none. A filter that lets some pass does its job.
+/// Lines about a topic's messages that no subscriber took, or else about subscribers that got no message at all. A
+/// subscriber whose filter lets some messages pass is not reported.
 fn undelivered(sum: &Undelivered) -> Vec<String> {
     let topic = &sum.topic;
     if sum.untaken > 0 {
