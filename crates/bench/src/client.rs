@@ -18,7 +18,7 @@ use crate::tally::{Operation, Tally};
 const PAUSE_AFTER_ERROR: Duration = Duration::from_millis(50);
 /// How long a receive waits for messages.
 const WAIT_SECONDS: u32 = 2;
-/// Maximum of SQS.
+/// The longest wait that SQS allows.
 const MAX_WAIT_SECONDS: u32 = 20;
 /// Queues are filled with the largest batches that SQS accepts.
 const FILL_BATCH: usize = 10;
@@ -102,8 +102,8 @@ impl Client {
         let bodies = RequestBodies::new(options, self.number, queue_url);
         let mut connection = Connection::of_client(options, self.number);
         {
-            // Never closed.
-            let _one_of_few = shared.connecting.acquire().await;
+            // Acquiring cannot fail, because the semaphore is never closed.
+            let _permit = shared.connecting.acquire().await;
             if let Err(error) = connection.open().await {
                 self.tally.lock().failed(&error);
             }
@@ -189,7 +189,7 @@ impl Work<'_> {
 
     async fn replace(&mut self, batch: usize) -> Result<(), CallError> {
         let client = self.client;
-        // At most ten; never closed.
+        // A batch has at most ten messages, so its size fits. The semaphore is never closed.
         let permits = client.shared.deleted.acquire_many(u32::try_from(batch).unwrap_or(1)).await;
         self.send(batch).await?;
         // An error returns the permits, because the messages were not sent.
@@ -238,7 +238,7 @@ impl Work<'_> {
         let answer = self.connection.call(action, body).await?;
         match messages(&answer).map_or(0, |messages| messages.len()) {
             0 => self.client.tally.lock().empty_receives += 1,
-            // Another program sent this message.
+            // This client expects no messages, so another program has sent these.
             received => drop(self.count(Operation::Receive, received, received, asked)),
         }
         Ok(())

@@ -21,10 +21,10 @@ use crate::endpoint::Endpoint;
 use crate::options::{Credentials, Options};
 use crate::response_body::{error_code, start_of};
 
-/// Longer than any long poll, and longer than an election.
+/// How long a client waits for a response: longer than any long poll, and longer than an election.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(40);
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
-/// Ten messages of the maximum size, with escapes.
+/// Room for ten messages of the maximum size, with escapes.
 const MAX_RESPONSE_BYTES: usize = 16 << 20;
 
 const TARGET: HeaderName = HeaderName::from_static("x-amz-target");
@@ -41,7 +41,7 @@ pub(crate) enum Action {
     DeleteMessage,
     DeleteMessageBatch,
     GetQueueAttributes,
-    /// The form contains the operation.
+    /// Any SNS operation. Its name is in the body, so it needs no header.
     Topics,
 }
 
@@ -162,7 +162,7 @@ impl Connection {
         let endpoint = &self.endpoints[self.current];
         let broken_off = |source| CallError::BrokenOff { endpoint: endpoint.clone(), source };
         let Some(Open { sender, driver }) = &mut self.open else {
-            // It was just opened, so this is never reached.
+            // The connection was just opened, so this is never reached.
             return Err(broken_off("the connection is closed".into()));
         };
         let mut exchange = pin!(async {

@@ -70,7 +70,7 @@ pub enum BenchError {
         /// The first error, if any.
         reason: String,
     },
-    /// It was stopped before the measurement began.
+    /// The benchmark was stopped before the measurement began.
     #[error("it was stopped before the measurement began")]
     StoppedEarly,
     /// Threads could not be started.
@@ -288,9 +288,9 @@ impl ClientSet {
         let threads = options.threads.min(options.clients);
         let threads = (0..threads).map(|thread| {
             let tally = Arc::new(Mutex::new(Tally::new(interval)));
-            // In pairs, so that each thread has senders and receivers.
-            let mine = (0..options.clients).filter(|client| client / 2 % threads == thread);
-            let clients: Vec<_> = mine
+            // Threads get clients in pairs, so that each thread has senders and receivers.
+            let own_clients = (0..options.clients).filter(|client| client / 2 % threads == thread);
+            let clients: Vec<_> = own_clients
                 .map(|number| {
                     let client =
                         Client { shared: shared.clone(), number, tally: tally.clone(), ready: Some(ready.clone()) };

@@ -148,7 +148,7 @@ pub enum OptionsError {
 const MAX_BODY_BYTES: usize = 1 << 20;
 /// Limit of SQS.
 const MAX_BATCH: usize = 10;
-/// More connections would need more ports than a machine has.
+/// Each client has a connection, and more of them would need more ports than a machine has.
 const MAX_CLIENTS: usize = 20_000;
 const MAX_QUEUES: usize = 1_000;
 const MAX_THREADS: usize = 64;

@@ -36,7 +36,8 @@ pub fn resident_bytes(pids: &[u32]) -> Option<u64> {
     bytes.filter(|_| !pids.is_empty())
 }
 
-/// Fields 14 and 15. The second field, a name in parentheses, can contain any characters.
+/// The user and system time in `/proc/PID/stat`, which are fields 14 and 15. Counting starts after the second field, a
+/// name in parentheses, because that name can contain spaces.
 fn ticks(stat: &str) -> Option<f64> {
     let mut fields = stat.get(stat.rfind(')')? + 1..)?.split_whitespace();
     let user: f64 = fields.nth(11)?.parse().ok()?;

@@ -8,7 +8,7 @@ use crate::load::BenchError;
 use crate::options::{Options, QueueKind, Workload};
 use crate::response_body::{queue_arn, queue_url, start_of};
 
-/// During an election, a cluster rejects requests for a moment.
+/// How often a request is tried. During an election, a cluster rejects requests for a moment.
 const TRIES: usize = 5;
 
 /// The queues of a run.

@@ -47,7 +47,7 @@ pub(crate) fn queue_url(body: &[u8]) -> Option<String> {
     Some(created.queue_url)
 }
 
-/// The queue's name, from its ARN in the response.
+/// The queue's ARN, from a response to `GetQueueAttributes`.
 pub(crate) fn queue_arn(body: &[u8]) -> Option<String> {
     let described: serde_json::Value = serde_json::from_slice(body).ok()?;
     let arn = described["Attributes"]["QueueArn"].as_str();

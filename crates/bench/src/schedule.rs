@@ -32,8 +32,8 @@ impl Schedule {
         })
     }
 
-    /// Lets requests become due, until the schedule is dropped. That takes a thread: the timers of tokio are up to
-    /// 2 ms late, which is more than a request takes.
+    /// Lets requests become due, until the schedule is dropped. This needs its own thread: the timers of tokio are up
+    /// to 2 ms late, which is more than a request takes.
     ///
     /// # Errors
     /// If the thread cannot be started.
@@ -55,7 +55,7 @@ impl Schedule {
 
     /// Waits until a request is due. Returns its planned time since the start.
     pub async fn next(&self) -> Duration {
-        // Never closed.
+        // Acquiring cannot fail, because the semaphore is never closed.
         if let Ok(permit) = self.due.acquire().await {
             permit.forget();
         }

@@ -14,7 +14,7 @@ const HISTOGRAM_MICROS: RangeInclusive<u64> = 1..=600_000_000;
 const HISTOGRAM_DIGITS: u8 = 3;
 /// Maximum number of complete intervals in a timeline.
 const MAX_INTERVALS: u32 = 600;
-/// Shorter intervals would show single group commits.
+/// The shortest interval of a timeline. Shorter ones would show single group commits.
 const MIN_INTERVAL: Duration = Duration::from_millis(100);
 /// Maximum number of different errors that are counted separately.
 const MAX_ERROR_KINDS: usize = 32;
@@ -112,7 +112,7 @@ impl Tally {
         self.send_to_receive.saturating_record(micros(took));
     }
 
-    /// Counts a receive without messages.
+    /// Counts a failed request.
     pub(crate) fn failed(&mut self, error: &CallError) {
         self.failed_with(error.kind(), || error.to_string());
     }

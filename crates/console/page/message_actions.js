@@ -32,7 +32,8 @@ export function askToDelete(actions, queue, messages) {
   const details = `${messages.length === 1 ? "It is" : "They are"} in ${fullName(queue)}. This cannot be undone.`;
   actions.confirm(question, details, "Delete", async () => {
     const { deleted } = await post(pathOf(queue, "/delete"), { messages });
-    return `${messageCount(deleted, messages)} deleted${deleted < messages.length ? ": the others had left the queue" : ""}.`;
+    const remark = deleted < messages.length ? ": the others had left the queue" : "";
+    return `${messageCount(deleted, messages)} deleted${remark}.`;
   });
 }
 

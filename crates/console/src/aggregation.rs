@@ -25,7 +25,8 @@ const PAUSE: Duration = Duration::from_millis(80);
 const ROUND_TIMEOUT: Duration = Duration::from_millis(60);
 /// The longest time without an event, so that viewers know that the node is alive.
 const MAX_PAUSE: Duration = Duration::from_secs(1);
-/// After a quiet time, views that cost this much together are not delayed.
+/// The budget that builds up during a quiet time. Views are not delayed until their costs ([`Detail::cost`]) have used
+/// it up.
 const BURST: Duration = Duration::from_secs(2);
 
 /// The latest response of each node, and its round.
@@ -92,7 +93,7 @@ pub(crate) fn nodes_json<'a>(answers: impl IntoIterator<Item = (&'a Member, &'a 
 pub(crate) async fn run(node: Inspector, views: Arc<ClusterViews>, detail: Detail, stopped: Arc<dyn StoppedNodes>) {
     let view = views.of(detail);
     let mut viewers = view.viewers.subscribe();
-    // The sender lives in the view.
+    // Waiting cannot fail, because `view` owns the sender of this channel.
     while viewers.wait_for(|viewers| *viewers > 0).await.is_ok() {
         let responses = Arc::new(Responses::default());
         let rounds = watch::Sender::new(0);

@@ -18,7 +18,8 @@ use zonemq_node::{FAULTS_ARE_OFF, Inspector};
 
 use crate::stopped_nodes::StoppedNodes;
 
-/// A paused node does not respond. A fault that it missed ends by itself, or is removed later.
+/// How long to wait for each node, since a paused one does not respond. A fault whose removal that node has missed ends
+/// by itself, or is removed later.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
 const ALL: &str = "/admin/faults";
 

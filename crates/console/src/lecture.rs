@@ -21,7 +21,7 @@ const SANDBOX: [&str; 7] = files! {
     "sandbox/sandbox.js" "sandbox/views.js"
 };
 
-/// A module as a part of one script, in which all names are known.
+/// Removes the imports and exports of a module, so that it can be joined with others into one script.
 fn joined(module: &str) -> String {
     let mut text = String::new();
     let mut is_import = false;
@@ -40,7 +40,8 @@ fn joined(module: &str) -> String {
 fn page(frame: &str, modules: &[&str], recorded: &str, data: &Value) -> String {
     let data = format!("[{data},{recorded}]");
     let script: String = PLAYER.iter().chain(modules).map(|module| joined(module)).collect();
-    // The data comes last, because it may contain anything. It cannot end its element.
+    // The data is inserted last, because it may contain the other placeholders. `<` is escaped, so that the data cannot
+    // close its `script` element.
     frame.replacen("{{style}}", &STYLES.join("\n"), 1).replacen("{{script}}", &script, 1).replacen(
         "{{data}}",
         &data.replace('<', "\\u003c"),

@@ -10,17 +10,17 @@ use zonemq_admin::responses::QueueGroupStatus;
 use zonemq_edge::refusal::Refusal;
 use zonemq_node::Inspector;
 
-/// As many as a page shows.
+/// The most nodes that a page shows.
 const MAX_NODES: usize = 9;
-/// All links of the largest cluster, several times over.
+/// Enough for several faults on every link of the largest cluster.
 const MAX_EFFECTS: usize = 1000;
 
 #[derive(Debug, Serialize)]
 pub(crate) struct Outlook {
-    /// About the cluster's own group.
+    /// The prediction for the cluster's own group.
     #[serde(flatten)]
     prediction: Prediction,
-    /// By their numbers.
+    /// The prediction for each queue group, by its number.
     queue_groups: BTreeMap<u32, Prediction>,
 }
 

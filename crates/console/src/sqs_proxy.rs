@@ -20,9 +20,9 @@ use zonemq_node::{Inspector, Member};
 
 use crate::fault_broadcast::check_enabled;
 
-/// Far more than a lesson sends; other clients call the nodes directly.
+/// The largest call, which is far more than a lesson sends. Other clients call the nodes directly.
 pub(crate) const MAX_CALL_BYTES: usize = 64 << 10;
-/// More than the longest wait of a receiver plus the time to find a leader.
+/// How long to wait for the other node: more than the longest wait of a receiver plus the time to find a leader.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(30);
 const TARGET: HeaderName = HeaderName::from_static("x-amz-target");
 

@@ -33,10 +33,12 @@ impl Detail {
         }
     }
 
-    /// The time that a view of this size uses up. A busy cluster changes all the time, so this limits the stream.
+    /// The cost of a view of this size: the time by which it delays later views. This limits the bandwidth of the
+    /// stream, since a busy cluster changes all the time.
     pub(crate) fn cost(self, bytes: usize) -> Duration {
         let bytes_per_milli = match self {
-            // Such a page shows one line about the nodes, and asks for queues separately.
+            // A page with this detail needs little bandwidth: it shows one line about the nodes, and asks for queues
+            // separately.
             Detail::Nodes => 8,
             Detail::Stage | Detail::Log => 30,
             Detail::Queues => return Duration::ZERO,

@@ -101,7 +101,7 @@ pub(crate) fn find(files: &[(&str, &'static str)], name: &str) -> Option<&'stati
 
 /// The bundled lesson with this name.
 pub fn named(name: &str) -> Option<Lesson> {
-    // A test parses all of them.
+    // No error is lost here: a test parses all bundled lessons.
     parse(name, find(BUNDLED, name)?).ok()
 }
 

@@ -97,7 +97,7 @@ impl Exercise {
 
     /// The bundled exercise with this name.
     pub fn named(name: &str) -> Option<Exercise> {
-        // A test parses all of them.
+        // No error is lost here: a test parses all bundled exercises.
         Exercise::parse(name, find(EXERCISES, name)?).ok()
     }
 

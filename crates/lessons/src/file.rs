@@ -29,10 +29,10 @@ pub enum FileError {
     /// The file exceeds [`MAX_FILE_BYTES`].
     #[error("it is longer than {} KiB", MAX_FILE_BYTES >> 10)]
     TooLarge,
-    /// It has too many steps.
+    /// The file has too many steps.
     #[error("it has {0} steps, and at most {MAX_STEPS} are possible")]
     TooManySteps(usize),
-    /// It adds too many nodes.
+    /// The steps add too many nodes.
     #[error("it adds more than {0} nodes")]
     TooManyNodes(usize),
     /// The cluster has another size than zonemq's clusters.
@@ -52,13 +52,13 @@ pub enum FileError {
     /// An exercise asks for something that is never judged.
     #[error("there is no guarantee {0:?}: `breaks` is one of {known}", known = GUARANTEES.join(", "))]
     NoSuchGuarantee(String),
-    /// An answer that began with these steps would count as a lesson.
+    /// The steps of an exercise have titles, so an answer that began with them would count as a lesson.
     #[error("the steps of an exercise have no `title`: describe them in `task`")]
     TitleInExercise,
-    /// Both sides of the contrast would lack a rule.
+    /// The file has both `without` and a contrast, so both sides of the contrast would lack a rule.
     #[error("a lesson with [contrast] runs with all rules first: remove the key `without` at the top")]
     TwoRules,
-    /// A verdict could not say which change has done the harm.
+    /// The file changes several rules, so a verdict could not say which change has done the harm.
     #[error("a script changes only one rule: keep one of `vote_rule`, `commit_rule`, `without` and [contrast]")]
     TwoChangedRules,
     /// A written rule has this many characters.

@@ -30,7 +30,7 @@ pub struct Lesson {
     /// The `https` address of the report on the real failure that it repeats.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub source: Option<String>,
-    /// Whether only the simulator can run it. Everybody else shows its recording.
+    /// Whether only the simulator can run the lesson. The terminal and the console then show its recording.
     pub is_simulated: bool,
     /// Whether nodes find a way around a cut link to their leader.
     #[serde(skip)]
@@ -112,7 +112,7 @@ pub struct Question {
     pub step: usize,
     pub asks: String,
     pub answers: Vec<String>,
-    /// The index of the right one.
+    /// The index of the right answer.
     pub right: usize,
 }
 
@@ -186,7 +186,7 @@ pub enum Action {
     Control(Control),
 }
 
-/// What only the simulator can decide.
+/// An action that only the simulator can carry out.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[serde(tag = "how", rename_all = "snake_case")]
 #[allow(missing_docs, reason = "plain data")]
@@ -244,7 +244,7 @@ pub struct FaultStep {
 pub enum Timing {
     /// It begins now, and lasts until a step undoes it.
     Now,
-    /// The same, but the nodes that were isolated before are connected again.
+    /// Like [`Timing::Now`], but the nodes that were isolated before are connected again.
     SwapSides,
     /// It begins right after the next vote of its node, whose disk is slow until then.
     AfterVote,
@@ -252,7 +252,7 @@ pub enum Timing {
     Brief { machines: usize },
 }
 
-/// Pages read a fault under these names.
+/// Serializes a fault under the name by which the scripts of the pages know it.
 impl Serialize for FaultStep {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let name = match (self.timing, self.kind, &self.target) {
@@ -330,7 +330,7 @@ pub enum Receive {
     /// One consumer receives a message, and does not delete it in time. Another one waits for it, and deletes it.
     AfterTimeout {
         queue: Queue,
-        /// Maximum waiting time of each.
+        /// Maximum waiting time of each consumer.
         wait_seconds: u64,
     },
     /// Two consumers, one immediately after the other.

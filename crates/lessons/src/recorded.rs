@@ -57,7 +57,7 @@ pub struct BrokenGuarantee {
 pub struct RecordedStep<R> {
     /// What was seen, in one sentence.
     pub seen: String,
-    /// Whether that was not what the step expects.
+    /// Whether the result differs from what the step expects.
     pub missed: bool,
     /// The start of its recording, in microseconds since the start of the simulation.
     pub start: u64,

@@ -13,7 +13,8 @@ const MAX_WAIT: Duration = Duration::from_secs(10);
 /// Longer bodies do not fit into the picture.
 const MAX_BODY_CHARACTERS: usize = 40;
 const MAX_BODIES: usize = 10;
-/// Long enough for the visibility timeout to expire, also on a busy machine.
+/// How long a consumer waits for a redelivery: long enough for the visibility timeout to expire, also on a busy
+/// machine.
 const REDELIVERY_WAIT_SECONDS: u64 = 6;
 const LEADER: Links = Links::Of(Target::Leader);
 
@@ -44,7 +45,7 @@ enum Only {
     Entries,
 }
 
-/// A step with what the whole file has to check.
+/// A step, with the facts that must be checked against the rest of the file.
 pub(crate) struct ParsedStep {
     pub(crate) step: Step,
     pub(crate) question: Option<Question>,
@@ -198,7 +199,7 @@ impl Keys {
         Ok(Some(Question { step: 0, asks, answers, right }))
     }
 
-    /// Any fault can have a message that is sent at the same moment.
+    /// Reads a fault. Any fault can have a message that is sent at the same moment.
     fn fault(&mut self, kind: Kind, target: Links, timing: Timing) -> Result<Action, String> {
         let cut = match kind {
             Kind::Isolate => self.optional("cut")?,
@@ -299,7 +300,7 @@ impl Keys {
         checked_body(self.required("body")?)
     }
 
-    /// A list, or a single `body`.
+    /// Reads the list `bodies`, or a single `body`.
     fn bodies(&mut self) -> Result<Vec<String>, String> {
         if self.table.contains_key("body") {
             return Ok(vec![self.body()?]);

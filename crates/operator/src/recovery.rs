@@ -14,10 +14,10 @@ use zonemq_bug_injection::{Bug, is_injected};
 use crate::request::AdminRequest;
 use crate::transport::{CallError, Refused, Transport, call};
 
-/// A snapshot of many millions of messages is written twice in this time.
+/// The time limit for an accepted plan. It is enough to write a snapshot of many millions of messages twice.
 const TIMEOUT: Duration = Duration::from_mins(2);
-/// After this time, nodes no longer name a leader that has died.
-const UNKNOWN_FOR: Duration = Duration::from_secs(5);
+/// How long to wait for a settled first plan. After this time, nodes no longer name a leader that has died.
+const SETTLE_TIMEOUT: Duration = Duration::from_secs(5);
 /// An accepted recovery waits this long for a silent node, which may be busy with the copies that it gets.
 const SILENT_FOR: Duration = Duration::from_secs(10);
 const PAUSE: Duration = Duration::from_millis(300);
@@ -77,7 +77,7 @@ pub enum RecoveryError<E> {
     /// The [`Session`] could not pause, show or ask.
     #[error("{0}")]
     Session(E),
-    /// This queue group was to be abandoned.
+    /// A queue group that was to be abandoned is not lost, or does not exist.
     #[error("queue group {0} is not lost, or does not exist: leave it out of --abandon-group")]
     NotLost(u32),
     /// The first plan was not accepted.
@@ -189,7 +189,7 @@ impl<'s, S: Session> Recovery<'s, S> {
 
     /// The plan, once the nodes have noticed what has happened.
     async fn first_plan(&mut self) -> Outcome<RecoveryPlan, S> {
-        let until = self.session.now() + UNKNOWN_FOR;
+        let until = self.session.now() + SETTLE_TIMEOUT;
         let request = AdminRequest::recovery(&self.request);
         loop {
             let plan = self.ask(&request).await?;
@@ -226,7 +226,7 @@ impl<'s, S: Session> Recovery<'s, S> {
             let plan = self.ask_again(&for_plan).await?;
             if plan.is_done() {
                 if !plan.without_data.is_empty() && !is_injected(Bug::RecoveryDeletesLastCopy) {
-                    // These are still members, and their folders may hold the last copies of a group.
+                    // The silent nodes are still members, and their folders may hold the last copies of a group.
                     removed.retain(|node| !plan.diagnosis.silent.contains(node));
                 }
                 return Ok(Recovered { diagnosis: plan.diagnosis, removed, was_needless: false });

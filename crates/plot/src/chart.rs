@@ -8,7 +8,7 @@ const MARGIN: f64 = 16.0;
 const LEFT: f64 = 56.0;
 const AREA_HEIGHT: f64 = 180.0;
 const LINE_HEIGHT: f64 = 20.0;
-/// An upper estimate, since the reader's font is not known.
+/// An upper estimate of a character's width, since the reader's font is not known.
 const CHARACTER_WIDTH: f64 = 8.0;
 /// The number of different lines in the style sheet.
 const STYLES: usize = 6;

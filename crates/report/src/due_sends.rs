@@ -62,7 +62,7 @@ impl Timeliness {
     }
 }
 
-/// By nearest rank, so that each percentile is a latency that a client saw.
+/// A percentile by the nearest-rank method, so that each percentile is a latency that a client saw.
 pub(crate) fn percentile(sorted: &[u64], percent: usize) -> Option<u64> {
     let rank = (sorted.len() * percent).div_ceil(100);
     Some(sorted[rank.checked_sub(1)?])

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Random faults can miss by the hundred.
+/// The most warnings of a run. Hundreds of random faults can miss their targets.
 const MAX_WARNINGS: usize = 10;
 
 /// The beginning of the reason for an unknown verdict, if no fault has hit anything.
@@ -12,7 +12,7 @@ const NO_FAULT: &str = "no fault happened";
 #[derive(Clone, Debug, Default)]
 pub struct FaultHits {
     hits: BTreeSet<usize>,
-    /// With a sentence for each.
+    /// The faults that had no target, each with a sentence that says why.
     misses: BTreeMap<usize, String>,
 }
 

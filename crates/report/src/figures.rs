@@ -58,7 +58,7 @@ impl Figure {
     pub(crate) fn with_unit(&self, value: Option<f64>) -> String {
         match (value.filter(|it| it.is_finite()), self.name_and_unit().1) {
             (Some(millis), "ms") => duration(millis),
-            // 100% means all.
+            // Never round up to 100%, which must mean all.
             (Some(share), "%") if (99.9..100.0).contains(&share) => "99.9%".to_owned(),
             (Some(_), unit) => rounded(value) + unit,
             (None, _) => rounded(value),
@@ -97,7 +97,7 @@ pub(crate) fn shown<'m>(runs: &(impl Iterator<Item = &'m Measurements> + Clone))
     COMMON.into_iter().chain(due).chain(rare).collect()
 }
 
-/// Those of these figures that zones have.
+/// The figures among these that each zone has as well.
 pub(crate) fn of_zones(figures: &[Figure]) -> Vec<ZoneFigure> {
     let of_zone = |figure: &Figure| BY_ZONE.into_iter().find(|it| it.overall.key == figure.key);
     figures.iter().filter_map(of_zone).collect()
@@ -118,7 +118,7 @@ pub(crate) const LONGEST_GAP: Figure = Figure {
 pub(crate) const ELECTIONS: Figure =
     Figure { key: "elections", title: "Elections", source: Source::Run(|run| Some(float(run.elections))) };
 
-/// Shown for every run.
+/// The figures that are shown for every run.
 pub(crate) const COMMON: [Figure; 6] = [
     Figure { key: "sends_per_second", title: "Sends per second", source: Source::Run(|run| run.total.rate()) },
     Figure { key: "p50_millis", title: "Median latency, ms", source: Source::Run(|run| run.total.p50.map(millis)) },
@@ -132,7 +132,7 @@ pub(crate) const COMMON: [Figure; 6] = [
     ELECTIONS,
 ];
 
-/// Shown only if something has happened.
+/// The figures that are shown only if they are not zero.
 pub(crate) const RARE: [Figure; 2] = [
     Figure { key: "failover_millis", title: "Failover, ms", source: Source::Run(|run| run.failover.map(millis)) },
     Figure { key: "lost_messages", title: "Lost messages", source: Source::Run(|run| run.lost.map(float)) },
@@ -144,7 +144,7 @@ pub(crate) const AVAILABILITY: Figure = Figure {
     source: Source::Run(|run| run.due.as_ref()?.total.availability()),
 };
 
-/// Shown if any send was due.
+/// The figures that are shown if any send was due.
 pub(crate) const DUE: [Figure; 3] = [
     AVAILABILITY,
     Figure {
@@ -264,17 +264,17 @@ impl Interval {
     }
 }
 
-/// To three decimal places.
+/// `part` as a percentage of `all`, to three decimal places.
 pub(crate) fn percent(part: u64, all: u64) -> Option<f64> {
     (all > 0).then(|| (float(part) / float(all) * 1e5).round() / 1e3)
 }
 
-/// To three decimal places.
+/// `part` divided by `all`, to three decimal places.
 pub(crate) fn ratio(part: u64, all: u64) -> Option<f64> {
     (all > 0).then(|| (float(part) / float(all) * 1e3).round() / 1e3)
 }
 
-/// Per second, to three decimal places.
+/// The count per second between two times in microseconds, to three decimal places.
 fn rate(count: u64, from: u64, to: u64) -> Option<f64> {
     (to > from).then(|| (float(count) / seconds(to - from) * 1e3).round() / 1e3)
 }

@@ -11,7 +11,7 @@ use crate::queue::QueueMeasurements;
 use crate::timeline::{Call, CallEnd, Fault};
 
 const MIN_INTERVAL: u64 = 200_000;
-/// Longer runs have longer intervals.
+/// The most intervals of a run. Longer runs get longer intervals.
 const MAX_INTERVALS: u64 = 200;
 
 /// The measurements of a run. They cover all requests, also those that a report leaves out.
@@ -19,7 +19,7 @@ const MAX_INTERVALS: u64 = 200;
 pub struct Measurements {
     /// From the start of the first send to the end of the last one.
     pub(crate) total: Period,
-    /// The same time in equal parts.
+    /// The period `total`, divided into equal parts.
     pub(crate) intervals: Vec<Period>,
     /// Sends that failed, or whose result is unknown.
     pub(crate) unacknowledged: u64,
@@ -36,7 +36,7 @@ pub struct Measurements {
     /// Acknowledged messages that the judge found lost; `None` without a judge.
     #[serde(default)]
     pub lost: Option<u64>,
-    /// Missing in reports of earlier releases.
+    /// Availability, and latency from the due time. Missing in reports of earlier releases.
     #[serde(default)]
     pub(crate) due: Option<DueMeasurements>,
     /// The beginning and the end of each fault, and then of each burst of jobs.
@@ -45,7 +45,7 @@ pub struct Measurements {
     /// All queues together. Only for runs with workers, or with an application.
     #[serde(default)]
     pub(crate) queue: Option<QueueMeasurements>,
-    /// The same for each queue and each tenant, by their names.
+    /// The measurements of each queue and each tenant, by their names.
     #[serde(default)]
     pub(crate) queues: BTreeMap<String, QueueMeasurements>,
     #[serde(default)]
@@ -123,7 +123,7 @@ impl Measurements {
 struct Sends {
     from: u64,
     to: u64,
-    /// End time and latency, ordered by time.
+    /// The end time and the latency of each acknowledged send, ordered by time.
     acknowledged: Vec<(u64, u64)>,
 }
 

@@ -10,7 +10,7 @@ use crate::growth::Growth;
 use crate::message_log::{Message, MessageLog, WorkerTime};
 
 const MIN_INTERVAL: u64 = 1_000_000;
-/// Longer runs have longer intervals.
+/// The most intervals of a run. Longer runs get longer intervals.
 const MAX_INTERVALS: u64 = 100;
 /// A shorter time before the first disturbance does not show which backlog is normal.
 const MIN_CALM: u64 = 1_000_000;
@@ -21,7 +21,7 @@ const NEAR_NORMAL: u64 = 5;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct QueueMeasurements {
     pub(crate) total: Interval,
-    /// The same time in equal parts.
+    /// The interval `total`, divided into equal parts.
     pub(crate) intervals: Vec<Interval>,
     pub(crate) backlog: Option<Backlog>,
     /// From the acknowledgement of a send to the first delivery.
@@ -33,7 +33,7 @@ pub(crate) struct QueueMeasurements {
     pub(crate) done_mean: Option<u64>,
     #[serde(default)]
     pub(crate) workers: Option<WorkerTime>,
-    /// Known if the backlog is. Missing in reports of earlier releases.
+    /// The running maxima, if the backlog is known. Missing in reports of earlier releases.
     #[serde(default)]
     pub(crate) growth: Option<Growth>,
 }
@@ -42,11 +42,11 @@ pub(crate) struct QueueMeasurements {
 pub(crate) struct Interval {
     pub(crate) from: u64,
     pub(crate) to: u64,
-    /// At its end: the messages in the queue, the age of the oldest one, and the dead letters so far.
+    /// At the end of the interval: the messages in the queue, the age of the oldest one, and the dead letters so far.
     pub(crate) backlog: u64,
     pub(crate) oldest: u64,
     pub(crate) dead: u64,
-    /// The highest values of the first two within it. Reports of earlier releases have zero.
+    /// The highest values of `backlog` and `oldest` within the interval. Reports of earlier releases have zero.
     #[serde(default)]
     pub(crate) backlog_peak: u64,
     #[serde(default)]
@@ -71,8 +71,8 @@ pub(crate) struct Backlog {
     /// The time that all messages together have spent in the queue.
     #[serde(default)]
     pub(crate) queued_for: Option<u64>,
-    /// The messages that are older than all in the queue at the end, and the dead letters among them. Of younger ones,
-    /// the successes have left sooner than the failures.
+    /// The number of messages that are older than all in the queue at the end, and of the dead letters among them.
+    /// Younger messages would distort this share, because successes leave a queue sooner than failures.
     #[serde(default)]
     pub(crate) settled: (u64, u64),
 }
@@ -83,7 +83,7 @@ pub(crate) enum Recovery {
     /// Nothing has disturbed the run, or nothing shows what is normal.
     #[default]
     Unknown,
-    /// This long after the end of the last one.
+    /// The backlog was normal this long after the end of the last fault or burst.
     After(u64),
     Never,
 }

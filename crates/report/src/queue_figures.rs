@@ -5,7 +5,7 @@ use serde_json::{Map, Value, json};
 use crate::figures::{Figure, Source, float, millis, percent, ratio};
 use crate::queue::{QueueMeasurements, Recovery};
 
-/// In the order of their columns in CSV, so new ones come last.
+/// All figures of a queue, in the order of their columns in CSV, so new ones come last.
 pub(crate) const QUEUE: [Figure; 14] = [
     BACKLOG_PEAK,
     BACKLOG_END,
@@ -23,14 +23,14 @@ pub(crate) const QUEUE: [Figure; 14] = [
     UTILISATION,
 ];
 
-/// The same figures as a report groups them.
+/// The figures of a queue under the headings of a report.
 pub(crate) const GROUPS: [(&str, &[Figure]); 3] = [
     ("Backlog", &[BACKLOG_PEAK, BACKLOG_MEAN, BACKLOG_END, OLDEST, RECOVERY]),
     ("Time of a job", &[WAIT, DONE_MEAN, DONE_P50, DONE_P99]),
     ("Work", &[DONE_RATE, UTILISATION, REPEATED, DEAD_LETTERS, DEAD_SHARE]),
 ];
 
-/// Those that tell queues or tenants apart at a glance.
+/// The figures that tell queues or tenants apart at a glance.
 pub(crate) const MAIN: [Figure; 3] = [WAIT, BACKLOG_END, DONE_RATE];
 
 const BACKLOG_PEAK: Figure = Figure {

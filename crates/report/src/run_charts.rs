@@ -11,7 +11,7 @@ use crate::timeline::Timeline;
 /// A curve for each of these parts of a run, or for the whole, and the limits that are expected of them.
 pub(crate) fn chart(series: Series, parts: &[Option<Part<'_>>], run: &Timeline, all: &[&Timeline]) -> Chart {
     let mut shaded = shaded(&run.measurements);
-    // Reports of earlier releases have only their faults.
+    // Reports of earlier releases list no disturbances, only faults.
     if shaded.is_empty() {
         shaded.extend(run.faults.iter().map(|it| (seconds(it.from), seconds(it.to))));
     }

@@ -18,7 +18,8 @@ const MAX_OPENING_ROWS: usize = 6;
 /// The sentences and the picture with which the report opens.
 pub(crate) fn opening(run: &Timeline) -> String {
     let measurements = &run.measurements;
-    // That in which a part has waited longest: a slow queue hides the differences between tenants, and the reverse.
+    // Show either queues or tenants, whichever has the longest wait: a slow queue hides the differences between
+    // tenants, and the reverse.
     let longest_wait =
         |parts: &[Part<'_>]| parts.iter().filter_map(|it| measurements.messages_of(Some(*it))?.wait_mean).max();
     let divisions = divisions(&[measurements].into_iter()).into_iter();
@@ -40,7 +41,7 @@ pub(crate) fn opening(run: &Timeline) -> String {
     )
 }
 
-/// Empty if the run has not measured its queues.
+/// The section on the queues, which is empty if the run has not measured its queues.
 pub(crate) fn queues(run: &Timeline) -> String {
     let measurements = &run.measurements;
     if measurements.queue.is_none() {

@@ -7,10 +7,10 @@ use crate::measurements::{Measurements, Period};
 use crate::parts::Part;
 use crate::queue::Interval;
 
-/// The course of a figure.
+/// The values of a figure over time.
 #[derive(Clone, Copy)]
 pub(crate) struct Series {
-    /// The figure that sums it up.
+    /// The key of the figure that sums up the series.
     pub(crate) key: &'static str,
     pub(crate) title: &'static str,
     course: Course,
@@ -20,7 +20,7 @@ pub(crate) struct Series {
 enum Course {
     Sends(fn(&Period) -> Option<f64>),
     Work(fn(&Interval) -> Option<f64>),
-    /// It needs all messages of the queue.
+    /// A value that is known only if all messages of the queue are known.
     Backlog(fn(&Interval) -> f64),
 }
 
@@ -49,7 +49,7 @@ impl Series {
         !matches!(self.course, Course::Sends(_))
     }
 
-    /// Its key, and by how much its values are smaller than those of that figure.
+    /// The key of the figure, and the factor from the unit of this series to the unit of that figure.
     pub(crate) fn scale(&self) -> (&'static str, f64) {
         (self.key, if self.title.ends_with(", s") { 1e3 } else { 1.0 })
     }
@@ -63,7 +63,8 @@ pub(crate) const LATENCIES: [Series; 2] = [
     Series { key: "p99_millis", title: "p99 latency, ms", course: Course::Sends(|it| it.p99.map(millis)) },
 ];
 
-/// This one and the next show the highest value of each interval, so that they reach the figure.
+/// The series of the backlog and of the age show the highest value of each interval, so that their peaks equal their
+/// figures.
 pub(crate) const BACKLOG: Series = Series {
     key: "backlog_peak",
     title: "Messages in the queue",

@@ -85,7 +85,8 @@ pub struct DrawnQueue {
     pub topic: Option<(String, bool)>,
     /// The queue to which its move tasks go.
     pub moves_to: Option<String>,
-    /// A second receiver shows what is in flight at the first, but hides that the first is stuck.
+    /// The number of receivers. A second one can reveal that a message in flight is delivered again, but hides that the
+    /// first receiver is stuck.
     pub receivers: usize,
 }
 
@@ -110,7 +111,8 @@ pub struct Application {
 }
 
 impl Size {
-    /// The same with nodes and groups for an application. On six nodes, one queue group can fail while others go on.
+    /// This size, with drawn numbers of nodes and queue groups for an application. On six nodes, one queue group can
+    /// fail while others go on.
     #[must_use]
     pub fn draw(self, random: &mut impl RandomSource) -> Size {
         let (nodes_per_zone, queue_groups) = match random.below(8) {
@@ -123,7 +125,8 @@ impl Size {
 }
 
 impl Network {
-    /// Links for an application. Some are often slow, so that a later request can take a faster way.
+    /// Draws the links for an application. One pair of zones is often slow, so that a later request can take a faster
+    /// way.
     pub fn draw(random: &mut impl RandomSource) -> Network {
         let pair = ["a-b", "a-c", "b-c"][random.below(3) as usize];
         Network::with_one_slow_pair(pair, [0, 15, 40, 40][random.below(4) as usize])
@@ -131,11 +134,11 @@ impl Network {
 }
 
 impl Application {
-    /// Draws an application. `of_cluster` has those of `Groups` and `Policies` that the cluster allows.
+    /// Draws an application. `of_cluster` says whether the cluster allows the features `Groups` and `Policies`.
     pub fn draw(of_cluster: &BTreeSet<Feature>, random: &mut impl RandomSource) -> Application {
         let mut shared = of_cluster.clone();
         shared.extend(random.happens(0.4).then_some(Feature::TimeJumps));
-        // Names decide the groups.
+        // Names are random, because a name decides the queue group.
         let topic = format!("topic-{}", random.below(100));
         let chains = (0..=u32::from(random.happens(0.4))).map(|number| {
             let name = format!("q{number}-{}", random.below(100));
@@ -160,7 +163,7 @@ impl Application {
 fn draw_chain(chain: &str, topic: &str, shared: &BTreeSet<Feature>, random: &mut impl RandomSource) -> Vec<DrawnQueue> {
     let is_fifo = random.happens(0.7);
     let typed = |stem: &str| format!("{stem}{}", if is_fifo { ".fifo" } else { "" });
-    // A name with this ending has the group of its source.
+    // A queue whose name ends in `-dlq` is in the queue group of its source.
     let ending = if random.happens(0.6) { "dlq" } else { "failed" };
     let names = [chain, &format!("{chain}-{ending}"), &format!("{chain}-last")].map(typed);
     let names = &names[..[1, 2, 2, 2, 3][random.below(5) as usize]];

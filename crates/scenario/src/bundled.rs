@@ -6,7 +6,7 @@ macro_rules! files {
     };
 }
 
-/// Their names with their texts.
+/// The name and the text of each bundled scenario.
 pub const BUNDLED: &[(&str, &str)] = files! {
     "smoke" "everything" "applications" "retention" "leader-kill" "topics" "fifo-topics" "between-queues"
     "one-busy-queue" "leader-restart" "leader-in-the-minority" "halves" "one-way" "one-link" "bridge"
@@ -20,7 +20,7 @@ pub const BUNDLED: &[(&str, &str)] = files! {
     "database-outage"
 };
 
-/// Those with which to begin an experiment. Most of the others keep a bug of zonemq from coming back.
+/// The scenarios with which to begin an experiment. Most of the others keep a bug of zonemq from coming back.
 pub const FOR_USERS: [&str; 16] = [
     "zone-loss",
     "stopped-workers",

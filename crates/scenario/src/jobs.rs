@@ -19,13 +19,13 @@ use crate::workload::Workload;
 /// The most jobs in a run, with a copy for each subscriber. Each takes a few kilobytes in its history.
 pub const MAX_JOBS: u32 = 200_000;
 const MAX_LISTED: usize = 1_000;
-/// Begins the name of a dead-letter queue.
+/// The prefix of the name of a dead-letter queue.
 const DEAD_PREFIX: &str = "dead-";
 
 /// The senders, and the queues with their workers.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Jobs {
-    /// Its rate and its bursts are in `sources`.
+    /// The table `[arrivals]`. Use `sources` for rates and bursts, since tenants can have their own.
     pub arrivals: Arrivals,
     /// The tenants, or one source without a name.
     pub sources: Vec<Source>,
@@ -73,13 +73,13 @@ pub struct Arrivals {
     /// The share of the jobs on which each worker fails.
     #[serde(deserialize_with = "percent")]
     pub poison_percent: f64,
-    /// The first job from each of these times on is such a job as well.
+    /// The first job after each of these times also fails on every worker.
     #[serde(deserialize_with = "listed")]
     pub poison_at: Vec<Moment>,
     /// How long a sender waits in each attempt.
     #[serde(deserialize_with = "number::<_, 1, 60_000>")]
     pub timeout_millis: u64,
-    /// What it waits for.
+    /// What a sender waits for.
     pub wait_for: WaitFor,
     /// The most attempts for a job, including the first.
     #[serde(deserialize_with = "number::<_, 1, 10>")]
@@ -147,7 +147,7 @@ pub struct Workers {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Work {
-    /// Not at all.
+    /// All jobs take the same time.
     Fixed,
     /// Most jobs are short, and a few are long.
     Exponential,
@@ -213,7 +213,7 @@ impl Default for JobQueue {
 }
 
 impl Workers {
-    /// How long one of them needs for a job.
+    /// How long a worker needs for a job.
     pub fn time_for(&self, job: &Job) -> Duration {
         let mean = Duration::from_millis(self.work_millis);
         match self.work {
@@ -261,7 +261,8 @@ impl Source {
 }
 
 impl Jobs {
-    /// The clients of these tables. What a subscriber or a tenant leaves out comes from the first three.
+    /// The clients of these tables. What a subscriber or a tenant leaves out comes from `[arrivals]`, `[workers]` and
+    /// `[queue]`.
     pub(crate) fn new(
         (arrivals, workers, queue): (Arrivals, Workers, JobQueue),
         subscribers: &BTreeMap<Name, Subscriber>,
@@ -314,7 +315,7 @@ impl Jobs {
         self.queues.iter().map(|_| jobs).sum()
     }
 
-    /// The most jobs in its plan.
+    /// The most jobs in the plan of a run.
     pub fn max_jobs(&self) -> usize {
         MAX_JOBS as usize / self.queues.len().max(1)
     }
@@ -328,12 +329,13 @@ impl Jobs {
         for ((position, source), turn) in self.sources.iter().enumerate().zip(0_u32..) {
             let mut rng = rng_of(source);
             let limit = jobs.len() + self.max_jobs();
-            // The distance to the next job, in mean distances at the rate of each moment. Even sources take turns.
+            // The distance to the next job, in mean distances at the rate of each moment. Sources with the pattern
+            // `Even` start at different offsets, so that their jobs alternate.
             let mut distance = (f64::from(turn) + 0.5) / count;
             for (Range { mut start, end }, rate) in source.rates(length) {
                 while start + distance / rate < end && jobs.len() < limit {
                     start += distance / rate;
-                    // Always drawn, so that one setting does not change what follows from the others.
+                    // Both numbers are always drawn, so that one setting does not change what follows from the others.
                     let [next, size] = [(); 2].map(|()| -rng.between(f64::EPSILON, 1.0).ln());
                     jobs.push(Job {
                         due: Duration::from_secs_f64(start),

@@ -119,7 +119,7 @@ fn draw_all(
         if at >= seconds {
             return;
         }
-        // Some weight is above 0.
+        // `None` would mean that all weights are 0, so that there is no fault to draw.
         let Some(index) = rng.weighted(&weights) else {
             return;
         };

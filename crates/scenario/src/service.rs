@@ -1,6 +1,7 @@
 //! The names of the AWS services that a fault can target.
 
-/// These need no prefix. Each is the name under which SDKs sign their calls.
+/// The services that a target can name without the prefix `service:`. Each is the name under which SDKs sign their
+/// calls.
 const COMMON: [&str; 22] = [
     "apigateway",
     "appconfig",

@@ -14,13 +14,13 @@ every = 3.0
 lasts = 0.2
 "#;
 
-/// Disk space is allocated only for new log files.
+/// Settings for short log files, so that a full disk is noticed: disk space is allocated only for new log files.
 const SHORT_LOG_FILES: &str = "
 [store]
 segment_bytes = 16384
 ";
 
-/// Only nodes that joined can be removed.
+/// A fault that adds a node first, because only nodes that joined can be removed.
 const A_NODE_ADDED: &str = r#"
 [[fault]]
 kind = "node-added"

@@ -4,7 +4,8 @@ use serde::Deserialize;
 
 use crate::plan::RandomSource;
 
-/// How often a drawn switch is on. Real nodes have it on, but a workaround can also hide a bug.
+/// The probability that the seed turns a switch such as `takes_detours` on. Real nodes have these switches on, but
+/// their workarounds can also hide a bug.
 const ON_SHARE: f64 = 2.0 / 3.0;
 
 /// Number of zones, of nodes in each, and of queue groups.

@@ -21,7 +21,7 @@ pub enum Target {
     Any,
     /// As many nodes as the cluster can lose without losing its majority; followers if possible.
     Minority,
-    /// The same number, including the leader.
+    /// As many nodes as `Minority`, including the leader.
     LeaderMinority,
     /// One more than the cluster can lose, including the leader.
     Majority,

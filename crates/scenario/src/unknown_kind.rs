@@ -6,12 +6,13 @@ use strsim::normalized_damerau_levenshtein as similarity;
 
 use crate::kind::Kind;
 
-/// No kind has a name half as long, and the comparison takes quadratic time.
+/// Longer names are cut to this length, because the comparison takes quadratic time. The names of kinds are far
+/// shorter.
 const MAX_CHARACTERS: usize = 60;
-/// One wrong letter in four.
+/// A name counts as similar with up to one wrong letter in four.
 const MIN_SIMILARITY: f64 = 0.75;
 const MAX_SUGGESTIONS: usize = 3;
-/// Shown if no name is similar: a fault of a node, of the network, and of workers.
+/// The kinds that are suggested if no name is similar: a fault of a node, of the network, and of workers.
 const EXAMPLES: [Kind; 3] = [Kind::Kill, Kind::Isolate, Kind::FailWorkers];
 
 /// A name that is not that of a kind.

@@ -37,7 +37,7 @@ pub enum Impossible {
     /// A latency is given for something that is not a link between zones.
     #[error("{pair} is not a pair of zones such as a-b: the cluster has {places}")]
     NoZones { pair: String, places: String },
-    /// It begins when the run is over.
+    /// The fault begins when the run is over.
     #[error(
         "{kind} of {target} begins after {} s, but the run ends after {} s: use a longer run",
         at.as_secs_f64(), end.as_secs_f64()
@@ -60,7 +60,7 @@ pub enum Impossible {
     /// There are no workers for a fault of workers.
     #[error("{0} needs workers: add the table [workers]")]
     NoWorkers(Kind),
-    /// Its target is not a place of workers.
+    /// A fault of workers has a target that is neither `all` nor zones.
     #[error("{0} cannot happen to {1}: use all, or zones such as zone:a")]
     NoPlaceOfWorkers(Kind, Links),
     /// A fault of workers could hit nothing.
@@ -201,7 +201,7 @@ impl Scenario {
         })
     }
 
-    /// A new node gets the next number.
+    /// Adds the names of the nodes that faults will add. Each new node gets the next number.
     fn with_newcomers(&self, places: &ClusterNames) -> ClusterNames {
         let mut places = places.clone();
         let faults = self.fault.iter();

@@ -6,7 +6,7 @@ use toml::{Table, Value};
 
 use crate::scenario::Scenario;
 
-/// No key of a scenario has half as many, and each part nests a table.
+/// The most dotted parts of a key. Each part nests a table, and real keys have far fewer.
 const MAX_KEY_PARTS: usize = 8;
 
 /// A key with the values that it takes in turn, written as `fault.0.amount=1,5,20`.
@@ -21,7 +21,7 @@ pub struct Variation {
 pub struct Variant {
     /// The value of each variation, for people.
     pub values: Vec<String>,
-    /// The same with their keys: `run.seconds=5, cluster.zones=3`.
+    /// The values with their keys: `run.seconds=5, cluster.zones=3`.
     pub settings: String,
     /// The text of its file.
     pub text: String,
@@ -108,7 +108,7 @@ fn variant(text: &str, keys: &[&str], values: &[&Value]) -> Result<Variant, Vari
     let settings = settings.collect::<Vec<_>>().join(", ");
     let invalid = |problem: &str| VariationError::Invalid { settings: settings.clone(), problem: problem.to_owned() };
     let mut file: Table = toml::from_str(text).map_err(|error| invalid(error.message()))?;
-    // The description tells what happens with the original values.
+    // The description is about the original values, so it may be wrong for a variant.
     if !keys.is_empty() {
         file.insert("teaches".to_owned(), "".into());
     }

@@ -11,7 +11,7 @@ use crate::settings::within;
 const VISIBILITY_MILLIS: u64 = 3_000;
 /// More clients would exceed the ports of a simulated machine, or the time of a real one.
 const MAX_CLIENTS: u64 = 1_000;
-/// Far more than there are workloads, because a file can repeat one.
+/// The most lanes in a file. This is far more than there are workloads, because a file can repeat one.
 const MAX_LANES: usize = 200;
 
 /// A group of queues with its clients. Scenario files call it a lane.
@@ -44,7 +44,7 @@ pub enum Workload {
     /// The standard queue of [`Load::jobs`]. Files do not name it.
     #[serde(skip)]
     Jobs,
-    /// The same as a FIFO queue.
+    /// The FIFO queue of [`Load::jobs`].
     #[serde(skip)]
     FifoJobs,
 }
@@ -226,9 +226,9 @@ pub struct Load {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum ClientAddress {
-    /// That of the node in their zone, or of the next one after a failure.
+    /// The address of the node in their zone, or of the next one after a failure.
     Zone,
-    /// That of the regional router.
+    /// The address of the regional router.
     Regional,
     /// Every second client uses the router.
     Both,
@@ -259,7 +259,7 @@ fn deadline<'de, D: Deserializer<'de>>(from: D) -> Result<u64, D::Error> {
 }
 
 fn message_bytes<'de, D: Deserializer<'de>>(from: D) -> Result<usize, D::Error> {
-    // The limit of SNS. A batch of three is within that of SQS.
+    // 256 KiB is the limit of SNS. A batch of three such messages is within the limit of SQS.
     usize::try_from(within(from, 0..=256 << 10)?).map_err(de::Error::custom)
 }
 

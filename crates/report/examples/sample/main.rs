@@ -1,6 +1,6 @@
-//! Prints a page to look at: `sample > page.html`. `sample large` is as much as a page must bear,
-//! `sample pass` a run without a counterexample, `sample empty` one in which nothing happened, and
-//! `sample application` that of an application, whose clients are in no zone of the cluster.
+//! Prints a page to look at: `sample > page.html`. `sample large` is the largest run that a page must handle, `sample
+//! pass` a run without a counterexample, `sample empty` one in which nothing happened, and `sample application` that of
+//! an application, whose clients are in no zone of the cluster.
 
 use std::io::Write as _;
 

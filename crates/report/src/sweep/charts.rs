@@ -12,7 +12,7 @@ use crate::series::{self, Series};
 const MAX_MILLIS: f64 = 2_000.0;
 
 impl Sweep {
-    /// Figures that are zero in all runs have no chart, unless that is the worst value.
+    /// A chart for each figure. Figures that are zero in all runs have no chart, unless that is the worst value.
     pub(super) fn charts(&self) -> Vec<Chart> {
         let mut figures = self.shown();
         if self.plot == Plot::OverTime {
@@ -92,7 +92,8 @@ impl Sweep {
         });
         let curves: Vec<Curve> = curves.collect();
         let times = curves.iter().flat_map(|it| &it.points).map(|(at, _)| *at);
-        // Only the times that all curves share. On real processes, a fault can be slightly late.
+        // Shade only the disturbances that all runs share, to within a second. On real processes, a fault can be
+        // slightly late.
         let all: Vec<_> = runs.map(|it| series::shaded(&it.measurements)).collect();
         let mut shaded = all.first().cloned().unwrap_or_default();
         shaded.retain(|(from, to)| {
@@ -103,7 +104,8 @@ impl Sweep {
         self.with_limits(chart, series.scale(), parts)
     }
 
-    /// A run that never recovers is in no step, so its curve ends below 100%.
+    /// The cumulative distribution of a figure over the runs. A run that never recovers adds no step, so the curve ends
+    /// below 100%.
     fn distributions(&self, figure: &Figure, parts: &[Option<Part<'_>>]) -> Chart {
         let (title, divisor) = self.scale(figure, parts);
         let curve = |part: Option<Part<'_>>, values: &Vec<String>| {

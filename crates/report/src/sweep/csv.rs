@@ -61,7 +61,7 @@ impl Sweep {
     }
 }
 
-/// A time that never came is empty too.
+/// A value as a cell, which is empty for a missing value and for a time that never came.
 fn number(value: Option<f64>) -> String {
     value.filter(|it| it.is_finite()).map_or_else(String::new, |it| it.to_string())
 }

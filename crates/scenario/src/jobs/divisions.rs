@@ -10,7 +10,7 @@ use super::{Burst, DEAD_PREFIX, Source, Work, WorkQueue, Workers, listed, number
 const MAX_SUBSCRIBERS: usize = 20;
 const MAX_TENANTS: usize = 100;
 const MAX_WORKERS: u64 = 1_000;
-/// With a run's prefixes and `.fifo`, it fits into the name of a queue.
+/// The longest name. With a run's prefixes and `.fifo`, it still fits into the name of a queue.
 const MAX_NAME_BYTES: usize = 40;
 
 /// The name of a subscriber or a tenant.
