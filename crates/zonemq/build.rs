@@ -18,7 +18,7 @@ fn main() {
         None => println!("cargo::rerun-if-changed=build.rs"),
     }
     let commit = git(&["rev-parse", "--short=9", "HEAD"]);
-    // This is PROFILE/build/zonemq-HASH/out.
+    // `OUT_DIR` is PROFILE/build/zonemq-HASH/out.
     let folder = env::var("OUT_DIR").unwrap_or_default();
     let profile = Path::new(&folder).ancestors().nth(3);
     let profile = profile.and_then(Path::file_name).unwrap_or_default();
@@ -26,6 +26,6 @@ fn main() {
     let commit = commit.as_deref().unwrap_or("unknown");
     let version = env::var("CARGO_PKG_VERSION").unwrap_or_default();
     println!("cargo::rustc-env=ZONEMQ_BUILD=commit {commit}, {profile} build");
-    // As semantic versions name a build.
+    // In a semantic version, the build follows after `+`.
     println!("cargo::rustc-env=ZONEMQ_RELEASE={version}+{commit}.{profile}");
 }

@@ -41,7 +41,7 @@ pub(crate) async fn switch_on(folder: &DataFolder, cluster: &Cluster, behaviour:
     Ok(())
 }
 
-/// The reports of all nodes that respond, together, and whether all do. A test may have stopped some.
+/// The merged reports of all nodes that respond, and whether every node has responded. A test may have stopped some.
 pub(crate) async fn report(folder: &DataFolder, cluster: &Cluster) -> (Report, bool) {
     let client = local_client(folder);
     let mut reports = Vec::new();
@@ -50,7 +50,8 @@ pub(crate) async fn report(folder: &DataFolder, cluster: &Cluster) -> (Report, b
         reports.extend(response.and_then(|response| response.json::<Report>()).ok());
     }
     let is_whole = reports.len() == cluster.nodes.len();
-    // A node can prove a mistake only if the client cannot have made up for it at another one.
+    // A finding counts as proven only if one node has got all requests. Otherwise the client may have corrected its
+    // mistake at another node.
     let is_proof = is_whole && reports.iter().filter(|it| it.requests > 0).count() <= 1;
     let mut all = Report::default();
     for mut report in reports {

@@ -19,7 +19,7 @@ use crate::local::cluster::DataFolder;
 use crate::options::ClusterArgs;
 use crate::terminal::confirmation::name_cluster;
 
-/// An election takes less.
+/// The time limit of a request, which is long enough for an election.
 const TIMEOUT: Duration = Duration::from_secs(15);
 /// A node answers reads immediately. If it does not, the next one is asked.
 const READ_TIMEOUT: Duration = Duration::from_secs(3);

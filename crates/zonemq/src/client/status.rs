@@ -25,7 +25,7 @@ use crate::failure::Failure;
 use crate::local::cluster::{Cluster, DataFolder};
 use crate::terminal::style::WITHOUT_MAJORITY;
 
-/// The node waits a second for those that are silent.
+/// How long to wait for a node that asks all others. That node itself waits a second for silent ones.
 const SURVEY_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The output of `zonemq status --json`, which is a stable format.
@@ -110,7 +110,7 @@ pub(crate) async fn ask_all(view: &View) -> anyhow::Result<ClusterStatus> {
     let unreachable = relayed.iter().map(|status| status.id);
     let unreachable = unreachable.filter(|id| view.named().is_some_and(|it| it.id != *id)).collect();
     statuses.extend(relayed);
-    // The diagnosis would take the data of such a node for lost, and advise a recovery.
+    // An old release does not report its replicas. The diagnosis would take its data for lost, and advise a recovery.
     if let Some(old) = statuses.iter().find(|it| it.replicas.is_none()) {
         anyhow::bail!(
             "n{} runs a release that is too old for this command: use the program of that release, or stop all nodes \
@@ -161,7 +161,7 @@ fn summarize(view: &View, statuses: Vec<Status>) -> ClusterStatus {
     let groups = statuses.iter().flat_map(|it| &it.queue_groups).map(|it| it.report.clone());
     let mut queue_groups = queue_groups::merged(groups.collect());
     for (group, found) in queue_groups.iter_mut().zip(diagnosis.groups.iter().skip(1)) {
-        // Nodes remember a leader for a few seconds.
+        // Trust the diagnosis here, because nodes still name a lost leader for a few seconds.
         if matches!(found.state, GroupState::WithoutMajority | GroupState::Lost) {
             group.leader = found.leader;
         }

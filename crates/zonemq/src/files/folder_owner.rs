@@ -19,7 +19,7 @@ pub(crate) fn give_files(folder: &Path) -> anyhow::Result<()> {
 }
 
 fn give_all(folder: &Path) -> io::Result<()> {
-    // The owner could place a link to another user's file there at any time.
+    // Do not follow links: the owner could place one to another user's file in the folder at any time.
     let mut reading = OpenOptions::new();
     reading.read(true).custom_flags(O_NOFOLLOW);
     for entry in fs::read_dir(folder)? {

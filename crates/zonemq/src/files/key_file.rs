@@ -20,7 +20,7 @@ const GROUP: u32 = 0o070;
 /// Permissions of all users.
 const EVERYONE: u32 = 0o007;
 
-/// Stands for nodes without a key.
+/// The word that stands for "no key" in a list of key files.
 pub(crate) const NONE: &str = "none";
 
 /// Creates a random key.

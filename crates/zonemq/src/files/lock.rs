@@ -1,14 +1,14 @@
 //! Lock files, which show whether a process is running, and its pid.
 //!
-//! POSIX record locks, because the kernel itself tells who holds one: a pid that is read here
-//! belongs to the process that holds the lock at this moment, and never to a stranger that got
-//! the same number later. The kernel frees the lock when the process ends, however it ends.
+//! These are POSIX record locks, because the kernel itself reports who holds one. So a pid that is read here belongs to
+//! the current holder, and never to another process that got the same number later. The kernel frees the lock when the
+//! process ends, however it ends.
 //!
 //! A process loses its record lock when it closes *any* descriptor of that file: the holder
 //! must not ask [`holder`] about its own file.
 //!
-//! Who waits for the end of a holder gets a lock itself, for a moment. The first byte tells who
-//! holds, the second is waited for: nobody who waits is ever taken for a holder.
+//! A process that waits for the holder to end gets the lock itself for a moment. So the file has two locked bytes: the
+//! first identifies the holder, and others wait for the second. A waiting process is then never mistaken for a holder.
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, Write};

@@ -48,7 +48,7 @@ pub(crate) fn is_same(one: &Path, other: &Path) -> bool {
     identity(one).is_some_and(|it| Some(it) == identity(other))
 }
 
-/// The same for files that may not exist yet.
+/// Like [`is_same`], for files that may not exist yet.
 pub(crate) fn will_be_same(one: &Path, other: &Path) -> bool {
     let place =
         |path: &Path| Some(std::path::absolute(path).ok()?.parent()?.canonicalize().ok()?.join(path.file_name()?));

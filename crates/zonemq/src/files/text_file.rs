@@ -4,11 +4,11 @@ use std::fs::File;
 use std::io::{self, BufRead, BufReader, Cursor, ErrorKind, Read};
 use std::path::Path;
 
-/// More than anyone writes by hand.
+/// The largest file, which is more than anyone writes by hand.
 pub(crate) const MAX_BYTES: u64 = 16 << 20;
 const MAX_LINE_BYTES: u64 = 32 << 20;
 const MAX_LINES: usize = 20_000_000;
-/// Lines in UTF-16 are converted all at once.
+/// The largest file of lines in UTF-16. Such a file is converted as a whole, and so must fit into memory.
 const MAX_UTF_16_BYTES: u64 = 256 << 20;
 const UTF_8_MARK: &[u8] = b"\xef\xbb\xbf";
 
@@ -44,7 +44,8 @@ pub(crate) fn decode_lossy(bytes: &[u8]) -> String {
     with_line_feeds(encoding_rs::UTF_8.decode(bytes).0.into_owned())
 }
 
-/// If lines end with CR alone, a parser takes the whole file for the comment in its first line.
+/// Converts line ends that are CR alone. Otherwise a parser would take the whole file for the comment in its first
+/// line.
 fn with_line_feeds(text: String) -> String {
     if text.trim_end().contains('\n') { text } else { text.replace("\r\n", "\n").replace('\r', "\n") }
 }

@@ -26,7 +26,7 @@ pub(crate) struct CheckArgs {
     json: bool,
 }
 
-/// Over a million requests. The judge holds all of them, in twice as much memory.
+/// The largest history, which has over a million requests. The judge needs twice this much memory for them.
 const MAX_BYTES: u64 = 512 << 20;
 const MAX_WARNINGS: usize = 50;
 

@@ -17,7 +17,7 @@ use super::play::{ExerciseOption, Script};
 use crate::failure::Failure;
 use crate::terminal::output::{self, print_error};
 
-/// Without it, Excel does not read a file as UTF-8.
+/// Excel reads a file as UTF-8 only if it begins with this mark.
 const BYTE_ORDER_MARK: &str = "\u{feff}";
 
 /// What a student has handed in.
@@ -49,7 +49,7 @@ pub(super) async fn run(
     if answers.is_empty() {
         return Err(Failure::usage("the file of --links has no answers"));
     }
-    // A mistake of the teacher must not look like one of each student.
+    // Try the exercise with an empty script first, so that a mistake in it is not reported for each student.
     grade(&Script::empty()?, exercise).await?;
     let mut rows = Vec::new();
     let progress = ProgressBar::new(answers.len() as u64);

@@ -17,7 +17,7 @@ use crate::failure::Failure;
 use crate::files::text_file;
 use crate::terminal::output::print_error;
 
-/// The longest script takes some seconds.
+/// The time limit for the simulator, which needs some seconds for the longest script.
 const TIMEOUT: Duration = Duration::from_mins(2);
 
 /// Options of `zonemq play`.
@@ -73,7 +73,8 @@ pub(crate) async fn run(args: &PlayArgs) -> Result<ExitCode, Failure> {
     Ok(code)
 }
 
-/// The exercise in an answer is not used for that, because the student can change it.
+/// Advice on how to grade a link that names an exercise. That exercise is not used by itself, because the student can
+/// change it.
 fn how_to_grade(linked: &LinkedExercise) -> String {
     match linked {
         LinkedExercise::Named(name) if Exercise::named(name).is_some() => {
@@ -122,7 +123,7 @@ impl ExerciseOption {
     }
 
     fn naming(name: &str, file: Option<NamedTempFile>) -> ExerciseOption {
-        // A pipe could be read only once.
+        // Only regular files are read here, because a pipe can be read only once.
         let in_links = match Exercise::named(name) {
             Some(_) => Some(LinkedExercise::Named(name.to_owned())),
             None => Some(Path::new(name))
@@ -184,7 +185,7 @@ impl Script {
     /// Runs the script, and returns its [`Story`](zonemq_lessons::Story) as JSON. `without` replaces its rule.
     pub(super) async fn record(&self, without: Option<Rule>) -> Result<String, Failure> {
         let without = without.map(|rule| format!("--without={}", rule.name()));
-        // A written rule is tried only in these steps.
+        // Trial 0 tries a written rule only in the script's own steps, and not in the prepared scripts.
         let trial = self.lesson.written_rule.as_ref().map(|_| "--trial=0".to_owned());
         self.capture("--json", without.into_iter().chain(trial)).await
     }

@@ -68,7 +68,8 @@ pub(crate) async fn run(args: SandboxArgs) -> Result<(), Failure> {
     }
 }
 
-/// Any page in the browser can send requests to this machine, and a name of another site can resolve to it.
+/// Rejects requests from other pages. Any page in the browser can send requests to this machine, and a name of another
+/// site can resolve to it.
 async fn only_own_page(request: Request, next: Next) -> Response {
     if is_from_own_page(request.headers()) {
         return next.run(request).await;
@@ -79,7 +80,7 @@ async fn only_own_page(request: Request, next: Next) -> Response {
 
 fn is_from_own_page(headers: &HeaderMap) -> bool {
     let host = headers.get(header::HOST).and_then(|host| host.to_str().ok()).unwrap_or_default();
-    // The port differs behind a tunnel.
+    // Only the name is checked, because the port differs behind a tunnel.
     let name = host.rsplit_once(':').map_or(host, |(name, _)| name);
     ["127.0.0.1", "localhost"].contains(&name)
         && headers.get(header::ORIGIN).is_none_or(|origin| *origin == format!("http://{host}"))

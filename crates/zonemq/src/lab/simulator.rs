@@ -13,10 +13,10 @@ use crate::failure::Failure;
 use crate::terminal::output::print_error;
 
 const PROGRAM: &str = "zonemq-sim";
-/// Its build profile, which is also the name of its target folder.
+/// The simulator's build profile, which is also the name of its target folder.
 const PROFILE: &str = "simulator";
 const CANNOT_RUN: &str = "the simulator cannot be run";
-/// Its exit code for an option that it does not know, and also for an unknown verdict.
+/// The simulator's exit code for an option that it does not know, and also for an unknown verdict.
 const USAGE: i32 = 2;
 /// Exit code if nothing was judged, as in `zonemq check`.
 pub(crate) const NO_VERDICT: u8 = 3;
@@ -51,7 +51,7 @@ pub(super) async fn capture(command: Command) -> Result<String, Failure> {
     capture_with(command, Stdio::piped()).await
 }
 
-/// The same, but a terminal shows the progress of the simulator, and its errors.
+/// Like [`capture`], but a terminal shows the progress of the simulator, and its errors.
 pub(super) async fn capture_with_progress(command: Command) -> Result<String, Failure> {
     if io::stderr().is_terminal() { capture_with(command, Stdio::inherit()).await } else { capture(command).await }
 }

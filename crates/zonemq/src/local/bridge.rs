@@ -13,7 +13,7 @@ use crate::failure::Failure;
 use crate::files::key_file;
 use crate::http::{self, Client};
 
-/// `MiniStack` starts within seconds, unless it has much data to load.
+/// The time limit of a request. `MiniStack` starts within seconds, unless it has much data to load.
 const TIMEOUT: Duration = Duration::from_mins(5);
 
 #[derive(Clone, Debug)]

@@ -14,18 +14,18 @@ use crate::local::router;
 pub(crate) struct Children {
     processes: JoinSet<(LocalNode, std::io::Result<ExitStatus>)>,
     /// Processes that are still running are killed when this is dropped.
-    let_live: watch::Sender<()>,
+    keep_running: watch::Sender<()>,
 }
 
 impl Children {
     /// Starts all nodes of a cluster.
     pub(crate) fn start(folder: &DataFolder, cluster: &Cluster, lifetime: Lifetime) -> anyhow::Result<Children> {
-        let (let_live, _) = watch::channel(());
+        let (keep_running, _) = watch::channel(());
         let mut processes = JoinSet::new();
         for node in &cluster.nodes {
             let mut child = launch::start(folder, cluster, node, lifetime, &[])?;
             let node = node.clone();
-            let mut may_live = let_live.subscribe();
+            let mut may_live = keep_running.subscribe();
             processes.spawn(async move {
                 let ended = tokio::select! {
                     ended = child.wait() => ended,
@@ -37,7 +37,7 @@ impl Children {
                 (node, ended)
             });
         }
-        Ok(Children { processes, let_live })
+        Ok(Children { processes, keep_running })
     }
 
     /// Waits until another process ends; `None` if all have ended.
@@ -54,7 +54,7 @@ impl Children {
     pub(crate) async fn give_up(self, folder: &DataFolder, cluster: &Cluster) -> anyhow::Result<()> {
         launch::stop(folder, &cluster.nodes).await?;
         router::stop(folder).await?;
-        drop(self.let_live);
+        drop(self.keep_running);
         self.processes.join_all().await;
         Ok(())
     }

@@ -23,7 +23,7 @@ const MAX_REMEMBERED: usize = 10_000;
 pub(crate) struct HintPrinter(Option<(mpsc::Sender<()>, JoinHandle<()>)>);
 
 impl HintPrinter {
-    /// Leaves out what the logs have already.
+    /// Starts to print new hints, and skips those that the logs have already.
     pub(crate) fn start(folder: DataFolder) -> HintPrinter {
         let ends = logs(&folder).into_iter().filter_map(|log| Some((log.clone(), log.metadata().ok()?.len())));
         let (mut positions, mut printed): (BTreeMap<_, _>, _) = (ends.collect(), BTreeSet::new());

@@ -15,7 +15,7 @@ use crate::http;
 use crate::local::cluster::{Cluster, DataFolder, LocalNode};
 use crate::local::launch::{self, Lifetime};
 
-/// A process in a slow disk operation takes longer than the usual milliseconds.
+/// How long to wait for a killed process to end. That takes milliseconds, unless it is in a slow disk operation.
 const STOP_TIMEOUT: Duration = Duration::from_secs(10);
 /// A node responds to `/admin/status` only after it has read its log.
 const START_TIMEOUT: Duration = Duration::from_secs(30);

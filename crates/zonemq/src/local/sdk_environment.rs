@@ -15,8 +15,9 @@ use crate::failure::Failure;
 use crate::local::cluster::{ANY_KEY, CA_VARIABLES, Cluster, DataFolder};
 use crate::terminal::paragraph::shell_word;
 
-/// These would make SDKs use other keys or ignore the endpoints, or make zonemq use another cluster.
-/// `AWS_ENDPOINT_URL` stays: it has a lower priority, and without it the clients of other services would call AWS.
+/// The variables that are removed. They would make SDKs use other keys or ignore the endpoints, or make zonemq use
+/// another cluster. `AWS_ENDPOINT_URL` stays: it has a lower priority, and without it the clients of other services
+/// would call AWS.
 const REMOVED: [&str; 6] = [
     "ZONEMQ_CLUSTER_KEY",
     "ZONEMQ_ENDPOINT",
@@ -25,9 +26,10 @@ const REMOVED: [&str; 6] = [
     "AWS_SESSION_TOKEN",
     "AWS_IGNORE_CONFIGURED_ENDPOINT_URLS",
 ];
-/// Another server has the operations of STS that are not here.
+/// The endpoint of STS. It may name another server, which has the operations that zonemq lacks.
 const STS: &str = "AWS_ENDPOINT_URL_STS";
-/// Its SDKs for Node.js and Java speak HTTP/2, which zonemq does not pass on.
+/// The endpoint of Kinesis. Its SDKs for Node.js and Java speak HTTP/2, which zonemq does not pass on, so they call the
+/// other emulator directly.
 const KINESIS: &str = "AWS_ENDPOINT_URL_KINESIS";
 
 /// The variables that differ from those of this process.
@@ -46,7 +48,7 @@ impl SdkEnvironment {
         Ok(environment)
     }
 
-    /// The same for a command of the user, whose own settings must go on working.
+    /// The environment for a command of the user, whose own settings must go on working.
     pub(crate) fn for_command(
         folder: &DataFolder,
         cluster: &Cluster,
@@ -83,8 +85,8 @@ impl SdkEnvironment {
         Ok(())
     }
 
-    /// Version 1 of the AWS CLI does not read the endpoints from the environment, and would call AWS. `awslocal` would
-    /// call whatever listens on the port of LocalStack.
+    /// Puts wrappers for `aws` and `awslocal` into `PATH`. Version 1 of the AWS CLI does not read the endpoints from
+    /// the environment, and would call AWS. `awslocal` would call whatever listens on the port of LocalStack.
     fn wrap_aws_cli(&mut self, folder: &Path) -> std::io::Result<()> {
         for name in ["aws", "awslocal"] {
             let Some(program) = in_path(name) else {
@@ -159,10 +161,11 @@ fn has_other_sts(variable: impl Fn(&str) -> Option<String>) -> bool {
     variable(STS).is_some_and(|it| !it.is_empty()) && !is_of_up
 }
 
-/// The proxy of a company network cannot reach this machine.
+/// The variables that exempt this machine from a proxy, because the proxy of a company network cannot reach this
+/// machine.
 fn without_proxy(variable: impl Fn(&str) -> Option<String>) -> [(&'static str, String); 2] {
     const HERE: &str = "127.0.0.1,localhost";
-    // Programs prefer one or the other, so each gets the user's exceptions.
+    // Programs prefer either `no_proxy` or `NO_PROXY`, so each gets the user's exceptions.
     let given = |name| variable(name).filter(|others| !others.is_empty());
     [["NO_PROXY", "no_proxy"], ["no_proxy", "NO_PROXY"]].map(|[name, other]| {
         match given(name).or_else(|| given(other)) {

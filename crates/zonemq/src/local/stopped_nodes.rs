@@ -14,9 +14,9 @@ use crate::files::durable_file::ignore_missing;
 use crate::files::lock::{self, Held};
 use crate::local::cluster::DataFolder;
 
-/// Changes take milliseconds.
+/// How long to wait for the lock of the file. A change holds it for milliseconds.
 const LOCK_TIMEOUT: Duration = Duration::from_secs(10);
-/// A command may wait for a node that starts slowly.
+/// How long to wait for another command that changes faults. It may be waiting for a node that starts slowly.
 const CHANGE_TIMEOUT: Duration = Duration::from_mins(1);
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
@@ -85,7 +85,7 @@ async fn take(path: &Path, within: Duration) -> anyhow::Result<Held> {
                 within.as_secs()
             ));
         }
-        // Only a blocked thread would be notified.
+        // Poll, because waiting for a file lock would block the thread.
         tokio::time::sleep(POLL_INTERVAL).await;
     }
 }

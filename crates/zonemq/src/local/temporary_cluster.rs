@@ -17,7 +17,7 @@ use crate::files::durable_file::ignore_missing;
 use crate::local::cluster::{Cluster, DataFolder};
 use crate::terminal::stop_signal::StopSignal;
 
-/// `up` stops its nodes first, and each can take some time.
+/// How long to wait for `up` to end. It stops its nodes first, and each can take some time.
 const STOP_TIMEOUT: Duration = Duration::from_secs(45);
 
 /// The `zonemq up` process. It ends when its standard input is closed: when this value is dropped, or this process
@@ -72,7 +72,7 @@ impl TemporaryCluster {
     /// Stops the cluster gracefully, and removes its folder.
     pub(crate) async fn end(self) -> anyhow::Result<()> {
         end(self.up).await?;
-        // `up` removes it, unless it was killed.
+        // `up` removes the folder, unless it was killed.
         ignore_missing(fs::remove_dir_all(&self.data)).context("the temporary folder was not removed")
     }
 }
@@ -92,7 +92,8 @@ fn up(arguments: impl IntoIterator<Item = impl AsRef<OsStr>>) -> anyhow::Result<
         .args(["up", "--temporary", "--json"])
         .args((!has_port).then_some("--port=0"))
         .args(arguments)
-        // It cannot lead to a free port, and SDKs would follow queue URLs to another cluster.
+        // The user's public URL cannot name this cluster's random port, so SDKs would follow queue URLs to another
+        // cluster.
         .env_remove("ZONEMQ_PUBLIC_URL")
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())

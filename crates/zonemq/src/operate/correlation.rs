@@ -17,7 +17,8 @@ pub(crate) async fn follow(view: &View, id: &str, as_json: bool) -> Result<(), F
     let node = best_node(view).await?;
     let mut path = "/admin/correlations/".to_owned();
     if [".", ".."].contains(&id) {
-        // As a segment, dots would name another path, even if they are escaped.
+        // An id of dots goes into the query: as a segment of the path, dots would name another path, even if they are
+        // escaped.
         path.push_str("-?id=");
     }
     for byte in id.bytes() {

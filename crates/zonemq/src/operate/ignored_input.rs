@@ -14,12 +14,13 @@ use crate::terminal::output::print_error;
 const PREFIX: &str = "ZONEMQ_";
 /// Variables that belong to no option.
 const WITHOUT_OPTION: [&str; 3] = ["LOG", "BIN", "AWS_CLI"];
-/// Common in scripts, and close to the names of options.
+/// Names that users' scripts often have, and that are close to the names of options. They get no warning.
 const OF_SCRIPTS: [&str; 4] = ["PID", "HOST", "QUEUE", "URL"];
 /// Settings of a node that one could expect of its router.
 const NOT_OF_ROUTERS: [&str; 3] = ["ZONEMQ_REQUIRE_TLS", "ZONEMQ_TLS_CERT", "ZONEMQ_TLS_KEY"];
 
-/// `ZONEMQ_CLUSTER_KEY` and `ZONEMQ_CA` are left out, because commands for other clusters need them.
+/// The variables that only `zonemq node` reads. `ZONEMQ_CLUSTER_KEY` and `ZONEMQ_CA` are left out, because commands for
+/// other clusters need them.
 const ONLY_OF_NODES: &[&str] = &[
     "ZONEMQ_ADMIN_FROM",
     "ZONEMQ_ADVERTISE",
@@ -85,7 +86,7 @@ pub(crate) fn of_command(all: &Command, matches: &ArgMatches) {
     }
 }
 
-/// Their names without the prefix.
+/// Adds the variables of a command and its subcommands to `known`, without the prefix.
 fn add_variables<'c>(command: &'c Command, known: &mut BTreeSet<&'c str>) {
     known.extend(command.get_arguments().filter_map(|it| it.get_env()?.to_str()?.strip_prefix(PREFIX)));
     for command in command.get_subcommands() {
@@ -194,7 +195,8 @@ impl Parsed<'_> {
     }
 }
 
-/// Both names are without the prefix. The shortest variables are too short to be found by their spelling.
+/// The known variable that is probably meant. Both names are without the prefix. The shortest variables are too short
+/// to be found by their spelling.
 fn likely_variable<'k>(name: &str, known: &BTreeSet<&'k str>) -> Option<&'k str> {
     match name {
         "NODE_ID" => Some("ID"),
@@ -205,7 +207,7 @@ fn likely_variable<'k>(name: &str, known: &BTreeSet<&'k str>) -> Option<&'k str>
     }
 }
 
-/// A misspelt level is valid as the name of a module, and silences all others.
+/// A warning about a misspelled log level, which is valid as the name of a module, and silences all others.
 fn of_log_levels(name: &str, value: &str) -> Option<String> {
     let is_ours = |(module, level): (&str, LevelFilter)| {
         level != LevelFilter::OFF && (module.starts_with("zonemq") || module.starts_with("openraft"))

@@ -33,7 +33,8 @@ use crate::options::{ClusterArgs, DataArgs, node_name, zone};
 use crate::terminal::output::print_line;
 use crate::terminal::{diagnosis, table};
 
-/// A small copy takes seconds, and a node must keep up for five more before it votes. A large copy takes longer.
+/// How long a change is watched. A small copy takes seconds, and a node must keep up for five more before it votes. A
+/// large copy takes longer.
 const WATCH_TIMEOUT: Duration = Duration::from_mins(1);
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// While clients send, a node that is up to date can lag behind by this many entries.
@@ -225,7 +226,7 @@ pub(super) async fn delete_node(folder: &DataFolder, node: u64) -> Result<(), Fa
         return Ok(());
     };
     let (gone, stay): (Vec<LocalNode>, Vec<LocalNode>) = cluster.nodes.into_iter().partition(|it| it.id == node);
-    // It stops by itself, unless it is paused.
+    // The removed node stops by itself, unless it is paused.
     launch::stop(folder, &gone).await?;
     cluster.nodes = stay;
     folder.save(&cluster)?;

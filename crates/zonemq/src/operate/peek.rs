@@ -96,7 +96,7 @@ pub(crate) async fn run(args: PeekArgs) -> Result<(), Failure> {
         output::error_text("Consumers receive the messages of a topic in an envelope, which --envelope shows.\n");
     }
     if !args.json {
-        // A replica without a majority shows its messages as any other.
+        // A replica without a majority shows its messages like any other, so only the status reveals an outage.
         let mut status = ask_all(&view).await?;
         add_queue_names(&view, &mut status.diagnosis).await;
         if status.diagnosis.outages().next().is_some() {

@@ -81,7 +81,8 @@ pub(crate) async fn run(args: PolicyArgs) -> Result<(), Failure> {
     let status: Status = parsed(&ask(&args.operator, &AdminRequest::status()).await?)?;
     let account = DataFolder::named_by(&args.operator.at).map(|(_, it)| it.service.account);
     let answer = match explain(account, status.region).await {
-        // Clients with default settings create their queues there, whatever the cluster has.
+        // Also try the default region and account: clients with default settings create their queues there, whatever
+        // the cluster has.
         Err(missing @ Failure::Usage(_)) => explain(None, None).await.map_err(|_| missing)?,
         answer => answer?,
     };

@@ -17,9 +17,9 @@ use crate::http::{Client, no_response};
 use crate::options::{ClusterArgs, seconds};
 use crate::terminal::output::print_line;
 
-/// Longer than a node waits for a leader by default.
+/// The time limit of a request, which is longer than a node waits for a leader by default.
 const TIMEOUT: Duration = Duration::from_mins(1);
-/// More than any queue or topic accepts.
+/// The largest body. No queue or topic accepts more.
 const MAX_BODY_BYTES: u64 = 1 << 20;
 
 #[derive(Args, Debug)]

@@ -1,4 +1,5 @@
-//! Options from environment variables, as people write them into files such as `node.env`. A typed option beats them.
+//! Options from environment variables, as people write them into files such as `node.env`. An option on the command
+//! line takes precedence.
 
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
@@ -28,7 +29,7 @@ pub(crate) fn below_typed(command: Command, words: &[OsString]) -> Command {
     let tolerant = command.clone().ignore_errors(true);
     match tolerant.try_get_matches_from(words) {
         Ok(matches) => without_overruled(command, &matches),
-        // The help or the version, which the real parse prints.
+        // The user has asked for the help or the version, which the real parse prints.
         Err(_) => command,
     }
 }
@@ -93,7 +94,7 @@ pub(crate) fn check_comments(command: &Command, matches: &ArgMatches) -> Result<
     Ok(())
 }
 
-/// systemd drops the space between a value in quotes and its comment.
+/// Whether a value contains a comment. systemd drops the space between a value in quotes and its comment.
 fn has_comment(value: &str) -> bool {
     [" #", "\t#", "# ", " ;", "\t;"].iter().any(|start| value.contains(start))
 }

@@ -115,7 +115,7 @@ impl OtherServicesArgs {
 
     /// The setting of a node or router with this cluster key. `print` gets each of its warnings once.
     pub(crate) fn for_server(&self, key: Option<&ClusterKey>, print: fn(&str)) -> Option<OtherServices> {
-        // It was parsed before.
+        // No error is lost here: clap has checked the address.
         let address = self.other_services.as_ref().or(self.other_sts.as_ref())?.parse().ok()?;
         let (warnings, mut waiting) = mpsc::channel::<String>(MAX_WARNINGS);
         tokio::spawn(async move {
@@ -155,7 +155,7 @@ impl OtherServicesArgs {
     }
 }
 
-/// The same, hidden, for the commands that run nodes and routers.
+/// Hides one of these options, for the commands that run nodes and routers.
 pub(crate) fn hidden(option: clap::Arg) -> clap::Arg {
     let is_ours = option.get_id().as_str().starts_with("other_services");
     if is_ours { option.hide(true) } else { option }

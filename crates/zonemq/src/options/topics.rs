@@ -15,7 +15,7 @@ use crate::files::text_file;
 use crate::options::Switch;
 use crate::options::heading::SNS;
 
-/// Containers see their clients and their neighbours at an address of such a network.
+/// The private networks of IPv4 and IPv6, in which containers see their clients and their neighbours.
 pub(crate) const PRIVATE_NETWORKS: &str = "10.0.0.0/8,172.16.0.0/12,192.168.0.0/16,fc00::/7";
 /// The word for these networks in `--webhooks-to`.
 const PRIVATE: &str = "private";
@@ -111,7 +111,7 @@ fn network(text: &str) -> Result<String, InvalidSubnet> {
     text.parse::<Subnet>().map(|_| text.to_owned())
 }
 
-/// Nodes can be restarted from another working directory.
+/// Makes a path absolute, because nodes can be restarted from another working directory.
 fn absolute(text: &str) -> std::io::Result<PathBuf> {
     std::path::absolute(text)
 }

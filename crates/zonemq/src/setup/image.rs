@@ -16,11 +16,13 @@ pub(crate) const SETTINGS: [(&str, &str); 7] = [
     ("ZONEMQ_LISTEN", "0.0.0.0:9324"),
     ("ZONEMQ_MEMBERS", "1=a@localhost:9324/localhost:9424"),
 ];
-/// Names the image. The other settings do not tell, since a service on any machine can have them too.
+/// The variable that names the image. The other settings do not prove an image, since a service on any machine can have
+/// them too.
 const IMAGE: &str = "ZONEMQ_IMAGE";
 /// The user of the image `zonemq`.
 const USER: u32 = 65532;
-/// Only the image `zonemq-localstack` has this file. Its variables do not tell, since the entry point sets them.
+/// Only the image `zonemq-localstack` has this file. Variables cannot identify that image, since the entry point sets
+/// them.
 const FILE_OF_LOCALSTACK_IMAGE: &str = "/usr/share/zonemq/settings.sh";
 /// Where the image of `ElasticMQ` expects its configuration.
 const ELASTICMQ_FILE: &str = "/opt/elasticmq.conf";
@@ -74,7 +76,7 @@ pub(crate) fn file_of_properties(properties: &[String]) -> Option<PathBuf> {
         if let Some(path) = property.strip_prefix("config.file=") {
             file = Some(PathBuf::from(path));
         } else {
-            // The value may be a password.
+            // Print only the name, because the value may be a password.
             let name = property.split('=').next().unwrap_or_default();
             print_error!("warning: -D{name} is ignored: only -Dconfig.file is read");
         }

@@ -30,7 +30,7 @@ use crate::http::{self, Client, Response};
 use crate::options::service::{GivenNames, ServiceArgs};
 use crate::terminal::output::print_error;
 
-/// Enough for the largest file on a slow disk.
+/// The time limit for applying a file: enough for the largest one on a slow disk.
 const APPLY_TIMEOUT: Duration = Duration::from_mins(30);
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 

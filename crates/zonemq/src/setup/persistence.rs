@@ -10,7 +10,7 @@ use crate::failure::Failure;
 const OF_LOCALSTACK: &str = "/var/lib/localstack";
 /// The volume of the image `zonemq`.
 const OF_ZONEMQ: &str = "/data";
-/// In that volume, so that the files of the earlier emulator can stay.
+/// The folder within the volume that holds zonemq's data, so that the files of the earlier emulator can stay.
 const SUBFOLDER: &str = "zonemq";
 
 /// A setting that asks to keep the data.
@@ -43,7 +43,8 @@ pub(crate) fn refusal(setting: &str) -> Failure {
     ))
 }
 
-/// Only the image that replaces them reads the variables of old LocalStack, `MiniStack` and floci, since some names are common.
+/// The variable that asks to keep the data, if any. Those of old LocalStack, `MiniStack` and floci count only in the
+/// image that replaces these emulators, since some of the names are common.
 fn of_variables(variable: impl Fn(&str) -> Option<String>, is_localstack: bool) -> Option<Request> {
     let is_on = |name| variable(name).is_some_and(|it| it == "1" || it.eq_ignore_ascii_case("true"));
     let or = |name, default: &str| Some(variable(name).unwrap_or_else(|| default.to_owned()));

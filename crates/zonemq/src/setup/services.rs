@@ -5,7 +5,8 @@ use crate::local::ministack;
 use crate::options::other_services::{MINISTACK, OtherServicesArgs, RUN_CODE};
 use crate::terminal::output::print_error;
 
-/// zonemq has these. `MiniStack` offers them too, for text messages, mobile push and the rest of STS.
+/// The services that zonemq has itself. `MiniStack` offers them too, for text messages, mobile push and the rest of
+/// STS.
 const OWN: [&str; 3] = ["sqs", "sns", "sts"];
 const SEPARATORS: [char; 6] = [',', ' ', '\t', '\n', '"', '\''];
 
@@ -20,7 +21,7 @@ pub(crate) fn with_variable(given: OtherServicesArgs) -> OtherServicesArgs {
         return OtherServicesArgs {
             other_services: Some(MINISTACK.to_owned()),
             other_services_from_private: true,
-            // Users of queues alone should not pay for its start.
+            // `MiniStack` starts at the first call, so that users of queues alone do not wait for it.
             other_services_on_demand: !given.other_services_from_anywhere,
             ..given
         };

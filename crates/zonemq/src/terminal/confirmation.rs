@@ -8,7 +8,7 @@ use anyhow::Context;
 use super::output::{print_error, print_line, prompt};
 use crate::failure::Failure;
 
-/// Writes to standard error, because programs read the output of these commands.
+/// Names the cluster on standard error, because programs read the output of these commands.
 pub(crate) fn name_cluster(name: &str, place: impl Display) {
     print_error!("this command applies to the cluster {name} {place}");
 }

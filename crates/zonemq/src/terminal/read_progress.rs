@@ -24,7 +24,7 @@ pub(crate) async fn shown<T>(progress: &Progress, work: impl Future<Output = T>)
     show("reading stored data", log, progress, work).await
 }
 
-/// The same for a command without a log.
+/// Like [`shown`], for a command without a log.
 pub(crate) async fn shown_as<T>(doing: &str, progress: &Progress, work: impl Future<Output = T>) -> T {
     let print = |done, of| match of {
         0 => print_error!("{doing}: waiting"),

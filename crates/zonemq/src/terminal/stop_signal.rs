@@ -49,7 +49,7 @@ impl StopSignal {
     }
 }
 
-/// `sigaction` would tell, but needs `unsafe`.
+/// Whether this process ignores SIGHUP. This does not use `sigaction`, which needs `unsafe`.
 fn is_hangup_ignored() -> bool {
     let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
     is_hangup_ignored_in(&status).unwrap_or_else(|| survives_hangup(Command::new("/bin/sh")))

@@ -1,7 +1,7 @@
 //! The default command of the container image: a server for tests, unless settings or data require a node.
 //!
-//! The server for tests is the image's single node with some doors open. So it stores in the volume, and `zonemq node`
-//! can open its data. `ZONEMQ_ENABLE_FAULTS=false` keeps these doors closed.
+//! The server for tests is the image's single node with looser settings: private networks may reset it and inject
+//! faults, unless `ZONEMQ_ENABLE_FAULTS` is `false`. It stores its data in the volume, where `zonemq node` can open it.
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
@@ -112,7 +112,7 @@ pub(crate) async fn run(container: ContainerArgs) -> Result<(), Failure> {
     Box::pin(server::run(args)).await
 }
 
-/// `of_node` is what the variables alone say.
+/// Runs the server for tests. `of_node` has the settings that a node would get from the variables alone.
 async fn serve_tests(mounted: &SetupArgs, of_node: &NodeArgs) -> Result<(), Failure> {
     if let Some(scripts) = &mounted.init_scripts {
         return Err(image::cannot_run(scripts));

@@ -50,7 +50,7 @@ pub(crate) struct TestArgs {
     /// Stop when the standard input ends, as the end of a test does
     #[arg(long)]
     stop_with_input: bool,
-    // Before `service`, which takes its values out of the parsed arguments.
+    // This field must come before `service`, which takes its values out of the parsed arguments.
     #[command(flatten)]
     given: GivenNames,
     #[command(flatten)]
@@ -87,7 +87,7 @@ pub(crate) async fn run(args: TestArgs) -> Result<(), Failure> {
         args.other_services
     };
     up::run(UpArgs {
-        // A temporary one is used instead.
+        // This path is unused, because the server gets a temporary folder.
         data: DataArgs { data: PathBuf::new() },
         shape: ShapeArgs { zones: Some(vec!["a".to_owned()]), nodes_per_zone: None, port: Some(args.port) },
         regional_port: None,

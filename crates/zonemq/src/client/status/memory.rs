@@ -7,7 +7,8 @@ use super::{ClusterStatus, NodeStatus, SURVEY_TIMEOUT};
 use crate::client::view::View;
 
 impl ClusterStatus {
-    /// Only the operator's paths name queues. If this command may not read them, it shows none.
+    /// Adds the names of the largest queues. Only the operator may read them, so without the root access key none are
+    /// shown.
     pub(crate) async fn add_largest_queues(&mut self, view: &View) {
         let client = view.client.with_timeout(SURVEY_TIMEOUT);
         let add = async |node: &mut NodeStatus| {

@@ -5,7 +5,7 @@ use zonemq_admin::diagnosis::{Diagnosis, GroupDiagnosis};
 use super::{SURVEY_TIMEOUT, best_node};
 use crate::client::view::View;
 
-/// Only the operator's paths name queues. If this command may not read them, it shows their number.
+/// Only the operator may read the names of queues, so without the root access key the diagnosis has only their number.
 pub(crate) async fn add_queue_names(view: &View, diagnosis: &mut Diagnosis) {
     let has_queues = |it: &GroupDiagnosis| it.affected.as_ref().is_some_and(|it| it.queues > 0);
     if !diagnosis.outages().any(has_queues) {

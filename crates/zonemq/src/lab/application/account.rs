@@ -8,7 +8,8 @@ use super::ledger::{Failures, Fates, Ledger, MAX_REQUESTS, is_send};
 use super::leftovers::QueueCount;
 use crate::lab::run::fault_driver::{ExecutedStep, FaultDriver};
 
-/// A kill that ends at once still has its effect for about this long.
+/// The shortest time for which a fault counts as active. A kill that ends at once still has its effect for about this
+/// long.
 const MIN_EFFECT: Duration = Duration::from_millis(500);
 /// The most faults, and the most queues, that are named.
 const MAX_NAMED: usize = 20;
@@ -47,7 +48,7 @@ impl Account<'_> {
             warnings.push(format!("only the first {MAX_REQUESTS} requests are in this account"));
         }
         lines.extend(warnings.iter().map(|it| format!("warning: {it}")));
-        // The calls of other services have a line of their own.
+        // Count only requests to the cluster here. The calls of other services get their own line.
         let met = self.requests_during(executed);
         let failed: usize = ledger.failures.values().map(|it| it.requests).sum();
         lines.push(format!(

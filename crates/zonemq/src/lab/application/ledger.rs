@@ -10,9 +10,10 @@ use zonemq_regional::Exchange;
 
 use super::fields;
 
-/// Later requests are only counted. Each of these takes about 100 bytes, and as much for each message.
+/// The most requests that are recorded; later ones are only counted. A record takes about 100 bytes, and as much again
+/// for each message.
 pub(super) const MAX_REQUESTS: usize = 2_000_000;
-/// AWS SDKs send the same value with each attempt of a call.
+/// The header in which AWS SDKs send the same value with each attempt of a call.
 pub(super) const INVOCATION: &str = "amz-sdk-invocation-id";
 const RECEIVE: &str = "ReceiveMessage";
 
@@ -26,13 +27,13 @@ pub(super) struct Failures {
     subjects: BTreeSet<u64>,
 }
 
-/// The calls about one subject.
+/// The calls about one subject: a message body, or a whole request (see [`subjects`]).
 #[derive(Debug, Default)]
 struct Calls {
     successes: usize,
-    /// The failed ones that no SDK has repeated, each with the number of successes before its last attempt.
+    /// The failed calls that no SDK has repeated, each with the number of successes before its last attempt.
     open: BTreeMap<Option<u64>, usize>,
-    /// The failed ones that an SDK has repeated with success.
+    /// The failed calls that an SDK has repeated with success.
     repeated: usize,
 }
 
@@ -40,7 +41,8 @@ struct Calls {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Fates {
     pub(super) given_up: usize,
-    /// The same body was acknowledged afterwards, but the application sends it often.
+    /// Failures whose body was acknowledged afterwards. That may have been another message, since the application sends
+    /// this body often.
     pub(super) unclear: usize,
 }
 
@@ -54,9 +56,9 @@ pub(super) struct Ledger {
     pub(super) refused: usize,
     /// Receives that the client did not wait for: it has timed out, or stopped.
     pub(super) abandoned_receives: usize,
-    /// For each service that the scenario lets fail: the number of its calls, and of those that were hit.
+    /// For each service that the scenario lets fail: the number of its calls, and of those that a fault has failed.
     pub(super) service_calls: BTreeMap<String, (usize, usize)>,
-    /// When calls were hit.
+    /// When faults have failed such calls.
     pub(super) hit_at: Vec<Duration>,
     calls: BTreeMap<u64, Calls>,
     /// By queue, body and message id: the number of deliveries.
@@ -74,7 +76,8 @@ pub(super) fn is_send(operation: &str) -> bool {
     operation.starts_with("SendMessage") || operation.starts_with("Publish")
 }
 
-/// An application may repeat a message with other ids, or in another batch.
+/// Hashes of what a request is about: each body of a send, or else the whole request. Only bodies count, because an
+/// application may repeat a message with other ids, or in another batch.
 fn subjects(operation: &str, request: &Request<Bytes>) -> Vec<u64> {
     if !is_send(operation) {
         let uri = request.uri();

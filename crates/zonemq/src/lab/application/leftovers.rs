@@ -15,7 +15,7 @@ use crate::failure::Failure;
 use crate::lab::fault;
 use crate::lab::run::test_cluster::TestCluster;
 
-/// Each page has up to 100 messages. The backlog of a queue that has more is unknown.
+/// The most pages of 100 messages that are read from a queue. The backlog of a longer queue is unknown.
 const MAX_PAGES: usize = 1_000;
 const TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -28,7 +28,7 @@ pub(super) struct QueueCount {
     delayed: usize,
     #[serde(default)]
     pub(super) dead_letter_sources: Vec<String>,
-    /// In microseconds, if it has a dead-letter queue and the messages were asked for.
+    /// The visibility timeout in microseconds, if the queue has a dead-letter queue and the messages were asked for.
     #[serde(skip)]
     pub(super) visibility_timeout: Option<u64>,
     /// The messages themselves, if they were asked for.
@@ -61,7 +61,7 @@ pub(super) async fn of(test_cluster: &TestCluster, clock: Option<&Recorder>) -> 
     let mut view = View::local(&test_cluster.folder, &test_cluster.cluster)?;
     let node = best_node(&view).await?.clone();
     view.client = view.client.with_timeout(TIMEOUT);
-    // Queues with messages come first.
+    // One page is enough, because queues with messages come first.
     let page = view.get_text(&node, "/admin/queues?limit=500").await?;
     let Page { mut queues } = serde_json::from_str(&page)?;
     let Some(clock) = clock else {
@@ -78,7 +78,7 @@ pub(super) async fn of(test_cluster: &TestCluster, clock: Option<&Recorder>) -> 
         let mut after = String::new();
         for _ in 0..MAX_PAGES {
             let path = format!("/admin/queues/{}/messages?limit=100{after}", queue.name);
-            // The name may be that of several queues. Its backlog is unknown then.
+            // This fails if several queues have the name. The backlog is then unknown.
             let Ok(page) = view.get_text(&node, &path).await else {
                 break;
             };

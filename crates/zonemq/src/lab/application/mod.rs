@@ -37,7 +37,7 @@ use crate::terminal::output::{print_error, print_line};
 use crate::testing::with::WithArgs;
 use crate::testing::with::runner::{Entry, Runner};
 
-/// Requests that have ended, and are not in the ledger yet.
+/// The capacity of the channel for requests that have ended, and are not in the ledger yet.
 const WAITING_REQUESTS: usize = 256;
 
 /// Returns the exit code of the command if that has failed, and otherwise that of the expectations.
@@ -57,7 +57,8 @@ pub(crate) async fn run(args: WithArgs) -> Result<ExitCode, Failure> {
     let (up, queues) = args.options_of_up()?;
     let (traffic, requests) = mpsc::channel(WAITING_REQUESTS);
     let entry = Entry::Regional {
-        // A scenario tests the retries of the application, which needs them at AWS and behind other proxies.
+        // The router repeats nothing, because a scenario tests the application's own retries, which it needs at AWS and
+        // behind other proxies.
         repeats: false,
         traffic: Some(traffic),
     };
@@ -132,7 +133,8 @@ async fn play(
     let observer = is_measured.then(|| Observer::begin(&test_cluster.folder, nodes, &recorder));
     let mut note = |traffic: Traffic| match traffic {
         Traffic::OtherService(ServiceCall { service, has_failed }) => {
-            // Calls of other services are mostly those of a deployment, which should not use up the scenario.
+            // A call of another service starts the clock only if the scenario lets that service fail. Most such calls
+            // belong to a deployment, which should not use up the scenario's time.
             let target = Links::Of(Target::Service(service.clone()));
             if scenario.fault.iter().any(|it| it.target == target) {
                 let origin = (*first_request.borrow()).unwrap_or_else(Instant::now);
@@ -140,7 +142,7 @@ async fn play(
                 ledger.note_service_call(service, has_failed, origin.elapsed());
             }
         }
-        // Triggers poll from the start, whatever the command does.
+        // Requests of triggers do not start the clock: they poll from the start, whatever the command does.
         Traffic::Began { user_agent } => {
             let is_first = first_request.borrow().is_none() && !is_for_settings(user_agent.as_ref());
             if is_first && user_agent.is_none_or(|it| it != TRIGGER) {
@@ -167,7 +169,7 @@ async fn play(
     let injecting = async {
         if first_request.subscribe().wait_for(Option::is_some).await.is_ok() {
             faults.run(&recorder, |_| {}).await;
-            // If this fails, so does the attempt after the command.
+            // An error can be ignored: the attempt after the command fails too, and reports it.
             let _ = fault::heal_quietly(&test_cluster.data).await;
         }
         std::future::pending().await

@@ -13,28 +13,30 @@ use super::fields;
 use super::ledger::{INVOCATION, hash, is_send};
 use super::leftovers::QueueCount;
 
-/// Later requests are not measured. Each of these takes about a kilobyte.
+/// The most requests that are measured. Each takes about a kilobyte.
 pub(super) const MAX_MEASURED: usize = 500_000;
-/// A command that waits for a send is taken to miss at most one other in this many microseconds.
+/// The shortest assumed time between two sends, in microseconds. It limits how many sends a command is taken to have
+/// missed while it waited for a late one.
 const MIN_PACE: u64 = 1_000;
-/// The command is outside of all zones.
+/// The name that stands for the command's zone, since the command runs outside of all zones.
 const ZONE: &str = "app";
-/// The default of SQS, in microseconds.
+/// The default visibility timeout of SQS, in microseconds.
 const DEFAULT_VISIBILITY_TIMEOUT: u64 = 30_000_000;
 
 /// The requests of an application.
 #[derive(Debug, Default)]
 pub(super) struct Requests {
-    /// In the order of their ends.
+    /// The requests, in the order in which they ended.
     pub(super) calls: Vec<Call>,
     pub(super) is_incomplete: bool,
-    /// By the call of the SDK, which may retry.
+    /// The sends, by the id of the SDK's call, which all its attempts share.
     sends: BTreeMap<u64, SendCall>,
     /// For each body, the calls that have not told the ids of their messages: publishes, and sends without a response.
     bodies: BTreeMap<u64, Vec<u64>>,
     /// The names of queues, by their hashes.
     names: BTreeMap<u64, String>,
-    /// With their times and queues, in the order of the times. Which queues are for dead letters is known only at the end.
+    /// Each step with its time and its queue, ordered by time. They are evaluated at the end, because only then is it
+    /// known which queues are dead-letter queues.
     steps: Vec<(u64, u64, Step)>,
 }
 
@@ -183,7 +185,7 @@ impl Requests {
         let pace = (busy / sends.len().max(1) as u64).max(MIN_PACE);
         let mut due = DueSends { zone: ZONE.to_owned(), ..DueSends::default() };
         for (send, stall) in sends.iter().zip(stalls) {
-            // Only those that would have been late, so that no guess counts as a success.
+            // Add only the missed sends that would have been late, so that no guess counts as a success.
             let count = (stall.saturating_sub(deadline) / pace).clamp(1, MAX_MEASURED as u64);
             if send.is_acknowledged {
                 let took = send.ended - send.began;

@@ -16,9 +16,9 @@ use crate::local::{launch, router};
 use crate::options::DataArgs;
 use crate::terminal::output::{print_error, print_line};
 
-/// The fault may be undone earlier by another command.
+/// How often to check whether another command has undone the fault before its time.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
-/// A node applies a request within this time.
+/// How long to repeat the request to a running node that does not respond yet.
 const START_TIMEOUT: Duration = Duration::from_secs(20);
 const RECOVERY_TIMEOUT: Duration = Duration::from_secs(30);
 const RETRY_PAUSE: Duration = Duration::from_millis(20);
@@ -150,7 +150,7 @@ async fn heal_cluster(target: &TargetCluster) -> Result<Healed, Failure> {
         undone?;
         restarted?
     } else {
-        // Nodes that reject these requests would keep their faults.
+        // Fail if a node rejects requests about faults, because it would keep those that it has.
         target.state().await?.allows_faults()?;
         undo_all_faults(target).await?;
         0

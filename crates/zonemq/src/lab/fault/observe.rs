@@ -13,13 +13,13 @@ use zonemq_admin::responses::{Role, Status};
 use super::target_cluster::{ClusterState, TargetCluster};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
-/// Older responses do not count.
+/// A node's response counts for this long, so that a silent node is not taken for the leader.
 const MAX_RESPONSE_AGE: Duration = Duration::from_millis(250);
 /// A leader that has led for this time is stable.
 const SETTLED: Duration = Duration::from_millis(700);
-/// Several election timeouts.
+/// After this time, which is several election timeouts, no new leader is expected any more.
 const NO_LEADER_TIMEOUT: Duration = Duration::from_millis(1500);
-/// Silent connections are closed after 3 s, which causes an election.
+/// The longest watch. It covers the 3 s after which silent connections are closed, and the election that follows.
 const MAX_DURATION: Duration = Duration::from_secs(7);
 
 /// What happened.

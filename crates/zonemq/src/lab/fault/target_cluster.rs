@@ -60,7 +60,7 @@ pub(super) struct ActiveFault {
 /// The field of `/admin/queues/NAME` that is needed.
 #[derive(Debug, Deserialize)]
 struct Queue {
-    /// Missing in releases without queue groups.
+    /// The queue's Raft group. Missing in releases without queue groups.
     #[serde(default)]
     group: u32,
 }
@@ -272,7 +272,7 @@ impl TargetCluster {
                     self.inject(&active.fault, &lack).await?;
                 }
             } else if somebody_was_there {
-                // It was undone while they were away.
+                // The fault was undone while these nodes were away.
                 self.undo(*number, away).await?;
             }
         }
@@ -281,7 +281,8 @@ impl TargetCluster {
 }
 
 impl ClusterState {
-    /// The same for a queue group. Group 0 is the cluster's own, and changes nothing.
+    /// This state with the voters, the leader and the term of a queue group. Group 0 is the cluster's own, and changes
+    /// nothing.
     pub(super) fn of_group(mut self, group: u32) -> ClusterState {
         if let Some(found) = self.queue_groups.iter().find(|it| it.group == group) {
             self.topology = status::queue_groups::topology(found).seen_in(&self.topology);

@@ -12,9 +12,9 @@ use super::Answer;
 use crate::files::text_file;
 use crate::terminal::output::print_error;
 
-/// The last one wins a tie, since names contain it least often.
+/// The possible delimiters. The last one wins a tie, since names contain it least often.
 const DELIMITERS: [u8; 3] = *b",;\t";
-/// No link contains these.
+/// Characters that end a link, because no link contains them.
 const SEPARATORS: &str = ",;\"<>";
 const BEFORE_LINK: &str = "([{'`*|“„‘«";
 const AFTER_LINK: &str = ")]}'`*|”“’».!?:";
@@ -38,7 +38,7 @@ pub(super) fn read(path: &Path) -> io::Result<String> {
 /// The titles and the header with their line numbers, and an answer for each other row that is not empty.
 pub(super) fn answers(text: &str) -> (Vec<(usize, String)>, Vec<Answer>) {
     let first_line = text.lines().next().unwrap_or_default();
-    // Excel's way to declare the delimiter.
+    // Excel declares the delimiter in a first line such as `sep=;`.
     let declared = first_line.replace('"', "").to_ascii_lowercase();
     let mut rows = match declared.strip_prefix("sep=").map(str::as_bytes) {
         Some([delimiter @ (b',' | b';' | b'\t' | b'|'), padding @ ..]) if padding.iter().all(|it| it == delimiter) => {
@@ -129,7 +129,7 @@ fn headings(rows: &[Row<'_>]) -> usize {
         (
             texts().take(width).skip(1).filter(|it| !it.is_empty()).count(),
             texts().any(|it| it == "link" || it == "url"),
-            // Not the date of the export.
+            // A title has letters, unlike a row with the date of the export.
             title.is_some_and(|it| it.contains(char::is_alphabetic)),
         )
     };

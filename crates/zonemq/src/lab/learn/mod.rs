@@ -161,14 +161,14 @@ async fn run_lesson(lesson: &Lesson, mut mode: Mode, runner: &mut LessonRunner) 
 /// Carries out a step, or lets the learner do it, and checks the result. Returns `false` if the learner has not
 /// finished it.
 async fn is_done(step: &Step, mode: &mut Mode, runner: &mut LessonRunner) -> Result<bool, Failure> {
-    let is_ours = mode.user_declines(step, runner).await?;
-    if is_ours {
+    let is_done_by_lesson = mode.user_declines(step, runner).await?;
+    if is_done_by_lesson {
         actions::perform(&step.act, runner).await?;
     }
     let seen = runner.evaluate(&step.check).await?;
     let (Ok(message) | Err(message)) = &seen;
     print_line!("{}", labelled("Seen:", message));
-    if seen.is_err() && is_ours {
+    if seen.is_err() && is_done_by_lesson {
         return Err(anyhow!("the lesson expected something else, and ends here; all faults are undone").into());
     }
     Ok(seen.is_ok())
@@ -176,7 +176,8 @@ async fn is_done(step: &Step, mode: &mut Mode, runner: &mut LessonRunner) -> Res
 
 fn typed_lines() -> mpsc::Receiver<String> {
     let (sender, lines) = mpsc::channel(1);
-    // In its own thread, because reading from a terminal cannot be cancelled, and Ctrl-C must not wait for it.
+    // Lines are read in a separate thread, because reading from a terminal cannot be cancelled, and Ctrl-C must not
+    // wait for it.
     std::thread::spawn(move || {
         for line in io::stdin().lock().lines().map_while(Result::ok) {
             if sender.blocking_send(line).is_err() {
@@ -198,7 +199,7 @@ impl Mode {
     /// Asks the learner who carries out the step. Returns `true` if the lesson does.
     async fn user_declines(&mut self, step: &Step, runner: &LessonRunner) -> Result<bool, Failure> {
         for command in actions::commands(&step.act, runner) {
-            // In one line, so that it can be copied.
+            // The command is not wrapped, so that it can be copied.
             print_line!("Command:  {command}");
         }
         let Mode::Learner(lines) = self else {

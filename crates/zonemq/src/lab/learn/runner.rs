@@ -18,7 +18,7 @@ use crate::local::cluster::{Cluster, DataFolder, LocalNode};
 use crate::options::DataArgs;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
-/// An election takes half a second, and much longer on a busy machine.
+/// How long to wait for the result of a step. An election takes half a second, and much longer on a busy machine.
 const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The cluster of a lesson, with notes on its state.

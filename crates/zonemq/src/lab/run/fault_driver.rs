@@ -29,7 +29,7 @@ struct ScheduledStep {
 #[derive(Debug)]
 enum Action {
     Inject(Injection),
-    /// A fault of workers, with its description. They know the plan, and so need nothing but the clock.
+    /// A fault of workers, with its description. It is only printed, because the workers follow the plan by themselves.
     Announce(String),
 }
 

@@ -15,15 +15,15 @@ use crate::http;
 use crate::local::cluster::{DataFolder, LocalNode};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
-/// More points make the page slow.
+/// The most log positions that are recorded. More would make the report's page slow.
 const MAX_PROGRESS: usize = 60_000;
 
 /// The recorded data.
 #[derive(Debug, Default)]
 pub(in crate::lab) struct Observations {
-    /// By time.
+    /// The changes of roles, ordered by time.
     pub(in crate::lab) roles: Vec<RoleChange>,
-    /// By time.
+    /// The log positions, ordered by time.
     pub(in crate::lab) progress: Vec<Progress>,
     pub(in crate::lab) group_leaders: GroupLeaders,
     /// Number of points that exceeded the limit.
@@ -61,7 +61,7 @@ impl Observer {
     /// Stops the observer, and returns its data.
     pub(in crate::lab) fn end(self) -> Observations {
         let mut observations = std::mem::take(&mut *self.observations.lock());
-        // Nodes are polled in parallel.
+        // Nodes are polled in parallel, so their observations can arrive out of order.
         observations.roles.sort_by_key(|change| change.at);
         observations.progress.sort_by_key(|progress| progress.at);
         observations
@@ -96,7 +96,7 @@ impl Poller {
                     let term = self.last.map_or(0, |(_, term)| term);
                     self.is_now(at, Role::Down, term);
                 }
-                // It is paused, or starting.
+                // The node is paused, or starting.
                 Err(_) => {}
             }
             tokio::time::sleep(POLL_INTERVAL).await;

@@ -7,7 +7,7 @@ use super::args::Engine;
 use crate::failure::Failure;
 use crate::local::cluster::MAX_NODES;
 
-/// More clients are a load test, not a scenario.
+/// The most clients on real processes. For more load, there is `zonemq bench`.
 const MAX_CLIENTS: usize = 200;
 
 /// Fails if the engine cannot run the scenario on a cluster of the size that the scenario specifies.

@@ -12,7 +12,7 @@ use crate::local::temporary_cluster::TemporaryCluster;
 use crate::options::DataArgs;
 use crate::terminal::stop_signal::StopSignal;
 
-/// Shorter than the timeout of clients, so that they receive the error.
+/// The request timeout of the nodes. It is shorter than the timeout of clients, so that they receive the error.
 const REQUEST_TIMEOUT: &str = "5s";
 
 pub(in crate::lab) struct TestCluster {

@@ -231,7 +231,7 @@ impl DataFolder {
     /// Deletes the data of a node that was removed from the cluster.
     pub(crate) fn remove_node(&self, node: &LocalNode) -> anyhow::Result<()> {
         let folder = self.node_folder(node);
-        // Its loss may be why the node is removed.
+        // The folder may be missing: its loss can be the reason for removing the node.
         durable_file::ignore_missing(fs::remove_dir_all(&folder))
             .with_context(|| format!("{} cannot be removed", folder.display()))
     }
@@ -265,7 +265,7 @@ impl DataFolder {
         self.path.join("faults.json")
     }
 
-    /// Held while the file above changes.
+    /// Held while [`Self::faults_file`] changes.
     pub(crate) fn faults_lock(&self) -> PathBuf {
         self.path.join("faults.lock")
     }

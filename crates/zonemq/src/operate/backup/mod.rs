@@ -29,7 +29,7 @@ use crate::http::{forbidden, no_response};
 use crate::options::ClusterArgs;
 use crate::terminal::output::print_line;
 
-/// An election takes less.
+/// The time limit of `webhooks resume`, which is long enough for an election.
 const RESUME_TIMEOUT: Duration = Duration::from_secs(15);
 
 #[derive(Args, Debug)]

@@ -1,4 +1,5 @@
-//! Gives the procedure of a recovery HTTP and the terminal, and deletes the folders of the nodes that it has removed.
+//! Runs the recovery of `zonemq-operator` over HTTP and at the terminal, and deletes the folders of the nodes that it
+//! has removed.
 
 use std::time::Duration;
 
@@ -23,7 +24,7 @@ use crate::terminal::confirmation::confirm;
 use crate::terminal::diagnosis::print;
 use crate::terminal::output::print_line;
 
-/// The node asks all others, and may wait for a leader.
+/// How long to wait for a plan. The node asks all others, and may wait for a leader.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A recovery at the terminal.

@@ -84,7 +84,8 @@ pub(crate) async fn run(args: RecoverArgs) -> Result<(), Failure> {
         None => from_node::recover_local(&operator.at.data, from).await,
     };
     let diagnosis = ask_all(&view).await?.diagnosis;
-    // That is not enough for a queue group whose voters are other nodes than those that have lost their data.
+    // Recovering from one node does not bring back a queue group whose voters are other nodes than those that have lost
+    // their data.
     match &diagnosis.groups[..] {
         [own, _, ..] if own.state.serves() && diagnosis.needs_recovery() => cluster::finish(&view).await,
         [_, _, ..] if asked.is_ok() && diagnosis.silent.is_empty() => cluster::finish(&view).await,

@@ -91,10 +91,10 @@ fn nodes(cluster: &ClusterView, leader: Option<&Seen>) -> String {
     Fitted { header, rows, optional: &["durable", "last log"], wrapped: None }.render(width())
 }
 
-/// Names can have 80 characters, but the numbers are more important.
+/// The width of a queue's name. Names can have 80 characters, but the numbers beside them are more important.
 const QUEUE_CHARS: usize = 24;
 
-/// Reasons can name message groups.
+/// The width of a reason, which can be long because it can name message groups.
 const REASON_CHARS: usize = 80;
 
 fn queues(shown: &QueuePage) -> String {

@@ -15,7 +15,7 @@ use crate::failure::Failure;
 
 /// A node sends something at least every second.
 const SILENCE_TIMEOUT: Duration = Duration::from_secs(3);
-/// Far more than any state needs.
+/// The largest event, which is far more than any state needs.
 const MAX_BYTES: usize = 32 << 20;
 
 /// The state of the cluster, as one node sees it.

@@ -16,7 +16,8 @@ use crate::local::launch;
 use crate::setup::until_available;
 use crate::terminal::output::print_line;
 
-/// An empty cluster needs a fraction of a second, and one with a long log longer.
+/// How long to wait until the cluster is ready. An empty cluster needs a fraction of a second, and one with a long log
+/// longer.
 const READY_TIMEOUT: Duration = Duration::from_mins(1);
 /// Number of log lines to show if a node does not start.
 const LOG_LINES_SHOWN: usize = 8;

@@ -11,7 +11,7 @@ use zonemq_node::{is_http_endpoint, is_near_match};
 
 use super::functions::Functions;
 
-/// Each name is compared with each other, so a file with more pairs gets no warnings about them.
+/// The most pairs of names that are compared to find misspellings. A file with more gets no such warnings.
 const MAX_COMPARED_NAMES: usize = 1_000_000;
 
 #[derive(Clone, Debug, Default, Deserialize, PartialEq, Eq)]
@@ -230,7 +230,7 @@ pub(super) fn is_fifo(name: &str) -> bool {
     name.strip_suffix(".fifo").is_some()
 }
 
-/// AWS requires strings.
+/// Converts the values of attributes to strings, as AWS requires.
 fn texts(attributes: &BTreeMap<String, Value>) -> BTreeMap<String, String> {
     let text = |value: &Value| match value {
         Value::String(text) => text.clone(),

@@ -9,9 +9,9 @@ use zonemq_trigger::{Batching, Mapping, Source, TOPIC_TIMEOUT};
 
 use super::contents::{Contents, Queue, Subscriber, is_fifo};
 
-/// Begins the name of the queue between a topic and a function.
+/// The prefix of the name of the queue between a topic and a function.
 const QUEUE_PREFIX: &str = "function-";
-/// That of Lambda. With the prefix, it fits into the name of a queue.
+/// The longest name of a function, as in Lambda. With the prefix, it fits into the name of a queue.
 const MAX_NAME_BYTES: usize = 64;
 /// The messages of a topic stay hidden for this many seconds after the timeout, in which their retry is scheduled.
 const VISIBILITY_MARGIN: u64 = 30;

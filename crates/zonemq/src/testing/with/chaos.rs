@@ -131,7 +131,7 @@ impl Runs<'_> {
         self.count += 1;
         let path = self.folder.join(format!("{:02}-{}.txt", self.count, behaviour.map_or("plain", Behaviour::name)));
         let output = File::create(&path).with_context(|| format!("{} cannot be written", path.display()))?;
-        // Only a terminal shows it.
+        // The progress appears only in a terminal.
         let style = ProgressStyle::with_template("run {msg}, for {elapsed}").context("the template of the progress")?;
         let with = behaviour.map_or("without chaos".to_owned(), |it| format!("with {it}"));
         let progress = ProgressBar::new_spinner().with_style(style).with_message(format!("{} {with}", self.count));
@@ -149,7 +149,7 @@ impl Runs<'_> {
                 return Ok(false);
             }
         }
-        // A suite that has broken for good during the last run would look the same.
+        // One more run without chaos, because a suite that has broken for good during the last run would look the same.
         Ok(self.next(None).await?.0.has_passed())
     }
 }

@@ -104,7 +104,8 @@ impl WithArgs {
         self.other_services().other_services.is_some()
     }
 
-    /// The variable cannot name a free port, so it is then meant for another cluster, to which SDKs would follow it.
+    /// The public URL of the cluster. `ZONEMQ_PUBLIC_URL` counts only with `--port`: it cannot name a random port, so
+    /// it would lead SDKs to another cluster.
     fn public_url(&self) -> Option<String> {
         let of_variable = || surroundings::public_url().filter(|_| self.port > Some(0));
         self.public_url.clone().or_else(of_variable)

@@ -5,7 +5,7 @@ use std::env;
 use crate::local::sdk_environment::is_url_of;
 use crate::terminal::output::print_error;
 
-/// `port` is that of the cluster, if it is fixed.
+/// Prints the warnings. `port` is that of the cluster, if it is fixed.
 pub(super) fn warn(port: Option<u16>, is_region_given: bool) {
     let is_other_region = |region: &String| !region.is_empty() && region != "us-east-1";
     let mut regions = ["AWS_REGION", "AWS_DEFAULT_REGION"].into_iter();
@@ -47,7 +47,7 @@ pub(super) fn warn_of_third_servers(emulator: &str, port: Option<u16>) {
 fn host_of_other_queue(value: &str, own_port: Option<u16>) -> Option<&str> {
     let address = value.strip_prefix("http://").or_else(|| value.strip_prefix("https://"))?;
     let (host, path) = address.split_once('/')?;
-    // A password is not ours to print.
+    // Leave out the user and the password, which must not be printed.
     let host = host.rsplit('@').next()?;
     let mut parts = path.trim_end_matches('/').rsplit('/').skip(1);
     let is_account = |part: &str| part.len() == 12 && part.bytes().all(|byte| byte.is_ascii_digit());

@@ -87,7 +87,7 @@ const MAX_TAG_VALUE_CHARS: usize = 256;
 
 /// A queue or a template, as the file defines it.
 pub(super) struct Definition {
-    /// Begins its messages.
+    /// The words with which its warnings and errors begin.
     subject: String,
     location: Location,
     queue: Queue,

@@ -49,7 +49,8 @@ pub(super) fn storage(document: &mut Document<'_>) -> Option<Note> {
     let mut all = switches.into_iter().chain([("storage", "type", &["in-memory"][..])]);
     all.find_map(|(section, key, declining)| {
         let Ok(settings) = document.get(section) else {
-            // It may refer to a property of Java. Whether it is enabled is then unknown, and no message may be lost.
+            // A section that cannot be read may refer to a property of Java. Whether it is enabled is then unknown, and
+            // no message may be lost.
             let (_, location) = document.keys().into_iter().find(|(name, _)| name == section)?;
             return Some(location.note(section));
         };
@@ -76,7 +77,7 @@ pub(super) fn warn_of_unused(document: &mut Document<'_>, used: &[&str], warning
         match document.get(&key) {
             Ok(Some(value)) => check(&key, &value, warnings),
             Ok(None) => {}
-            // It may refer to a default of ElasticMQ, or to a property of Java.
+            // A value that cannot be read may refer to a default of ElasticMQ, or to a property of Java.
             Err(_) => warnings.push(location.note(format!("{key} is ignored"))),
         }
     }

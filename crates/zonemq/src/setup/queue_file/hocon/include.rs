@@ -10,7 +10,7 @@ use percent_encoding::percent_decode_str;
 use super::scanner::Scanner;
 use super::tree::{Location, Note};
 
-/// These are part of `ElasticMQ`. They contain its defaults, and no queues.
+/// Files that are part of `ElasticMQ`. They contain its defaults, and no queues.
 const BUILT_IN: [&str; 4] = ["application", "application.conf", "reference", "reference.conf"];
 const SOURCES: [(&str, Source); 3] = [("file", Source::File), ("classpath", Source::Classpath), ("url", Source::Url)];
 
@@ -157,7 +157,8 @@ fn has_extension(path: &Path, wanted: &str) -> bool {
     extension.is_some_and(|end| end.eq_ignore_ascii_case(wanted))
 }
 
-/// Docker creates a directory in place of a file that it cannot mount.
+/// Whether a file is missing. A directory counts too, because Docker creates one in place of a file that it cannot
+/// mount.
 fn is_absent(error: &io::Error) -> bool {
     matches!(error.kind(), ErrorKind::NotFound | ErrorKind::IsADirectory | ErrorKind::NotADirectory)
 }

@@ -8,7 +8,7 @@ use super::include::{Include, Included};
 use super::scanner::Scanner;
 use super::tree::{Fields, Form, Location, MAX_DEPTH, Node, Note, Substitution, assign, extend};
 
-/// Enough for 20,000 queues with all settings.
+/// The most values in a file: enough for 20,000 queues with all settings.
 const MAX_VALUES: usize = 500_000;
 const MAX_INCLUDES: usize = 1_000;
 const MAX_INCLUDE_DEPTH: usize = 16;

@@ -56,7 +56,7 @@ pub(super) struct Node {
 #[derive(Debug)]
 pub(super) enum Form {
     Null,
-    /// Also numbers and booleans, because HOCON converts between them and strings.
+    /// A string, a number or a boolean, because HOCON converts between these.
     Text(String),
     /// White space between two parts of a concatenation. It counts only between texts.
     Space(String),
