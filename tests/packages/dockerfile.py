@@ -19,7 +19,7 @@ PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
 # Packages that the machine already has are not unpacked. Ubuntu knows no mirror of Debian.
 BASE = r"""
-. scripts/tools.sh
+. scripts/internal/tools.sh
 debian_packages .tools/debootstrap debootstrap debian-archive-keyring e2fsprogs
 unpacked=$PWD/.tools/debootstrap/root
 PATH=$PATH:/usr/sbin:$unpacked/usr/sbin:$unpacked/sbin:$unpacked/usr/bin

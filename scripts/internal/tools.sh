@@ -62,8 +62,8 @@ zig_cargo() { # a command of cargo-zigbuild, and its arguments
     local version=1.95.0
     local rust=$PWD/.tools/rust-$version
     conda_packages "rust-$version" "rust=$version" "rust-src=$version"
-    python_packages zigbuild scripts/zigbuild.txt
-    RUSTC_WORKSPACE_WRAPPER="$PWD/scripts/cross-rustc" PATH="$rust/bin:$PWD/.tools/zigbuild/bin:$PATH" \
+    python_packages zigbuild scripts/internal/zigbuild.txt
+    RUSTC_WORKSPACE_WRAPPER="$PWD/scripts/internal/cross-rustc" PATH="$rust/bin:$PWD/.tools/zigbuild/bin:$PATH" \
         CARGO="$rust/bin/cargo" CARGO_TARGET_DIR="$PWD/.tools/cross" CARGO_INCREMENTAL=0 \
         CARGO_ZIGBUILD_CACHE_DIR="$PWD/.tools/zig" ZIG_GLOBAL_CACHE_DIR="$PWD/.tools/zig" RUSTC_BOOTSTRAP=1 \
         cargo-zigbuild "$1" --ignore-rust-version "${@:2}"
