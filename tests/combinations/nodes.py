@@ -7,12 +7,10 @@ import re
 import shutil
 import socket
 import subprocess
-import time
-import urllib.error
-import urllib.request
 
 import boto3
 import botocore.config
+from harness import DIES_WITH_PARENT, NodeProcesses, poll, try_fetch
 
 ACCOUNT, REGION = "000000000000", "us-east-1"
 
@@ -21,20 +19,15 @@ FIRST, JOINED = (1, 2, 3), (4, 5, 6)
 FAR = 2
 """A queue group that is only on the nodes that have joined, like group 4."""
 
-WITH_ME = ["setpriv", "--pdeathsig", "KILL"]
-"""Begins a command that must not outlive this process, however it ends."""
-
 
 def eventually(read, expected=True, seconds=60):
     """Waits until a function returns the expected value, and otherwise fails with its last one."""
-    deadline = time.monotonic() + seconds
-    while (value := read()) != expected and time.monotonic() < deadline:
-        time.sleep(0.05)
+    value = poll(read, lambda it: it == expected, seconds=seconds)
     assert value == expected, f"after {seconds} s: {value}, not {expected}"
 
 
-def free_ports(count):
-    """Ports below those of outgoing connections, which could take that of a stopped node."""
+def low_ports(count):
+    """Free ports below the ephemeral range, so no connection takes the port of a stopped node."""
     ports = []
     while len(ports) < count:
         port = random.randrange(20_000, 32_000)
@@ -48,11 +41,12 @@ def free_ports(count):
     return ports
 
 
-class Cluster:
+class Cluster(NodeProcesses):
     """Three nodes with three queue groups, or six nodes with four. `groups` can be 0 instead."""
 
     def __init__(self, folder, size, program, options, groups=None):
-        self.folder, self.program, self.options = folder, program, options
+        super().__init__(folder)
+        self.program, self.options = program, options
         self.nodes = tuple(range(1, size + 1))
         self.groups = (3 if size == 3 else 4) if groups is None else groups
         self.announced = {}
@@ -60,8 +54,7 @@ class Cluster:
         self.access_key = ("test", "test")
         self.prefix = ()
         """Begins the command of each node."""
-        self._ports = free_ports(2 * size)
-        self._running = {}
+        self._ports = low_ports(2 * size)
         self._session = boto3.Session(region_name=REGION)
         self._environment = {k: v for k, v in os.environ.items() if not k.startswith("ZONEMQ_")}
 
@@ -130,26 +123,16 @@ class Cluster:
     def start(self, nodes, wait=True):
         """Starts nodes with the current `program` and `options`."""
         options = {"auth": "off", "request-timeout": "5s", "cluster-key": self.key}
+        command = [*DIES_WITH_PARENT, *self.prefix, self.program, "node", "--enable-faults"]
         for node in nodes:
             words = options | self.options | {"data": self.data(node)}
             words = [*self._identity(node), *(f"--{name}={it}" for name, it in words.items())]
-            with (self.folder / f"n{node}.log").open("ab") as log:
+            with self._streams(node) as streams:
                 self._running[node] = subprocess.Popen(
-                    [*WITH_ME, *self.prefix, self.program, "node", "--enable-faults", *words],
-                    env=self._environment,
-                    stdin=subprocess.DEVNULL,
-                    stdout=log,
-                    stderr=log,
+                    [*command, *words], env=self._environment, **streams
                 )
         if wait:
             self.until_healthy(nodes)
-
-    def stop(self, nodes):
-        """Ends nodes with SIGTERM."""
-        for node in nodes:
-            self._running[node].terminate()
-        for node in nodes:
-            self._running[node].wait(timeout=60)
 
     def kill(self, nodes):
         for node in nodes:
@@ -172,22 +155,15 @@ class Cluster:
         """The nodes whose process has ended."""
         return [node for node, it in self._running.items() if it.poll() is not None]
 
-    def exit_code(self, node):
-        """Waits until a node ends by itself."""
-        return self._running[node].wait(timeout=60)
-
     def files_with(self, text):
         """The files of stopped nodes, and all others in the cluster's folder, that hold a text."""
         files = (it for it in self.folder.rglob("*") if it.is_file())
         return [it for it in files if text.encode() in it.read_bytes()]
 
-    def log(self, node):
-        return (self.folder / f"n{node}.log").read_text()
-
     def begin_command(self, *words, prefix=()):
         """Starts a command of the program, with pipes for its input and its output."""
         return subprocess.Popen(
-            [*WITH_ME, *prefix, self.program, *words],
+            [*DIES_WITH_PARENT, *prefix, self.program, *words],
             cwd=self.folder,
             env=self._environment,
             stdin=subprocess.PIPE,
@@ -246,15 +222,7 @@ class Cluster:
         """The status and the text of a response, or no status if none came."""
         data = None if body is None else json.dumps(body).encode()
         headers = {"Content-Type": "application/json"}
-        request = urllib.request.Request(f"http://{self.address(node)}{path}", data, headers)
-        without_proxy = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-        try:
-            with without_proxy.open(request, timeout=30) as response:
-                return response.status, response.read().decode()
-        except urllib.error.HTTPError as error:
-            return error.code, error.read().decode()
-        except OSError:
-            return None, ""
+        return try_fetch(f"http://{self.address(node)}{path}", data, headers, timeout=30)
 
     def advance_clock(self, seconds):
         status, text = self.http(1, "/admin/clock/advance", {"millis": seconds * 1000})

@@ -4,9 +4,9 @@ import copy
 import itertools
 import json
 import struct
-import time
 
 import botocore.exceptions
+from harness import poll
 
 from nodes import ACCOUNT, REGION
 
@@ -53,10 +53,7 @@ def answer(call, *arguments, **named):
 
 def final_answer(call, *arguments, **named):
     """Repeats a call for up to a minute while it fails with 5xx."""
-    deadline = time.monotonic() + 60
-    while (result := answer(call, *arguments, **named)) == "5xx" and time.monotonic() < deadline:
-        time.sleep(0.05)
-    return result
+    return poll(lambda: answer(call, *arguments, **named), lambda it: it != "5xx", seconds=60)
 
 
 def bodies(messages):
@@ -172,11 +169,10 @@ class Queue:
 
     def drain(self, at_least=0, seconds=30):
         """Takes all messages, and waits for more while there are too few."""
-        deadline = time.monotonic() + seconds
-        taken = self.take()
-        while len(taken) < at_least and time.monotonic() < deadline:
-            time.sleep(0.1)
-            taken += self.take()
+        taken = []
+        poll(
+            lambda: taken.extend(self.take()) or len(taken) >= at_least, seconds=seconds, pause=0.1
+        )
         return taken
 
 

@@ -10,7 +10,7 @@ import threading
 
 import pytest
 
-from nodes import FIRST, eventually, free_ports
+from nodes import FIRST, eventually, low_ports
 from queues import Queue, bodies
 
 
@@ -115,7 +115,7 @@ def test_a_cluster_recovered_to_one_of_three_nodes_is_degraded(start):
 def test_status_behind_a_port_forward_sees_all_nodes(machines):
     cluster = machines(3, groups=0)
     cluster.announced = {
-        node: f"127.0.0.1:{it}" for node, it in zip(FIRST, free_ports(3), strict=True)
+        node: f"127.0.0.1:{it}" for node, it in zip(FIRST, low_ports(3), strict=True)
     }
     cluster.begin()
     eventually(lambda: "\nAvailable.\n" in cluster.advice(), seconds=10)

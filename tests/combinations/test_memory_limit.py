@@ -9,6 +9,7 @@ import time
 import uuid
 
 import pytest
+from harness import poll
 
 from nodes import eventually
 from queues import Queue, answer
@@ -42,10 +43,10 @@ class Caller:
 
     def call(self, action, **fields):
         """Repeats a request until it succeeds, with a pause like that of an SDK."""
-        deadline = time.monotonic() + 300
-        while (result := self.attempt(action, **fields))[0] != 200:
-            assert time.monotonic() < deadline, result
-            time.sleep(0.2)
+        result = poll(
+            lambda: self.attempt(action, **fields), lambda it: it[0] == 200, seconds=300, pause=0.2
+        )
+        assert result[0] == 200, result
         return result[1]
 
 

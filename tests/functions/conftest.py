@@ -11,6 +11,7 @@ import boto3
 import botocore.config
 import processes
 import pytest
+from harness import eventually, free_port
 
 HERE = pathlib.Path(__file__).parent
 PROGRAM = pathlib.Path(os.environ["ZONEMQ_BIN"]).absolute()
@@ -47,7 +48,7 @@ class Zonemq:
         return next((line for line in self.log.read_text().splitlines() if text in line), None)
 
     def until(self, condition):
-        return processes.until(condition, self.log.read_text)
+        return eventually(condition, self.log.read_text)
 
     def failure_of(self, body):
         """Sends a message. Returns the line about its failure, or None if it is deleted."""
@@ -87,9 +88,7 @@ class Machine:
                 words, cwd=folder or self.folder, env=environment, stdout=output, stderr=output
             )
         self.started.append(server)
-        processes.until(
-            lambda: processes.is_listening(port) or server.poll() is not None, log.read_text
-        )
+        eventually(lambda: processes.is_listening(port) or server.poll() is not None, log.read_text)
         assert server.poll() is None, log.read_text()
         return f"http://127.0.0.1:{port}/2015-03-31/functions/{function}/invocations"
 
@@ -112,7 +111,7 @@ class Machine:
         return Zonemq(server, log)
 
     def serverless_offline(self, **settings):
-        port = processes.free_port()
+        port = free_port()
         service = {
             "service": "shop",
             "provider": {"name": "aws", "runtime": "nodejs24.x", "timeout": TIMEOUT},
@@ -126,13 +125,13 @@ class Machine:
         return self._serve([*words, f"--lambdaPort={port}"], port, "shop-dev-charge")
 
     def emulator(self, timeout=TIMEOUT):
-        port = processes.free_port()
+        port = free_port()
         variables = {"AWS_LAMBDA_FUNCTION_TIMEOUT": str(timeout)} if timeout else {}
         words = processes.emulator_command(port, "handler.handle")
         return self._serve(words, port, "function", variables)
 
     def sam(self, *options):
-        port = processes.free_port()
+        port = free_port()
         code = {"CodeUri": "code", "Handler": "handler.handle", "Runtime": "python3.11"}
         function = {"Type": "AWS::Serverless::Function", "Properties": {**code, "Timeout": TIMEOUT}}
         template = {"Transform": "AWS::Serverless-2016-10-31", "Resources": {"Charge": function}}
@@ -148,7 +147,7 @@ class Machine:
         return self.sam("--warm-containers", "EAGER")
 
     def cargo_lambda(self):
-        port = processes.free_port()
+        port = free_port()
         words = [pathlib.Path(sys.executable).with_name("cargo-lambda"), "lambda", "watch"]
         words += ["--ignore-changes", "--frozen", "-A", "127.0.0.1", "-P", port]
         # Cargo finds its toolchain and the built function through these.

@@ -8,11 +8,12 @@ import signal
 import socket
 import subprocess
 import sys
-import time
 
 import samcli
 
-DEADLINE_SECONDS = 120
+sys.path.append(str(pathlib.Path(__file__).parents[1] / "shared"))
+from harness import free_port
+
 ARCHITECTURE = {"aarch64": "arm64"}.get(platform.machine(), "x86_64")
 EMULATOR = pathlib.Path(samcli.__file__).parent / f"local/rapid/aws-lambda-rie-{ARCHITECTURE}"
 
@@ -39,23 +40,9 @@ def kill(process):
     process.wait()
 
 
-def free_port():
-    with socket.create_server(("127.0.0.1", 0)) as listener:
-        return listener.getsockname()[1]
-
-
 def is_listening(port):
     with socket.socket() as client:
         return client.connect_ex(("127.0.0.1", port)) == 0
-
-
-def until(condition, describe):
-    """Waits for a condition, and returns its value."""
-    end = time.monotonic() + DEADLINE_SECONDS
-    while not (value := condition()):
-        assert time.monotonic() < end, describe()
-        time.sleep(0.05)
-    return value
 
 
 def emulator_command(port, handler):

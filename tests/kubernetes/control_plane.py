@@ -8,36 +8,23 @@ import json
 import os
 import pathlib
 import secrets
-import socket
 import subprocess
-import time
 from collections.abc import Callable, Iterator
 from typing import Any
 
-DEADLINE_SECONDS = 120
+from harness import DIES_WITH_PARENT, eventually, free_ports
+
 CONTROLLERS = "statefulset,disruption,serviceaccount,persistentvolume-binder,pvc-protection"
 
 
 def until(condition: Callable[[], Any], what: str) -> Any:
-    """Waits until the condition returns something, and returns that."""
-    deadline = time.monotonic() + DEADLINE_SECONDS
-    while not (result := condition()):
-        assert time.monotonic() < deadline, f"timed out: {what}"
-        time.sleep(0.2)
-    return result
-
-
-def free_ports(count: int) -> list[int]:
-    """Different ports of 127.0.0.1 that nothing uses."""
-    with contextlib.ExitStack() as stack:
-        servers = [socket.create_server(("127.0.0.1", 0)) for _ in range(count)]
-        return [stack.enter_context(server).getsockname()[1] for server in servers]
+    return eventually(condition, lambda: what, pause=0.2)
 
 
 @contextlib.contextmanager
 def running(*command: object, **options: Any) -> Iterator[subprocess.Popen[str]]:
     """A process that ends with this context, or with the tests if they are killed."""
-    words = ["setpriv", "--pdeathsig=KILL", *map(str, command)]
+    words = [*DIES_WITH_PARENT, *map(str, command)]
     with subprocess.Popen(words, text=True, stderr=subprocess.STDOUT, **options) as process:
         try:
             yield process

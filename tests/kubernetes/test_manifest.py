@@ -10,6 +10,7 @@ import subprocess
 import pytest
 import yaml
 from control_plane import Kubectl, control_plane, running, until
+from harness import DIES_WITH_PARENT
 
 PACKAGING = pathlib.Path(__file__).resolve().parents[2] / "packaging"
 MANIFEST = (PACKAGING / "kubernetes.yaml").read_text()
@@ -91,7 +92,7 @@ class Namespace:
     def rollout(self):
         """Runs the script, for two minutes at most."""
         script = PACKAGING / "kubernetes-rollout.sh"
-        limited = ["timeout", "--foreground", "120", "setpriv", "--pdeathsig=KILL", script]
+        limited = ["timeout", "--foreground", "120", *DIES_WITH_PARENT, script]
         return running(*limited, *self.kubectl.options, stdout=subprocess.PIPE)
 
 

@@ -4,13 +4,11 @@ import contextlib
 import json
 import os
 import subprocess
-import time
-import urllib.error
-import urllib.request
 
 import boto3
 import botocore.config
 import pytest
+from harness import NodeProcesses, eventually, try_fetch
 
 import hosts
 
@@ -18,20 +16,19 @@ API, PEERS, ROUTER = 9324, 9424, 9879
 NODES = (1, 2, 3)
 
 
-class Cluster:
-    """Its nodes by number."""
+class Cluster(NodeProcesses):
+    """Nodes on the hosts of a `hosts.Network`. Each node has the number of its host."""
 
     def __init__(self, network, folder, keys=("cluster.key",), auth="off", options=()):
+        super().__init__(folder)
         self.network = network
-        self.folder = folder
         self.keys = keys
         """The keys with which a node starts, by their files' names."""
         self.auth = auth
-        """Whether clients must sign, and with what."""
+        """The value of `--auth`."""
         self.options = options
-        """What else a node is told."""
+        """Further options of each node."""
         self.access_key = ("test", "test")
-        self._running = {}
         self.make_key("cluster.key")
         self.begin()
 
@@ -50,12 +47,8 @@ class Cluster:
         key = subprocess.check_output([os.environ["ZONEMQ_BIN"], "cluster-key"])
         (self.folder / name).write_bytes(key)
 
-    def log(self, node):
-        """What a node has said."""
-        return (self.folder / f"n{node}.log").read_text()
-
     def words(self, node):
-        """What a node is told of the cluster: it finds the others by their names."""
+        """The options that describe the cluster to a node, with the members' host names."""
         members = [
             f"--member={n}={'abc'[n - 1]}@{hosts.name(n)}:{API}/{hosts.name(n)}:{PEERS}"
             for n in NODES
@@ -67,7 +60,7 @@ class Cluster:
         """Starts a node."""
         words = self.words(node)
         keys = [key if key == "none" else str(self.folder / key) for key in self.keys]
-        with (self.folder / f"n{node}.log").open("ab") as log:
+        with self._streams(node) as streams:
             self._running[node] = self.network.start(
                 node,
                 os.environ["ZONEMQ_BIN"],
@@ -78,32 +71,15 @@ class Cluster:
                 f"--auth={self.auth}",
                 f"--host-name={self.network.address(node)}",
                 *self.options,
-                stdin=subprocess.DEVNULL,
-                stdout=log,
-                stderr=log,
+                **streams,
             )
 
     def stop(self, nodes=NODES):
-        """Ends nodes in good order."""
-        for node in nodes:
-            self._running[node].terminate()
-        for node in nodes:
-            self._running[node].wait()
-
-    def ended(self, node):
-        """The exit code of a node that stops by itself."""
-        return self._running[node].wait(timeout=60)
+        super().stop(nodes)
 
     def ask(self, node, path, port=API):
-        """The status of an answer to a GET, and its text; nothing if none came."""
-        try:
-            url = f"http://{self.network.address(node)}:{port}{path}"
-            with urllib.request.urlopen(url, timeout=2) as answer:
-                return answer.status, answer.read().decode()
-        except urllib.error.HTTPError as error:
-            return error.code, error.read().decode()
-        except OSError:
-            return None, ""
+        """The status and the text of the response to a GET, or no status if none came."""
+        return try_fetch(f"http://{self.network.address(node)}:{port}{path}", timeout=2)
 
     def health(self, node):
         """The status of `/health`."""
@@ -121,7 +97,7 @@ class Cluster:
     def client(self, node, authority=None, port=API):
         """An SDK client that talks to one node, and never repeats a request.
 
-        It speaks TLS where it is told whom to trust.
+        With the file of a certificate authority, the client uses TLS.
         """
         config = botocore.config.Config(
             retries={"total_max_attempts": 1}, connect_timeout=3, read_timeout=15
@@ -151,14 +127,10 @@ class Cluster:
             process.wait()
 
     def until(self, holds, seconds):
-        """Waits until something holds. A shorter time than a minute is a limit of the benchmark."""
+        """Waits for a condition. Limits below a minute apply only with `ZONEMQ_TIME_LIMITS`."""
         if "ZONEMQ_TIME_LIMITS" not in os.environ:
             seconds = max(seconds, 60)
-        began = time.monotonic()
-        while not holds():
-            waited = time.monotonic() - began
-            assert waited < seconds, f"not within {seconds} s"
-            time.sleep(0.02)
+        eventually(holds, seconds=seconds, pause=0.02)
 
 
 @contextlib.contextmanager

@@ -17,13 +17,12 @@ import subprocess
 import threading
 import time
 
+from harness import DIES_WITH_PARENT
+
 TUNSETIFF = 0x400454CA
 TUN_WITHOUT_HEADER = 0x0001 | 0x1000
 PACKET_BYTES = 65_536
 TCP = 6
-
-WITH_ME = ["setpriv", "--pdeathsig", "KILL"]
-"""Begins a command that must not outlive this process, however it ends."""
 
 ME = 100
 """The number of the host that this process is."""
@@ -72,7 +71,7 @@ class Network:
             self._add(ME, None)
             for host in hosts:
                 holder = subprocess.Popen(
-                    [*WITH_ME, "unshare", "--net", "--mount", "sleep", "infinity"]
+                    [*DIES_WITH_PARENT, "unshare", "--net", "--mount", "sleep", "infinity"]
                 )
                 self._holders[host] = holder
                 self._add(host, holder.pid)
@@ -131,7 +130,7 @@ class Network:
     def start(self, host, *command, **options):
         """Starts a program on a host."""
         pid = self._holders[host].pid
-        return subprocess.Popen([*WITH_ME, *entering(pid), *command], **options)
+        return subprocess.Popen([*DIES_WITH_PARENT, *entering(pid), *command], **options)
 
     def address(self, host):
         """Where a host is now."""

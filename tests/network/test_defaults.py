@@ -8,6 +8,7 @@ import urllib.error
 import urllib.request
 
 import pytest
+from harness import DIES_WITH_PARENT, eventually, fetch
 
 import hosts
 from conftest import API, ROUTER
@@ -46,11 +47,13 @@ class Machine:
     def serving(self, *words, env=None, at=f"127.0.0.1:{API}"):
         """Runs a command of zonemq, which is healthy at this address."""
         with self.start(PROGRAM, *words, env=env) as process:
+
+            def is_healthy():
+                assert process.poll() is None, process.stdout.read()
+                return self.curl(f"http://{at}/health") == 200
+
             try:
-                deadline = time.monotonic() + 60
-                while self.curl(f"http://{at}/health") != 200:
-                    assert process.poll() is None, process.stdout.read()
-                    assert time.monotonic() < deadline
+                eventually(is_healthy, seconds=60, pause=0)
                 yield
             finally:
                 process.terminate()
@@ -69,13 +72,8 @@ def machine(tmp_path):
 
 def ask(path, port=API, headers=None, method="GET"):
     """The status and the text that another machine gets; no status if it cannot connect."""
-    request = urllib.request.Request(f"http://10.0.0.1:{port}{path}", None, headers or {})
-    request.method = method
     try:
-        with urllib.request.urlopen(request, timeout=30) as response:
-            return response.status, response.read().decode()
-    except urllib.error.HTTPError as error:
-        return error.code, error.read().decode()
+        return fetch(f"http://10.0.0.1:{port}{path}", None, headers, method=method, timeout=30)
     except urllib.error.URLError:
         return None, ""
 
@@ -283,7 +281,7 @@ def test_members_with_names_listen_on_ipv6_once_their_names_have_such_addresses(
     "user", [[], ["setpriv", "--reuid=65532", "--regid=65532", "--clear-groups"]]
 )
 def test_health_in_an_image_asks_only_a_server_of_its_own_network_namespace(machine, user):
-    other = [*hosts.WITH_ME, PROGRAM, "test", "--port=4566", "--json", "--stop-with-input"]
+    other = [*DIES_WITH_PARENT, PROGRAM, "test", "--port=4566", "--json", "--stop-with-input"]
     with subprocess.Popen(other, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as server:
         assert b"4566" in server.stdout.readline()
         with machine.serving("test", "--port=4567", at="127.0.0.1:4567"):

@@ -68,7 +68,7 @@ def test_a_node_that_bootstrapped_again_exits_when_its_cluster_contacts_it(grown
     grown.serve([FOUNDER])
     grown.client(FOUNDER).create_queue(QueueName="others")
     grown.serve(JOINED)
-    assert grown.ended(FOUNDER) == 2
+    assert grown.exit_code(FOUNDER) == 2
     assert "created a cluster that already existed" in grown.log(FOUNDER)
     shutil.rmtree(grown.folder / f"n{FOUNDER}")
     grown.serve([FOUNDER])

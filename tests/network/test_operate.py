@@ -120,9 +120,9 @@ def test_a_new_machine_replaces_an_old_one_as_documented(printed):
     told = subprocess.run(command, cwd=printed.folder, check=True, capture_output=True, text=True)
     assert "Voters will be n1, n3, n4." in told.stdout
     # It stops by itself, and its peers refuse it when it is started again.
-    assert printed.ended(2) == 2
+    assert printed.exit_code(2) == 2
     printed.start(2)
-    assert printed.ended(2) == 2
+    assert printed.exit_code(2) == 2
     _, status = printed.ask(NEW, "/admin/status")
     assert [member["id"] for member in json.loads(status)["members"]] == [1, 3, 4]
     printed.stop([NEW])

@@ -4,13 +4,12 @@ import contextlib
 import json
 import os
 import subprocess
-import urllib.error
-import urllib.request
 
 import boto3
 import botocore.config
 import pytest
 from botocore.exceptions import ClientError
+from harness import try_fetch
 
 import hosts
 from conftest import API, NODES, ROUTER, started
@@ -20,13 +19,7 @@ HEADER = "X-Forwarded-Zonemq-Caller"
 
 
 def get(url, headers=None):
-    try:
-        with urllib.request.urlopen(urllib.request.Request(url, headers=headers or {})) as answer:
-            return answer.status, answer.read().decode()
-    except urllib.error.HTTPError as error:
-        return error.code, error.read().decode()
-    except OSError:
-        return None, ""
+    return try_fetch(url, headers=headers)
 
 
 @contextlib.contextmanager

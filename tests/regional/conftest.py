@@ -4,14 +4,16 @@ import json
 import os
 import pathlib
 import subprocess
+import sys
 
 import boto3
 import botocore.config
 import pytest
 
+sys.path.append(str(pathlib.Path(__file__).parents[1] / "shared"))
+from harness import DIES_WITH_PARENT
+
 PROGRAM = pathlib.Path(os.environ["ZONEMQ_BIN"]).absolute()
-WITH_ME = ["setpriv", "--pdeathsig", "KILL"]
-"""Begins a command that must not outlive this process, however it ends."""
 
 
 class Cluster:
@@ -20,7 +22,7 @@ class Cluster:
     def __init__(self, folder, options, prefix):
         self.data = folder / "data"
         words = [
-            *WITH_ME,
+            *DIES_WITH_PARENT,
             *prefix,
             PROGRAM,
             "up",

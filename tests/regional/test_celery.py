@@ -13,8 +13,7 @@ import botocore.config
 import botocore.exceptions
 import pytest
 from celery import Celery
-
-from conftest import WITH_ME
+from harness import DIES_WITH_PARENT
 
 QUEUE = "celery-orders"
 pytestmark = pytest.mark.parametrize("options", [[], ["--queue-groups=3", "--spread-queues=all"]])
@@ -38,7 +37,8 @@ def running_worker(cluster, app):
         "AWS_REGION": "us-east-1",
         "CELERY_RESULTS": app.conf.result_backend,
     }
-    words = [*WITH_ME, sys.executable, "-m", "celery", "--app", "celery_tasks", "worker", "-c2"]
+    celery = [sys.executable, "-m", "celery", "--app", "celery_tasks"]
+    words = [*DIES_WITH_PARENT, *celery, "worker", "-c2"]
     folder = pathlib.Path(__file__).parents[1] / "clients/python"
     with subprocess.Popen(words, cwd=folder, env=os.environ | environment) as worker:
         try:

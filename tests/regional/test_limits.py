@@ -18,8 +18,9 @@ from urllib.parse import urlsplit
 from urllib.request import urlopen
 
 import pytest
+from harness import DIES_WITH_PARENT, free_port
 
-from conftest import PROGRAM, WITH_ME, client
+from conftest import PROGRAM, client
 
 SMALLEST_MIB = 128
 LOAD_SECONDS = int(os.environ.get("LOAD_SECONDS", "10"))
@@ -81,9 +82,8 @@ def flood(endpoint, large, flooded, small):
 
 @contextlib.contextmanager
 def limited_router(cluster, mebibytes):
-    with socket.create_server(("127.0.0.1", 0)) as listener:
-        address = f"127.0.0.1:{listener.getsockname()[1]}"
-    words = [*WITH_ME, *limited(mebibytes), PROGRAM, "router", f"--listen={address}"]
+    address = f"127.0.0.1:{free_port()}"
+    words = [*DIES_WITH_PARENT, *limited(mebibytes), PROGRAM, "router", f"--listen={address}"]
     words += [f"--node={urlsplit(cluster.nodes[0]['endpoint']).netloc}"]
     words += [f"--cluster-key={cluster.data / 'cluster.key'}"]
     with subprocess.Popen(words, stderr=subprocess.PIPE, text=True) as process:
@@ -139,7 +139,7 @@ def test_a_response_beyond_the_memory_of_the_router_arrives_whole(up):
 
 @pytest.mark.parametrize("words", [["up", "--port=0"], ["router", "--node=127.0.0.1:1"]])
 def test_a_server_refuses_to_start_below_the_smallest_limit(tmp_path, words):
-    command = [*WITH_ME, *limited(SMALLEST_MIB - 10), PROGRAM, *words]
+    command = [*DIES_WITH_PARENT, *limited(SMALLEST_MIB - 10), PROGRAM, *words]
     ended = subprocess.run(
         command, cwd=tmp_path, capture_output=True, text=True, timeout=60, check=False
     )
@@ -165,7 +165,7 @@ def test_responses_with_many_values_fill_no_memory_of_a_trigger(up):
         sqs.send_message(QueueUrl=queue, MessageBody="m")
     with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Function) as function:
         threading.Thread(target=function.serve_forever, daemon=True).start()
-        words = [*WITH_ME, *limited(SMALLEST_MIB), PROGRAM, "trigger", "q"]
+        words = [*DIES_WITH_PARENT, *limited(SMALLEST_MIB), PROGRAM, "trigger", "q"]
         words += [f"--url=http://127.0.0.1:{function.server_port}/", f"--data={cluster.data}"]
         with subprocess.Popen([*words, "--concurrency=20", "--batch-size=1"]) as trigger:
             try:

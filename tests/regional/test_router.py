@@ -10,15 +10,14 @@ import re
 import resource
 import select
 import signal
-import socket
 import subprocess
-import time
 from urllib.parse import urlsplit
 from urllib.request import urlopen
 
 import pytest
+from harness import DIES_WITH_PARENT, eventually, free_port
 
-from conftest import PROGRAM, WITH_ME, client
+from conftest import PROGRAM, client
 
 
 def begin(endpoint, action, timeout=60, **parameters):
@@ -35,31 +34,27 @@ def status_of(connection):
 
 
 def until_receivers_wait(node, count):
-    deadline = time.monotonic() + 19
-    while b"waiting_receivers %d\n" % count not in urlopen(f"{node['endpoint']}/metrics").read():
-        assert time.monotonic() < deadline
-        time.sleep(0.1)
+    metrics, line = f"{node['endpoint']}/metrics", b"waiting_receivers %d\n" % count
+    eventually(lambda: line in urlopen(metrics).read(), seconds=19, pause=0.1)
 
 
 def free_address():
-    with socket.create_server(("127.0.0.1", 0)) as listener:
-        return f"127.0.0.1:{listener.getsockname()[1]}"
+    return f"127.0.0.1:{free_port()}"
 
 
 @contextlib.contextmanager
 def serving(cluster, address, *words):
     """Runs a server with the key of a cluster."""
-    words = [*WITH_ME, PROGRAM, *words, f"--cluster-key={cluster.data / 'cluster.key'}"]
+    words = [*DIES_WITH_PARENT, PROGRAM, *words, f"--cluster-key={cluster.data / 'cluster.key'}"]
     with subprocess.Popen(words) as process:
+
+        def serves():
+            assert process.poll() is None
+            with contextlib.suppress(ConnectionError):
+                return status_of(begin(f"http://{address}", "ListQueues")) == 200
+
         try:
-            deadline = time.monotonic() + 60
-            while True:
-                with contextlib.suppress(ConnectionError):
-                    if status_of(begin(f"http://{address}", "ListQueues")) == 200:
-                        break
-                assert process.poll() is None
-                assert time.monotonic() < deadline
-                time.sleep(0.05)
+            eventually(serves, seconds=60)
             yield f"http://{address}"
         finally:
             process.terminate()

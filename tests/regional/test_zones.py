@@ -7,12 +7,9 @@ import re
 import socket
 import subprocess
 import sys
-import urllib.error
-import urllib.request
 
 import pytest
-
-from conftest import WITH_ME
+from harness import DIES_WITH_PARENT, fetch
 
 HERE = pathlib.Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
@@ -24,7 +21,7 @@ class Applications:
     def __init__(self, endpoint, kind="application"):
         self._running = {
             name: subprocess.Popen(
-                [*WITH_ME, program, HERE / f"{kind}.{name}", endpoint, name],
+                [*DIES_WITH_PARENT, program, HERE / f"{kind}.{name}", endpoint, name],
                 stdin=subprocess.PIPE,
                 stdout=subprocess.PIPE,
                 text=True,
@@ -109,7 +106,7 @@ def haproxy(up, tmp_path):
         (tmp_path / "haproxy.cfg").write_text(configuration)
         libraries = os.pathsep.join(map(str, packages.glob("usr/lib/*-gnu*")))
         running = subprocess.Popen(
-            [*WITH_ME, "haproxy", "-db", "-f", tmp_path / "haproxy.cfg"],
+            [*DIES_WITH_PARENT, "haproxy", "-db", "-f", tmp_path / "haproxy.cfg"],
             env={"PATH": f"{packages}/usr/sbin:/usr/sbin:/usr/bin", "LD_LIBRARY_PATH": libraries},
             pass_fds=[listener.fileno()],
         )
@@ -131,11 +128,7 @@ def test_haproxy_blocks_the_paths_of_the_operator(haproxy):
     cluster, endpoint = haproxy
 
     def status(url):
-        try:
-            with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(url) as answer:
-                return answer.status
-        except urllib.error.HTTPError as error:
-            return error.code
+        return fetch(url)[0]
 
     assert status(f"{endpoint}/health") == 200
     for path in ["/admin/status", "/admin/log", "/console", "/metrics", "/_aws/sqs/messages"]:

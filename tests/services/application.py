@@ -8,14 +8,16 @@ import os
 import pathlib
 import signal
 import subprocess
-import time
+import sys
 import urllib.request
 import zipfile
 
 import boto3
 
+sys.path.append(str(pathlib.Path(__file__).parents[1] / "shared"))
+from harness import eventually
+
 PROGRAM = os.environ["ZONEMQ_BIN"]
-DEADLINE_SECONDS = 120
 WITH_MINISTACK = ["--other-services", "ministack"]
 # A function that sends each record of its event to the queue `seen`.
 FORWARD = """
@@ -26,14 +28,6 @@ def handler(event, context):
     for record in event["Records"]:
         sqs.send_message(QueueUrl=url, MessageBody=json.dumps(record))
 """
-
-
-def eventually(condition):
-    deadline = time.monotonic() + DEADLINE_SECONDS
-    while not (result := condition()):
-        assert time.monotonic() < deadline
-        time.sleep(0.05)
-    return result
 
 
 def resource(kind, **properties):

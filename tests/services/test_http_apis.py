@@ -7,14 +7,11 @@ import urllib.request
 
 import pytest
 from application import resource
+from harness import fetch
 
 
 def post(url, body, **headers):
-    try:
-        with urllib.request.urlopen(urllib.request.Request(url, body.encode(), headers)) as it:
-            return it.status, it.read().decode()
-    except urllib.error.HTTPError as error:
-        return error.code, error.read().decode()
+    return fetch(url, body.encode(), headers)
 
 
 def deploy(app, stage="$default", route="POST /orders/{customer}", **parameters):

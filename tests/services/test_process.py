@@ -21,6 +21,7 @@ from application import (
     processes_in,
     under_with,
 )
+from harness import fetch
 
 HERE = pathlib.Path(__file__).resolve().parent
 PYTHON_OF_MINISTACK = pathlib.Path(shutil.which("ministack")).with_name("python")
@@ -33,10 +34,7 @@ def ministack_in(folder):
 
 
 def status_of(url, **headers):
-    try:
-        return urllib.request.urlopen(urllib.request.Request(url, b"{}", headers)).status
-    except urllib.error.HTTPError as error:
-        return error.code
+    return fetch(url, b"{}", headers)[0]
 
 
 def test_no_use_of_the_replaced_modules_is_missed():
