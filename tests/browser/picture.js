@@ -7,7 +7,7 @@
 //   node tests/browser/picture.js docs overview.png    only these
 
 const { execFileSync } = require("node:child_process");
-const { mkdtempSync, rmSync, writeFileSync } = require("node:fs");
+const { mkdtempDisposableSync, writeFileSync } = require("node:fs");
 const { tmpdir } = require("node:os");
 const { join } = require("node:path");
 const { setTimeout } = require("node:timers/promises");
@@ -101,30 +101,26 @@ async function drawSandbox(path) {
 }
 
 async function drawReplay(path) {
-  const folder = mkdtempSync(join(tmpdir(), "zonemq-picture-"));
-  const lecture = join(folder, "lecture.html");
-  try {
-    execFileSync(process.env.ZONEMQ_BIN, ["learn", "--lecture", lecture]);
-    const page = await openAt(`${pathToFileURL(lecture).href}#minority/1`);
-    await page.locator(".lesson button.filled").click();
-    const replay = page.locator(".lesson > .played");
-    const slider = replay.getByRole("slider");
-    await replay.getByRole("button", { name: "Pause" }).click();
-    await slider.press("Home");
-    while (!(await replay.locator(".moment").textContent()).endsWith("hat."))
-      await replay.getByRole("button", { name: "Next event" }).click();
-    // Until the messages have come as far as the cut.
-    const isNear = () => {
-      const [message, wall] = [".message:not(.small)", ".wall"].map((part) =>
-        document.querySelector(`.lesson ${part}`)?.getBBox(),
-      );
-      return message !== undefined && wall.x - message.x < 22;
-    };
-    while (!(await page.evaluate(isNear))) await slider.press("ArrowRight");
-    writeFileSync(path, `${await page.evaluate(drawing, LOOKS)}\n`);
-  } finally {
-    rmSync(folder, { recursive: true, force: true });
-  }
+  using folder = mkdtempDisposableSync(join(tmpdir(), "zonemq-picture-"));
+  const lecture = join(folder.path, "lecture.html");
+  execFileSync(process.env.ZONEMQ_BIN, ["learn", "--lecture", lecture]);
+  const page = await openAt(`${pathToFileURL(lecture).href}#minority/1`);
+  await page.locator(".lesson button.filled").click();
+  const replay = page.locator(".lesson > .played");
+  const slider = replay.getByRole("slider");
+  await replay.getByRole("button", { name: "Pause" }).click();
+  await slider.press("Home");
+  while (!(await replay.locator(".moment").textContent()).endsWith("hat."))
+    await replay.getByRole("button", { name: "Next event" }).click();
+  // Until the messages have come as far as the cut.
+  const isNear = () => {
+    const [message, wall] = [".message:not(.small)", ".wall"].map((part) =>
+      document.querySelector(`.lesson ${part}`)?.getBBox(),
+    );
+    return message !== undefined && wall.x - message.x < 22;
+  };
+  while (!(await page.evaluate(isNear))) await slider.press("ArrowRight");
+  writeFileSync(path, `${await page.evaluate(drawing, LOOKS)}\n`);
 }
 
 const PICTURES = {
