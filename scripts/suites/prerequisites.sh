@@ -23,7 +23,7 @@ prerequisites_of() {
     manual | packages) echo python node curl git ip debian ;;
     seeds) echo git ;;
     fuzz) echo c++ ;;
-    upgrade) echo history python ;;
+    upgrade) echo history ;;
     workflows) echo micromamba ;;
     terraform | services | macos) echo python micromamba ;;
     arm) echo python micromamba debian ;;

@@ -51,6 +51,8 @@ class Cluster(NodeProcesses):
         self.groups = (3 if size == 3 else 4) if groups is None else groups
         self.announced = {}
         """API addresses in the member list at which the nodes do not listen."""
+        self.listed = self.nodes[:3]
+        """The nodes that have `--member` options for each other. The others use `--join`."""
         self.access_key = ("test", "test")
         self.prefix = ()
         """Begins the command of each node."""
@@ -112,8 +114,8 @@ class Cluster(NodeProcesses):
         def addresses(n):
             return f"{self.announced.get(n, self.address(n))}/127.0.0.1:{self.peer_port(n)}"
 
-        if node in FIRST:
-            members = [f"--member={n}={'abc'[n - 1]}@{addresses(n)}" for n in self.nodes[:3]]
+        if node in self.listed:
+            members = [f"--member={n}={'abcabc'[n - 1]}@{addresses(n)}" for n in self.listed]
             own = [f"--id={node}", f"--listen={self.address(node)}"]
             return ["--cluster=test", "--bootstrap-on=1", *own, *members]
         api, peer = addresses(node).split("/")

@@ -1,12 +1,13 @@
 """Spread queues of the release with rules version 12 stay whole through an upgrade."""
 
 import json
-import os
+import subprocess
 
 import pytest
 
-from nodes import FAR, FIRST, JOINED, eventually
-from queues import Sources, bodies, fifo_queue, fifo_topic, owned_by
+from earlier_spread import ENDINGS, archive, recorded_bodies
+from nodes import eventually
+from queues import bodies, fifo_queue, fifo_topic
 
 
 def in_order(messages):
@@ -17,17 +18,6 @@ def in_order(messages):
     return groups
 
 
-def in_hand_over(start):
-    """A cluster of the earlier release, whose spread queue still has a message group at home."""
-    cluster = start(6, program=os.environ["ZONEMQ_RULES_12"])
-    queue, kept = fifo_queue(cluster, 1), owned_by(cluster, FAR, "kept")
-    queue.send("before", kept)
-    queue.spread()
-    cluster.program = os.environ["ZONEMQ_BIN"]
-    cluster.options["raise-rules"] = "never"
-    return cluster, queue, {kept: ["before"]}
-
-
 def until_raised(cluster):
     def has_new_rules(node):
         return json.loads(cluster.http(node, "/admin/status")[1])["rules"] > 12
@@ -35,23 +25,18 @@ def until_raised(cluster):
     eventually(lambda: all(map(has_new_rules, cluster.nodes)))
 
 
-@pytest.mark.parametrize("end", ["stop", "kill"])
-def test_an_upgrade_keeps_a_hand_over_and_the_messages_in_channels(start, end):
-    cluster, queue, sent = in_hand_over(start)
-    topic, sources = fifo_topic(cluster, 3, queue), Sources(queue, 3)
-    cluster.kill(JOINED)
-    for way in ("published", "moved", "dead"):
-        sent[owned_by(cluster, FAR, way)] = [f"{way}{number}" for number in range(10)]
-    published, moved, dead = ([(it, group) for it in sent[group]] for group in list(sent)[1:])
-    for message in published:
-        topic.send(*message)
-    sources.move(moved)
-    sources.dead_letter(dead)
-    eventually(lambda: cluster.in_channels() >= 30)
-    getattr(cluster, end)(FIRST)
-
+@pytest.mark.parametrize("ending", ENDINGS)
+def test_an_upgrade_keeps_a_hand_over_and_the_messages_in_channels(machines, ending):
+    cluster = machines(6, raise_rules="never")
+    subprocess.run(["tar", "-xzf", archive(ending)], check=True, cwd=cluster.folder)
+    # All nodes have other addresses than in the recording.
+    cluster.listed = cluster.nodes
     cluster.start(cluster.nodes)
     until_raised(cluster)
+
+    # Both exist already, so these requests only return their addresses.
+    queue, topic = fifo_queue(cluster, 1), fifo_topic(cluster, 3)
+    sent = recorded_bodies(cluster)
     for group, earlier in sent.items():
         earlier.append(f"after-{group}")
         topic.send(earlier[-1], group)
