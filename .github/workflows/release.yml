@@ -27,7 +27,7 @@ jobs:
             exit 1
           fi
 
-  # It has a weekly run of its own.
+  # The workflow `full` has a weekly run of its own.
   full:
     needs: version
     if: github.event_name != 'schedule'
@@ -56,7 +56,7 @@ jobs:
           cargo build --release --locked -p zonemq
           ZONEMQ_BIN=target/release/zonemq scripts/package packages
       - run: scripts/package-checks packages
-      # The previous step has loaded the image `zonemq`, from which this one takes the program.
+      # The previous step has loaded the image `zonemq`, from which this step takes the program.
       - name: Build the image for LocalStack's compose files, and start it with a script
         if: runner.os == 'Linux'
         timeout-minutes: 20

@@ -1,4 +1,4 @@
-// The console against other witnesses, in longer runs: the records of endpoints, and the logs of the nodes.
+// Compares the console with independent sources in longer runs: the records of endpoints, and the logs of the nodes.
 
 const assert = require("node:assert/strict");
 const { execFile } = require("node:child_process");
@@ -20,7 +20,7 @@ const MESSAGES = 200;
 // An attempt that hangs takes 15 seconds, and others wait for its connection.
 const OUTCOME_MILLIS = 240_000;
 
-// A status, or null for no response. It is random, but the same in each run.
+// Chooses a status, or null for no response. The choice is random, but the same in each run.
 const atRandom = (seed) => (body, attempt) => {
   const [byte] = createHash("sha256").update(`${seed} ${body} ${attempt}`).digest();
   return byte < 8 ? null : byte < 48 ? 400 : byte < 128 ? 500 : byte < 144 ? 503 : 200;

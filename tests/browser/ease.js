@@ -1,4 +1,4 @@
-// What makes daily work in the console easy: searches, forms, the keyboard, small screens, and figures that are old.
+// What makes daily work in the console easy: searches, forms, the keyboard, small screens, and stale figures.
 
 const assert = require("node:assert/strict");
 const { describe, test } = require("node:test");

@@ -10,7 +10,7 @@ const { join } = require("node:path");
 const { text } = require("node:stream/consumers");
 const { sns } = require("./shop");
 
-// Its URLs have credentials, which no history may show.
+// The URLs of endpoints contain this password, which no history may show.
 const SECRET = "s3cret";
 
 // Writes a certificate for 127.0.0.1 into a folder. Returns its file, and the options of a server.
@@ -24,7 +24,7 @@ function certificateIn(folder) {
 }
 
 class Endpoint {
-  // The statuses of its responses by the id of each message. An attempt that it has left hanging has null.
+  // The statuses of the endpoint's responses, by message id. An attempt without a response has null.
   record = new Map();
   #confirmed = Promise.withResolvers();
 
@@ -35,7 +35,7 @@ class Endpoint {
     endpoint.server = tls ? https.createServer(tls, serve) : http.createServer(serve);
     await once(endpoint.server.listen(0, "127.0.0.1"), "listening");
     endpoint.origin = `${tls ? "https" : "http"}://127.0.0.1:${endpoint.server.address().port}`;
-    // As a history names it.
+    // The URL as a message's history shows it.
     endpoint.name = `${endpoint.origin}/hook?…`;
     return endpoint;
   }
@@ -52,7 +52,7 @@ class Endpoint {
     return status === null ? undefined : response.writeHead(status).end();
   }
 
-  // Subscribes with two retries, a second apart, and confirms that.
+  // Subscribes with two retries, a second apart, and confirms the subscription.
   async subscribe(cluster, TopicArn, deadLetterQueue = undefined) {
     const url = new URL(`${this.origin}/hook?token=${SECRET}`);
     Object.assign(url, { username: "me", password: SECRET });

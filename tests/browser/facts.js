@@ -1,4 +1,4 @@
-// What the console says about messages is what the cluster has done with them, and it can be read.
+// The console reports correctly and legibly what the cluster has done with messages.
 
 const assert = require("node:assert/strict");
 const { describe, test } = require("node:test");

@@ -1,4 +1,4 @@
-// The lab knows each fault, whoever has begun it, and keeps its prediction and its result together.
+// The lab shows each fault, also those that were started elsewhere, and keeps a fault's prediction with its result.
 
 const assert = require("node:assert/strict");
 const { describe, test } = require("node:test");

@@ -15,9 +15,9 @@ describe("queue groups", () => {
     "--request-timeout",
     "3s",
   );
-  // One in each group, in their order.
+  // The name of one queue in each queue group, in the order of the groups.
   const queues = [];
-  // A group of which n1, which serves the page, has no replica.
+  // A queue group that has no replica on n1, the node that serves the page.
   let elsewhere;
 
   before(async () => {

@@ -56,7 +56,7 @@ async function showsTheLoggedLeaders(cluster, changes) {
   return pairs.length;
 }
 
-// There, the page outlasts each node.
+// At the regional address, the page keeps working when any one node fails.
 async function openAtRegionalAddress(cluster) {
   const page = await openAt(`${new URL(cluster.zonemq("console")).origin}/console#cluster`);
   await page.locator("#terms li").first().waitFor();

@@ -15,7 +15,7 @@ const { shownTexts } = require("./student");
 async function measureStep() {
   const seen = { words: [], smallest: { pixels: Infinity } };
   const look = async () => {
-    // The page goes on after promises.
+    // Lets the page finish its pending promises.
     await new Promise((done) => setTimeout(done));
     const texts = window.shownTexts();
     for (const own of [0, 1]) {

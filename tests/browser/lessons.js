@@ -10,7 +10,7 @@ const { closeQuiet, openAt, screenshot, settled } = require("./browser");
 const { clusterOfSuite } = require("./cluster");
 const { faintTexts } = require("./contrast");
 
-// What each must have seen, beyond what it checks itself.
+// A result that each lesson must show, in addition to the lesson's own checks.
 const LESSONS = {
   quorum: /n\d did not acknowledge “cheese” within (?![01]\.)\d+\.\d\d s\./,
   "leader-loss":
@@ -24,7 +24,7 @@ const LESSONS = {
   replacement: /n\d has no vote any more; n1, n\d, n4 vote\./,
 };
 const ON_QUEUES = ["visibility", "duplicate", "lost-response", "fifo"];
-// What each lesson breaks without its rule.
+// The violation that each lesson shows when its rule is switched off.
 const CONTRASTS = {
   minority: "✗ “hat” was acknowledged, but is lost.",
   election: "✗ “key” was acknowledged, but is lost.",
@@ -36,8 +36,8 @@ const CONTRASTS = {
   "partial-partition": "✗ n1 was deposed in term 1, although it reached a majority.",
   "truncated-log": "✗ “melon” was acknowledged, but is lost.",
 };
-// What the replay of a step must tell in lessons that only the simulator runs.
-const TOLD = {
+// The text that the replay of a step must contain, in lessons that only the simulator runs.
+const REPLAY_TEXTS = {
   "vote/7": /n2 hears of term 3, and is a follower now\..*Result: n1 leads in term 3\./,
   "split-vote/3":
     /n2 votes for itself in term 2\..*n3 does not vote for n2 in term 2: it has voted for itself/,
@@ -49,7 +49,7 @@ const TOLD = {
   "old-term/16": /n3 replaces “apple” by the entry of the new leader/,
   "snapshot/4": /n3 replaces its log up to entry \d+ by the snapshot of n1/,
 };
-// An election and a busy machine.
+// Long enough for an election on a busy machine.
 const STEP_MILLIS = 40_000;
 
 const button = (page) => page.locator(".lesson button.filled");
@@ -69,7 +69,7 @@ async function stepsOf(page, lesson) {
   return Number(first.exec(await place.textContent())[1]) - Number(lesson in CONTRASTS);
 }
 
-// Presses the button of the step; what was seen.
+// Presses the button of the step, and resolves with the step's result.
 async function step(page) {
   await button(page).waitFor();
   await button(page).press("Enter");
@@ -86,7 +86,7 @@ async function next(page) {
   );
 }
 
-// Goes through the replay of the last step, event by event; what it says.
+// Goes through the replay of the last step, event by event, and resolves with the text of all events.
 async function replayed(page) {
   const replay = page.locator(".lesson > .played");
   const slider = replay.getByRole("slider");
@@ -104,7 +104,8 @@ async function replayed(page) {
   return all.join(" ");
 }
 
-// At the end of the replay, exactly these nodes stand behind a cut, unless they are null. No receive precedes its request.
+// Asserts that no receive precedes its request. Unless `isolated` is null, also asserts that exactly these nodes are
+// behind a cut at the end of the replay.
 async function assertPictureIsTrue(page, isolated) {
   const replay = page.locator(".lesson > .played");
   const story = (await replay.locator("li").allTextContents()).join(" ");
@@ -176,7 +177,7 @@ describe("lessons", () => {
       const steps = await stepsOf(page, lesson);
       const seen = [];
       for (let number = 1; number <= steps; number += 1) {
-        // What the page cannot do, it says.
+        // If the page cannot perform a step itself, it shows the command to run.
         const command = page.locator(".lesson pre");
         if ((await command.count()) > 0)
           cluster.zonemq(...(await command.textContent()).split(" ").slice(1));
@@ -228,7 +229,7 @@ describe("lessons", () => {
     const page = await open("learn=visibility");
     await step(page);
     await next(page);
-    // Somebody else takes the job away: nobody can receive it.
+    // Another client receives the job first, so the lesson's client cannot.
     const [QueueUrl] = await queues();
     const { Messages } = await cluster.sqs("ReceiveMessage", { QueueUrl, VisibilityTimeout: 60 });
     await button(page).click();
@@ -345,8 +346,8 @@ describe("lessons", () => {
         const story = await replayed(page);
         const last = await page.locator(".lesson > .played .moment").textContent();
         assert.match(last, /^Result: ./, `${lesson}, step ${number}`);
-        const told = TOLD[`${lesson.slice(1)}/${number}`];
-        if (told !== undefined) assert.match(story, told);
+        const expected = REPLAY_TEXTS[`${lesson.slice(1)}/${number}`];
+        if (expected !== undefined) assert.match(story, expected);
         if (lesson === "#minority" && number === 1) assert.match(story, HAT);
         if (lesson === "#old-term" && number === steps) {
           const apple = entries.find(({ command }) => command.startsWith("SendMessages"));
@@ -391,7 +392,7 @@ describe("lessons", () => {
     }
     await answer.waitFor();
     await page.getByText("Clients still reach it.").waitFor();
-    // An earlier lesson has defined it.
+    // An earlier lesson has defined this term.
     const quorum = page.locator("dfn", { hasText: "quorum" });
     assert.ok(await quorum.isHidden());
     await replay.getByText("Legend").click();

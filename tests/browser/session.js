@@ -8,7 +8,7 @@ const { describe, test } = require("node:test");
 const { openAt, screenshot } = require("./browser");
 const { clusterOfSuite } = require("./cluster");
 
-// What shows that each view works.
+// For each view, the selector of an element that appears only if the view works.
 const VIEWS = {
   overview: "#flows tbody tr",
   "queue=orders": "#messages tbody tr",
@@ -24,7 +24,7 @@ describe("a session that expires", () => {
   const link = () => cluster.zonemq("console").trim();
   const dialogOf = (page) => page.getByRole("dialog", { name: "Sign in again" });
 
-  // Replaces the cookie by one as the node issues it, but for a second instead of twelve hours.
+  // Replaces the session cookie with a valid one that lasts a second instead of twelve hours.
   async function shorten(page) {
     const file = readFileSync(join(cluster.folder, "data/cluster.key"), "utf8");
     const key = Buffer.from(/key-1:(\w+)/.exec(file)[1], "hex");

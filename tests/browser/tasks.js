@@ -1,4 +1,4 @@
-// What people come to the console for, as somebody does it who knows only its address.
+// Common tasks in the console, performed like a user who knows only its address.
 
 const assert = require("node:assert/strict");
 const { before, describe, test } = require("node:test");

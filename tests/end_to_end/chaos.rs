@@ -44,7 +44,7 @@ impl Server {
         Server { process, api, data: ready["data"].as_str().unwrap().to_owned() }
     }
 
-    /// Runs `zonemq fault`, and returns whether it succeeded, and its errors.
+    /// Runs `zonemq fault`, and returns whether it succeeded, and its standard error.
     fn fault(&self, words: &[&str]) -> (bool, String) {
         let output = binary::run(&[&["fault"], words, &["--data", &self.data]].concat());
         (output.status.success(), errors(&output))
@@ -59,7 +59,7 @@ impl Server {
 
 impl Drop for Server {
     fn drop(&mut self) {
-        // Waiting closes its input.
+        // `wait` closes the server's standard input, which stops the server.
         self.process.wait().unwrap();
     }
 }
@@ -122,7 +122,7 @@ async fn chaos_breaks_no_guarantee_but_those_that_standard_queues_of_aws_do_not_
     for (behaviour, expected, run) in runs.map(|(it, expected)| (it, expected, tokio::spawn(history_with(it)))) {
         let recorder = run.await.unwrap();
         assert_eq!(broken(&recorder), BTreeSet::from_iter(expected), "{behaviour}");
-        // This excuses only standard queues.
+        // This note allows duplicates only in standard queues.
         recorder.note(EventKind::DuplicatesAllowed);
         assert_eq!(broken(&recorder), BTreeSet::new(), "{behaviour}");
     }

@@ -1,7 +1,7 @@
 //! The data of each earlier release opens whole, and so does a backup file of it.
 //!
-//! Its own program wrote the folders in `tests/earlier-data`, since format 15 with a backup file, and
-//! `scripts/record-data` says with which requests: `early` messages are in snapshots, and `late` ones only in the log.
+//! The program of each release wrote its folder in `tests/earlier-data`, and since format 15 a backup file as well.
+//! `scripts/record-data` has the requests: `early` messages are in snapshots, and `late` ones only in the log.
 
 use std::net::{SocketAddr, TcpListener};
 use std::path::Path;

@@ -204,7 +204,7 @@ async fn other_accounts_keep_their_own_arns_beside_an_elasticmq_config() {
     };
     let redrive = json!({"deadLetterTargetArn": own("dead"), "maxReceiveCount": 1});
 
-    // Both name a queue that does not exist yet.
+    // The subscription and the redrive allow policy both name a queue that does not exist yet.
     let topics = server.api.claiming("111111111111", "us-east-1", "sns");
     let topic = "arn:aws:sns:us-east-1:111111111111:events";
     sns(&topics, "Action=CreateTopic&Name=events").await;
@@ -214,7 +214,7 @@ async fn other_accounts_keep_their_own_arns_beside_an_elasticmq_config() {
     assert_eq!(create(&worker, "dead", "RedriveAllowPolicy", allowed).await, 200);
     assert_eq!(create(&worker, "orders", "RedrivePolicy", redrive.clone()).await, 200);
 
-    // Another account names one that exists.
+    // Another account subscribes the queue, which now exists.
     let shared = server.api.create_topic("events", &[]).await;
     server.api.subscribe(&shared, &own("orders"), &[]).await;
     server.api.publish(&shared, "shared").await;

@@ -96,7 +96,7 @@ fn fault_scenario_passes_on_real_processes_and_its_report_lists_the_faults() {
         assert!(page.contains(word), "{word} is not in the report");
     }
     assert!(page.contains(", committed "), "no messages between nodes");
-    // The killed leader was seen to be down, and another one to lead.
+    // The report shows the killed leader as down, and another node as the leader.
     assert!(page.contains("\"role\":\"down\""));
     assert!(page.contains("SendMessage"));
 }
@@ -154,7 +154,7 @@ async fn scenario_on_an_existing_cluster_deletes_only_its_own_queues() {
     let output = run(home.path(), calm, &arguments);
     let printed = String::from_utf8_lossy(&output.stdout);
     println!("{printed}");
-    // It would report queues that it could not delete on standard error.
+    // Queues that the run could not delete would be reported on standard error.
     assert_eq!(String::from_utf8_lossy(&output.stderr), "", "{printed}");
     assert_eq!(output.status.code(), Some(0), "{printed}");
     assert!(printed.contains("pass: "), "{printed}");
@@ -203,7 +203,7 @@ fn invalid_scenario_file_is_rejected_with_its_line_number() {
 #[test]
 fn sim_engine_runs_the_simulator_program_or_explains_how_to_get_it() {
     let home = tempfile::tempdir().expect("a folder");
-    // A copy in its own target folder has no simulator next to it.
+    // A copy of zonemq in a separate target folder has no simulator next to it.
     let alone = home.path().join("release/zonemq");
     for profile in ["release", "simulator"] {
         fs::create_dir(home.path().join(profile)).expect("a folder");

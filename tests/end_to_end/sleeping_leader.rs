@@ -19,7 +19,8 @@ const SLEEP: Duration = Duration::from_secs(2);
 /// How often each kind of read is sent.
 const REPEATS: usize = 10;
 
-/// Writes a program that runs zonemq with `sleeping_clock.c`. Returns it, and the file that the library reads.
+/// Writes a program that runs zonemq with `sleeping_clock.c`. Returns that program, and the file that the library
+/// reads.
 fn program_with_sleeping_clock(folder: &Path) -> (PathBuf, File) {
     let [source, library, state, program] = ["clock.c", "clock.so", "sleep", "zonemq"].map(|it| folder.join(it));
     fs::write(&source, include_str!("sleeping_clock.c")).expect("written");
@@ -76,7 +77,7 @@ async fn no_read_and_no_empty_receive_is_stale_after_the_leader_has_slept() {
     kill(Pid::from_raw(pid), Signal::SIGSTOP).expect("it is there");
     let fell_asleep = Instant::now();
     // The node will read its sockets in the order in which they got data. So the requests begin before the new leader
-    // calls it, but end only after the changes are acknowledged.
+    // calls this node, but end only after the changes are acknowledged.
     for (connection, (request, _)) in &mut reads {
         connection.write_all(&request.as_bytes()[..1]).await.expect("written");
     }

@@ -128,7 +128,8 @@ fn escape_codes_in_a_file_do_not_reach_the_terminal() {
     }
 }
 
-/// What a node says about this variable. Its id is not among the members, so it never starts.
+/// The error that a node prints with this environment variable. The node's id is not among the members, so it never
+/// starts.
 fn node_with(folder: &Path, name: &str, value: &str) -> String {
     let mut node = zonemq(folder, "node --data .");
     node.env("ZONEMQ_CLUSTER", "orders").env("ZONEMQ_ID", "7");

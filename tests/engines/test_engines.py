@@ -37,8 +37,8 @@ USUAL |= {"amount": 0, "pace": "sends_per_second = 30"}
 STALL_MILLIS = 2_500
 """Longer than an election on a busy machine, and shorter than the fault."""
 
-# What differs from the usual scenario, the zones that stall, and whether the leader changes. The
-# first leader is in zone a.
+# For each scenario: its differences from the usual settings, the zones that stall, and whether the
+# leader changes. The first leader is in zone a.
 SCENARIOS = {
     "the-zone-of-the-leader": ({}, "a", True),
     "the-zone-of-a-follower": ({"target": "zone:b"}, "b", False),
@@ -130,7 +130,7 @@ def round_trip(one, other):
 
 
 def sums_of_round_trips(lost, leader, address):
-    """For each zone: to the node that its clients call, on to the leader, and to a majority."""
+    """Each zone's latency: the round trips to its clients' node, the leader and a majority."""
     commit = sorted(round_trip(leader, it) for it in PLACES if it != lost)[2]
     called = dict(zip(PLACES, PLACES, strict=True)) | {lost: "bcdea"["abcde".index(lost)]}
     if address == "regional":
@@ -156,7 +156,7 @@ def test_the_simulated_latency_of_each_zone_is_the_sum_of_its_round_trips(lost, 
 
 @pytest.mark.parametrize("address", ["zone", "regional"])
 def test_no_real_client_is_faster_than_its_round_trips(address, tmp_path):
-    """How much slower it is depends on the build and the machine."""
+    """How much slower a client is depends on the build and the machine."""
     measured = latencies(tmp_path, "real", "c", address)
     for zone, least in sums_of_round_trips("c", "a", address).items():
         assert measured[zone] >= least, measured

@@ -17,7 +17,7 @@ pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="only root may change 
 READY = "/etc/localstack/init/ready.d"
 DEADLINE_SECONDS = 180
 
-# What an engine does, in namespaces of the container's own. The entry point becomes process 1.
+# Does the work of a container engine, in new namespaces. The entry point becomes process 1.
 ENGINE = r"""
 root=$1 volumes=$2
 shift 2
@@ -77,7 +77,7 @@ class Container:
         return self.log_file.read_text()
 
     def pid(self):
-        """That of process 1, as this machine sees it."""
+        """The id of the container's process 1, as this machine sees it."""
         parent = self.process.pid
         return int(pathlib.Path(f"/proc/{parent}/task/{parent}/children").read_text())
 
@@ -108,7 +108,7 @@ class Container:
 
 @pytest.fixture
 def start(image, tmp_path):
-    """Starts a container with mounted files, and waits for a health check: by default, its own."""
+    """Starts a container with mounted files. Waits for a health check, by default the image's."""
     started = []
 
     def start(files=None, command=(), check=image.health_check, image=image, **variables):
@@ -238,7 +238,7 @@ def test_scripts_get_their_region_under_a_user_without_a_home(image, start):
     assert container.queues() == ["by-boto3"]
 
 
-# The next container: a network namespace, with a link to that of the server.
+# A second container: a network namespace with a link to the server's namespace.
 NEIGHBOUR = r"""
 ip link add eth0 type veth peer name eth1 netns "$1"
 ip address add 172.18.0.3/24 dev eth0

@@ -31,7 +31,7 @@ def limited(mebibytes):
 
 
 @contextlib.contextmanager
-def begun(endpoint, action, body, buffer_bytes=None):
+def unread_response(endpoint, action, body, buffer_bytes=None):
     """Sends a request without retries, and yields its response before the body is read."""
     address = urlsplit(endpoint)
     connection = http.client.HTTPConnection(address.netloc)
@@ -60,7 +60,7 @@ def flood(endpoint, large, flooded, small):
             # A client that stalls may lose its connection.
             with (
                 contextlib.suppress(ConnectionError),
-                begun(endpoint, "ReceiveMessage", receive, 1 << 16) as response,
+                unread_response(endpoint, "ReceiveMessage", receive, 1 << 16) as response,
             ):
                 while time.monotonic() < end and response.read(30_000):
                     time.sleep(0.1)
@@ -68,7 +68,7 @@ def flood(endpoint, large, flooded, small):
     def send(queue, body):
         statuses = collections.Counter()
         while time.monotonic() < end:
-            with begun(endpoint, "SendMessage", body) as response:
+            with unread_response(endpoint, "SendMessage", body) as response:
                 statuses[queue, response.status] += 1
         return statuses
 
@@ -97,7 +97,7 @@ def limited_router(cluster, mebibytes):
 @pytest.mark.parametrize("mebibytes", [SMALLEST_MIB, 2 * SMALLEST_MIB])
 @pytest.mark.parametrize("server", ["node", "router"])
 def test_a_small_server_outlasts_slow_readers_and_large_senders(up, server, mebibytes):
-    # A budget above the limit does not count.
+    # A memory budget above the memory limit has no effect.
     options = ["--zones=a", "--memory-budget=2GiB"]
     cluster = up(*options, prefix=limited(mebibytes) if server == "node" else ())
     node = cluster.nodes[0]["endpoint"]

@@ -115,7 +115,7 @@ class Server:
 
 
 class Cluster:
-    """`zonemq up --detach` in a folder. It is stopped at the end."""
+    """`zonemq up --detach` in a folder. The cluster stops at the end of the `with` block."""
 
     def __init__(self, folder):
         self.data = folder / "data"
@@ -139,7 +139,7 @@ class Cluster:
         return done.returncode, done.stdout + done.stderr
 
     def up(self, *options):
-        """Returns an application at the regional address."""
+        """Starts the cluster, and returns an application at its regional address."""
         code, printed = self.run("up", "--detach", "--port=0", "--json", *options)
         assert code == 0, printed
         started = json.loads(printed.splitlines()[0])
@@ -189,7 +189,7 @@ class Application:
         return topic
 
     def bucket(self, name, target):
-        """Creates a bucket that tells a queue, topic or function of new objects."""
+        """Creates a bucket that notifies a queue, topic or function of new objects."""
         place = {"CreateBucketConfiguration": {"LocationConstraint": self.region}}
         self.s3.create_bucket(Bucket=name, **({} if self.region == "us-east-1" else place))
         kind = {"sqs": "Queue", "sns": "Topic", "lambda": "LambdaFunction"}[target.split(":")[2]]
@@ -227,7 +227,7 @@ class Application:
         return {it["Key"] for page in pages for it in page.get("Contents", [])}
 
     def deploy(self, resources, verb="create", stack="shop", **others):
-        """Returns the outputs."""
+        """Creates or updates a stack, and returns its outputs."""
         self._change(resources, verb, stack, others)
         described = self.at_rest(stack)
         assert described["StackStatus"] == f"{verb.upper()}_COMPLETE", self.reasons(stack)
@@ -262,7 +262,7 @@ class Application:
         return " ".join(it["ResourceStatusReason"] for it in failed)
 
     def names(self):
-        """Those of all queues and topics."""
+        """The names of all queues and topics."""
         queues = self.sqs.list_queues().get("QueueUrls", [])
         topics = [it["TopicArn"] for it in self.sns.list_topics()["Topics"]]
         return sorted(it.split("/")[-1].split(":")[-1] for it in queues + topics)
@@ -275,7 +275,7 @@ class Application:
         return int(self.attributes(queue)["ApproximateNumberOfMessagesNotVisible"])
 
     def send(self, queue, *bodies):
-        """Returns the ids."""
+        """Sends messages, and returns their ids."""
         url = self.url(queue)
         return [self.sqs.send_message(QueueUrl=url, MessageBody=it)["MessageId"] for it in bodies]
 
@@ -299,7 +299,7 @@ class Application:
         return [json.loads(it["Body"]) for it in messages if "s3:TestEvent" not in it["Body"]]
 
     def events_in(self, queue, count=1):
-        """Waits for so many events, and a second longer for duplicates."""
+        """Waits for `count` events, and a second longer for duplicates."""
         events = []
         eventually(lambda: events.extend(self.take(queue)) or len(events) >= count)
         return events + self.take(queue)

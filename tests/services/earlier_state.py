@@ -15,9 +15,9 @@ from application import FORWARD, WITH_MINISTACK, Cluster, arn_of, filtered, reso
 
 ARCHIVES = pathlib.Path(__file__).resolve().parents[1] / "earlier-data"
 ROLE = "arn:aws:iam::000000000000:role/any"
-# An attribute with the name of a marker in the file of the state.
+# The state file marks binary values with `__bytes__`, so an attribute of that name is a hard case.
 ITEM = {"id": {"S": "old"}, "__bytes__": {"S": "text"}}
-# They are written anew at each start, or contain paths of the machine.
+# These files are written anew at each start, or contain paths of the machine.
 LOGS = ("/functions.log", "/ministack.log", "/node.log", "/router.log")
 LEFT_OUT = (*LOGS, ".lock", ".pid", "/bridge", "/tmp")
 

@@ -1,5 +1,5 @@
-# A bucket tells a queue, and a rule tells it through a topic. A function writes its messages into a table. The test adds the
-# provider, from the block in docs/migrate.md.
+# A bucket notifies a queue, and a rule sends to that queue through a topic. A function writes the queue's messages into
+# a table. The test adds the provider, from the block in docs/migrate.md.
 
 # The name under which the provider is installed. It is only looked up in the local folder.
 terraform {

@@ -1,4 +1,4 @@
-"""Lists where the bridge and MiniStack touch. It runs with MiniStack's Python.
+"""Lists where the bridge depends on MiniStack's internals. Run it with MiniStack's Python.
 
 First come the uses of the modules `sqs` and `sns` in all of MiniStack's syntax trees. Each must be
 a name of a stand-in, or be in a function that never runs. A use of a name that stays MiniStack's
@@ -25,7 +25,7 @@ from outbox import Outbox  # noqa: E402
 # The functions of each file that the bridge replaces, with those that only they call.
 NEVER_RUN = {
     "app.py": "_handle_sqs_messages_request",
-    # These two reach the modules only if MiniStack checks permissions, which is off.
+    # These two functions use `sqs` or `sns` only if MiniStack checks permissions, which is off.
     "core/iam_actions.py": "request_field_context",
     "services/eventbridge.py": "_foreign_queue_allows_role",
     "services/cloudformation/provisioners.py": r"_sqs_\w+|_sns_\w+",
@@ -52,7 +52,7 @@ def aliases_in(nodes):
 
 
 def uses_in(tree):
-    """Each with its top-level function. A module that is passed on whole has the name `*`."""
+    """The uses of both modules, each with its top-level function. `*` is a whole module."""
     of_file = dict(aliases_in(tree.body))
     for top in tree.body:
         nodes = list(ast.walk(top))

@@ -19,7 +19,7 @@ from botocore.exceptions import ClientError
 
 QUEUE = "lambda-async-reader"
 FAILING = "def handler(event, context): raise ValueError('no card')"
-# It sends its event to `started`, waits while a file exists, and then sends it to `seen`.
+# A function that sends its event to `started`, waits while a file exists, and then sends to `seen`.
 HELD = """
 import boto3, json, os, time
 sqs = boto3.client("sqs")
@@ -125,7 +125,8 @@ def test_a_message_waits_for_its_function_while_ministack_is_away_for_hours(clus
         advance_clock(app, 20)
         return sum(attempts)
 
-    # In its place, this server counts the attempts. An HTTP endpoint would get a hundred at most.
+    # This server takes MiniStack's port, and counts the attempts. An HTTP endpoint would get a
+    # hundred at most.
     with eventually(take_port) as away:
         away.settimeout(0.05)
         app.sns.publish(TopicArn=topic, Message="17")

@@ -12,7 +12,7 @@ from earlier_state import ARCHIVES, ITEM, ROLE, shop
 
 @pytest.fixture(params=sorted(ARCHIVES.glob("ministack-*.tar.gz")), ids=lambda it: it.name)
 def app(cluster, request):
-    # The recorded ports can be in use, so it gets those of a new cluster.
+    # The recorded ports can be in use, so the recorded cluster gets the ports of a new one.
     cluster.up("--zones=a")
     assert cluster.run("down")[0] == 0
     new = json.loads((file := cluster.data / "cluster.json").read_text())
@@ -30,7 +30,7 @@ def table_of(app):
 
 
 def use(app, text):
-    """Sends the text along each way of the stack."""
+    """Sends the text along each path through the stack."""
     app.dynamodb.put_item(TableName=table_of(app), Item={"id": {"S": text}})
     app.s3.put_object(Bucket="photos", Key=text, Body=b"")
     app.sns.publish(**app.sns.list_topics()["Topics"][0], Message=text)
@@ -57,7 +57,7 @@ def test_its_stack_works_is_updated_and_is_destroyed(cluster, app):
 
 
 def test_no_schedule_fires_again_and_its_file_is_kept(cluster, app):
-    # The finished schedule would fire before this one.
+    # If the recorded schedule fired again, it would do so before this new one.
     soon = datetime.datetime.now(datetime.UTC) + datetime.timedelta(seconds=3)
     app.scheduler.create_schedule(
         Name="later",

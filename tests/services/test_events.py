@@ -18,7 +18,7 @@ def rule(app, target, **parameters):
 
 
 def put_events(app, *orders):
-    """Ten in each call, so that some wait in the outbox together."""
+    """Puts ten events in each call, so that some wait in the outbox together."""
     details = [json.dumps({"order": it}) for it in orders]
     entries = [{"Source": "shop", "DetailType": "order", "Detail": it} for it in details]
     for first in range(0, len(entries), 10):

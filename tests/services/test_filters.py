@@ -9,7 +9,7 @@ from botocore.exceptions import ClientError
 
 LATEST = {"StartingPosition": "LATEST"}
 
-# Each has a pattern, a value that matches it, and one that does not. `...` is a missing field.
+# Each case has a pattern, a value that matches it, and one that does not. `...` is a missing field.
 OF_TEXTS = [
     (["paid"], "paid", "Paid"),
     (["paid", "sent"], "sent", "new"),
@@ -39,7 +39,7 @@ OF_TEXTS = [
     (["new", {"prefix": "pa"}], "paid", "sent"),
     ([True], True, False),
 ]
-# A table has its numbers as texts, so these are only for queues and Kinesis.
+# A table stores numbers as strings, so these cases are only for queues and Kinesis.
 OF_NUMBERS = [
     ([17], 17.0, "17"),
     ([None], None, ""),
@@ -63,7 +63,7 @@ OF_ITEMS = [
 
 
 def as_items(pattern, matching, other):
-    """In the form of a table's item, which is also the JSON for queues and Kinesis."""
+    """Converts a case to items of a table. Queues and Kinesis get the same JSON."""
     value = other if matching is ... else matching
     kind = {bool: "BOOL", list: "SS"}.get(type(value), "S")
     items = ({} if it is ... else {"field": {kind: it}} for it in (matching, other))
@@ -75,13 +75,13 @@ ALL_CASES = CASES + [as_items(*it) for it in OF_NUMBERS]
 
 
 def filters_for(cases, within):
-    """Each filter sees only the two documents of its case. A mapping or pipe can have five."""
+    """Filters in groups of five, the limit of a mapping or pipe. Each sees only its own case."""
     patterns = [within(it[0] | {"case": {"S": [str(at)]}}) for at, it in enumerate(cases)]
     return [filtered(*patterns[at : at + 5]) for at in range(0, len(cases), 5)]
 
 
 def documents(cases):
-    """Each with the number of its mapping. The one that must be dropped comes first."""
+    """Both documents of each case, with the number of their mapping. The mismatch comes first."""
     for at, (_, matching, other) in enumerate(cases):
         for name, it in (("other", other), ("matching", matching)):
             yield at // 5, it | {"case": {"S": str(at)}, "id": {"S": f"{name} {at}"}}

@@ -12,7 +12,7 @@ RAISES = "def handler(event, context): raise ValueError('no card')"
 
 
 def map_queue(app, function, name="work", attributes=None, **settings):
-    """Creates the queue and its mapping, and returns the id of that."""
+    """Creates the queue and its mapping, and returns the mapping's id."""
     return app.functions.create_event_source_mapping(
         EventSourceArn=app.queue(name, **attributes or {}), FunctionName=function, **settings
     )["UUID"]

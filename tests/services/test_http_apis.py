@@ -15,7 +15,7 @@ def post(url, body, **headers):
 
 
 def deploy(app, stage="$default", route="POST /orders/{customer}", **parameters):
-    """Returns the outputs, each with the address of the API."""
+    """Deploys an HTTP API. Returns the stack's outputs, each with the address of the API."""
     api = {"ApiId": {"Ref": "Api"}}
     resources = {
         "Api": resource("ApiGatewayV2::Api", Name="shop", ProtocolType="HTTP"),

@@ -1,4 +1,4 @@
-"""Stacks spare tables and buckets, as on AWS."""
+"""Stacks keep the data of tables and buckets, as on AWS."""
 
 import pytest
 from application import resource, table
@@ -16,7 +16,7 @@ def orders(request):
 
 
 def filled(app, definition):
-    """Deploys a table, writes an item, and returns its name."""
+    """Deploys a table, writes an item, and returns the table's name."""
     name = app.deploy({"Orders": definition}, Outputs={"It": {"Value": {"Ref": "Orders"}}})["It"]
     app.dynamodb.put_item(TableName=name, Item=ITEM)
     return name

@@ -71,7 +71,7 @@ class Shop:
                 else:
                     without_retries("sns", at).publish(TopicArn=self.topics[target], Message=name)
                 self.acknowledged.append(name)
-                # These compete for the only process of the function.
+                # These calls compete for the only process of the function.
                 without_retries("lambda", at).invoke(FunctionName="throttled")
             time.sleep(0.02)
 

@@ -7,7 +7,7 @@ import pytest
 from application import PROGRAM, WITH_MINISTACK, arn_of, eventually, filtered, resource
 from botocore.exceptions import ClientError
 
-# It sends each element of its batch to the queue `seen`.
+# A function that sends each element of its batch to the queue `seen`.
 FORWARD_EACH = """
 import boto3, json
 sqs = boto3.client("sqs")

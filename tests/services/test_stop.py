@@ -69,7 +69,7 @@ def test_down_and_up_in_the_foreground_fail_if_the_state_cannot_be_saved(cluster
 
 
 def upload_without_majority(cluster):
-    """Only the events of the two uploads are acknowledged."""
+    """Uploads two objects while the cluster has no majority, so that their events must wait."""
     app = cluster.up(*WITH_MINISTACK)
     app.queue("seen")
     app.bucket("photos", app.queue("work"))

@@ -3,7 +3,8 @@
 import pytest
 from application import eventually
 
-# It tells `seen` of each batch, and fails at the item `bad` in the way that its variable names.
+# A function that sends each batch to `seen`, and fails at the item `bad` in the way that `WAY`
+# says.
 CODE = """
 import boto3, json, os
 sqs = boto3.client("sqs")

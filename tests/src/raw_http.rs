@@ -160,7 +160,7 @@ impl Api {
         drop(self.connect_and_send(request).await);
     }
 
-    /// Sends raw bytes on a new connection, and returns that.
+    /// Sends raw bytes on a new connection, and returns the connection.
     pub async fn connect_and_send(&self, request: &[u8]) -> TcpStream {
         let mut connection = TcpStream::connect(self.address).await.expect("connected");
         connection.write_all(request).await.expect("written");
@@ -198,7 +198,7 @@ pub async fn answer(request: reqwest::RequestBuilder) -> Answer {
 }
 
 impl Answer {
-    /// A header that must be there.
+    /// The value of a header. Panics if the header is missing.
     pub fn header(&self, name: &str) -> &str {
         let value = self.headers.get(name).map(|value| value.to_str());
         let value = value.unwrap_or_else(|| panic!("no header {name}: {self:#?}"));

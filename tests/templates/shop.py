@@ -1,6 +1,6 @@
 """Deploys the application with the CDK or with SAM, and uses it.
 
-As a program, it runs under `zonemq with`: `shop.py TOOL UPLOADS` deploys, uploads so many objects
+As a program, it runs under `zonemq with`: `shop.py TOOL UPLOADS` deploys, uploads UPLOADS objects
 a tenth of a second apart, and checks the table. With `--twice`, an upload may count twice.
 """
 
@@ -81,7 +81,7 @@ class Shop:
         self.app.s3.put_object(Bucket=self.outputs["Bucket"], Key=key, Body=b"picture")
 
     def seen(self, key, count=0):
-        """What a function has written, once that is so many different values."""
+        """Waits until a function has written `count` different values, and returns all values."""
 
         def values():
             found = self.app.dynamodb.get_item(
