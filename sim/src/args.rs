@@ -53,7 +53,7 @@ pub(crate) enum Args {
     },
 }
 
-/// Which run.
+/// The options that identify a run: its scenario, its seed, and changes to them.
 #[derive(Debug, clap::Args)]
 pub(crate) struct CaseArgs {
     /// Bundled scenario, a file that ends in .toml, or a failure that ends in .failure.toml
@@ -80,7 +80,7 @@ pub(crate) struct CaseArgs {
     pub(crate) failing_sync: Option<FailingSync>,
 }
 
-/// One run.
+/// The options of `run` and `replay`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct RunArgs {
     #[command(flatten)]
@@ -108,7 +108,7 @@ pub(crate) struct RunArgs {
     pub(crate) verdict: Option<PathBuf>,
 }
 
-/// A failing run, to be made small.
+/// The options of `shrink`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct ShrinkArgs {
     #[command(flatten)]
@@ -127,7 +127,7 @@ pub(crate) struct ShrinkArgs {
     pub(crate) enough: usize,
 }
 
-/// Many runs.
+/// The options of `explore`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct ExploreArgs {
     /// Bundled scenario, or a file that ends in .toml
@@ -159,7 +159,7 @@ pub(crate) struct GroupsArgs {
     pub(crate) spread: bool,
 }
 
-/// One trial for each bit.
+/// The options of `flips`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct FlipsArgs {
     /// Node whose data to damage
@@ -188,7 +188,7 @@ pub(crate) struct FlipsArgs {
     pub(crate) jobs: Option<usize>,
 }
 
-/// One run for each sync call.
+/// The options of `syncs`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct SyncsArgs {
     /// Bundled scenario, or a file that ends in .toml
@@ -211,7 +211,7 @@ pub(crate) struct SyncsArgs {
     pub(crate) jobs: Option<usize>,
 }
 
-/// A check of queue groups.
+/// The options of `groups`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct GroupCheckArgs {
     /// What to check
@@ -288,7 +288,7 @@ pub(crate) enum GroupCheck {
     Balance,
 }
 
-/// Planted bugs.
+/// The options of `bugs`.
 #[derive(Debug, clap::Args)]
 #[command(after_help = known_bugs())]
 pub(crate) struct BugsArgs {
@@ -303,7 +303,7 @@ pub(crate) struct BugsArgs {
     pub(crate) jobs: Option<usize>,
 }
 
-/// Counting instructions.
+/// The options of `instructions`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct InstructionsArgs {
     /// Fail if the count is over 5 % larger than in this file
@@ -320,7 +320,7 @@ pub(crate) struct InstructionsArgs {
     pub(crate) work_for_millis: Option<u64>,
 }
 
-/// Recording lessons.
+/// The options of `lecture`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct LectureArgs {
     /// Names of the lessons [default: all]
@@ -330,7 +330,7 @@ pub(crate) struct LectureArgs {
     pub(crate) out: Option<PathBuf>,
 }
 
-/// A lesson or a script.
+/// The options of `play`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct PlayArgs {
     /// Bundled lesson, or a file

@@ -1,5 +1,5 @@
-//! The build of zonemq on each node. In half of the runs, all nodes start with an old build. When a node restarts, it
-//! usually runs the new one by then.
+//! The build of zonemq on each node. In half of the runs, all nodes start with an old build. A restart usually upgrades
+//! a node to the new build.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU16, Ordering};
@@ -15,12 +15,12 @@ use crate::world::SimRandom;
 pub(crate) struct Installed {
     knows: Arc<AtomicU16>,
     /// The newest rules version of any build that the host has had.
-    most: Arc<AtomicU16>,
+    newest_ever: Arc<AtomicU16>,
 }
 
 impl Installed {
     fn new(RulesVersion(knows): RulesVersion) -> Installed {
-        Installed { knows: Arc::new(knows.into()), most: Arc::new(knows.into()) }
+        Installed { knows: Arc::new(knows.into()), newest_ever: Arc::new(knows.into()) }
     }
 
     /// Installs a build on a new machine.
@@ -34,12 +34,12 @@ impl Installed {
 
     /// Whether the host has an older build than before.
     pub(crate) fn is_downgraded(&self) -> bool {
-        self.knows() < RulesVersion(self.most.load(Ordering::Relaxed))
+        self.knows() < RulesVersion(self.newest_ever.load(Ordering::Relaxed))
     }
 
     fn replace(&self, RulesVersion(knows): RulesVersion) {
         self.knows.store(knows, Ordering::Relaxed);
-        self.most.fetch_max(knows, Ordering::Relaxed);
+        self.newest_ever.fetch_max(knows, Ordering::Relaxed);
     }
 
     /// Installs the newest build.
@@ -53,9 +53,9 @@ impl Installed {
 pub(crate) enum Builds {
     /// All nodes always have the newest build.
     Newest,
-    /// Nodes start with this old build.
+    /// Nodes start with this old build, and a restart may upgrade or downgrade them.
     Mixed(RulesVersion, SimRandom),
-    /// They start with this one, and each restart installs the newest.
+    /// Nodes start with this old build, and each restart installs the newest.
     Upgraded(RulesVersion),
 }
 
@@ -71,7 +71,7 @@ impl Builds {
         }
     }
 
-    /// Chooses the builds of a run randomly. No old one is older than the last release.
+    /// Chooses the builds of a run randomly. No build is older than the last release.
     fn draw(seed: u64) -> Builds {
         let random = SimRandom::new(seed, "builds");
         if random.draw(|rng| rng.random_bool(0.5)) {

@@ -55,18 +55,18 @@ pub(crate) enum Crash {
 pub(crate) struct Host {
     /// The node's id; 0 until it has joined.
     pub(crate) id: u64,
-    /// Its name, for example `n1`.
+    /// The host's name, for example `n1`.
     pub(crate) name: String,
-    /// Its zone, for example `a`.
+    /// The host's zone, for example `a`.
     pub(crate) zone: String,
     pub(crate) ip: IpAddr,
     pub(crate) api: SocketAddr,
     pub(crate) world: SimWorld,
-    /// What its node does, through all restarts.
+    /// Records the activity of the host's node, across restarts.
     pub(crate) recorder: Recorder,
     pub(crate) is_up: bool,
     pub(crate) build: Installed,
-    /// How it joins the cluster, if it is not one of the first nodes.
+    /// How the node joins the cluster. `None` for the initial nodes.
     pub(crate) joining: Option<Joining>,
     /// State that is shared with the software on the host.
     handle: NodeHandle,
@@ -90,7 +90,7 @@ pub(crate) struct Cluster {
     pub(crate) layout: Layout,
 }
 
-/// A host for clients. They share a few hosts, because each host makes each step of the simulation slower.
+/// A host for clients. The clients share a few hosts, because each host makes each step of the simulation slower.
 #[derive(Clone, Debug)]
 pub(crate) struct ClientHost {
     pub(crate) name: String,
@@ -166,7 +166,7 @@ impl Cluster {
         let name = format!("n{}", self.hosts.len() + 1);
         let ip = self.sim.lookup(name.as_str());
         let api = SocketAddr::new(ip, API_PORT);
-        // Running nodes first, as an operator would name them: each of the others costs a timeout.
+        // Running nodes come first, as an operator would list them, because each stopped node costs a timeout.
         let (up, down): (Vec<_>, Vec<_>) = self.hosts.iter().partition(|host| host.is_up);
         let nodes = up.iter().chain(&down).map(|host| host.api).collect();
         let host = Host {
@@ -211,7 +211,7 @@ impl Cluster {
         self.hosts.iter().map(|host| host.ip)
     }
 
-    /// With those of the routers.
+    /// The addresses of the clients' hosts and of the routers.
     pub(crate) fn client_ips(&self) -> impl Iterator<Item = IpAddr> {
         self.clients.iter().map(|client| client.ip).chain(self.router_ips())
     }
@@ -320,7 +320,7 @@ impl Cluster {
         self.replica(index, GroupId::CLUSTER)
     }
 
-    /// The same for any group.
+    /// The replica of any group on a host, while its node is running and ready.
     pub(crate) fn replica(&self, index: HostIndex, group: GroupId) -> Option<Arc<Group>> {
         let handle = &self.host(index).handle;
         handle.with(|state| state.groups.iter().find(|it| it.id() == group).cloned())
@@ -333,7 +333,7 @@ impl Cluster {
         self.indexes().flat_map(of_host).collect()
     }
 
-    /// The position of the node on a host, while it runs.
+    /// The Raft status of the cluster's own group on a host, while its node runs.
     pub(crate) fn status(&self, index: HostIndex) -> Option<GroupStatus> {
         self.group(index).map(|group| group.status())
     }
@@ -343,7 +343,7 @@ impl Cluster {
         self.leader_of(GroupId::CLUSTER)
     }
 
-    /// The same for any group.
+    /// The leader of any group with the highest term, according to the nodes.
     pub(crate) fn leader_of(&self, group: GroupId) -> Option<HostIndex> {
         let led_term = |index| self.replica(index, group)?.led_term();
         let led = self.indexes().filter_map(|index| Some((led_term(index)?, index)));
@@ -361,7 +361,7 @@ impl Cluster {
         self.voters_of(GroupId::CLUSTER)
     }
 
-    /// The same for any group.
+    /// The voters of any group, according to the replica with the longest log.
     pub(crate) fn voters_of(&self, group: GroupId) -> BTreeSet<u64> {
         let groups = self.indexes().filter_map(|index| self.replica(index, group));
         let best = groups.max_by_key(|group| group.status().last_log_index);
@@ -378,7 +378,7 @@ impl Cluster {
             voters.map(|(id, _)| *id).collect::<BTreeSet<u64>>()
         });
         let voters = members.all_voters();
-        // Before the log contains the voters, all first nodes vote.
+        // Before the log contains the voters, all initial nodes vote.
         let are_wanted = wanted.is_empty() || wanted == voters;
         (are_wanted && !members.is_joint()).then(|| voters.into_iter().collect())
     }
@@ -391,7 +391,7 @@ impl Cluster {
         Members {
             nodes: nodes.collect(),
             leader: self.leader().map(|index| self.host(index).id),
-            // Nodes that join or leave are to get their share of faults.
+            // Empty, so that faults also hit nodes that are joining or leaving.
             without_vote: Vec::new(),
         }
     }
@@ -401,7 +401,7 @@ impl Cluster {
         self.indexes().filter(|index| ids.contains(&self.host(*index).id)).collect()
     }
 
-    /// Describes the position of each node.
+    /// Describes the role, the term and the log indexes of each node.
     pub(crate) fn describe_positions(&self) -> String {
         let nodes = self.indexes().map(|index| {
             let name = &self.host(index).name;
@@ -444,7 +444,7 @@ fn zone_name(number: u64) -> String {
     letter.to_string()
 }
 
-/// Installs the software on a host. It starts now, and whenever the host is started.
+/// Installs the software on a host. The software starts now, and whenever the host is started.
 fn install(sim: &mut Sim<'static>, host: &Host, config: NodeConfig, addresses: &AddressBook) {
     let software = Software {
         world: host.world.clone(),

@@ -1,4 +1,4 @@
-//! The real regional router, on a host of its own. For the faults of nodes, it is a client outside of all zones.
+//! The real regional router, on a host of its own. Faults treat the router as a client outside of all zones.
 
 use std::net::{IpAddr, SocketAddr};
 
@@ -15,14 +15,14 @@ use crate::world::SimWorld;
 #[derive(Clone, Debug)]
 pub(crate) struct Router {
     pub(crate) address: SocketAddr,
-    /// Which clients of a scenario use it.
+    /// Which clients of a scenario use this router.
     pub(crate) clients: ClientAddress,
-    /// The zone whose clients it serves, and whose distances it has. `None` if it serves all.
+    /// The router's zone, which determines its clients and its latencies. `None` if it serves all zones.
     pub(crate) zone: Option<String>,
 }
 
 impl Cluster {
-    /// Starts a router with these addresses of nodes, and returns its own.
+    /// Starts a router in front of these nodes, and returns its address.
     pub(crate) fn start_router(
         &mut self,
         nodes: Vec<SocketAddr>,

@@ -14,7 +14,7 @@ use super::injector::Injector;
 use crate::cluster::{Cluster, HostIndex};
 use crate::world::disk::DiskFaults;
 
-/// A rule for packets from the first hosts to the second ones.
+/// The senders, the receivers, and the rule for packets between them.
 pub(super) type LinkFault = (Vec<IpAddr>, Vec<IpAddr>, LinkRule);
 
 impl Injector {
@@ -91,7 +91,8 @@ impl Injector {
             Kind::CutOutbound => vec![(inside, nodes, cut)],
             Kind::CutClients => both(&inside, &clients, cut),
             Kind::LoseResponses => {
-                // As on real processes, the router's probes are spared, and its clients lose the responses of its node.
+                // As on real processes, the router still gets responses, so its probes succeed. If the fault hits the
+                // leader, the router's clients lose their responses.
                 clients.retain(|it| !routers.contains(it));
                 if cluster.leader().is_some_and(|it| hosts.contains(&it)) {
                     inside.extend(routers);
@@ -106,7 +107,8 @@ impl Injector {
         }
     }
 
-    /// Unless the scenario says which, blocked packets are retransmitted later, or lost with the connection.
+    /// The rule of a cut link: blocked packets are either retransmitted later, or lost with the connection. Unless the
+    /// scenario chooses, the seed does.
     fn cut(&self) -> LinkRule {
         let is_lost = match self.network.cut {
             Some(cut) => cut == Cut::Drop,
@@ -115,7 +117,7 @@ impl Injector {
         LinkRule::passing(if is_lost { Passage::Swallowed } else { Passage::Held })
     }
 
-    /// The same kinds of faults for individual links.
+    /// The links and rules of a fault whose target is a list of links.
     fn between(&self, cluster: &Cluster, fault: &Fault, members: &Members) -> Vec<LinkFault> {
         let rule = match fault.kind {
             Kind::Isolate => self.cut(),

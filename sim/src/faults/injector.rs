@@ -39,7 +39,7 @@ pub(super) struct Active {
     pub(super) disk: DiskFaults,
     /// Hosts that must not run now.
     pub(super) down: Vec<HostIndex>,
-    /// The time of its next restart.
+    /// When this fault next restarts a node, in a restart storm or a rolling restart.
     next_restart: Option<Duration>,
     pause: Duration,
 }
@@ -64,17 +64,17 @@ pub(crate) struct Injector {
     pub(super) leaving: BTreeSet<HostIndex>,
     /// Whether the leader is killed at the next change of voters.
     pub(super) kills_leader_in_joint: bool,
-    /// The nodes that were restarted with a new build when all faults ended.
+    /// The number of nodes that were restarted with a new build when all faults ended.
     pub(super) last_upgrades: usize,
     pub(crate) log: Vec<LogLine>,
     /// The faults of the plan that were injected, for reports.
     pub(crate) faults: Vec<zonemq_report::Fault>,
-    /// What was done to nodes outside of the plan.
+    /// Kills and upgrades of nodes that are not in the plan, for reports.
     pub(crate) surprises: Vec<zonemq_report::Fault>,
     pub(crate) hits: FaultHits,
     pub(crate) violations: Vec<String>,
     pub(super) links_are_stale: bool,
-    /// The links between zones without faults.
+    /// The properties of the links between zones, before any fault.
     pub(super) network: Network,
     /// Earlier states of disks, if one will be rolled back.
     pub(super) disk_histories: Option<DiskHistories>,
@@ -154,7 +154,7 @@ impl Injector {
         self.apply(cluster, now);
     }
 
-    /// Restarts nodes like a supervisor.
+    /// Schedules the restart of a node, like a supervisor.
     pub(super) fn start_later(&mut self, cluster: &Cluster, index: HostIndex) {
         self.restarts.insert(index, cluster.now() + SUPERVISOR_PAUSE);
     }
@@ -213,8 +213,8 @@ impl Injector {
         let mut members = cluster.members();
         self.random.draw(|rng| members.nodes.shuffle(rng));
         // Empty if no node has this role at the moment.
-        let met = fault.target.nodes().resolve(&members);
-        let mut hosts = cluster.hosts_of(&met.unwrap_or_default());
+        let targets = fault.target.nodes().resolve(&members);
+        let mut hosts = cluster.hosts_of(&targets.unwrap_or_default());
         let mut why = format!("no node is {} at that moment", fault.target);
         if fault.kind.damages_a_file() && !hosts.is_empty() {
             hosts = Vec::from_iter(self.host_to_damage(cluster, hosts));
@@ -226,7 +226,7 @@ impl Injector {
             return self.hits.miss(number, &kind, &why);
         }
         let links = self.links(cluster, &fault, &hosts, &members);
-        // It is active all the same, since a second kill keeps a node down for longer.
+        // A fault without an effect still becomes active, because a second kill keeps a node down for longer.
         match why_no_effect(cluster, (fault.kind, lasts), &hosts, &links) {
             Some(why) => self.hits.miss(number, &kind, why),
             None => self.hits.hit(number),
@@ -283,7 +283,7 @@ impl Injector {
                     cluster.host(index).world.disk().replace();
                     self.note(now, format!("the disk of {} is empty", cluster.host(index).name));
                     self.destroyed.insert(index);
-                    // The data that it refused to read is gone.
+                    // The data that the node refused to read is gone.
                     self.refused.remove(&index);
                 }
             }
@@ -398,7 +398,7 @@ impl Injector {
             }
             active.next_restart = Some(now + active.pause);
             if active.kind == Kind::RestartStorm {
-                // They are restarted in the same step.
+                // `apply` restarts these nodes in the same step.
                 for index in &active.hosts {
                     cluster.crash(*index, Crash::Process);
                 }
@@ -437,7 +437,7 @@ impl Injector {
     }
 }
 
-/// The number of nodes for this share: at least one.
+/// The given fraction of `of` nodes, rounded up to at least one.
 #[expect(clippy::cast_precision_loss, reason = "a few nodes")]
 fn share(of: usize, share: f64) -> usize {
     (1..of).find(|count| *count as f64 >= of as f64 * share).unwrap_or(of)

@@ -8,7 +8,7 @@ use super::injector::{Active, Injector};
 use crate::cluster::joining::JoinRequest;
 use crate::cluster::{Cluster, Crash, HostIndex};
 
-/// Maximum number of hosts, because each host makes each step slower.
+/// Maximum number of nodes that join, because each host makes each step slower.
 const MAX_NEW_NODES: usize = 4;
 /// Probability per millisecond, so that the leader is killed at any point of the change.
 const KILL_PROBABILITY: f64 = 0.3;
@@ -19,7 +19,7 @@ impl Injector {
         let is_leaving = |index: &HostIndex| self.leaving.contains(index);
         active.hosts.retain(|index| !is_leaving(index));
         active.hosts.truncate(1);
-        // One of the first nodes must stay, because clients only know these.
+        // One of the initial nodes must stay, because clients only know these.
         let initial_nodes = cluster.initial_nodes();
         let leave = (0..initial_nodes).filter(|index| is_leaving(&HostIndex(*index)));
         let is_last = leave.count() + 1 >= initial_nodes;

@@ -1,4 +1,5 @@
-//! Names everything that a run does to its nodes, for its report: the faults of the plan, and the surprises beside it.
+//! Describes the faults of a run for its report: those of the plan, and *surprises*, which are unplanned kills and
+//! upgrades.
 
 use std::time::Duration;
 
@@ -35,7 +36,8 @@ impl Injector {
         self.note(now, words);
     }
 
-    /// Notes that a host is stopped now, outside of the plan: for this time, or for ever. `what` follows its name.
+    /// Notes that a host is stopped now, outside of the plan: for the time `lasts`, or for ever. The description is the
+    /// host's name followed by `what`.
     pub(super) fn name_surprise(
         &mut self,
         cluster: &Cluster,

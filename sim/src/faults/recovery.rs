@@ -59,16 +59,16 @@ impl Injector {
         };
         let members = cluster.hosts_of(&voters);
         let minority = (members.len() - 1) / 2;
-        let mut whole = members.clone();
-        whole.retain(|index| !self.destroyed.contains(index) && !self.refused.contains(index));
-        whole.retain(|index| self.damaged() != Some(*index));
-        let harmed = members.len() - whole.len();
-        let most = minority.saturating_sub(harmed);
+        let mut intact = members.clone();
+        intact.retain(|index| !self.destroyed.contains(index) && !self.refused.contains(index));
+        intact.retain(|index| self.damaged() != Some(*index));
+        let impaired = members.len() - intact.len();
+        let most = minority.saturating_sub(impaired);
         if most == 0 {
             return;
         }
         let count = self.random.draw(|rng| {
-            whole.shuffle(rng);
+            intact.shuffle(rng);
             rng.random_range(1..=most)
         });
         let Some(placement) = cluster.placement() else {
@@ -77,14 +77,14 @@ impl Injector {
         if cluster.unsettled_queue_group(&self.gone()).is_some() && cluster.hosts.len() > members.len() {
             return;
         }
-        for index in whole.into_iter().take(count) {
-            let is_harmed = |it: &&HostIndex| {
+        for index in intact.into_iter().take(count) {
+            let is_impaired = |it: &&HostIndex| {
                 **it == index
                     || self.damaged() == Some(**it)
                     || [&self.dead, &self.destroyed, &self.refused].iter().any(|all| all.contains(it))
             };
             let loses_majority =
-                |voters: &Vec<u64>| 2 * cluster.hosts_of(voters).iter().filter(is_harmed).count() >= voters.len();
+                |voters: &Vec<u64>| 2 * cluster.hosts_of(voters).iter().filter(is_impaired).count() >= voters.len();
             if placement.iter().any(loses_majority) {
                 continue;
             }

@@ -9,7 +9,7 @@ use super::injector::Injector;
 use crate::cluster::Cluster;
 
 impl Injector {
-    /// Cuts off those that were planned to last longer.
+    /// Ends the faults of workers in the report at `now`, if they were planned to last longer.
     pub(super) fn end_faults_of_workers(&mut self, now: Duration) {
         let end = micros(self.scenario_time(now));
         let all = self.faults.iter_mut();
@@ -18,7 +18,7 @@ impl Injector {
         }
     }
 
-    /// The workers know the plan, and so need nothing but the clock.
+    /// Only records a fault of workers. The workers know the plan, and apply the fault themselves at its time.
     pub(super) fn note_fault_of_workers(&mut self, cluster: &Cluster, planned: &Planned) {
         let number = planned.number;
         let kind = planned.fault.kind.to_string();

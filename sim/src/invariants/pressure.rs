@@ -1,5 +1,5 @@
-//! Checks that a cluster keeps serving while its disks or its memory are full, or it has too much load. That a refused
-//! message never appears is a matter of the judge.
+//! Checks that a cluster keeps serving while its disks or its memory are full, or it has too much load. The judge
+//! checks that a refused message never appears.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -28,7 +28,7 @@ enum CallKind {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum End {
-    /// With the time of the response.
+    /// The call succeeded at this time, in microseconds.
     Served(u64),
     Throttled,
     Failed,
@@ -72,7 +72,7 @@ fn calls(events: &[Event]) -> Vec<Call> {
             EventKind::Ok { call, .. } => (call, End::Served(*at)),
             EventKind::Failed { call, code } if is_throttling(code) => (call, End::Throttled),
             EventKind::Failed { call, .. } => (call, End::Failed),
-            // A refusal of which a part or an earlier attempt may be stored.
+            // The call was refused for overload, but a part of it or an earlier attempt may be stored.
             EventKind::Unknown { call, why } if why.contains(&CommandError::Overloaded.to_string()) => {
                 (call, End::Throttled)
             }
@@ -89,7 +89,7 @@ fn is_disturbed(call: &Call, faults: &[&Fault]) -> bool {
     faults.iter().any(|fault| fault.from < call.at + within && call.at < fault.to + within)
 }
 
-/// Describes the first call that counts, and after which none of its kind succeeded in time.
+/// Describes the first call that `counts` selects and after which no call of its kind succeeded in time.
 fn unserved(calls: &[Call], counts: impl Fn(&Call) -> bool) -> Option<String> {
     let served = calls.iter().filter_map(|it| match it.end {
         End::Served(at) => Some((at, it.kind)),
@@ -118,8 +118,9 @@ pub(crate) fn with_full_disks(events: &[Event], faults: &[Fault]) -> Option<Stri
     Some(unserved(&calls(events), counts)? + ", while disks were full")
 }
 
-/// While memory or throttled disks are the only limit, each call is served or refused in time, and each kind goes on.
-/// Consumers are never throttled, nor are senders once the disks are fast again. Clients work `until` then.
+/// While memory or throttled disks are the only limit, each call is served or refused in time, and calls of each kind
+/// keep succeeding. Consumers are never throttled, nor are senders once the disks are fast again. `until` is the time
+/// at which the senders stop.
 pub(crate) fn with_backpressure(events: &[Event], faults: &[Fault], until: Duration) -> Option<String> {
     let calls = calls(events);
     let (throttled, others) = split(faults, Kind::ThrottledDisk);
@@ -139,7 +140,7 @@ pub(crate) fn with_backpressure(events: &[Event], faults: &[Fault], until: Durat
     wrong.or_else(|| unserved(&calls, counts))
 }
 
-/// Describes a node whose states take more than half of its budget, so that a snapshot could end it.
+/// Describes a node whose states take more than half of its budget, so that a snapshot could exhaust its memory.
 pub(crate) fn out_of_memory(cluster: &Cluster) -> Option<String> {
     let mut used = BTreeMap::new();
     for (host, group) in cluster.replicas() {
@@ -172,7 +173,7 @@ mod tests {
         }
     }
 
-    /// A delete each second, which is answered at once up to some time.
+    /// One delete each second. Those before the second `answered_until` are answered at once, and the others never.
     fn deletes(answered_until: u64) -> Vec<Event> {
         let calls = (0..60).flat_map(|second| {
             let at = second * SECOND;

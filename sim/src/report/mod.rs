@@ -41,7 +41,7 @@ pub(crate) fn print_summary(args: &RunArgs, timeline: &Timeline) {
     for condition in &timeline.conditions {
         println!("{condition}");
     }
-    // Otherwise the faults follow among all other events.
+    // With `--verbose`, `print` lists the faults among all other events.
     for fault in timeline.faults.iter().filter(|_| !args.verbose) {
         let at = Duration::from_micros(fault.from).as_secs_f64();
         println!("{at:>7.2} s  {}", fault.words);

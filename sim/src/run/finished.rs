@@ -15,7 +15,7 @@ pub(crate) struct Finished {
     pub(crate) verdict: Verdict,
     pub(crate) happened: Vec<LogLine>,
     pub(crate) summary: String,
-    /// For each queue of a drawn application, the features that it has really had.
+    /// For each queue of a drawn application, the features that have had an effect on it.
     pub(crate) features: Vec<String>,
     /// Acknowledged messages that are lost.
     pub(crate) lost: u64,
@@ -25,7 +25,7 @@ pub(crate) struct Finished {
     pub(crate) coverage: BTreeMap<String, u64>,
     pub(crate) nodes: Vec<Node>,
     pub(crate) faults: Vec<Fault>,
-    /// What was done to nodes outside of the plan. The figures of faults do not count it.
+    /// Kills and upgrades of nodes that are not in the plan. The figures of faults leave them out.
     pub(crate) surprises: Vec<Fault>,
     /// How the seed has changed the nodes, in sentences.
     pub(crate) conditions: Vec<String>,

@@ -69,7 +69,8 @@ pub(crate) fn simulation(seed: u64) -> Sim<'static> {
     simulation_with_jitter(seed, Duration::from_millis(1))
 }
 
-/// The same, with this much random latency at most. turmoil draws it in another way on 32 bits than on 64.
+/// Like [`simulation`], with a random latency of at most `jitter`. turmoil draws different latencies on 32-bit and
+/// 64-bit targets.
 pub(crate) fn simulation_with_jitter(seed: u64, jitter: Duration) -> Sim<'static> {
     determinism::begin(seed, EPOCH);
     turmoil::Builder::new()
@@ -193,8 +194,8 @@ fn length_of_work(scenario: &Scenario, case: &Case) -> anyhow::Result<Duration> 
     Ok(chosen.context("the length of the work")?.unwrap_or(scenario.run.seconds))
 }
 
-/// If zones are apart, each gets a router, which pays the distances for its clients. A drawn application measures no
-/// latency, and runs faster with one.
+/// Starts the routers. If there is latency between zones, each zone gets its own router. A drawn application measures
+/// no latency, so it gets a single router, which runs faster.
 fn start_routers(cluster: &mut Cluster, load: &Load, network: &Network) {
     let zones = match load.address {
         ClientAddress::Zone => Vec::new(),
@@ -207,7 +208,7 @@ fn start_routers(cluster: &mut Cluster, load: &Load, network: &Network) {
     }
 }
 
-/// Returns the zone of each client.
+/// Starts the clients and the operators, and returns the zone of each client.
 fn start_clients(
     cluster: &mut Cluster,
     pool: &ClientPool,
@@ -265,7 +266,7 @@ struct Run {
     disk: DiskSettings,
     /// The number of hosts whose disks have these settings. New hosts can join.
     configured_disks: usize,
-    /// If the run must make progress.
+    /// The checks of progress, if the scenario asks for them.
     progress: Option<Progress>,
     /// A queue is empty if nothing arrives for this long.
     quiet: Duration,

@@ -85,15 +85,15 @@ pub(crate) fn workers(
 /// Starts the clients on their hosts, and the operators on the first one.
 pub(crate) fn start(cluster: &mut Cluster, clients: Vec<Task>, operators: Vec<Task>) {
     let hosts = cluster.clients().to_vec();
-    let mut crews: Vec<Vec<Task>> = hosts.iter().map(|_| Vec::new()).collect();
-    crews[0] = operators;
+    let mut tasks_by_host: Vec<Vec<Task>> = hosts.iter().map(|_| Vec::new()).collect();
+    tasks_by_host[0] = operators;
     for (number, client) in clients.into_iter().enumerate() {
-        crews[number % hosts.len()].push(client);
+        tasks_by_host[number % hosts.len()].push(client);
     }
-    for (host, crew) in hosts.iter().zip(crews) {
+    for (host, tasks) in hosts.iter().zip(tasks_by_host) {
         cluster.sim.client(host.name.as_str(), async move {
-            let mut at_work: JoinSet<()> = crew.into_iter().collect();
-            while let Some(done) = at_work.join_next().await {
+            let mut running: JoinSet<()> = tasks.into_iter().collect();
+            while let Some(done) = running.join_next().await {
                 done?;
             }
             Ok(())

@@ -1,5 +1,5 @@
-//! A leader answers reads and empty receives without waiting for the disks of its followers, but only while it leads. It
-//! is deposed in two ways, and is asked after its successor has acknowledged a send.
+//! A leader answers reads and empty receives without waiting for the disks of its followers, but only while it leads.
+//! This check deposes the leader in two ways, and queries it after its successor has acknowledged a send.
 
 use std::time::Duration;
 

@@ -1,5 +1,5 @@
-//! `cargo sim groups`: checks that follow a script, because no scenario can make them. The judge accepts no loss, so it
-//! cannot follow a recovery, and it does not see the size of a log.
+//! `cargo sim groups`: checks that follow a script, because no scenario can express them. For example, the judge
+//! accepts no loss, so it cannot check a recovery, and it does not see the size of a log.
 
 mod abandoned_home;
 mod access_keys;

@@ -32,7 +32,7 @@ pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
     let result = hosts.into_iter().try_for_each(|host| {
         operator.contact = host;
         let pause = Duration::from_millis(random.draw(|rng| rng.random_range(10..30)));
-        // The leader measures its distance while it has something to propose.
+        // The leader measures its round-trip time while it has something to propose.
         for _ in 0..40 {
             operator.sqs("SendMessage", QUEUE, json!({"MessageBody": "m"}))?;
         }

@@ -84,7 +84,8 @@ fn is_lesson(bug: Bug) -> bool {
 /// The arguments of the simulator, separated by spaces.
 fn arguments(bug: Bug, seed: u64, trial: Trial) -> String {
     let scenario = scenario_for(bug);
-    // A lesson names its bug by the rule that it removes. Its file can name one too.
+    // A lesson names its bug by the rule that it removes. The lesson's file can remove a rule too, so the control run
+    // must override that.
     if let Some((lesson, _)) = scenario.split_once(" --without ") {
         return match trial {
             Trial::Injected => scenario.to_owned(),

@@ -22,7 +22,7 @@ struct LinkState {
     waiting: Vec<Waker>,
 }
 
-/// All links of the simulated network. They can be broken here. Clones share them.
+/// All links of the simulated network. Faults change the links through this type. Clones share the links.
 #[derive(Clone, Debug)]
 pub(crate) struct Fabric {
     pub(super) state: Arc<Mutex<FabricState>>,
@@ -35,23 +35,24 @@ pub(super) struct FabricState {
     /// Rules by sender and receiver.
     links: BTreeMap<(IpAddr, IpAddr), LinkState>,
     /// Hosts without power, which neither send nor receive.
-    dark: BTreeSet<IpAddr>,
-    /// Ports whose process is dead. Its system refuses connections at once, whereas turmoil would never answer.
+    without_power: BTreeSet<IpAddr>,
+    /// Ports whose process is dead. A real system refuses connections at once, whereas turmoil would never answer.
     pub(super) closed: BTreeSet<SocketAddr>,
-    /// By sender and receiver: what happens to replies instead, on connections that the receiver has opened.
+    /// By sender and receiver: a passage that overrides the link's rule for replies, on connections that the receiver
+    /// has opened.
     pub(super) replies: BTreeMap<(IpAddr, IpAddr), Passage>,
-    /// The openers' ends of connections that were reset while their link held all packets.
+    /// The client addresses of connections that were reset while their link held all packets.
     pub(super) reset: BTreeSet<SocketAddr>,
     /// Hosts that read slowly, with their bytes per second on each connection.
     pub(super) slow_readers: BTreeMap<IpAddr, usize>,
-    /// Only a script has them.
+    /// The gates of connections between nodes. Only lessons and scripts of the sandbox have gates.
     pub(super) gates: Option<Gates>,
 }
 
 impl FabricState {
     pub(super) fn rule(&self, from: IpAddr, to: IpAddr) -> LinkRule {
         let mut rule = self.links.get(&(from, to)).map_or_else(LinkRule::default, |link| link.rule);
-        if self.dark.contains(&from) || self.dark.contains(&to) {
+        if self.without_power.contains(&from) || self.without_power.contains(&to) {
             rule.passage = Passage::Held;
         }
         rule
@@ -105,9 +106,9 @@ impl Fabric {
     pub(crate) fn set_power(&self, host: IpAddr, is_on: bool) {
         let mut state = self.state.lock();
         if is_on {
-            state.dark.remove(&host);
+            state.without_power.remove(&host);
         } else {
-            state.dark.insert(host);
+            state.without_power.insert(host);
         }
         state.wake_all();
     }

@@ -96,7 +96,7 @@ fn followers_wait_for_an_idle_leader_unless_its_process_has_ended() {
         panic!("{elected_at:?}");
     };
     assert!((14.0..14.3).contains(&after_the_kill), "{elected_at:?}");
-    // It is cut off just after a heartbeat, at 23.1 s.
+    // The leader is cut off just after a heartbeat, at 23.1 s.
     assert!((23.6..24.2).contains(&after_the_cut), "{elected_at:?}");
 }
 

@@ -23,7 +23,7 @@ fn simulate(code: i32, arguments: &[&str]) -> String {
     text
 }
 
-/// A scenario of five seconds: what is run many times in one test must be short.
+/// A scenario of five seconds, for tests that make many runs.
 const SHORT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/scenarios/short.toml");
 
 fn scenarios() -> Vec<String> {

@@ -29,7 +29,7 @@ pub(super) use slow_readers::check_slow_readers;
 
 const SECOND: Duration = Duration::from_secs(1);
 const QUEUE: &str = "q";
-/// As many as there are partitions.
+/// One message for each partition.
 const MESSAGES: usize = 4;
 
 /// A cluster with one queue behind a router.
@@ -38,7 +38,8 @@ struct Region {
     router: SocketAddr,
 }
 
-/// A waiting receive outlasts its node, takes messages once, and leaves nothing behind there. Returns the violations.
+/// A waiting receive outlasts its node, takes messages once, and leaves no waiting receive on that node. Returns the
+/// violations.
 pub(super) fn check_resumed_receives(seed: u64) -> anyhow::Result<Vec<String>> {
     let mut region =
         Region::start(Operator::in_three_zones(seed, 1, if seed.is_multiple_of(3) { 0 } else { 3 })?, None)?;
@@ -111,7 +112,8 @@ pub(super) fn check_balance(seed: u64) -> anyhow::Result<Vec<String>> {
 impl Region {
     fn start(mut operator: Operator, stranger: Option<SocketAddr>) -> anyhow::Result<Region> {
         if operator.cluster.seed % 2 == 1 {
-            // No request fits into a frame, so the router uses HTTP. Later clusters of this run find the limit set.
+            // No request fits into a frame, so the router uses HTTP. The limit stays set for later clusters of this
+            // run.
             make_small([(Limit::BytesInAFrame, 1)].into());
         }
         operator.create_queue(QUEUE, &json!({}))?;
@@ -125,7 +127,7 @@ impl Region {
         self.operator.finish(self.operator.begin_at(self.router, sqs(action, QUEUE, input)))?
     }
 
-    /// The node that the router uses. The operator uses another one from now on.
+    /// Returns the leader, which is the node that the router uses. The operator uses another node from now on.
     fn used_node(&mut self) -> anyhow::Result<HostIndex> {
         self.operator.settle()?;
         self.operator.pass(3 * SECOND)?;
@@ -222,7 +224,8 @@ impl Region {
         Ok(())
     }
 
-    /// The first node never learns that its receiver has hung up. Unless that has moved before, only its lease stops it.
+    /// The first node never learns that its receiver has hung up. Unless the receive has already moved to another node,
+    /// only its lease ends it.
     fn lost_reset(&mut self, hangs_up_after: Duration) -> anyhow::Result<()> {
         let node = self.used_node()?;
         let receiver = self.wait(20)?;
@@ -291,8 +294,8 @@ impl Region {
         }
         let slow = LinkRule { latency_millis: millis(latency), ..LinkRule::default() };
         self.operator.set_links(&[node], slow);
-        // The node's groups elect other leaders. Until these have measured its links, they try to hand their groups back,
-        // which stops them for seconds.
+        // The node's groups elect other leaders. Until the new leaders have measured the node's links, they try to hand
+        // leadership back, which stalls their groups for seconds.
         self.operator.pass(20 * SECOND)?;
         let receiver = self.wait(20)?;
         self.operator.pass(5 * SECOND)?;
@@ -321,7 +324,7 @@ impl Region {
         Ok(())
     }
 
-    /// Lets the router reach this node again. One of those messages must have been taken.
+    /// Lets the router reach this node again. Exactly one message of `send_to_partitions` must have been taken.
     fn expect_rest(&mut self, node: HostIndex) -> anyhow::Result<()> {
         self.set_link(node, Passage::Open, Passage::Open);
         let rest = self.operator.receive_all(QUEUE)?.len();

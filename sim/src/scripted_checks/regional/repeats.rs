@@ -140,7 +140,8 @@ impl Region {
         Ok(())
     }
 
-    /// The queue is spread, and the held sends reach their node, at these times after the router has lost that node.
+    /// The router loses its node. After the time `spread`, the queue is spread. After the time `arrival`, the held
+    /// sends reach that node.
     fn spread_meanwhile(&mut self, [spread, arrival]: [Duration; 2]) -> anyhow::Result<()> {
         let node = self.used_node()?;
         self.open_connections()?;
@@ -176,7 +177,8 @@ impl Region {
         Ok(())
     }
 
-    /// The repeat is stored and the queue is spread, before the first attempt reaches its node under a valid lease.
+    /// The first attempt reaches its node under a valid lease, but only after the repeat is stored and the queue is
+    /// spread.
     fn late_attempt(&mut self, phase: Duration) -> anyhow::Result<()> {
         let node = self.used_node()?;
         let link = (self.router.ip(), self.operator.cluster.host(node).ip);

@@ -21,10 +21,10 @@ use crate::world::{SimNetwork, SimRandom};
 const LARGE: &str = "large";
 const LARGE_MESSAGES: usize = 4;
 const LARGE_BYTES: usize = 500_000;
-/// The message of the client that reads at once. It shares its pool of memory with the large responses.
+/// The size of the messages of the client that reads at once. Its responses use the same memory pool as the large ones.
 const QUIET_BYTES: usize = 200_000;
 const RUN: Duration = Duration::from_secs(20);
-/// The request timeout, with time for the way.
+/// The request timeout, plus time for the network.
 const RESPONSE_LIMIT: Duration = Duration::from_millis(10_200);
 /// How long ago a message may have been taken when it arrives.
 const AGE_LIMIT: Duration = SECOND;
