@@ -17,8 +17,8 @@ use crate::search::syncs::FailingSync;
 pub(crate) const FILE_END: &str = ".failure.toml";
 const DEFAULT_SEED: u64 = 1;
 
-/// The calls to make for each client: their numbers, and the earliest time of each in milliseconds. So leaving out
-/// calls does not shift the others.
+/// The calls to make for each client: their numbers, and the earliest time of each in milliseconds. With these times,
+/// leaving out a call does not shift the others.
 pub(crate) type Calls = BTreeMap<String, Vec<(u64, u64)>>;
 
 /// Reads a file or a pipe in any encoding that editors write.
@@ -66,7 +66,7 @@ pub(crate) struct Case {
     pub(crate) calls: Option<Calls>,
     /// A sync call of a node that fails.
     pub(crate) failing_sync: Option<FailingSync>,
-    /// The file from which this was read.
+    /// The file from which this case was read.
     #[serde(skip)]
     pub(crate) file: Option<String>,
 }
@@ -103,13 +103,13 @@ impl Case {
                 file: None,
             });
         }
-        let says_more = args.seed.is_some()
+        let has_other_options = args.seed.is_some()
             || args.only.is_some()
             || args.plant.is_some()
             || args.groups.queue_groups.is_some()
             || args.duration.or(args.seconds).is_some()
             || args.failing_sync.is_some();
-        if says_more {
+        if has_other_options {
             bail!("a failure's file says by itself what its seed, length, faults and bug are: leave them out");
         }
         let path = &args.scenario;
@@ -118,7 +118,7 @@ impl Case {
         Ok(Case { file: Some(path.clone()), ..case })
     }
 
-    /// Its scenario, with what the seed draws of it.
+    /// The case's scenario, with the cluster, the network and the switches that the seed chooses.
     pub(crate) fn scenario(&self) -> anyhow::Result<Scenario> {
         let mut scenario = scenario(&self.scenario)?;
         if scenario.workload.drawn && scenario.cluster.is_unset() {
@@ -170,7 +170,7 @@ impl Case {
 
     /// The command line that gives the run to a subcommand, such as `replay`.
     pub(crate) fn command_line(&self, subcommand: &str) -> String {
-        // Whoever has installed a package has no clone of the repository.
+        // Users of a package have no clone of the repository, so `cargo sim` would not work for them.
         let program = std::env::var_os("CARGO").map_or("zonemq-sim", |_| "cargo sim");
         let command = format!("{program} {subcommand}");
         if let Some(file) = &self.file {

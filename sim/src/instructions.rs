@@ -28,18 +28,18 @@ use crate::world::{EPOCH, last_step};
 
 const SEED: u64 = 1;
 const CLIENT_HOSTS: u64 = 3;
-/// Clients that send, and as many that receive and delete, all without a pause.
+/// The number of senders, and also the number of clients that receive and delete. None of them pauses.
 const CLIENTS: u64 = 6;
 /// Simulated time. Under valgrind, a simulated second takes half a minute.
 const SHORT_RUN: Duration = Duration::from_millis(300);
 const LONG_RUN: Duration = Duration::from_secs(1);
-/// The simulation itself and its clients.
+/// The crates of the simulation itself and of its clients, whose instructions are not counted.
 const HARNESS_CRATES: [&str; 6] =
     ["turmoil", "zonemq_history", "zonemq_scenario", "zonemq_sim", "zonemq_sim_determinism", "zonemq_workload"];
 /// The count may exceed the recorded one by this much.
 const TOLERANCE_PERCENT: u64 = 5;
 
-/// An earlier count, as a file has it.
+/// An earlier count, read from the file of `--recorded`.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Recorded {

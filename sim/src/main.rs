@@ -38,7 +38,7 @@ use crate::report::{HARNESS_FAILED, timeline};
 use crate::search::bit_flips;
 use crate::search::{bugs, explore, kinds, shrink, syncs};
 
-/// The nodes' own.
+/// The same allocator as in the server.
 #[cfg(unix)]
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
@@ -69,7 +69,7 @@ fn dispatch(args: &Args) -> anyhow::Result<ExitCode> {
         zonemq_sim_determinism::IS_SUPPORTED,
         "it can replace the clock and the random numbers of the system only on Linux: run it there, or in a container"
     );
-    // It would end with the first panic, and tell nothing of it.
+    // Without unwinding, the simulator would abort at the first panic of a node, and print no verdict.
     anyhow::ensure!(
         cfg!(panic = "unwind"),
         "it was built for the server's profile: start it with `cargo sim`, which builds it for its own"

@@ -41,7 +41,8 @@ impl AddressBook {
         self.0.lock().joined.insert(joined.id, joined.clone());
     }
 
-    /// Returns the peers for a node that starts. After a change, this includes the new addresses of all nodes.
+    /// Writes the peer addresses into the configuration of a starting node. After a change, it gets the new addresses
+    /// of all nodes.
     pub(crate) fn apply(&self, config: &mut NodeConfig) {
         let addresses = self.0.lock();
         config.peers.set_port(addresses.peer_port);

@@ -14,7 +14,7 @@ use crate::cluster::software::{API_PORT, NodeHandle, Software, node_config};
 use crate::world::disk::DiskSnapshot;
 use crate::world::{self, SimWorld};
 
-/// The backup of a copy.
+/// The backup from which a copy is restored.
 pub(crate) enum Source {
     /// A backup file.
     File(Vec<u8>),
@@ -25,9 +25,9 @@ pub(crate) enum Source {
 /// How the operator sets up a copy.
 pub(crate) struct Copy {
     pub(crate) source: Source,
-    /// The ids of its nodes. Those without the backup start empty.
+    /// The ids of the copy's nodes. Those without the backup start empty.
     pub(crate) nodes: Vec<u64>,
-    /// Whether its member list also names the other nodes of the original, by mistake.
+    /// Whether the copy's member list also names the other nodes of the original, by mistake.
     pub(crate) names_original: bool,
 }
 

@@ -25,9 +25,9 @@ const TIMEOUT: Duration = Duration::from_secs(7);
 /// The operator's request for a new machine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum JoinRequest {
-    /// It only joins.
+    /// The machine only joins.
     Stay,
-    /// It replaces this node.
+    /// The machine replaces the node with this id.
     Replace(u64),
 }
 
@@ -36,7 +36,7 @@ pub(crate) enum JoinRequest {
 pub(crate) struct Joining {
     zone: String,
     api: SocketAddr,
-    /// The nodes that it asks.
+    /// The nodes to which the machine sends its requests.
     nodes: Vec<SocketAddr>,
     request: JoinRequest,
     is_leaving: watch::Sender<bool>,
@@ -48,12 +48,12 @@ impl Joining {
         Joining { zone, api, nodes, request, is_leaving: watch::Sender::new(false), joined: Arc::default() }
     }
 
-    /// Requests its removal.
+    /// Requests the removal of the new node.
     pub(crate) fn leave(&self) {
         self.is_leaving.send_replace(true);
     }
 
-    /// Its id, after it has joined.
+    /// The new node's id, after it has joined.
     pub(crate) fn id(&self) -> Option<u64> {
         self.joined.lock().as_ref().map(|joined| joined.id)
     }
@@ -79,7 +79,7 @@ impl Joining {
                 sleep(PAUSE).await;
             },
         };
-        // Its port can change with a restart.
+        // The node's peer port can change with a restart.
         for own in joined.members.iter_mut().filter(|it| it.id == joined.id) {
             own.peer.clone_from(&node.peer);
         }

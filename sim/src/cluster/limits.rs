@@ -17,15 +17,15 @@ const SMALL: [(Limit, &str, RangeInclusive<usize>); 5] = [
     (Limit::DeadLettersInAReceive, "dead letters in a receive", 1..=4),
     (Limit::SecondsBetweenDiskTimes, "seconds between disk times", 1..=3),
 ];
-/// From one item to a few.
+/// A delivery in a channel then holds between one item and a few.
 const SMALL_DELIVERY_BYTES: RangeInclusive<usize> = 1..=4_000;
-/// From one message to a few.
+/// A receive then returns between one message and a few.
 const SMALL_RECEIVE_BYTES: RangeInclusive<usize> = 100..=2_000;
-/// From one entry to a few.
+/// A step of applying the log then covers between one entry and a few.
 const SMALL_STEP_BYTES: RangeInclusive<usize> = 1..=2_000;
-/// From less than the headers of a request to more than most responses.
+/// The size of a frame on the router's link, from less than a request's headers to more than most responses.
 const SMALL_FRAME_BYTES: RangeInclusive<usize> = 1..=1_200;
-/// Almost all messages are packed.
+/// The number of a queue's messages that stay unpacked. With so few, almost all messages are packed.
 const OPEN_MESSAGES: RangeInclusive<usize> = 0..=3;
 /// The smallest segment size in the scenarios.
 const SMALL_SEGMENT_BYTES: u64 = 16 << 10;
@@ -35,7 +35,7 @@ pub(crate) fn set(scenario: &Scenario, seed: u64, store: &mut Store, has_channel
     let mut limits = BTreeMap::new();
     let mut words = Vec::new();
     let random = SimRandom::new(seed, "limits");
-    // Half of the runs have the usual ones.
+    // Half of the runs keep the usual limits.
     if scenario.run.surprises && !random.draw(|rng| rng.random_bool(0.5)) {
         (limits, words) = draw(&random, store, has_channels);
     }

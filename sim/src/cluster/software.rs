@@ -36,7 +36,7 @@ pub(crate) struct End {
     pub(crate) cause: Cause,
 }
 
-/// What an operator must know about an [`End`].
+/// The kind of an [`End`], which decides whether the node is restarted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Cause {
     /// The cluster has removed the node.
@@ -75,7 +75,7 @@ pub(crate) struct Software {
     pub(crate) config: NodeConfig,
     pub(crate) build: Installed,
     pub(crate) addresses: AddressBook,
-    /// How it joins the cluster, if it is not one of the first nodes.
+    /// How the node joins the cluster. `None` for the initial nodes.
     pub(crate) joining: Option<Joining>,
     pub(crate) handle: NodeHandle,
 }
@@ -175,12 +175,12 @@ pub(crate) struct Layout {
     /// See [`NodeConfig::takes_detours`].
     pub(crate) takes_detours: bool,
     pub(crate) request_timeout: Duration,
-    /// The limit of each node. By default it is so low that clients reach it.
+    /// Each node's limit on open files. The default is so low that clients reach it.
     pub(crate) open_files: Option<usize>,
 }
 
 impl From<Store> for Layout {
-    /// With one group.
+    /// The default options, without queue groups.
     fn from(store: Store) -> Layout {
         Layout {
             store,
@@ -200,7 +200,7 @@ pub(crate) fn memory_budget(store: Store, host: &Host) -> MemoryBudget {
     MemoryBudget(own.unwrap_or(store.memory_bytes))
 }
 
-/// The configuration of one of the first nodes.
+/// The configuration of one of the initial nodes.
 pub(crate) fn node_config(
     host: &Host,
     hosts: &[Host],
@@ -271,7 +271,7 @@ pub(crate) fn node_config(
         public_url: None,
         setup: zonemq_node::Setup::default(),
         sns_certificate_host: None,
-        // They would take longer than the rest of the simulation.
+        // Signing notifications would take longer than the rest of the simulation.
         topic_signatures: TopicSignatures::Off,
         webhooks_to: Vec::new(),
         webhooks_ca: Authorities::default(),

@@ -30,7 +30,8 @@ pub(super) struct FileDamages {
     /// The only node that is damaged in this run. Damage to data that is rarely read can stay unrepaired for long, so
     /// there is no moment from which a second node could safely follow.
     damaged: Option<HostIndex>,
-    /// Whether it has lost a full segment, or the header of one. Only then may it ask for an empty data folder.
+    /// Whether the damaged node has lost a full segment, or the header of one. Only then may it ask for an empty data
+    /// folder.
     may_refuse: bool,
     stopping: Option<Stopping>,
     /// The latest period in which each node was down, or its disk was slow or failing.
@@ -50,11 +51,11 @@ impl FileDamages {
         FileDamages { is_planned: plan.iter().any(|it| it.fault.kind.damages_a_file()), ..FileDamages::default() }
     }
 
-    /// The start of the window before a crash that happens now.
+    /// If the node crashes now, it need not notice the loss of writes that became durable after this time.
     fn window_start(&self, cluster: &Cluster, host: HostIndex) -> Duration {
         let now = cluster.now();
         let impaired = self.impaired.get(&host).filter(|it| now < it.end + CATCH_UP);
-        // The sync of the mark may have to wait for the previous one.
+        // The sync of the end mark may have to wait for the previous sync.
         let window = WINDOW + 2 * cluster.host(host).world.disk().extra_sync_time();
         impaired.map_or(now, |it| it.start).saturating_sub(window)
     }
@@ -66,7 +67,8 @@ impl Injector {
         self.file_damages.damaged
     }
 
-    /// Empties the disk of a node that refuses its data for a good reason, as it advises. Returns whether it has one.
+    /// If a node is right to refuse its data, empties its disk, as its error message advises. Returns whether the node
+    /// was right.
     pub(super) fn follow_advice(&mut self, cluster: &Cluster, host: HostIndex) -> bool {
         let is_justified = self.damaged() == Some(host) && self.file_damages.may_refuse;
         if is_justified {
@@ -78,7 +80,7 @@ impl Injector {
         is_justified
     }
 
-    /// One of these hosts whose damage the cluster must survive.
+    /// Chooses one of these hosts whose damage the cluster must survive.
     pub(super) fn host_to_damage(&self, cluster: &Cluster, mut hosts: Vec<HostIndex>) -> Option<HostIndex> {
         if self.active.iter().any(|it| it.kind.damages_a_file()) {
             return None;
@@ -94,7 +96,7 @@ impl Injector {
         self.random.draw(|rng| hosts.choose(rng).copied())
     }
 
-    /// Begins to stop the node, in one of three ways.
+    /// Begins to stop the node: by a power cut, by a power cut after its network has failed, or by an orderly stop.
     pub(super) fn begin_damage(&mut self, cluster: &Cluster, active: &mut Active) {
         let host = active.hosts[0];
         let now = cluster.now();
@@ -118,7 +120,7 @@ impl Injector {
         self.file_damages.stopping = Some(Stopping { host, kind: active.kind, power_cut_at });
     }
 
-    /// To be called in each step.
+    /// Tracks which nodes are impaired, and damages a file once the target has stopped. Call this in each step.
     pub(super) fn continue_damage(&mut self, cluster: &mut Cluster) {
         if !self.file_damages.is_planned {
             return;

@@ -1,4 +1,4 @@
-//! What the active faults allow a cluster to do.
+//! The best health that a cluster can have under the active faults.
 
 use zonemq_history::event::Health;
 use zonemq_scenario::Kind;

@@ -1,7 +1,7 @@
 //! Disks that return to an old state, like those of virtual machines that are restored from a snapshot.
 //!
-//! A node can only learn from its peers that this has happened. `crates/raft/README.md` describes the limit: it does
-//! not notice the loss of data that it reported to no peer. So a disk is rolled back far enough for every peer to
+//! A node can only learn from its peers that this has happened. `crates/raft/README.md` describes the limit: a node
+//! does not notice the loss of data that it reported to no peer. So a disk is rolled back far enough for every peer to
 //! notice.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -32,7 +32,7 @@ pub(super) struct DiskHistories {
     /// The voters at the last saved state.
     voters: BTreeSet<u64>,
     of_disks: BTreeMap<HostIndex, Vec<DiskState>>,
-    /// The disk times that were reported to peers since then.
+    /// The disk times that each node had reported to its peers at its last saved state.
     reported: BTreeMap<HostIndex, ReportedDiskTimestamps>,
 }
 
@@ -95,7 +95,7 @@ impl Injector {
             self.note(cluster.now(), what);
             if back.is_some() {
                 self.destroyed.insert(index);
-                // The data that it refused to read may be gone.
+                // The data that the node refused to read may be gone.
                 self.refused.remove(&index);
             }
         }

@@ -17,7 +17,7 @@ use self::violation::{Broken, Violation};
 use crate::cluster::{Cluster, HostIndex};
 use crate::run::spread;
 
-/// The state that was seen earlier, for comparisons.
+/// Checks the invariants, and remembers the earlier states with which it compares the nodes.
 #[derive(Debug, Default)]
 pub(crate) struct Invariants {
     groups: BTreeMap<GroupId, Seen>,
@@ -25,14 +25,15 @@ pub(crate) struct Invariants {
     ids: BTreeMap<u64, HostIndex>,
     /// New nodes that were seen as voters.
     voters: BTreeSet<u64>,
-    /// The role of each node according to leaders.
+    /// Whether each node is a member, according to leaders.
     memberships: BTreeMap<u64, Membership>,
     /// The node with a damaged file. It may lack durable data, but must know that.
     pub(crate) damaged: Option<HostIndex>,
     /// New leaders since the last check, with their groups and terms.
     pub(crate) elected: Vec<(GroupId, u64, HostIndex)>,
     pub(crate) violations: Vec<Violation>,
-    /// The entries from before a lesson, which neither its picture nor the evidence of a violation counts.
+    /// The number of entries that set up the cluster before a lesson. The replay and the evidence of a violation leave
+    /// them out when they number entries.
     pub(crate) hidden_entries: u64,
 }
 
@@ -52,7 +53,7 @@ struct Seen {
 /// The known state of a replica on a host, which outlives its node.
 #[derive(Debug, Default)]
 struct Known {
-    /// Distinguishes the runs of a node. It is weak, so the node can end.
+    /// Tells a restarted node from the previous one. The reference is weak, so that a stopped node is dropped.
     group: Weak<Group>,
     vote_term: u64,
     /// Index of the last entry that is committed, and durable on this node according to its reports to the leader.
@@ -65,12 +66,12 @@ struct Membership {
     is_member: bool,
     /// The term of the leader with this view, and the end of its log then.
     since: (u64, u64),
-    /// Whether this is committed.
+    /// Whether this view is committed.
     is_certain: bool,
 }
 
 impl Membership {
-    /// Takes the view of a leader, and returns whether it changes what was committed.
+    /// Records the view of a leader, and returns whether it contradicts a committed view.
     fn observe(&mut self, now: Membership, committed_index: u64) -> bool {
         let before = *self;
         if now.since.0 < before.since.0 {
@@ -131,7 +132,8 @@ impl Invariants {
         let is_damaged = self.damaged == Some(index);
         let abstains = is_damaged && status.copy == CopyState::Empty;
         let knows_its_loss = is_damaged && status.copy != CopyState::Complete;
-        // It follows no leader before the term of the entry that it waits for, and votes only in later terms.
+        // A damaged node that waits for a missing entry follows no leader of an earlier term than that entry's, and
+        // votes only in later terms.
         let awaited = group.missing_until().filter(|_| is_damaged);
         let lowest_term = status.vote_term.max(awaited.map_or(0, |(term, _)| term));
         if lowest_term < voted && !abstains {
@@ -154,7 +156,7 @@ impl Invariants {
         }
     }
 
-    /// The number of an entry in sentences; 0 for a hidden one.
+    /// The number under which an entry is shown to users; 0 for a hidden entry.
     pub(crate) fn number(&self, index: u64) -> u64 {
         index.saturating_sub(self.hidden_entries)
     }
@@ -234,7 +236,7 @@ impl Invariants {
     /// Voters have a copy of the data.
     fn check_voters(&mut self, cluster: &Cluster, group: &Group, status: GroupStatus) {
         for voter in group.members().all_voters() {
-            // The first nodes vote before there is data.
+            // The initial nodes vote before there is data.
             let is_bootstrap_node = voter <= cluster.initial_nodes() as u64;
             if is_bootstrap_node || self.voters.contains(&voter) || status.committed_index <= 100 {
                 continue;
@@ -265,7 +267,7 @@ impl Invariants {
     /// Nodes join and leave as decided, and do not return.
     fn check_members(&mut self, group: &Group, status: GroupStatus) {
         if status.applied_term != status.term {
-            // It may not know all decisions yet.
+            // The leader may not know all decisions yet.
             return;
         }
         let members = group.members().all();
@@ -273,7 +275,7 @@ impl Invariants {
         for node in 1..=self.ids.len() as u64 {
             let is_member = members.contains(&node);
             if !is_member && !self.memberships.contains_key(&node) {
-                // It has not joined yet, and may be removed before it does.
+                // The node has not joined yet, and may be removed before it does.
                 continue;
             }
             let now = Membership { is_member, since, is_certain: false };
@@ -307,7 +309,7 @@ impl Invariants {
     pub(crate) fn check_states(&mut self, cluster: &Cluster) {
         let groups = cluster.replicas();
         for &(index, ref group) in &groups {
-            // Interval between hashes of the state, which are more expensive than all other checks.
+            // Hashing a state costs more than all other checks, so it is done only if there is a hash to compare with.
             let applied = group.applied_index();
             let there = groups.iter().filter(|(_, it)| it.id() == group.id() && it.applied_index() == applied);
             if !self.seen(group.id()).states.contains_key(&applied) && there.count() < 2 {

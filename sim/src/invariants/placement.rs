@@ -14,7 +14,7 @@ impl Cluster {
         Some(group.read(|state| state.members().placement().clone()))
     }
 
-    /// Describes a queue group that has not come to rest: its wanted voters, and no other nodes, must have applied
+    /// Describes a queue group that has not settled: its wanted voters, and no other nodes, must have applied
     /// all entries of its leader. A move to an `excused` node never ends.
     pub(crate) fn unsettled_queue_group(&self, excused: &BTreeSet<HostIndex>) -> Option<String> {
         let is_bootstrapping = self.group(self.leader()?)?.read(|it| it.members().is_bootstrapping());

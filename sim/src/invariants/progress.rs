@@ -10,15 +10,15 @@ use crate::cluster::Cluster;
 use crate::faults::Injector;
 use crate::run::STEP;
 
-/// After this time, no node goes by a report from before the last change.
+/// This long after a change, no node relies on a status report from before it.
 const SETTLING: Duration = Duration::from_secs(4);
-/// A new cluster has no such reports.
+/// A new cluster has no outdated status reports, so it settles sooner.
 const FIRST_SETTLING: Duration = Duration::from_secs(1);
 /// Comparing the positions of all replicas costs more than a step.
 const MILLIS_BETWEEN_LOOKS: u128 = 10;
 /// Logs and work are compared over periods of this length.
 const PERIOD: Duration = Duration::from_secs(2);
-/// The work of a period that no client asks for counts as this many calls: move tasks, expirations, upgrades.
+/// The background work of a period, such as move tasks, expirations and upgrades, counts as this many calls.
 const OWN_CALLS: u64 = 10;
 
 /// The entries in all logs and the calls of all clients, until some time.
@@ -33,13 +33,13 @@ struct Totals {
 #[derive(Debug)]
 pub(crate) struct Progress {
     groups: Vec<GroupId>,
-    /// The faults that have begun and ended so far.
+    /// The last value of [`Injector::changes`].
     changes: usize,
     /// The terms of the leaders of all groups, while only links are cut.
     terms: Vec<u64>,
     /// The state that the cluster is in from this time on, unless something changes.
     next: Option<(Health, Duration)>,
-    told: Health,
+    recorded: Health,
     period: Option<Totals>,
     pub(crate) violations: Vec<String>,
 }
@@ -51,13 +51,13 @@ impl Progress {
             changes: 0,
             terms: Vec::new(),
             next: None,
-            told: Health::Faulty,
+            recorded: Health::Faulty,
             period: None,
             violations: Vec::new(),
         }
     }
 
-    /// To be called after each step.
+    /// Records changes of the cluster's health in the history. Call this after each step.
     pub(crate) fn look(&mut self, cluster: &Cluster, injector: &Injector, recorder: &Recorder) {
         let now = cluster.now();
         let best = injector.best_health(cluster);
@@ -69,7 +69,7 @@ impl Progress {
         }
         let due = self.next.filter(|(_, from)| *from <= now);
         let state = due.map_or(Health::Faulty, |(state, _)| state);
-        if std::mem::replace(&mut self.told, state) != state {
+        if std::mem::replace(&mut self.recorded, state) != state {
             // Faults begin between steps. A removed node stops by itself, and its clients see that within the step.
             let has_stopped = best == Health::Faulty && changes == self.changes;
             let since = now.saturating_sub(if has_stopped { STEP } else { Duration::ZERO });
@@ -102,7 +102,8 @@ impl Progress {
         self.next = has_settled.then_some(next);
     }
 
-    /// A call needs a few entries in its own group, and one each for a delivery to every other and its acknowledgement.
+    /// Reports logs that grow faster than the calls explain. A call needs a few entries in its own group. For each
+    /// other group, it needs one for a delivery and one for the acknowledgement.
     fn compare_with_work(&mut self, cluster: &Cluster, recorder: &Recorder) {
         let replicas = cluster.replicas();
         let last_of = |group: &GroupId| {

@@ -16,7 +16,8 @@ use crate::cluster::HostIndex;
 use crate::cluster::joining::JoinRequest;
 use crate::script::Scripted;
 
-/// The length of a fault's step that expects nothing: enough for an election, and less than the lease of a leader.
+/// How long a step lasts that injects a fault and has no expectation: enough for an election, and less than the lease
+/// of a leader.
 pub(super) const FAULT_SHOWN: Duration = Duration::from_millis(700);
 /// How long machines have no power in a power failure.
 const WITHOUT_POWER: Duration = Duration::from_millis(1500);
@@ -25,11 +26,11 @@ const FAULT_LEAD: Duration = Duration::from_millis(5);
 
 /// How an action has ended.
 pub(super) enum Done {
-    /// Its consequences tell its result.
+    /// The action has no result of its own, so the step describes its consequences.
     Plainly,
-    /// With this result.
+    /// The action succeeded, and this sentence describes it.
     With(String),
-    /// It had no effect, or its request failed, for this reason.
+    /// The action had no effect, or its request failed, for this reason.
     Not(String),
 }
 
@@ -91,7 +92,7 @@ impl LessonRunner {
         }
         let contacts = self.contacts(step.via)?;
         for (number, mute) in self.faults.active(|it| it.kind == Kind::LoseResponses) {
-            // A connection needs answers as well. Only those to requests get lost.
+            // Only responses to requests shall get lost, so the fault is suspended while the client connects.
             self.faults.suspend(number, &mut self.cluster);
             let _ = self.ask(Task::Connect(self.cluster.host(mute.host).api))?;
             self.faults.resume(number, &mut self.cluster);
@@ -135,7 +136,8 @@ impl LessonRunner {
     /// The nodes of a target; none if no node has the role.
     pub(super) fn resolve(&self, target: &Target) -> Vec<HostIndex> {
         let ids = match target {
-            // These two also exist without a leader, and leave out nodes that a lesson has cut off or removed.
+            // `All` and `Follower` resolve even without a leader, and leave out nodes that a lesson has cut off or
+            // removed.
             Target::All => return self.members_since(self.now()),
             Target::List(targets) => {
                 let hosts: BTreeSet<HostIndex> = targets.iter().flat_map(|it| self.resolve(it)).collect();
@@ -185,7 +187,7 @@ impl LessonRunner {
             self.pass(WITHOUT_POWER)?;
             self.faults.end(&mut self.cluster, |effect| effects.contains(&effect));
         }
-        // A client notices nothing for a moment.
+        // Lets the fault take effect before the client sends.
         self.pass(FAULT_LEAD)?;
         Ok(!effects.is_empty())
     }
@@ -206,7 +208,7 @@ impl LessonRunner {
             )
     }
 
-    /// Lets the consequences of a step that expects nothing happen.
+    /// Runs the simulation long enough to show the consequences of a step that has no expectation.
     pub(super) fn let_happen(&mut self, act: &Action) -> anyhow::Result<()> {
         match act {
             _ if self.is_brief(act) => Ok(()),

@@ -15,7 +15,7 @@ use crate::cluster::Cluster;
 use crate::cluster::admin_client;
 use crate::world::{self, SimNetwork};
 
-/// Longer than a node tries to reach a majority.
+/// The timeout of a membership change. It is longer than a node tries to reach a majority.
 const CHANGE_WITHIN: Duration = Duration::from_secs(10);
 
 /// A task for the client.
@@ -31,7 +31,7 @@ pub(super) enum Task {
 /// A task, and where to report the client's notes and the result.
 pub(super) type Order = (Task, oneshot::Sender<(ClientNotes, Result<(), CallError>)>);
 
-/// Starts the client. Returns the way to give it tasks, and its history.
+/// Starts the client. Returns the channel for its tasks, and its history.
 pub(super) fn start(cluster: &mut Cluster) -> anyhow::Result<(mpsc::UnboundedSender<Order>, Recorder)> {
     let (orders, mut waiting) = mpsc::unbounded_channel::<Order>();
     let host = cluster.clients().first().context("no host for clients")?;

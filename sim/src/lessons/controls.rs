@@ -27,7 +27,7 @@ const ROUND: Duration = Duration::from_millis(200);
 /// A leader keeps the entries that it is sending, until the connection to a silent follower has timed out.
 const PURGE_WITHIN: Duration = Duration::from_secs(5);
 
-/// A node notes the end of its log in the background, and cannot miss what it has not noted.
+/// A node writes the end mark of its log in the background, and notices the loss only of entries before that mark.
 const END_MARKED_WITHIN: Duration = Duration::from_millis(200);
 /// A file is cut this many bytes after the end of its data, which may lack the zeros at the end of a write.
 const INTO_A_WRITE: u64 = 16;
@@ -49,7 +49,7 @@ impl Timers {
         set_election_timers_stopped(are_stopped);
     }
 
-    /// Adds them as faults to a recording that begins at `start`.
+    /// Adds these times as faults to a recording that begins at `start`.
     pub(super) fn add_to(&self, recording: &mut Recording, start: Duration) {
         let at = |time: Duration| micros(time.saturating_sub(start));
         let shown = self.0.iter().filter(|(_, to)| to.is_none_or(|to| to >= start));
@@ -66,7 +66,7 @@ impl Timers {
 impl LessonRunner {
     pub(super) fn control(&mut self, control: &Control) -> anyhow::Result<Done> {
         let now = self.now();
-        let told = match control {
+        let sentences = match control {
             Control::TimeOut { who } => return self.time_out(who),
             Control::Snapshot { who } => return self.take_snapshots(who),
             Control::TruncateLog { who } => return self.truncate_logs(who),
@@ -109,7 +109,7 @@ impl LessonRunner {
                 return Ok(Done::Plainly);
             }
         };
-        Ok(Done::With(told.to_owned()))
+        Ok(Done::With(sentences.to_owned()))
     }
 
     /// The senders and receivers of a target.
@@ -136,20 +136,20 @@ impl LessonRunner {
 
     fn next_messages(&self, links: &Links, take: fn(&Gates, Link) -> Option<RaftMessage>, result: &str) -> Done {
         let name = |host| &self.cluster.host(host).name;
-        let told = self.directions(links).into_iter().filter_map(|(from, to)| {
+        let sentences = self.directions(links).into_iter().filter_map(|(from, to)| {
             if self.faults.any(|fault| fault.cuts(from, to)) {
                 return Some(format!("the link from {} to {} is cut", name(from), name(to)));
             }
             let message = take(&self.gates, self.link(from, to))?;
             Some(format!("the {} from {} to {} {result}", self.describe(message), name(from), name(to)))
         });
-        match told.collect::<Vec<_>>() {
-            told if told.is_empty() => Done::Not("no message waits there.".to_owned()),
-            told => Done::With(told.join("; ") + "."),
+        match sentences.collect::<Vec<_>>() {
+            sentences if sentences.is_empty() => Done::Not("no message waits there.".to_owned()),
+            sentences => Done::With(sentences.join("; ") + "."),
         }
     }
 
-    /// A message in words, with the numbers that its entries have in the picture.
+    /// A message in words, with the numbers that its entries have in the replay.
     fn describe(&self, mut message: RaftMessage) -> String {
         if let RaftMessage::Entries { first, last } = &mut message {
             // An append can begin with hidden entries.
@@ -198,7 +198,7 @@ impl LessonRunner {
     }
 
     fn take_snapshots(&mut self, who: &Target) -> anyhow::Result<Done> {
-        let mut told = Vec::new();
+        let mut sentences = Vec::new();
         for host in self.resolve(who) {
             let Some(group) = self.cluster.group(host) else {
                 continue;
@@ -211,20 +211,20 @@ impl LessonRunner {
             let name = &self.cluster.host(host).name;
             let snapshot = group.status().snapshot_index;
             let last = self.invariants.number(snapshot);
-            told.push(if group.purged_index() >= snapshot {
+            sentences.push(if group.purged_index() >= snapshot {
                 format!("{name} has replaced its log up to entry {last} by a snapshot")
             } else {
                 format!("{name} has a snapshot up to entry {last}, but keeps the entries that it is sending")
             });
         }
-        Ok(if told.is_empty() {
+        Ok(if sentences.is_empty() {
             Done::Not("only a running node takes a snapshot.".to_owned())
         } else {
-            Done::With(told.join("; ") + ".")
+            Done::With(sentences.join("; ") + ".")
         })
     }
 
-    /// To be called before a send, to which [`Control::TruncateLog`] goes back.
+    /// Remembers where each log ends before a send. [`Control::TruncateLog`] cuts the log just after that place.
     pub(super) fn note_log_ends(&mut self) {
         let end_of = |host| Some((host, self.cluster.host(host).world.disk().log_end()?));
         self.log_ends = self.cluster.indexes().filter_map(end_of).collect();

@@ -51,7 +51,7 @@ impl LessonRunner {
     /// Whether a majority of the logs stays intact if these are damaged as well.
     pub(super) fn survives_damage_of(&self, hosts: impl Iterator<Item = HostIndex>) -> bool {
         let damaged: BTreeSet<HostIndex> = hosts.chain(self.truncated.iter().copied()).collect();
-        // Only a running node tells who votes.
+        // Only a running node knows the voters.
         let voters = match self.cluster.voters().len() {
             0 => self.cluster.initial_nodes(),
             known => known,
@@ -71,13 +71,13 @@ impl LessonRunner {
             return Ok(Done::Not(why.to_owned()));
         }
         self.beginning.is_lost = is_single;
-        let mut told = Vec::new();
+        let mut sentences = Vec::new();
         for host in hosts {
             self.truncated.insert(host);
             self.faults.begin(HostFault::new(Kind::DiskReplaced, host), &mut self.cluster);
-            told.push(format!("{} has lost its disk", self.cluster.host(host).name));
+            sentences.push(format!("{} has lost its disk", self.cluster.host(host).name));
         }
         self.pass(FAULT_SHOWN)?;
-        Ok(Done::With(told.join("; ") + "."))
+        Ok(Done::With(sentences.join("; ") + "."))
     }
 }

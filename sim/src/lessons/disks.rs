@@ -1,4 +1,5 @@
-//! What the disks of a lesson really have. Nodes record only what they believe, and nothing while they are down.
+//! Tracks the real contents of the disks in a lesson, to correct its recordings. Nodes record only what they believe,
+//! and nothing while they are down.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -13,11 +14,11 @@ use crate::cluster::Cluster;
 /// The state of one machine.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct Stored {
-    /// The last entry on its disk, if its node skips the sync and so believes that there are more.
+    /// The last entry on the machine's disk, if its node skips the sync and so believes that there are more.
     synced: Option<u64>,
     /// The last entry that is only in its snapshot.
     purged: u64,
-    /// Whether it has lost power since its node last ran.
+    /// Whether the machine has lost power since its node last ran.
     is_erased: bool,
     /// Whether its disk was destroyed since its node last ran.
     is_destroyed: bool,
@@ -32,7 +33,7 @@ pub(super) struct Disks {
 }
 
 impl Disks {
-    /// To be called after each step of the simulation.
+    /// Records the disks that have changed. Call this after each step of the simulation.
     pub(super) fn look(&mut self, cluster: &Cluster, faults: &Faults) {
         for index in cluster.indexes() {
             let name = &cluster.host(index).name;

@@ -9,8 +9,8 @@ use crate::cluster::{Cluster, HostIndex};
 use crate::faults::Injector;
 use crate::world::VOTE_LATENCY;
 
-/// The delay of a disk whose power is cut after a vote. Otherwise, it would store the vote before the vote has reached
-/// the candidate, whether or not its node waits for it.
+/// The delay of a disk whose power is cut after a vote. Without the delay, the disk would store the vote before the
+/// vote reaches the candidate, whether or not the node waits for the disk.
 const SLOW_DISK_MILLIS: f64 = 10.0;
 /// The time in which a vote reaches the candidate.
 const VOTE_TRAVELS: Duration = VOTE_LATENCY.saturating_add(Duration::from_millis(3));
@@ -33,7 +33,7 @@ impl HostFault {
         HostFault { kind, host, peer: None, is_one_way: false, cut: Cut::Hold }
     }
 
-    /// The node that does not run.
+    /// The node that this fault stops, if it stops one.
     pub(super) fn stopped(self) -> Option<HostIndex> {
         matches!(self.kind, Kind::Kill | Kind::PowerLoss | Kind::FileTruncated | Kind::DiskReplaced)
             .then_some(self.host)
@@ -43,14 +43,14 @@ impl HostFault {
         matches!(self.kind, Kind::Isolate | Kind::LoseResponses)
     }
 
-    /// Whether it cuts the link from one node to another.
+    /// Whether this fault cuts the link from one node to another.
     pub(super) fn cuts(self, one: HostIndex, other: HostIndex) -> bool {
         let is_link = |from, to| from == self.host && self.peer.is_none_or(|peer| peer == to);
         let is_way_back = !self.is_one_way && is_link(other, one);
         self.kind == Kind::Isolate && one != other && (is_link(one, other) || is_way_back)
     }
 
-    /// Whether it cuts this node off from all others.
+    /// Whether this fault cuts a node off from all others.
     pub(super) fn isolates(self, host: HostIndex) -> bool {
         (self.kind, self.host, self.peer) == (Kind::Isolate, host, None)
     }
@@ -111,7 +111,7 @@ struct Injected {
     effect: HostFault,
     from: Duration,
     to: Option<Duration>,
-    /// The term of its node when it began.
+    /// The term of the fault's node when the fault began.
     term: u64,
 }
 
@@ -161,7 +161,7 @@ impl Faults {
         }
     }
 
-    /// Lifts an active fault of links, although recordings go on to show it.
+    /// Lifts an active fault of links, although recordings still show it.
     pub(super) fn suspend(&mut self, number: usize, cluster: &mut Cluster) {
         self.injector.undo(cluster, &[number]);
     }

@@ -56,7 +56,7 @@ impl LessonRunner {
         self.cluster.indexes().any(|host| self.cluster.is_joint(host))
     }
 
-    /// To be called from time to time.
+    /// Reports a healthy majority that elects no leader in time. Call this periodically.
     pub(super) fn check_elections(&mut self) {
         let now = self.now();
         if !self.lacks_leader() {
@@ -83,8 +83,9 @@ impl LessonRunner {
         is_reached(&&host) && 2 * voters.iter().filter(is_reached).count() > voters.len()
     }
 
-    /// To be called from time to time. Only without the pre-vote: with it, a leader still leaves for good reasons, such
-    /// as entries that a script holds back. The paper does not promise it.
+    /// Reports a leader that is deposed although it reaches a majority. Call this periodically. The check applies only
+    /// if the pre-vote is switched off: otherwise, a leader is deposed only for good reasons, such as entries that a
+    /// script holds back. The elections of the paper make no such promise.
     pub(super) fn check_leader_stays(&mut self) {
         if self.without != Some(Rule::PreVote) || self.elections == Elections::Paper {
             return;
@@ -192,7 +193,7 @@ impl LessonRunner {
         Ok(())
     }
 
-    /// The judge names ids and times, which are on no screen.
+    /// Describes a violation for students. The judge's own text names ids and times that the lesson does not show.
     fn in_plain_words(&self, violation: &Violation) -> String {
         let bodies = self.notes.client.sent.iter().map(|sent| &sent.body);
         let named = bodies.filter(|body| violation.story.contains(&format!("message {body}")));
@@ -213,7 +214,7 @@ impl LessonRunner {
     }
 }
 
-/// Begins with a capital letter, unless it begins with the name of a node, and ends with a full stop.
+/// Adds a full stop, and capitalizes the first word unless it is the name of a node.
 fn sentence(words: &str) -> String {
     let mut sentence = format!("{}.", words.trim_end_matches('.'));
     let is_name = words.strip_prefix('n').is_some_and(|rest| rest.starts_with(|it: char| it.is_ascii_digit()));
@@ -224,7 +225,7 @@ fn sentence(words: &str) -> String {
 }
 
 /// A message that was acknowledged before an empty receive began, and first delivered after it. The judge allows such a
-/// receive during a fault, because a spread queue may give it. A lesson has no such queue.
+/// receive during a fault, because it is possible with a spread queue. A lesson has no such queue.
 fn missed_by_a_read(history: &History) -> Option<&str> {
     let standard = Queue::Standard.name();
     let receives: Vec<(&Call, _)> = history

@@ -87,7 +87,7 @@ fn record_one(args: &LectureArgs, lesson: &Lesson) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// What the bundled lesson about a rule says is broken without it.
+/// The guarantee that breaks without this rule, according to the rule's bundled lesson.
 fn guarantee_of(rule: Rule) -> &'static str {
     match rule {
         Rule::StoreTheVote => "election safety",

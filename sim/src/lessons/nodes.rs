@@ -33,7 +33,7 @@ pub(super) struct Logs {
 }
 
 impl Logs {
-    /// Lets a recording begin with these logs, and takes those at its end.
+    /// Makes a recording begin with these logs, and then stores the logs that the recording ends with.
     fn continue_in(&mut self, recording: &mut Recording) {
         for entry in &mut recording.entries {
             let known = self.commands.entry((entry.term, entry.index)).or_default();
@@ -92,9 +92,9 @@ pub(super) fn recorded(
     Ok((recording, snapshots))
 }
 
-/// Lets the replay begin at this time. Of the messages before, it needs those that may still arrive or count.
+/// Lets the replay begin at this time. Earlier messages are kept only if they may still arrive or have an effect.
 pub(super) fn show_from(recording: &mut Recording, from: u64) {
-    // A replay tells only what comes after its start.
+    // A replay narrates only what comes after its start.
     recording.complete_from.fill(Some(from.saturating_sub(1)));
     let recent = from.saturating_sub(recording.election_timeout);
     recording.rpcs.retain(|rpc| rpc.sent >= recent || rpc.kind.contains("vote") || rpc.kind.contains("append"));
@@ -134,7 +134,7 @@ pub(super) fn compare(recording: &Recording, seen: &mut Seen) -> anyhow::Result<
     compare_messages(&recording.rpcs, &seen.take_rpcs())
 }
 
-/// The simulator looks once in a millisecond. Each role lasts longer, because an election needs answers.
+/// The simulator samples the roles each millisecond. It misses none, because an election needs answers.
 fn compare_roles(recording: &Recording, seen: &Seen, node: usize) -> anyhow::Result<()> {
     let of_node = |roles: &[RoleChange]| {
         // Before the first election, there is nothing to compare.
@@ -180,7 +180,7 @@ fn compare_messages(recorded: &[Rpc], traced: &[Rpc]) -> anyhow::Result<()> {
     let whole = first.sent + EDGE_MICROS..last.sent.saturating_sub(EDGE_MICROS);
     let ordered = |rpcs: &[Rpc]| {
         let rpcs = rpcs.iter().filter(|rpc| whole.contains(&rpc.sent));
-        // The trace has only the words.
+        // The simulator's trace has a message's description, but not its structured fields.
         let in_words = |rpc: &Rpc| Rpc { says: None, answers: None, ..rpc.clone() };
         let mut rpcs: Vec<Rpc> = rpcs.map(in_words).collect();
         // At the same moment, any order is right.

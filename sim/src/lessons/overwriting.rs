@@ -1,8 +1,8 @@
 //! Lets followers overwrite committed entries, as figure 2 of the paper prescribes when a leader lacks them.
 //!
-//! Only a vote that ignores the logs elects such a leader. A node of zonemq takes every entry up to its commit index for
-//! the leader's, and would keep it. But it forgets that index in a restart. So the lesson restarts the node before the
-//! leader's entries reach it, and says so.
+//! Only a vote that ignores the logs elects such a leader. A node of zonemq assumes that all entries up to its commit
+//! index match the leader's, and would keep them. But it forgets that index in a restart. So the lesson restarts the
+//! node before the leader's entries reach it, and says so.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -16,16 +16,18 @@ use crate::cluster::{Cluster, HostIndex};
 /// The restarts of a lesson that no step has asked for.
 #[derive(Debug, Default)]
 pub(super) struct Overwriting {
-    /// Each node with the term of the leader for which it was restarted. A commit index in a snapshot would return.
+    /// Each node with the term of the leader for which it was restarted. Restarting it again is useless, because a
+    /// commit index in a snapshot survives restarts.
     done: BTreeSet<(HostIndex, u64)>,
     /// The nodes that are down, each with the time of its start.
     down: Vec<(HostIndex, Duration)>,
-    /// The names of the nodes whose restarts no step has told yet.
-    untold: Vec<String>,
+    /// The names of the nodes whose restarts no step has reported yet.
+    unreported: Vec<String>,
 }
 
 impl Overwriting {
-    /// To be called before each step of the simulation.
+    /// Restarts the followers that would keep an entry which the leader lacks. Call this before each step of the
+    /// simulation.
     pub(super) fn look(&mut self, cluster: &mut Cluster, faults: &mut Faults) {
         let now = cluster.now();
         for (host, _) in self.down.extract_if(.., |(_, until)| *until <= now) {
@@ -53,14 +55,14 @@ impl Overwriting {
             if self.done.insert((host, term)) {
                 faults.begin(HostFault::new(Kind::Kill, host), cluster);
                 self.down.push((host, now + MOMENT));
-                self.untold.push(cluster.host(host).name.clone());
+                self.unreported.push(cluster.host(host).name.clone());
             }
         }
     }
 
     /// A sentence about the restarts since the last call, if there were any.
     pub(super) fn take_words(&mut self) -> Option<String> {
-        let names = std::mem::take(&mut self.untold).join(" and ");
+        let names = std::mem::take(&mut self.unreported).join(" and ");
         (!names.is_empty()).then(|| {
             format!("The simulator restarted {names}, because a running zonemq never overwrites a committed entry.")
         })

@@ -116,7 +116,7 @@ fn try_once(own: Script, rule: &WrittenRule, number: usize) -> anyhow::Result<(S
 /// Tries a rule in one script after the other, each in a new process. Returns the one that has led to the verdict.
 fn try_all(own: Script, rule: &WrittenRule, shows_progress: bool) -> anyhow::Result<(Script, Story<Recording>)> {
     written_rule::verdict_without_harm(rule)?;
-    // The original may be a pipe.
+    // Each trial reads a copy of the script, because the original may be a pipe.
     let file = tempfile::NamedTempFile::new()?;
     std::fs::write(file.path(), &own.text)?;
     let harm_in = |number: usize, title: &str| {

@@ -12,7 +12,7 @@ use zonemq_workload::Names;
 
 use crate::cluster::Cluster;
 
-/// The most messages that are noted of one node, the oldest ones. A picture has room for fewer.
+/// Only this many of a node's oldest messages are recorded. The replay has room for fewer.
 const MAX_MESSAGES: usize = 20;
 
 /// The queue of one node over time.
@@ -28,7 +28,7 @@ struct Changes {
 pub(super) struct Queues(BTreeMap<String, Changes>);
 
 impl Queues {
-    /// To be called after each step of the simulation.
+    /// Records the queues that have changed. Call this after each step of the simulation.
     pub(super) fn look(&mut self, cluster: &Cluster) {
         for index in cluster.indexes() {
             let name = &cluster.host(index).name;

@@ -50,7 +50,8 @@ pub(super) const SHORT_WAIT: Duration = Duration::from_secs(3);
 const MARGIN: Duration = Duration::from_millis(50);
 /// Time for the followers to learn of the last commit, before the next step.
 const PAUSE: Duration = Duration::from_millis(100);
-/// While messages are held, a recording begins this much earlier, so that it has the sending of those that arrive.
+/// While messages are held, a recording begins this much earlier, so that it shows when the arriving messages were
+/// sent.
 const LEAD_IN: Duration = Duration::from_millis(2500);
 const WHEN_NEW_NODES_VOTE: &str =
     " A new node gets a vote after five seconds if it replaces a voter, or if there are five nodes for the first time.";
@@ -81,7 +82,7 @@ pub(super) struct LessonRunner {
     overwriting: Overwriting,
     /// The script's written rule.
     pub(super) trial: Option<Trial>,
-    /// Whether all steps are over, and the judge looks ahead.
+    /// Whether all steps are over, and the simulation continues only for the verdict.
     pub(super) has_ended: bool,
     /// The end of the last step's recording.
     shown_until: Duration,
@@ -90,7 +91,7 @@ pub(super) struct LessonRunner {
     pub(super) had_leader: Duration,
     /// The leader that a majority has reached at the last check, and its term.
     pub(super) stable_leader: Option<(HostIndex, u64)>,
-    /// The nodes that have lost the end of their logs, or all of them.
+    /// The nodes that have lost the end of their log, or their whole log.
     pub(super) truncated: BTreeSet<HostIndex>,
     /// The newest log file of each node before the last send, and the end of its data.
     pub(super) log_ends: BTreeMap<HostIndex, (PathBuf, u64)>,
@@ -192,7 +193,7 @@ impl LessonRunner {
         runner.pass(QUIET_AFTER)?;
         runner.evaluate(&Check::Converged)?.map_err(|seen| anyhow!("the cluster does not start: {seen}"))?;
         runner.notes.note_leader(&runner.views());
-        // Always the standard queue too: a new step of a script must not change the earlier ones.
+        // The standard queue is always created, because a new step of a script must not change the earlier ones.
         let queues: BTreeSet<Queue> = lesson.queues.iter().copied().chain([Queue::Standard]).collect();
         runner.begin_with(queues.into_iter().collect())?;
         runner.pass(PAUSE)?;
@@ -279,7 +280,7 @@ impl LessonRunner {
                 if let Check::NoLeader = check {
                     self.let_happen(&step.act)?;
                 }
-                // Without a rule, it matters what happened, and not what is missing.
+                // If a rule of Raft is switched off, describe what happened instead of the unmet expectation.
                 self.evaluate(check)?.map_err(|missed| match self.without {
                     None => missed,
                     Some(_) => self.notes.describe(&step.act, &self.views()),
@@ -343,7 +344,8 @@ impl LessonRunner {
         let end = self.cluster.now() + self.expected_within();
         loop {
             let is_over = self.cluster.now() > end;
-            // The leader of a new term writes some entries. What is said must be what is shown.
+            // The leader of a new term writes some entries. The step waits for them, so that its text agrees with its
+            // replay.
             let is_early = matches!(check, Check::Converged) && !self.is_quiet() && !is_over;
             if !is_early && let Some(seen) = self.notes.evaluate(check, &self.views()).settle(is_over) {
                 return Ok(seen);

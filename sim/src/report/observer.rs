@@ -53,7 +53,7 @@ impl Observer {
             Targets::new()
                 .with_default(LevelFilter::WARN)
                 .with_target("zonemq", LevelFilter::DEBUG)
-                // Receives the events of each call.
+                // This target has events for each call, which would flood the report.
                 .with_target("zonemq_node::api::handler", LevelFilter::WARN)
                 // Provides the hosts of spans.
                 .with_target("turmoil", LevelFilter::INFO)

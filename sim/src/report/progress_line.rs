@@ -16,7 +16,7 @@ const REDRAW_INTERVAL: Duration = Duration::from_millis(500);
 pub(crate) struct ProgressLine {
     /// The simulated time for which the clients work.
     length: Duration,
-    /// By the real clock, as is the next field.
+    /// `began` and `next_redraw` are times of the real clock.
     began: Duration,
     next_redraw: Duration,
     /// The length of the longest text so far, which the next one must cover.

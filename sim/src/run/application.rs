@@ -28,7 +28,7 @@ pub(crate) fn draw(seed: u64, has_queue_groups: bool, is_signed: bool) -> Applic
     Application::draw(&of_cluster, &mut SimRandom::new(seed, "application"))
 }
 
-/// The clients of an application, and the operators who work in the time for which those are `busy`.
+/// The clients of an application, and its operators, who stop after the clients' working time `busy`.
 pub(crate) fn tasks(
     cluster: &Cluster,
     pool: &ClientPool,

@@ -1,4 +1,5 @@
-//! Which features have really met on one queue, according to the history: a purge that never succeeded has tested nothing.
+//! Coverage of pairs of features. Two features *meet* if the history shows that both had an effect on the same queue: a
+//! purge that never succeeded has tested nothing.
 
 use std::collections::BTreeSet;
 
@@ -10,7 +11,7 @@ use zonemq_workload::{PERMISSION, SIZE_LIMIT};
 /// A run prints a line for each queue, with this beginning and the names of its features.
 const PREFIX: &str = "features: ";
 
-/// The lines of a run.
+/// One line for each queue of a run, with the features that have had an effect on it.
 pub(crate) fn lines(application: &Application, history: &History) -> Vec<String> {
     let line = |queue: &DrawnQueue| {
         let all = Feature::ALL.into_iter();
@@ -36,7 +37,7 @@ fn deliveries<'h>(history: &'h History, from: &'h str) -> impl Iterator<Item = (
 fn has_happened(feature: Feature, queue: &DrawnQueue, history: &History) -> bool {
     let name = queue.name.as_str();
     let succeeded = || history.calls().iter().filter(|call| matches!(call.end, End::Ok(_)));
-    // Messages must follow it.
+    // An operation counts only if a message was delivered after it.
     let last_delivery = deliveries(history, name).last().map_or(0, |(call, _)| call.invoked_at);
     let was_done = |is_it: &dyn Fn(&Operation) -> bool| {
         succeeded().any(|call| is_it(&call.operation) && call.ended_at < last_delivery)
@@ -79,12 +80,12 @@ fn has_happened(feature: Feature, queue: &DrawnQueue, history: &History) -> bool
     }
 }
 
-/// The pairs of features that have met in several runs. `None` until a run has told of any.
+/// The pairs of features that have met in several runs. `None` until a run has printed its features.
 #[derive(Debug, Default)]
 pub(crate) struct Pairs(Option<BTreeSet<(Feature, Feature)>>);
 
 impl Pairs {
-    /// Adds those in the output of a run.
+    /// Adds the pairs that the output of a run names.
     pub(crate) fn add(&mut self, output: &str) {
         for line in output.lines().filter_map(|it| it.strip_prefix(PREFIX)) {
             let has = |(_, name): &(Feature, &str)| line.split(' ').any(|it| it == *name);

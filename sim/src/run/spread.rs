@@ -24,7 +24,7 @@ fn up_to(longest: Duration, random: &SimRandom) -> Duration {
     random.draw(|rng| rng.random_range(Duration::ZERO..=longest))
 }
 
-/// Spreads a queue, at the `latest` after this time if it exists by then.
+/// Spreads a queue after a random pause of at most `latest`. The request is repeated until the queue exists.
 pub(crate) fn at_a_random_moment(
     cluster: &Cluster,
     recorder: &Recorder,
@@ -64,7 +64,7 @@ pub(crate) fn all_queues(cluster: &Cluster, recorder: &Recorder, load: &Load, se
             for number in 0_u64..=u64::MAX {
                 sleep(up_to(busy / 2, &random)).await;
                 let input = json!({"QueueUrl": Names::default().url(&queue), "Tags": {"change": number.to_string()}});
-                // The invariants must hold whether or not it succeeds.
+                // The invariants must hold whether or not this call succeeds.
                 let _ = client.call("TagQueue", &input, REQUEST_TIMEOUT).await;
             }
         })

@@ -1,9 +1,9 @@
 //! Detects permitted jumps of queue time.
 //!
-//! After most nodes have restarted, possibly nobody knows queue time. It is then set from the wall clocks and the lag
-//! that they had before, and can jump forward: slightly, or by any time if wall clocks were changed. The judge sees this
-//! like an operator who advances the time. Other jumps are not permitted. Each group has a time of its own; the judge
-//! counts the jumps of all of them for every queue.
+//! After most nodes have restarted, no node may know the queue time any more. It is then set from the wall clocks and
+//! its earlier lag behind them, and can jump forward: slightly, or by any time if wall clocks were changed. The judge
+//! sees this like an operator who advances the time. Other jumps are not permitted. Each group has a time of its own;
+//! the judge counts the jumps of all of them for every queue.
 
 use zonemq_history::event::{Operation, Outcome};
 use zonemq_raft::GroupId;
@@ -16,14 +16,15 @@ use crate::world::EPOCH;
 /// The client in the history that advances the time.
 const WALL_CLOCKS: &str = "wall clocks";
 
-/// A noted lag is that of a follower, and may be from the previous leader.
+/// The largest jump if no wall clock was changed. The stored lag is inexact, because a follower measures it, possibly
+/// under the previous leader.
 const MAX_JUMP_MILLIS: u64 = 200;
 
 /// Observes the queue time of a group's leader.
 #[derive(Debug)]
 pub(crate) struct TimeJumps {
     group: GroupId,
-    /// The difference to the correct time in milliseconds.
+    /// How far the queue time is ahead of the correct time.
     lead_millis: Option<i64>,
     /// The leader's term. Leaders of earlier terms are ignored: they can be isolated, and not know that there is a
     /// new one.
@@ -69,7 +70,8 @@ impl TimeJumps {
     }
 }
 
-/// The queue time of the leader with the latest term, and this term; `None` while it does not know the time.
+/// The term of the latest leader, and how far its queue time is ahead of the correct time. `None` while that leader
+/// does not know the time.
 pub(crate) fn queue_time_error_millis(cluster: &Cluster, group: GroupId) -> Option<(u64, i64)> {
     let group = cluster.replica(cluster.leader_of(group)?, group)?;
     let time = group.time().is_known().then(|| group.time().now().0)?;

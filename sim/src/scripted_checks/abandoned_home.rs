@@ -1,6 +1,7 @@
-//! The leader of a home is cut off from the cluster's leader, and lacks a spread queue that its replica of the cluster's
-//! own group knows. If the queue was deleted, its messages must not hold up their channel. If the home was abandoned,
-//! they must wait until the queue is restored, and the cut must not delay that.
+//! The leader of a spread queue's home group is cut off from the cluster's leader. The home group lacks the queue,
+//! although the same node's replica of the cluster's own group lists it. If the queue was deleted, its messages must
+//! not hold up their channel. If the home was abandoned, they must wait until the queue is restored, and the cut must
+//! not delay that.
 
 use std::time::Duration;
 
@@ -16,7 +17,7 @@ use crate::cluster::HostIndex;
 use crate::invariants::Invariants;
 use crate::script::Scripted;
 
-/// With six nodes, these two groups have none in common.
+/// With six nodes, the topic's group and the home group have no node in common.
 const OF_TOPIC: GroupId = GroupId(1);
 const HOME: GroupId = GroupId(2);
 const SECOND: Duration = Duration::from_secs(1);
@@ -102,7 +103,7 @@ fn cut_off(operator: &mut Operator, host: HostIndex) -> anyhow::Result<[HostInde
     operator.contact =
         operator.hosts_of(OF_TOPIC).into_iter().find(|it| !link.contains(it)).context("there is no third node")?;
     operator.set_link(link, LinkRule::passing(Passage::Held));
-    // Until requests take the detour.
+    // Wait until requests take the detour.
     operator.pass(3 * SECOND)?;
     Ok(link)
 }

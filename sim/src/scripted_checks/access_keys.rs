@@ -99,7 +99,7 @@ fn delete(operator: &mut Operator) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// The only node that can take over does not want to lead.
+/// The only node that can take over has a full disk, and so avoids leadership.
 fn create_with_full_disk(operator: &mut Operator) -> anyhow::Result<()> {
     let (group, outdated) = cut_between_leaders(operator)?;
     let mut others = operator.cluster.others(outdated).into_iter();
@@ -125,7 +125,7 @@ fn cut_between_leaders(operator: &mut Operator) -> anyhow::Result<(GroupId, Host
     let queue = operator.name_in(group)?;
     operator.create_queue(&queue, &json!({}))?;
     operator.set_link([operator.contact, leader], LinkRule::passing(Passage::Held));
-    // Until requests take the detour.
+    // Wait until requests take the detour.
     operator.pass(Duration::from_secs(2))?;
     Ok((group, leader))
 }

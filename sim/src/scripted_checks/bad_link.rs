@@ -1,5 +1,5 @@
-//! Without queue groups, a follower serves its clients over a slow, a narrow and a cut link to the leader. What it has
-//! answered with 503 is not executed when the cut ends.
+//! Without queue groups, a follower serves its clients over a slow, a narrow and a cut link to the leader. A request
+//! that the follower has answered with 503 is not executed when the cut ends.
 
 use std::time::Duration;
 

@@ -17,7 +17,7 @@ use crate::script::Scripted;
 use crate::world::SimRandom;
 
 const QUEUE: &str = "q";
-/// The number of sends, and the bytes of each. Three rounds of entries hold any of them.
+/// The number of sends, and the bytes of each. Each burst fits into three rounds of entries.
 const BURSTS: [(usize, usize); 5] = [(40, 250_000), (500, 1_000), (100, 60_000), (8, 1_000_000), (300, 10_000)];
 
 /// Returns the violations.
@@ -41,7 +41,7 @@ pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
         for host in &hosts {
             operator.set_links(&[*host], LinkRule { latency_millis, ..LinkRule::default() });
         }
-        // The second burst meets what the leader has measured during the first.
+        // The leader judges the second burst by the capacity that it has measured during the first.
         for _ in 0..2 {
             let drawn = random.draw(|rng| hosts.choose(rng).zip(BURSTS.choose(rng)));
             let (host, sends) = drawn.context("there are no hosts")?;

@@ -1,6 +1,6 @@
-//! A long poll moves a dead letter to another group, and waits on. It must get the next message at once, and otherwise
-//! end with its wait time. Without a majority, it fails after the request timeout. The judge cannot demand that,
-//! because it excuses a request without a response. A letter also arrives despite short read errors.
+//! A long poll moves a dead letter to another group, and keeps waiting. It must get the next message at once, and
+//! otherwise end with its wait time. Without a majority, it fails after the request timeout. The judge cannot demand
+//! that, because it excuses a request without a response. A dead letter must also arrive despite short read errors.
 
 use std::time::Duration;
 
@@ -22,9 +22,9 @@ const WAIT_SECONDS: u64 = 4;
 const NEXT_MESSAGE_AFTER: Duration = Duration::from_secs(2);
 /// Enough for a few commits.
 const AT_ONCE: Duration = Duration::from_millis(100);
-/// For the dead letter, its delivery, and the next message.
+/// The log entries that a poll may take: for the dead letter, its delivery, and the next message.
 const USUAL_ENTRIES: u64 = 10;
-/// For a poll that never finds the message that it is woken for.
+/// The limit on log entries for a poll that never finds the message that it is woken for.
 const MOST_ENTRIES: u64 = 120;
 
 /// What a poll has returned, and what it has cost.
@@ -51,7 +51,7 @@ pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
     let wait = Duration::from_secs(WAIT_SECONDS);
     let mut violations = Vec::new();
     let hosts: Vec<HostIndex> = operator.cluster.indexes().collect();
-    // Through the leader and its followers, with the wait time of the request and that of the queue.
+    // Poll through the leader and through its followers, with the wait time of the request and that of the queue.
     let inputs = [json!({"WaitTimeSeconds": WAIT_SECONDS}), json!({})];
     let rounds = hosts.iter().flat_map(|host| [(*host, true), (*host, false)]);
     for (round, (host, is_fed)) in rounds.enumerate() {
@@ -94,7 +94,7 @@ pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
     Ok(violations)
 }
 
-/// No node can read a letter for a moment, just when it leaves. Returns what both queues deliver afterwards.
+/// All disks fail to read for a moment, just when a dead letter is moved. Returns what both queues deliver afterwards.
 fn move_during_read_errors(operator: &mut Operator, queue: &str, dead: &str) -> anyhow::Result<(Value, Vec<String>)> {
     let hosts: Vec<HostIndex> = operator.cluster.indexes().collect();
     let set_reads_fail = |operator: &Operator, fail| {

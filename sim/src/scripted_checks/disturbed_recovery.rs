@@ -24,7 +24,7 @@ use crate::world::SimRandom;
 const NOTICED_WITHIN: Duration = Duration::from_secs(6);
 /// The silent node misses this many surveys, of a second each.
 const MISSED_SURVEYS: u32 = 3;
-/// With six nodes, it has none in common with the other queue group.
+/// With six nodes, this group has no node in common with the other queue group.
 const GROUP: GroupId = GroupId(2);
 const BODY: &str = "kept";
 
@@ -32,7 +32,7 @@ const BODY: &str = "kept";
 struct Loss {
     queue: String,
     survivor: HostIndex,
-    /// They are down, and declared destroyed, but their disks are intact.
+    /// The nodes that are down and declared destroyed, although their disks are intact.
     declared: Vec<HostIndex>,
     /// A node of the other queue group.
     bystander: HostIndex,

@@ -40,13 +40,13 @@ const STEPS_BETWEEN_CHECKS: u128 = 20;
 pub(super) enum Request {
     Sqs(&'static str, Value),
     Sns(String),
-    /// Its result is the body of the response, as text.
+    /// A request to `/admin`. Its result is the body of the response, as text.
     Admin(AdminRequest),
-    /// Sends the bytes of a backup here.
+    /// Downloads a backup, and sends its bytes to this channel.
     Backup(oneshot::Sender<Vec<u8>>),
 }
 
-/// A request that is under way. Dropping that of a receive disconnects its client.
+/// A request that is under way. Dropping a pending receive disconnects its client.
 pub(super) type Pending = oneshot::Receiver<anyhow::Result<Value>>;
 
 struct Order {
@@ -56,7 +56,7 @@ struct Order {
     reply: oneshot::Sender<anyhow::Result<Value>>,
 }
 
-/// Runs the simulation while it waits for something.
+/// A cluster and its scripted client. Each method that waits for something advances the simulation.
 pub(super) struct Operator {
     pub(super) cluster: Cluster,
     pub(super) invariants: Invariants,
@@ -64,7 +64,7 @@ pub(super) struct Operator {
     pub(super) emptied: BTreeSet<HostIndex>,
     /// The node that gets the requests of clients.
     pub(super) contact: HostIndex,
-    /// With which it signs them.
+    /// The credentials with which requests are signed.
     pub(super) credentials: Option<Credentials>,
     /// Hosts that will never run again.
     pub(super) gone: BTreeSet<HostIndex>,
@@ -98,7 +98,7 @@ impl Operator {
         Operator::start(seed, Size { nodes_per_zone, ..Size::default() }, Layout { queue_groups, ..store.into() })
     }
 
-    /// The same for any cluster.
+    /// Starts a cluster of any size and layout, and waits for its queue groups.
     pub(super) fn start(seed: u64, size: Size, layout: Layout) -> anyhow::Result<Operator> {
         let sim = run::simulation(seed);
         let mut cluster = Cluster::start(sim, seed, size, layout, 1, Builds::Newest, recorder);
@@ -230,7 +230,7 @@ impl Operator {
         self.begin_at(self.cluster.host(node).api, request)
     }
 
-    /// The same for any address.
+    /// Sends a request to any address, without waiting for its response.
     pub(super) fn begin_at(&self, node: SocketAddr, request: Request) -> Pending {
         let (reply, pending) = oneshot::channel();
         let credentials = self.credentials.clone();

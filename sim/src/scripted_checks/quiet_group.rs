@@ -17,7 +17,7 @@ use crate::world::SimRandom;
 const SEGMENT_BYTES: usize = 64 << 10;
 /// How many segments the busy group fills.
 const WRITTEN_SEGMENTS: usize = 80;
-/// The live messages fit into one segment. The others are the latest ones, and those that wait for a snapshot.
+/// The live messages fit into one segment. The other segments are the newest ones, and those that wait for a snapshot.
 const MAX_SEGMENTS: usize = 24;
 
 /// Returns the violations.

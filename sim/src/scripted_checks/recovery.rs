@@ -1,5 +1,5 @@
-//! A group loses its majority, and continues from a replica that lacks its last publishes. Its channel then uses
-//! numbers again, which the receiving group has seen. Each message must still arrive once.
+//! A group loses its majority, and continues from a replica that lacks its last publishes. Its channel then reuses
+//! sequence numbers that the receiving group has already seen. Each message must still arrive once.
 
 use anyhow::Context;
 use rand::RngExt;
@@ -12,7 +12,7 @@ use super::operator::Operator;
 use crate::cluster::{Crash, HostIndex};
 use crate::world::SimRandom;
 
-/// With six nodes, these two groups have none in common.
+/// With six nodes, these two groups have no node in common.
 const SENDER: GroupId = GroupId(1);
 const RECEIVER: GroupId = GroupId(2);
 
@@ -48,7 +48,7 @@ pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
     operator.settle()?;
     publish(&mut operator, "before")?;
     operator.cluster.crash(survivor, Crash::Process);
-    // The topic's group will forget these, but the queue has them.
+    // The topic's group will forget these messages, but the queue has them.
     publish(&mut operator, "during")?;
     for host in &lost {
         operator.cluster.crash(*host, Crash::Process);
@@ -60,7 +60,7 @@ pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
     for host in lost.iter().chain([&survivor]) {
         operator.cluster.restart(*host);
     }
-    // With its vote, the survivor is elected, and sends its data to both.
+    // With the vote of this empty node, the survivor is elected, and sends its data to both empty nodes.
     let from = AdminRequest::recover_from(operator.cluster.host(survivor).id);
     operator.retry_until_ok(lost[0], &from)?;
     operator.settle()?;

@@ -1,5 +1,5 @@
-//! Leadership leaves a zone whose links are slow, narrow or lossy, once, and queue groups return when it is well again. Links that
-//! are all alike move nothing.
+//! Leadership moves exactly once out of a zone whose links are slow, narrow or lossy, and queue groups return when the
+//! links have recovered. If all links are alike, no leader moves.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -125,7 +125,7 @@ fn set_all_links(operator: &Operator, rule: LinkRule) {
     }
 }
 
-/// Each send must succeed.
+/// Sends a message every half second for this time. Each send must succeed.
 fn send_for(operator: &mut Operator, time: Duration) -> anyhow::Result<()> {
     let end = operator.now() + time;
     while operator.now() < end {

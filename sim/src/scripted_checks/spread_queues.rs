@@ -14,7 +14,7 @@ use super::operator::{Operator, Pending, Request, sqs};
 use crate::cluster::HostIndex;
 use crate::script::Scripted;
 
-/// With six nodes, these two groups have none in common.
+/// With six nodes, these two groups have no node in common.
 const HOME: GroupId = GroupId(1);
 const OTHER: GroupId = GroupId(2);
 const SECOND: Duration = Duration::from_secs(1);
@@ -133,7 +133,7 @@ fn group_lost(operator: &mut Operator, queue: &str) -> anyhow::Result<()> {
     let end = operator.now() + 5 * SECOND;
     let send = |operator: &mut Operator, body| operator.sqs("SendMessage", queue, json!({"MessageBody": body}));
     for _ in 0..4 {
-        // Some of these are for the group that is down, until that is known.
+        // Some of these sends go to the group that is down, until the node learns of its failure.
         send(operator, "early").or_else(|_| send(operator, "early"))?;
     }
     ensure!(operator.now() < end, "sends have failed for more than five seconds");
@@ -197,7 +197,8 @@ impl Fifo {
         self.expect(operator, &["fourth", "fifth"])
     }
 
-    /// A send does not overtake a publish, although the home is too slow to pass anything on before that is answered.
+    /// A send does not overtake a publish, although the home is too slow to pass anything on before the publish is
+    /// answered.
     fn slow_home(&self, operator: &mut Operator) -> anyhow::Result<()> {
         let topic = operator.name_in(OTHER)? + ".fifo";
         let publish = operator.subscribe(&topic, &self.queue)?;
@@ -213,7 +214,8 @@ impl Fifo {
         self.expect(operator, &["published", "sent"])
     }
 
-    /// A node that knows only the deleted queue, whose hand-over has ended, must not bypass that of the new one.
+    /// A node that knows only the deleted queue, whose hand-over has ended, must not bypass the hand-over of the new
+    /// queue.
     fn name_used_again(&self, operator: &mut Operator) -> anyhow::Result<()> {
         let leader = |it: &Operator, group| it.cluster.leader_of(group).context("a group has no leader");
         while leader(operator, GroupId::CLUSTER)? == leader(operator, HOME)? {
@@ -266,7 +268,7 @@ impl Fifo {
     }
 }
 
-/// Leaders look at their hand-overs once a second, before and after.
+/// Advances the queue time, with a pause before and after, because leaders check their hand-overs only once a second.
 fn advance_clock(operator: &mut Operator, seconds: u64) -> anyhow::Result<()> {
     operator.pass(2 * SECOND)?;
     operator.advance_clock(seconds)?;

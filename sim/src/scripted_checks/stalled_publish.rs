@@ -9,7 +9,7 @@ use zonemq_raft::GroupId;
 use super::operator::Operator;
 use crate::script::Scripted;
 
-/// With six nodes, these two groups have none in common.
+/// With six nodes, these two groups have no node in common.
 const SENDER: GroupId = GroupId(1);
 const RECEIVER: GroupId = GroupId(2);
 

@@ -112,7 +112,7 @@ fn fail_leader(
     delay: Duration,
 ) -> anyhow::Result<()> {
     if matches!(failure, Failure::LeaderCrashes | Failure::LeaderIsCutOff) {
-        // While the entry is in the log of a follower, and not yet answered.
+        // Aim for the moment at which the entry is in a follower's log, and the client has no response yet.
         let last_index = |it: &Operator| it.cluster.replica(leader, group).map(|it| it.status().last_log_index);
         let before = last_index(operator);
         operator.until(Duration::from_secs(1), |it| last_index(it) != before)?;

@@ -20,7 +20,7 @@ fn run(program: &Path, kind: Kind, seed: u64, more: &[&str]) -> anyhow::Result<O
         .with_context(|| format!("the scenario of {kind} was not run"))
 }
 
-/// A proved effect, with its count.
+/// An effect of this kind of fault that the run has counted, with its count.
 fn effect_in(output: &Output, kind: Kind) -> Option<(&'static str, u64)> {
     let stdout = String::from_utf8_lossy(&output.stdout);
     let mut effects = kind.evidence().iter();

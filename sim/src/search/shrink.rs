@@ -36,7 +36,7 @@ pub(crate) fn shrink(args: &ShrinkArgs) -> anyhow::Result<ExitCode> {
     // An error in the scenario must not look like a run that passes.
     case.scenario()?;
     let out = args.out.clone().unwrap_or_else(|| case.default_file());
-    // A failure is made by this command, and may be shrunk further in its place.
+    // This command writes failure files, so it may overwrite one to shrink it further.
     if !out.ends_with(FILE_END) {
         check_output(Path::new(&out))?;
     }
@@ -108,7 +108,7 @@ fn size(case: &Case, calls: &[CallName]) -> anyhow::Result<(usize, usize)> {
     Ok((fault_numbers(case)?.len(), calls.len()))
 }
 
-/// The faults that begin until the clients stop, and at that moment.
+/// The faults that begin no later than the moment at which the clients stop.
 fn planned_faults(case: &Case) -> anyhow::Result<Vec<Planned>> {
     let mut planned = faults::plan(&case.scenario()?, case);
     let busy = case.seconds.map(Duration::from_secs_f64);
@@ -141,7 +141,7 @@ struct Shrinker {
     ends: Instant,
     enough: usize,
     jobs: usize,
-    /// The case must still break this one.
+    /// The guarantee that the case must still break.
     guarantee: String,
     bar: ProgressBar,
 }

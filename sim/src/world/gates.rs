@@ -27,10 +27,10 @@ pub(crate) struct Gates(Arc<Mutex<State>>);
 #[derive(Debug, Default)]
 struct State {
     held: BTreeMap<Link, Held>,
-    /// By the number of a connection's end.
+    /// The receiving ends of all connections, by their numbers.
     ends: BTreeMap<u64, End>,
     opened: u64,
-    /// The entries up to this one only set the cluster up. They pass, because a new leader probes logs with them.
+    /// The entries up to this index only set the cluster up. They pass, because a new leader probes logs with them.
     setup_until: u64,
     /// Ends whose connection breaks, because a part of a stream was dropped.
     broken: BTreeSet<u64>,
@@ -89,7 +89,7 @@ impl Gates {
         Gate { gates: self.clone(), link, end, tap: Tap::default() }
     }
 
-    /// Lets the entries up to this one always pass.
+    /// Lets the entries up to this index always pass.
     pub(crate) fn pass_entries_until(&self, index: u64) {
         self.0.lock().setup_until = index;
     }

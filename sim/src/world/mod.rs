@@ -24,7 +24,8 @@ pub(crate) use fabric::Fabric;
 /// The start time of every simulation, 2026-01-01, so that all have the same time of day.
 pub(crate) const EPOCH: Duration = Duration::from_hours(490_896);
 
-/// A month, because the monotonic clocks of different machines are unrelated.
+/// A machine's uptime at the start is random, up to a month, because the monotonic clocks of different machines are
+/// unrelated.
 const MAX_UPTIME_SECONDS: u64 = 30 * 24 * 3_600;
 
 /// The simulated time since the start on the current host. Between two steps of the simulation, no host has a clock.

@@ -43,7 +43,7 @@ struct Leader {
 /// The answers of the rule during a run.
 pub(in crate::lessons) struct Commits {
     rule: Expression,
-    /// The entries up to this index have set up the cluster, and are in no picture.
+    /// The entries up to this index have set up the cluster, and no replay shows them.
     hidden: u64,
     /// By the term of a leader and an index: the most copies for which the rule was asked.
     asked: BTreeMap<(u64, u64), u64>,
@@ -70,8 +70,9 @@ impl Commits {
         }
     }
 
-    /// To be called after each step of the simulation. Once the script has ended, the rule is not asked any more, since
-    /// the healing of all faults would give a stuck rule the copies that it waits for.
+    /// Asks the rule about new copies of entries, and notes lost entries. Call this after each step of the simulation.
+    /// Once the script has ended, the rule is not asked any more, since the healing of all faults would give a stuck
+    /// rule the copies that it waits for.
     pub(super) fn look(&mut self, cluster: &Cluster, has_ended: bool) -> Result<(), BadRule> {
         for group in cluster.indexes().filter_map(|host| cluster.group(host)) {
             let status = group.status();

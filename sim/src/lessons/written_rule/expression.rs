@@ -13,7 +13,7 @@ use super::inputs::{self, Inputs};
 const MAX_DEPTH: usize = 64;
 const COMPARISONS: [&str; 6] = ["<", "<=", "==", "!=", ">=", ">"];
 
-/// Signs from other languages, each with what to write instead.
+/// Operators from other languages, each with what to write instead.
 const SIGNS: &[(&[&str], &str)] = &[
     (&["//", "/*", "#"], "a rule has no comments, and / already rounds down"),
     (&["> =", "< =", "! =", "= ="], "remove the space"),
@@ -28,7 +28,7 @@ const SIGNS: &[(&[&str], &str)] = &[
     (&[";"], "a rule is one expression, without a semicolon"),
 ];
 
-/// The same for words, in any case.
+/// Keywords from other languages, each with what to write instead. Case is ignored.
 const WORDS: &[(&str, &str)] = &[
     ("and", "write &&"),
     ("or", "write ||"),
@@ -63,7 +63,7 @@ pub(super) struct Expression {
 impl Expression {
     pub(super) fn parse(rule: &WrittenRule) -> Result<Expression, BadRule> {
         let names = inputs::names(rule.decision);
-        // In one line, so that a position is a number of characters.
+        // The rule is put on one line, so that an error's position is a number of characters.
         let text = rule.text.replace(char::is_whitespace, " ");
         if text.trim().is_empty() {
             return Err(BadRule::Empty(names.join(", ")));

@@ -12,7 +12,7 @@ const TERMS: [u64; 6] = [1, 2, 3, 4, 5, 100];
 const INDEXES: [u64; 6] = [1, 2, 3, 4, 5, HUGE_INDEX];
 /// A share such as 55 or 51 percent equals a majority in small clusters only.
 const SIZES: [u64; 11] = [1, 2, 3, 4, 5, 6, 7, 11, 20, 101, 100_001];
-/// So many numbers of the rule itself are tried as inputs. Each one lets the table grow.
+/// At most this many numbers from the rule's text are also tried as inputs, because each one enlarges the table.
 const MAX_OWN_NUMBERS: usize = 3;
 /// The range of these numbers. Smaller ones are in every table, and larger ones would let the rule overflow.
 const OWN_NUMBERS: std::ops::RangeInclusive<u64> = 5..=1_000_000;
@@ -56,7 +56,7 @@ impl Inputs {
         }
     }
 
-    /// Inputs that Raft can produce, the simplest first. So no entry is of a later term than its leader.
+    /// Inputs that Raft can produce, the simplest first. In particular, no entry has a later term than its leader.
     pub(super) fn table(rule: &WrittenRule) -> Vec<Inputs> {
         let own = own_numbers(&rule.text);
         let with_own = |usual: &[u64]| -> BTreeSet<u64> { usual.iter().chain(&own).copied().collect() };
@@ -104,7 +104,7 @@ impl Inputs {
     }
 }
 
-/// The first numbers in the text of a rule, each with the next one: its answer may change there.
+/// The smallest numbers in the text of a rule, each with its successor, because the rule's answer may change there.
 fn own_numbers(text: &str) -> Vec<u64> {
     let words = text.split(|it: char| !it.is_ascii_digit() && it != '_');
     let numbers = words.filter_map(|word| word.replace('_', "").parse().ok());

@@ -33,8 +33,8 @@ macro_rules! scripts {
 
 /// The files of the prepared scripts, in the order in which they are tried.
 ///
-/// In those for votes, two nodes survive, and the one whose log is not the better one asks first. Together they reach all
-/// nine comparisons of two terms and two indexes.
+/// In the scripts for votes, two nodes survive, and the one whose log is not the better one asks first. Together they
+/// reach all nine comparisons of two terms and two indexes.
 pub(super) const fn scripts(decision: Decision) -> &'static [&'static str] {
     match decision {
         Decision::Vote => {
@@ -143,7 +143,8 @@ impl Trial {
     }
 }
 
-/// The bodies of the entries that steps have sent. A step whose sends and new entries differ in number names none.
+/// The bodies of the entries that steps have sent. A step is left out if its numbers of sends and of new entries
+/// differ.
 fn bodies(script: &Lesson, steps: &[RecordedStep<Recording>]) -> BTreeMap<EntryId, String> {
     let mut bodies = BTreeMap::new();
     let mut known = Vec::new();

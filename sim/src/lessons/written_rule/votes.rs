@@ -21,7 +21,7 @@ pub(in crate::lessons) struct Votes {
 }
 
 impl Votes {
-    /// Lets all nodes obey the rule. The picture leaves out the entries up to `hidden`, and so does the rule.
+    /// Lets all nodes obey the rule. The replay leaves out the entries up to `hidden`, and so does the rule.
     pub(super) fn install(rule: Expression, hidden: u64) -> Votes {
         let reported = Arc::<Mutex<Vec<_>>>::default();
         let reports = reported.clone();
@@ -41,7 +41,7 @@ impl Votes {
         Votes { reported, deviations: Vec::new() }
     }
 
-    /// To be called after each step of the simulation.
+    /// Collects the votes that the nodes have reported. Call this after each step of the simulation.
     pub(super) fn look(&mut self, now: Duration) -> Result<(), BadRule> {
         for report in self.reported.lock().drain(..) {
             let (case, inputs) = report?;
@@ -55,7 +55,7 @@ impl Votes {
     }
 
     /// The most important broken guarantee, with the first vote that can have broken it: a refusal can only prevent an
-    /// election, and everything else needs a vote too many.
+    /// election, and any other harm needs a vote that the paper would refuse.
     pub(super) fn harm(&self, broken: &[BrokenGuarantee]) -> Option<Harm> {
         broken.iter().find_map(|broken| {
             let is_by_refusal = broken.guarantee == "liveness";

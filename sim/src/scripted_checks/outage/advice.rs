@@ -16,8 +16,9 @@ use crate::script::Scripted;
 use crate::scripted_checks::operator::{Operator, Request};
 use crate::scripted_checks::recovery_session::recover;
 
-/// For all steps together, and for one recovery.
+/// The time limit for all advised steps together.
 const WHOLE_WITHIN: Duration = Duration::from_mins(3);
+/// The time limit for one recovery.
 const RECOVERED_WITHIN: Duration = Duration::from_secs(30);
 
 impl Outage {
@@ -50,7 +51,7 @@ impl Outage {
         })
     }
 
-    /// Returns `false` if there is no step.
+    /// Takes the first step that the diagnosis advises. Returns `false` if it advises none.
     pub(super) fn follow_one_step(&mut self) -> anyhow::Result<bool> {
         let Some(step) = self.diagnose()?.next_steps.into_iter().next() else {
             return Ok(false);
@@ -155,7 +156,7 @@ impl Outage {
         Ok(None)
     }
 
-    /// Checks the first plan, and lets the invariants of the groups begin anew that it may change.
+    /// Checks the first plan, and resets the invariants of the groups that the recovery may change.
     fn prepare_recovery(&mut self, plan: &RecoveryPlan) -> anyhow::Result<()> {
         self.check_plan(plan)?;
         self.take_invariants();
@@ -170,7 +171,7 @@ impl Outage {
         Ok(())
     }
 
-    /// Records what the execution of a plan explains from now on.
+    /// Records which violations the execution of this plan excuses from now on.
     fn note_plan(&mut self, plan: &RecoveryPlan, request: &RecoveryRequest) {
         if plan.continued.iter().any(|it| it.how.is_empty) {
             // The group begins without the votes of former replicas.

@@ -21,14 +21,14 @@ use crate::script::Scripted;
 use crate::scripted_checks::operator::{Operator, Pending, Request, arn, sqs};
 use crate::world::SimRandom;
 
-/// Fewer than a queue can have.
+/// The most tags that the application adds to a queue, which stays below the limit of SQS.
 const MAX_TAGS: usize = 45;
 const DRAINED_WITHIN: Duration = Duration::from_mins(1);
 
 /// The chain of a message, and its body.
 pub(super) type Received = (String, String);
 
-/// What must be there in the end.
+/// What the groups with a majority held after the last failure. All of it must still exist at the end.
 #[derive(Default)]
 struct Stock {
     /// The number of messages in the queues of each chain.
@@ -43,12 +43,12 @@ pub(super) struct Application {
     queues: Vec<DrawnQueue>,
     random: SimRandom,
     requests: usize,
-    /// With the body of the message that each sends.
+    /// The requests that are under way, each with the body of the message that it sends.
     pending: Vec<(String, Pending)>,
     /// The body of each id that a response has named.
     bodies: BTreeMap<String, String>,
     stock: Stock,
-    /// The failures so far. Each has its own label for permissions.
+    /// The number of failures so far. Each has its own label for permissions.
     failures: usize,
     /// The attempts to add a permission to these spread queues, since the last failure.
     permissions: Vec<(QueueKey, Pending)>,
@@ -194,7 +194,8 @@ impl Application {
             let survives = working.iter().any(|state| state.queue_tags(&key).is_some());
             for state in &working {
                 *self.stock.stored.entry(queue.chain.clone()).or_default() += state.messages_in(&key);
-                // Other messages return to their queues if this one is gone.
+                // If this queue is gone, messages on their way to it return to their origin, so only those of the same
+                // chain count.
                 let waiting = state.in_channels().filter(|it| it.destinations().any(|to| *to == key));
                 let waiting = waiting.filter(|it| survives || it.origin().starts_with(&queue.chain));
                 let ids = waiting.map(|it| (queue.chain.clone(), it.id().to_string()));
@@ -278,7 +279,7 @@ impl Application {
     }
 }
 
-/// With no other attributes than it needs, so that it succeeds whether or not the queue exists.
+/// A `CreateQueue` with only the necessary attributes, so that it succeeds whether or not the queue exists.
 fn creation_of(queue: &DrawnQueue) -> Request {
     let mut input = json!({});
     if queue.settings.fifo {

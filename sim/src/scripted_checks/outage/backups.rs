@@ -22,7 +22,7 @@ use crate::scripted_checks::operator::{Operator, Request, sqs};
 use crate::scripted_checks::recovery_session::recover;
 use crate::world::SimRandom;
 
-/// Faults end after the first ones.
+/// The number of attempts at a backup. Only the first `FAULTY_ATTEMPTS` meet faults.
 const MAX_ATTEMPTS: usize = 4;
 const FAULTY_ATTEMPTS: usize = 2;
 /// Long enough for every node of a copy to call, and for the original to elect a leader.
@@ -101,7 +101,7 @@ impl Outage {
             let (node, far) = hardest.unwrap_or((node, far));
             task.inspect(|task| task.start(&self.operator));
             let is_faulty = attempt < FAULTY_ATTEMPTS;
-            // The leader there captures its state later than the others.
+            // The leader on the node `far` captures its state later than the others.
             let latency_millis = self.random.draw(|rng| rng.random_range(0..200)) * u64::from(is_faulty);
             self.operator.set_links(&[far], LinkRule { latency_millis, ..LinkRule::default() });
             self.send_for(500)?;
@@ -224,7 +224,8 @@ impl Outage {
         Ok(received)
     }
 
-    /// The copy calls the other nodes of the original, while the node whose id it has is stopped, and one loses its disk.
+    /// Restores the file with the original's addresses in its member list, so that the copy calls the original's nodes.
+    /// Meanwhile the original node with the copy's id is stopped, and another one loses its disk.
     fn try_file_with_wrong_addresses(&mut self, file: Vec<u8>) -> anyhow::Result<()> {
         self.stop_for_a_copy(HostIndex(0))?;
         self.note("the file is restored, with the addresses of the original in the member list");
@@ -289,7 +290,7 @@ impl Outage {
         self.operator.settle()
     }
 
-    /// A node that restarts reads the old addresses again.
+    /// Restarts a node of the copy, which then reads the old addresses again. The copy must still serve requests.
     fn send_and_restart_one(&mut self) -> anyhow::Result<()> {
         let host = self.any_node();
         let pause = self.random.draw(|rng| rng.random_range(0..2_000));
@@ -299,7 +300,7 @@ impl Outage {
         self.operator.until_served(|| sqs("CreateQueue", "only-in-the-copy", json!({}))).map(drop)
     }
 
-    /// Without this node, the others would follow a copy that has its id.
+    /// Stops a node of the original. While it is stopped, the others could mistake a copy with its id for it.
     fn stop_for_a_copy(&mut self, host: HostIndex) -> anyhow::Result<()> {
         self.operator.settle()?;
         self.operator.cluster.crash(host, Crash::Process);
@@ -322,7 +323,8 @@ impl Outage {
         Ok(())
     }
 
-    /// Two of three nodes are declared destroyed, and learn of it. Later they start again while nobody can tell them.
+    /// Two of three nodes are declared destroyed, and learn of their removal. Later they start again while the survivor
+    /// is stopped, and must still not serve.
     fn let_destroyed_nodes_return(&mut self) -> anyhow::Result<()> {
         self.operator.settle()?;
         let survivor = self.any_node();

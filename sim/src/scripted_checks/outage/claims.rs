@@ -61,7 +61,7 @@ impl Outage {
         }
     }
 
-    /// A recovery is for groups that would not come back by themselves.
+    /// Checks that a plan recovers only groups that would not come back by themselves.
     pub(super) fn check_plan(&mut self, plan: &RecoveryPlan) -> anyhow::Result<()> {
         self.operator.pass(Duration::from_secs(2))?;
         let later = self.diagnose()?;
@@ -73,8 +73,8 @@ impl Outage {
         Ok(())
     }
 
-    /// The other tools must agree with the diagnosis. A change of a leader can begin and end between two diagnoses, so
-    /// only a difference that lasts is certain.
+    /// `/health` and the metrics must agree with the diagnosis. A change of a leader can begin and end between two
+    /// diagnoses, so only a difference that lasts is certain.
     pub(super) fn check_tools(&mut self) -> anyhow::Result<()> {
         if !self.differences_of_tools()?.is_empty() {
             self.operator.pass(Duration::from_secs(1))?;
@@ -84,7 +84,8 @@ impl Outage {
         Ok(())
     }
 
-    /// Empty if the diagnosis changes meanwhile.
+    /// Describes where `/health` and the metrics differ from the diagnosis. Returns nothing if the diagnosis changes
+    /// meanwhile.
     fn differences_of_tools(&mut self) -> anyhow::Result<Vec<String>> {
         let mut differences = Vec::new();
         let serving = |it: &Diagnosis| -> Vec<bool> { it.groups.iter().map(|group| group.state.serves()).collect() };

@@ -19,24 +19,25 @@ type Position = (u64, u64);
 /// A message that was sent, or published to the topic.
 struct Message {
     body: String,
-    /// The group that acknowledges it. For the spread queue, that is known only afterwards.
+    /// The group that acknowledges the message. For the spread queue, that is known only afterwards.
     group: GroupId,
     is_spread: bool,
     is_published: bool,
 }
 
 pub(super) struct Ledger {
-    /// One in each group.
+    /// The name of one queue in each group.
     queues: BTreeMap<GroupId, String>,
     /// Whether there is also a spread queue, which gets every third message.
     has_spread_queue: bool,
-    /// The first group has a topic, to which the queue of the last one is subscribed.
+    /// The beginning of a `Publish` request. Its topic is in the first group, and the last group's queue subscribes to
+    /// it.
     publish: String,
-    /// Whether that queue was abandoned with its group.
+    /// Whether the subscribed queue was abandoned with its group.
     is_subscriber_gone: bool,
     sent: usize,
     pending: Vec<(Message, Pending)>,
-    /// Each with an entry that is not before its own.
+    /// The acknowledged messages, each with a log position at or after its own entry.
     acknowledged: Vec<(Message, Position)>,
 }
 
@@ -114,7 +115,7 @@ impl Ledger {
         sqs("SendMessage", queue, json!({"MessageBody": message.body}))
     }
 
-    /// To be called after each step.
+    /// Records the sends that have been answered. Call this after each step.
     pub(super) fn collect(&mut self, operator: &Operator) {
         for (message, mut pending) in std::mem::take(&mut self.pending) {
             match pending.try_recv() {
@@ -162,7 +163,8 @@ impl Ledger {
         let mut received = BTreeSet::new();
         let mut violations = Vec::new();
         if self.has_spread_queue {
-            // If its home has forgotten it, this may come before the repair. Its other partitions must be kept either way.
+            // If the home has forgotten the spread queue, this request may come before the repair. The queue's other
+            // partitions must be kept either way.
             operator.until_served(|| sqs("CreateQueue", SPREAD_QUEUE, json!({})))?;
             operator.wait_for("all groups agree on the spread queue", |it| {
                 let views = it.views_of(SPREAD_QUEUE);

@@ -35,7 +35,7 @@ const ZONES: [&str; 3] = ["a", "b", "c"];
 /// After this time, no node remembers a leader that is gone, and every group that can has elected another.
 const NOTICED_WITHIN: Duration = Duration::from_secs(5);
 
-/// One run.
+/// The state of one run of the check `outage` or `backup`.
 struct Outage {
     operator: Operator,
     random: SimRandom,
@@ -52,7 +52,7 @@ struct Outage {
 /// Returns the violations.
 pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
     let random = SimRandom::new(seed, "outage");
-    // Some groups go on without the nodes of another only if there are six nodes, and few groups.
+    // Only with six nodes and few groups can some groups keep serving when all nodes of another group are destroyed.
     let fails_by_group = seed.is_multiple_of(3);
     let (queue_groups, per_zone) = random.draw(|rng| {
         if fails_by_group {
@@ -135,7 +135,8 @@ impl Outage {
         self.work_for(time, true)
     }
 
-    /// The application uses any node, and so does the ledger until the failure. Requests are still under way when the time is over.
+    /// Lets the application send requests to random nodes for this time. The ledger sends too if `with_ledger` is set.
+    /// Requests are still under way when the time is over.
     fn work_for(&mut self, time: Duration, with_ledger: bool) -> anyhow::Result<()> {
         let end = self.operator.now() + time;
         while self.operator.now() < end {
@@ -158,7 +159,7 @@ impl Outage {
         Ok(())
     }
 
-    /// At least one of the running nodes and at most `most`, but never all that have data.
+    /// Chooses between one and `most` of the running nodes, but never all that have data.
     fn some_nodes(&self, most: usize) -> Vec<HostIndex> {
         let cluster = &self.operator.cluster;
         let mut hosts: Vec<HostIndex> = cluster.running().collect();
@@ -201,7 +202,8 @@ impl Outage {
         self.destroy(destroyed, &hosts)
     }
 
-    /// Each destroyed node stays away, or returns with an empty disk. Those that lag are down for a while before.
+    /// Each destroyed node stays away, or returns with an empty disk. The `lagging` nodes are stopped for a while
+    /// beforehand, so that their logs fall behind.
     fn destroy(&mut self, destroyed: Vec<HostIndex>, lagging: &[HostIndex]) -> anyhow::Result<()> {
         for host in lagging {
             self.operator.cluster.crash(*host, Crash::Process);
@@ -230,8 +232,8 @@ impl Outage {
     }
 
     fn take_stock(&mut self) -> anyhow::Result<()> {
-        // Messages for the groups that have failed wait in channels. What they took before leaves these when the
-        // next delivery has timed out.
+        // Messages for the groups that have failed wait in channels. Messages that these groups accepted before the
+        // failure leave the channels once the next delivery has timed out.
         self.work_for(NOTICED_WITHIN + Duration::from_secs(1), false)?;
         let violation = self.application.check_permissions(&self.operator);
         self.violations.extend(violation);

@@ -17,12 +17,12 @@ pub(super) struct MoveTask {
 }
 
 impl MoveTask {
-    /// `None` unless there are two groups.
+    /// Creates both queues, and fills the source. Returns `None` unless there are at least two groups.
     pub(super) fn prepare(operator: &mut Operator) -> anyhow::Result<Option<MoveTask>> {
         let [group, other, ..] = operator.groups()[..] else {
             return Ok(None);
         };
-        // With this ending, a name stays in its group.
+        // The suffix `-dlq` does not change the group of a name.
         let (source, target) = (operator.name_in(group)? + "-dlq", operator.name_in(other)? + "-dlq");
         operator.sqs("CreateQueue", &source, json!({}))?;
         // Only a dead-letter queue can be the source of a task.
@@ -55,7 +55,7 @@ impl MoveTask {
         drop(operator.begin(operator.contact, Request::Sqs("StartMessageMoveTask", input)));
     }
 
-    /// A violation unless the two queues together have each message once.
+    /// Returns a violation unless the two queues together have each message once.
     pub(super) fn check(&self, operator: &mut Operator) -> anyhow::Result<Option<String>> {
         let mut bodies = operator.receive_all(&self.source)?;
         bodies.extend(operator.receive_all(&self.target)?);

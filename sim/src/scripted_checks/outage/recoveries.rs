@@ -25,7 +25,7 @@ impl Recoveries {
             // The survivor becomes the only voter before the removal of the others is in its log.
             Broken::UndecidedMember => is_set_back(GroupId::CLUSTER),
             Broken::DuplicateId(id) => self.forgotten_ids.contains(&id),
-            // They differ until the home has copied its settings again. The ledger waits for that.
+            // The partitions differ until the home has copied its settings again. The ledger waits for that.
             Broken::PartitionDiffers { home, partition } => is_set_back(home) || is_set_back(partition),
             // A home that was set back can have messages of a message group that has left it since.
             Broken::DividedMessageGroup { home, partitions } => is_set_back(home) && partitions.contains(&home),

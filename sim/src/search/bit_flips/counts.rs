@@ -23,7 +23,7 @@ struct Tally {
     at_start: u64,
     by_scrub: u64,
     repaired: u64,
-    untold: u64,
+    unreported: u64,
     lost: u64,
     unrepaired: u64,
     failures: u64,
@@ -43,7 +43,7 @@ impl Tally {
             DetectedAt::ByScrub => self.by_scrub += 1,
         }
         self.repaired += one(outcome.notice != DetectedAt::Never && outcome.is_good());
-        self.untold += one(outcome.is_unreported);
+        self.unreported += one(outcome.is_unreported);
         self.lost += one(!outcome.lost.is_empty());
         self.unrepaired += one(!outcome.unrepaired.is_empty());
     }
@@ -71,7 +71,7 @@ pub(super) struct Counts {
     reported_again: u64,
     drained: u64,
     files: BTreeMap<PathBuf, Tally>,
-    /// Whether the start reads the data.
+    /// By whether the node skips the data when it starts, and by the kind of data.
     kinds: BTreeMap<(bool, DataKind), Tally>,
 }
 
@@ -95,7 +95,7 @@ impl Counts {
     }
 
     pub(super) fn exit_code(&self) -> u8 {
-        if self.all.lost > 0 || self.all.unrepaired > 0 || self.all.untold > 0 {
+        if self.all.lost > 0 || self.all.unrepaired > 0 || self.all.unreported > 0 {
             1
         } else if self.all.failures > 0 {
             HARNESS_FAILED
@@ -116,14 +116,15 @@ impl fmt::Display for Counts {
             let where_ = if *is_passed_over { ", in segments that the start passes over" } else { "" };
             writeln!(f, "{tally}  {kind}{where_}")?;
         }
-        let Tally { flipped, harmless, at_start, by_scrub, repaired, untold, lost, unrepaired, failures } = self.all;
+        let Tally { flipped, harmless, at_start, by_scrub, repaired, unreported, lost, unrepaired, failures } =
+            self.all;
         let reported_again = self.reported_again;
         let drained = self.drained;
         let noticed = at_start + by_scrub;
         write!(
             f,
             "{flipped} bits flipped, one at a time: {harmless} harmless, {noticed} noticed \
-             ({at_start} at the start, {by_scrub} by the scrub), {repaired} repaired, {untold} \
+             ({at_start} at the start, {by_scrub} by the scrub), {repaired} repaired, {unreported} \
              wanted and never noticed, {lost} lost, {unrepaired} not repaired, {failures} failures \
              of the simulator; after {reported_again} the next start told again of damage that no \
              longer matters; {drained} times all messages were received through the node"

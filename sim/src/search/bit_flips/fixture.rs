@@ -47,9 +47,9 @@ pub(super) struct Fixture {
     observer: Observer,
     /// The node whose data is damaged.
     pub(super) damaged: HostIndex,
-    /// Its position before it was stopped.
+    /// That node's Raft status before it was stopped.
     pub(super) before: Option<GroupStatus>,
-    /// The readable data of a node with an undamaged disk.
+    /// The data that could be read from that node's disk before the damage.
     pub(super) whole: DiskCheck,
     /// Nodes that will be restarted, with their times.
     restarts: BTreeMap<HostIndex, Duration>,

@@ -35,7 +35,7 @@ const DRAIN_ONE_IN: u64 = 37;
 /// The messages of the simulating process, one per line.
 #[derive(Serialize, Deserialize)]
 enum Progress {
-    /// The history is simulated: the number of trials is known.
+    /// The cluster has been prepared, so the number of trials is known.
     Begun {
         summary: String,
         trials: u64,

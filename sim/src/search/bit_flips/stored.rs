@@ -23,8 +23,8 @@ pub(super) struct BitPosition {
     pub(super) byte: u64,
     pub(super) bit: u8,
     pub(super) kind: DataKind,
-    /// Whether the next start reads the whole file. It only reads the headers of segments in which all entries are
-    /// purged.
+    /// Whether the next start reads the whole file. Of a segment whose entries are all purged, the node reads only the
+    /// headers.
     pub(super) is_read: bool,
 }
 

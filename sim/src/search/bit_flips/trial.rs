@@ -31,7 +31,7 @@ pub(super) enum DetectedAt {
     /// Never.
     #[default]
     Never,
-    /// Before it was up to date.
+    /// Before the node was up to date.
     AtStart,
     /// During the scrub.
     ByScrub,
@@ -48,11 +48,11 @@ pub(super) enum Ending {
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(super) struct Outcome {
     pub(super) notice: DetectedAt,
-    /// Whether necessary damage was not reported.
+    /// Whether the node failed to report damage that it must report.
     pub(super) is_unreported: bool,
     /// Lost or wrong data.
     pub(super) lost: Vec<String>,
-    /// Differences from the state before.
+    /// Descriptions of the damage that the node has not repaired.
     pub(super) unrepaired: Vec<String>,
     /// Whether the next start reports the damage again.
     pub(super) is_reported_again: bool,
@@ -122,7 +122,7 @@ impl Trial<'_> {
         self.outcome.warnings.append(&mut warnings);
     }
 
-    /// Starts the node and waits until it is up to date and votes. Returns its first position.
+    /// Starts the node and waits until it is up to date and votes. Returns its first Raft status after the start.
     fn start(&mut self) -> anyhow::Result<Option<GroupStatus>> {
         let damaged = self.fixture.damaged;
         self.fixture.cluster.restart(damaged);

@@ -1,4 +1,4 @@
-//! Tells a shrunk failure: its faults and requests in the order of their times, and the guarantee that they break.
+//! Describes a shrunk failure: its faults and requests in the order of their times, and the guarantee that they break.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -10,7 +10,7 @@ use zonemq_report::{CallEnd, Violation};
 use super::planned_faults;
 use crate::case::Case;
 
-/// A longer story is not read.
+/// The most steps that are printed. Nobody would read more.
 const MAX_STEPS: usize = 30;
 
 /// The lines of the story.

@@ -24,7 +24,7 @@ impl SimDisk {
         let state = &mut *state;
         let mut written: Vec<(&PathBuf, u64)> = Vec::new();
         for (name, number) in &state.names {
-            // The next mark would undo the damage at once.
+            // End marks are left out, because the next mark would overwrite the damage at once.
             if state.files.get(number).is_some_and(FileState::has_data) && !is_end_mark(name) {
                 written.push((name, *number));
             }

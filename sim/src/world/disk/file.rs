@@ -66,7 +66,7 @@ impl FileState {
         self.writes
     }
 
-    /// Makes all writes up to this one durable. With a time, they are recorded.
+    /// Makes all writes up to number `last` durable. If `now` is given, records them as confirmed at that time.
     pub(crate) fn sync(&mut self, last: u64, now: Option<Duration>) {
         for write in self.take_unsynced(last) {
             if let Some(at) = now {
@@ -120,8 +120,8 @@ impl FileState {
         has_changed
     }
 
-    /// Undoes at most this many writes, from the last one to this byte on, except those that were confirmed after this
-    /// time. Returns how many of them have changed the file.
+    /// Undoes at most `most` writes, beginning with the last one that covered `byte`. Writes that were confirmed after
+    /// `spared_after` stay. Returns how many of them have changed the file.
     pub(crate) fn drop_writes(&mut self, byte: u64, most: usize, spared_after: Duration) -> usize {
         let old = self.confirmed.partition_point(|it| it.at <= spared_after);
         let Some(first) = self.confirmed[..old].iter().rposition(|it| it.range.contains(&byte)) else {

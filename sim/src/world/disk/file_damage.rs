@@ -12,7 +12,7 @@ use zonemq_wal::{Record, RegionKind, regions};
 use super::file::FileState;
 use super::{DiskState, SimDisk, is_end_mark, is_log};
 
-/// A sector, and a block of the file system.
+/// The sizes of a sector, and of a block of the file system.
 const BLOCK_BYTES: [u16; 2] = [512, 4096];
 /// Damage changes nothing if its place is spared or already zero, so other places are tried.
 const ATTEMPTS: usize = 50;
@@ -21,7 +21,7 @@ const ATTEMPTS: usize = 50;
 struct Place {
     path: PathBuf,
     byte: u64,
-    /// How it was chosen, in words.
+    /// How this place was chosen, for the description of the damage.
     aim: &'static str,
 }
 
@@ -118,7 +118,7 @@ impl DiskState {
         self.newest_segments().find_map(|(path, file)| {
             let regions = regions(path.file_name()?.to_str()?, &file.bytes().into())?;
             let mut votes = regions.iter().filter(|it| matches!(it.what, RegionKind::Record(Record::Vote { .. })));
-            // The first of its two copies.
+            // The first of the vote's two copies.
             let vote = votes.nth_back(1)?;
             Some(Place { path: path.clone(), byte: vote.bytes.start as u64, aim: "latest vote" })
         })
@@ -146,7 +146,7 @@ impl DiskState {
         copied.unwrap_or_else(|| (0..size).map(|_| rng.random()).collect())
     }
 
-    /// Says what has happened to the file; `None` if it is unchanged.
+    /// Damages the file at this place, and describes the damage. Returns `None` if the file is unchanged.
     fn damage(&mut self, kind: Kind, place: &Place, spared_after: Duration, rng: &mut impl RngExt) -> Option<String> {
         let path = &place.path;
         let byte = place.byte;
@@ -158,7 +158,8 @@ impl DiskState {
         };
         let file = self.files.get_mut(self.names.get(path)?)?;
         match kind {
-            // Without any mark, the node meets the damage of earlier faults as after an upgrade.
+            // Both end marks are removed. The node must then handle the damage of earlier faults without a mark, as
+            // after an upgrade.
             Kind::FileLost if is_end_mark(path) => {
                 self.names.retain(|name, _| !is_end_mark(name));
                 self.durable_names.retain(|name, _| !is_end_mark(name));

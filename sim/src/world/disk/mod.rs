@@ -29,41 +29,41 @@ pub(crate) use self::open_file::SimFile;
 use super::SimRandom;
 use crate::world::coverage::Coverage;
 
-/// What a disk writes as a whole or not at all.
+/// A disk writes a sector of this size atomically.
 pub(crate) const SECTOR_BYTES: u64 = 512;
-/// How often an operation on a stalled disk looks whether it may go on.
+/// How often an operation on a stalled disk checks whether it may continue.
 const STALL_POLL_INTERVAL: Duration = Duration::from_millis(1);
 
-/// What becomes of data that was not synced when the power goes.
+/// What happens to unsynced data when the power fails.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum PowerLoss {
-    /// All of it is lost.
+    /// All unsynced data is lost.
     LosesUnsynced,
-    /// Some sectors of it are there and some are not.
+    /// Some unsynced sectors survive, and the others are lost.
     TearsUnsynced,
 }
 
-/// What the disk does wrong at present.
+/// The active faults of a disk.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[expect(clippy::struct_excessive_bools, reason = "faults that are at work or not, each by itself")]
 pub(crate) struct DiskFaults {
     pub(crate) reads_fail: bool,
     pub(crate) writes_fail: bool,
-    /// The next syncs report an error, and what they should have made durable never is.
+    /// Syncs report an error, and the data that they cover never becomes durable.
     pub(crate) syncs_fail: bool,
     pub(crate) is_full: bool,
-    /// Nothing begins until this is over.
+    /// No operation begins while the disk is stalled.
     pub(crate) is_stalled: bool,
     /// Each operation takes this much longer.
     pub(crate) delay: Duration,
-    /// The most that all files together can write. A sync waits for the writes before it.
+    /// The limit on the write rate of all files together. A sync waits for the writes before it.
     pub(crate) bytes_per_second: Option<NonZero<u64>>,
-    /// The next write lands beside its place.
+    /// The next write goes to a random sector of its file.
     pub(crate) misdirects_next_write: bool,
 }
 
 impl DiskFaults {
-    /// All of both.
+    /// Combines two sets of faults, with the more severe value of each.
     pub(crate) fn and(self, other: DiskFaults) -> DiskFaults {
         DiskFaults {
             reads_fail: self.reads_fail || other.reads_fail,
@@ -90,28 +90,28 @@ pub(crate) struct SimDisk {
 struct DiskState {
     settings: DiskSettings,
     faults: DiskFaults,
-    /// Thousandths of the bytes that a throttled disk has not spent its time on yet.
+    /// The bytes that a throttled disk has yet to write, times 1,000. Each millisecond subtracts `bytes_per_second`.
     backlog: u64,
-    /// The last millisecond that it has spent on them.
+    /// The last millisecond in which the backlog was reduced.
     spent: Duration,
     /// Whether files remember their confirmed writes, which costs time and memory.
     records_writes: bool,
-    /// How many syncs were asked for, of files and of directories.
+    /// The number of syncs of files and directories so far.
     syncs: u64,
-    /// The one of them that fails, counted from 1.
+    /// The number of the sync that fails, counted from 1.
     failing_sync: Option<u64>,
     files: BTreeMap<u64, FileState>,
     next_file: u64,
     directories: BTreeSet<PathBuf>,
     names: BTreeMap<PathBuf, u64>,
     durable_names: BTreeMap<PathBuf, u64>,
-    /// How many bytes all files together may have; where nobody says it, there is no end.
+    /// The capacity in bytes, or `None` if it is unlimited.
     size: Option<u64>,
     /// Changes of names that no `sync_dir` has covered, in order.
     renamings: Vec<Renaming>,
 }
 
-/// A name now means another file, or none.
+/// An atomic change of directory entries. Each path then refers to the file with this number, or to no file.
 #[derive(Debug)]
 struct Renaming {
     changes: Vec<(PathBuf, Option<u64>)>,
@@ -142,7 +142,7 @@ impl DiskState {
     /// Counts a sync.
     fn begin_sync(&mut self) -> Sync {
         self.syncs += 1;
-        if self.failing_sync == Some(self.syncs) { Sync::Fails } else { Sync::AsTheDiskIs }
+        if self.failing_sync == Some(self.syncs) { Sync::Fails } else { Sync::Normal }
     }
 
     /// Whether a file lies in the folder of the log.
@@ -151,14 +151,14 @@ impl DiskState {
         names.any(|(name, _)| name.parent().is_some_and(is_log))
     }
 
-    /// What all files take that have a name.
+    /// The total size of the files that have a name.
     fn used(&self) -> u64 {
         let named: BTreeSet<u64> = self.names.values().copied().collect();
         let files = named.iter().filter_map(|number| self.files.get(number));
         files.map(FileState::len).sum()
     }
 
-    /// What is left.
+    /// The free space in bytes.
     fn free(&self) -> u64 {
         if self.faults.is_full {
             return 0;
@@ -174,11 +174,11 @@ impl DiskState {
     }
 }
 
-/// What is decided about a sync before it begins.
+/// Whether a sync is the one that was chosen to fail, or depends only on the disk's faults.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Sync {
     Fails,
-    AsTheDiskIs,
+    Normal,
 }
 
 /// Whether a directory is that of the log.
@@ -225,23 +225,23 @@ impl SimDisk {
         self.locked().faults.reads_fail
     }
 
-    /// Changes what the disk does wrong.
+    /// Changes the active faults.
     pub(crate) fn set_faults(&self, change: impl FnOnce(&mut DiskFaults)) {
         change(&mut self.locked().faults);
     }
 
-    /// Leaves this many bytes of space from now on, or space without end.
+    /// Limits the capacity so that this many bytes are free now. `None` removes the limit.
     pub(crate) fn leave(&self, bytes: Option<u64>) {
         let mut state = self.locked();
         state.size = bytes.map(|bytes| state.used() + bytes);
     }
 
-    /// Lets one sync fail, counted from 1 over all lives of the node.
+    /// Lets one sync fail, counted from 1 across all restarts of the node.
     pub(crate) fn fail_sync(&self, number: u64) {
         self.locked().failing_sync = Some(number);
     }
 
-    /// How many syncs were asked for.
+    /// The number of syncs so far.
     pub(crate) fn syncs(&self) -> u64 {
         self.locked().syncs
     }
@@ -252,7 +252,7 @@ impl SimDisk {
         }
     }
 
-    /// The power goes: what was not synced is decided now. No node may be running.
+    /// Cuts the power, and decides which unsynced data survives. No node may be running.
     pub(crate) fn lose_power(&self, loss: PowerLoss) {
         let mut state = self.locked();
         let state = &mut *state;
@@ -282,7 +282,8 @@ impl SimDisk {
         self.coverage.add("disk: unsynced names lost", forgotten as u64);
     }
 
-    /// Time passes as the disk works, and the disk may fail.
+    /// Waits for the duration of an operation. Returns the disk's state, or the error that `failure` derives from the
+    /// active faults.
     async fn operate(
         &self,
         work: Duration,
@@ -298,7 +299,7 @@ impl SimDisk {
         }
         let takes = work + delay;
         if takes.is_zero() {
-            // Room for others between any two operations.
+            // Lets other tasks run between any two operations.
             tokio::task::yield_now().await;
         } else {
             sleep(takes).await;
@@ -332,7 +333,8 @@ fn write_failure(faults: &DiskFaults) -> Option<(&'static str, io::Error)> {
 }
 
 impl SimDisk {
-    /// A full disk takes no new file and lets none grow by this many bytes; what is there can be written over.
+    /// Fails unless more than `bytes` are free. A full disk refuses to create or extend files, but existing data can be
+    /// overwritten.
     fn find_space(&self, state: &DiskState, bytes: u64) -> io::Result<()> {
         if state.free() > bytes {
             return Ok(());
@@ -346,7 +348,7 @@ impl Disk for SimDisk {
     type File = SimFile;
 
     async fn create_dir_all(&self, path: &Path) -> io::Result<()> {
-        // Directories are few and made once: they are durable at once.
+        // For simplicity, directories are durable at once. A node has few, and creates them only once.
         let mut state = self.change().await?;
         state.directories.extend(path.ancestors().map(Path::to_owned));
         Ok(())

@@ -27,7 +27,7 @@ impl SimFile {
 }
 
 impl SimDisk {
-    /// Whether a sync must wait for earlier writes. All syncs together spend each millisecond on them once.
+    /// Whether a sync must wait for earlier writes. The backlog shrinks once per millisecond, however many syncs wait.
     fn is_throttled(&self) -> bool {
         let mut state = self.locked();
         let now = crate::world::last_step();
