@@ -30,7 +30,7 @@ use crate::metrics::endpoint::MetricsContext;
 use crate::metrics::registry::Metrics;
 use crate::placement::context::PlacementContext;
 use crate::readiness::Readiness;
-use crate::routing::router::Router;
+use crate::routing::dispatcher::Dispatcher;
 use crate::secrets::context::SecretsContext;
 use crate::slow_zones::context::SlowZonesContext;
 use crate::sns_signatures::signer::Signer;
@@ -62,14 +62,14 @@ impl Contexts {
     pub(crate) fn new(
         world: &AnyWorld,
         config: NodeConfig,
-        router: &Router,
+        dispatcher: &Dispatcher,
         member_list: &MemberList,
         keyring: &Arc<Keyring>,
         metrics: Metrics,
     ) -> Contexts {
         let config = Arc::new(config);
         let metrics = Arc::new(metrics);
-        let groups = &router.groups;
+        let groups = &dispatcher.groups;
         let disk_monitor = &groups.of_cluster().disk_monitor;
         let encryption = &groups.of_cluster().encryption;
         let clock = world.clock().clone();
@@ -81,13 +81,13 @@ impl Contexts {
         let peer_client = PeerClient {
             world: world.clone(),
             me: config.id,
-            peers: router.peers.clone(),
+            peers: dispatcher.peers.clone(),
             authenticator: authenticator.clone(),
         };
         let secrets = Arc::new(SecretsContext {
             world: world.clone(),
             config: config.clone(),
-            router: router.clone(),
+            dispatcher: dispatcher.clone(),
             groups: groups.clone(),
             keyring: keyring.clone(),
         });
@@ -98,10 +98,10 @@ impl Contexts {
             authenticator: authenticator.clone(),
             origin_check: origin_check.clone(),
         });
-        let slow_zones = Arc::new(SlowZonesContext::new(config.clone(), router.clone()));
+        let slow_zones = Arc::new(SlowZonesContext::new(config.clone(), dispatcher.clone()));
         let status = Arc::new(StatusContext {
             config: config.clone(),
-            router: router.clone(),
+            dispatcher: dispatcher.clone(),
             groups: groups.clone(),
             member_list: member_list.clone(),
             authenticator: authenticator.clone(),
@@ -116,7 +116,7 @@ impl Contexts {
         let membership = Arc::new(MembershipContext {
             world: world.clone(),
             config: config.clone(),
-            router: router.clone(),
+            dispatcher: dispatcher.clone(),
             groups: groups.clone(),
             member_list: member_list.clone(),
             authenticator: authenticator.clone(),
@@ -127,7 +127,7 @@ impl Contexts {
         let placement = Arc::new(PlacementContext {
             world: world.clone(),
             config: config.clone(),
-            router: router.clone(),
+            dispatcher: dispatcher.clone(),
             groups: groups.clone(),
             member_list: member_list.clone(),
             authenticator: authenticator.clone(),
@@ -140,7 +140,7 @@ impl Contexts {
         let backup = Arc::new(BackupContext {
             world: world.clone(),
             config: config.clone(),
-            router: router.clone(),
+            dispatcher: dispatcher.clone(),
             groups: groups.clone(),
             keyring: keyring.clone(),
             backups: Arc::new(Semaphore::new(backup::endpoints::MAX_AT_ONCE)),
@@ -148,7 +148,7 @@ impl Contexts {
         let webhooks = Arc::new(WebhookContext {
             world: world.clone(),
             config: config.clone(),
-            router: router.clone(),
+            dispatcher: dispatcher.clone(),
             groups: groups.clone(),
             member_list: member_list.clone(),
             signer: signer.clone(),
@@ -157,7 +157,7 @@ impl Contexts {
         let catalog = Arc::new(CatalogContext {
             world: world.clone(),
             config: config.clone(),
-            router: router.clone(),
+            dispatcher: dispatcher.clone(),
             groups: groups.clone(),
             encryption: encryption.clone(),
         });
@@ -174,7 +174,7 @@ impl Contexts {
             defaults: defaults(&config),
             member_list: member_list.clone(),
             peer_client: peer_client.clone(),
-            router: router.clone(),
+            dispatcher: dispatcher.clone(),
             groups: groups.clone(),
             authenticator: authenticator.clone(),
             origin_check: origin_check.clone(),
@@ -191,7 +191,7 @@ impl Contexts {
         let inspection = Arc::new(InspectionContext {
             world: world.clone(),
             config: config.clone(),
-            router: router.clone(),
+            dispatcher: dispatcher.clone(),
             groups: groups.clone(),
             member_list: member_list.clone(),
             peer_client: peer_client.clone(),
@@ -204,7 +204,7 @@ impl Contexts {
         let admin = Arc::new(AdminContext {
             world: world.clone(),
             config: config.clone(),
-            router: router.clone(),
+            dispatcher: dispatcher.clone(),
             groups: groups.clone(),
             authenticator: authenticator.clone(),
             secrets: secrets.clone(),

@@ -68,7 +68,7 @@ impl Origin {
 
 impl Endpoints {
     pub(crate) fn new(node: &Contexts, console: Router) -> Endpoints {
-        let session = node.api.router.groups.of_cluster().session.id();
+        let session = node.api.dispatcher.groups.of_cluster().session.id();
         let router_leases = Arc::new(RouterLeases::new(node.api.world.clock().clone(), session.0));
         let own = TowerToHyperService::new(own_endpoints(node, console, &router_leases));
         let router_keys = node.api.config.cluster_keys.iter().map(RouterKey::new);
@@ -218,7 +218,7 @@ fn own_endpoints(node: &Contexts, console: Router, router_leases: &Arc<RouterLea
         .merge(scale::routes(admin))
         .merge(certificates::routes(&node.secrets))
         .merge(routers::probes::routes(&node.status, &node.secrets, router_leases))
-        .merge(clock::routes(config.clock_command, &admin.router))
+        .merge(clock::routes(config.clock_command, &admin.dispatcher))
         .merge(reset::routes(&node.api))
         .merge(recovery::routes(admin))
         .merge(backup::endpoints::routes(&node.backup))

@@ -44,7 +44,7 @@ impl Inspector {
 
     /// Turns true when the node shuts down.
     pub fn stopping(&self) -> watch::Receiver<bool> {
-        self.0.router.stopping.clone()
+        self.0.dispatcher.stopping.clone()
     }
 
     /// The current members.
@@ -69,14 +69,14 @@ impl Inspector {
 
     /// A summary of the queues and messages of each group, by its number. A group that does not answer is missing.
     pub async fn contents(&self) -> BTreeMap<u32, Contents> {
-        let parts = GroupQuery::Contents.ask_all(&self.0.router, |it| ready(contents_in(&it, &self.0.config)));
+        let parts = GroupQuery::Contents.ask_all(&self.0.dispatcher, |it| ready(contents_in(&it, &self.0.config)));
         parts.await.into_iter().flatten().flatten().collect()
     }
 
     /// A message with its content, if a queue of a group that answers holds it.
     pub async fn message(&self, id: MessageId) -> Option<Value> {
         let question = GroupQuery::Message(id);
-        let parts = question.ask_all(&self.0.router, |it| message_in(&self.0, it, id));
+        let parts = question.ask_all(&self.0.dispatcher, |it| message_in(&self.0, it, id));
         parts.await.into_iter().flatten().flatten().next()
     }
 

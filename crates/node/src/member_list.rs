@@ -13,7 +13,7 @@ use zonemq_raft::{GroupMembers, LinkKeyError, Peers};
 use crate::config::Member;
 use crate::fault_injection::active_faults::ActiveFaults;
 use crate::member_list::stored_addresses::{Trust, UNKNOWN, is_foreign};
-use crate::routing::router::Router;
+use crate::routing::dispatcher::Dispatcher;
 
 /// The members with their addresses. Clones share the list.
 #[derive(Clone, Debug)]
@@ -102,9 +102,9 @@ impl MemberList {
     }
 
     /// Updates the members and the links to them from the replicated state.
-    pub(crate) fn update(&self, state: &Members, router: &Router) {
-        let served = router.groups.cluster().members();
-        if let Err(error) = self.try_update(state, &served, &router.peers) {
+    pub(crate) fn update(&self, state: &Members, dispatcher: &Dispatcher) {
+        let served = dispatcher.groups.cluster().members();
+        if let Err(error) = self.try_update(state, &served, &dispatcher.peers) {
             tracing::error!(%error, "the links to the members cannot be set up");
         }
     }

@@ -57,11 +57,11 @@ use crate::placement::group_tasks::WAITING_EVENTS;
 use crate::placement::replicas::Replicas;
 use crate::policies::authorizer::Authorizer;
 use crate::router_links;
+use crate::routing::dispatcher::Dispatcher;
 use crate::routing::forwarding;
 use crate::routing::groups::Groups;
 use crate::routing::reports::Reports;
 use crate::routing::route::Absence;
-use crate::routing::router::Router;
 use crate::secrets::certificates::issue_own_certificate;
 use crate::slow_zones::{leaders, measurements};
 use crate::space::disk::DiskMonitor;
@@ -251,7 +251,7 @@ impl Node {
             faults.record_to(&config.recorder);
         }
         background.spawn(remove_expired(config.faults.clone()));
-        let router = Router {
+        let dispatcher = Dispatcher {
             me: config.id,
             peers,
             groups: groups.clone(),
@@ -264,15 +264,15 @@ impl Node {
             turn: Arc::default(),
             responses,
         };
-        background.spawn(memory_check::run(router.clone(), config.memory_budget));
+        background.spawn(memory_check::run(dispatcher.clone(), config.memory_budget));
         let member_list = MemberList::new(&config.members, trust, config.faults.clone());
-        let node = Arc::new(Contexts::new(&world, config, &router, &member_list, &keyring, metrics));
+        let node = Arc::new(Contexts::new(&world, config, &dispatcher, &member_list, &keyring, metrics));
         let config = &node.api.config;
         background.spawn(peer_queries::serve(node.clone(), inspections));
         cluster_tasks::start(&node, settled, &mut background);
         background.spawn(measurements::run(node.slow_zones.clone(), wal.stats()));
         background.spawn(leaders::run(node.slow_zones.clone(), wal.stats()));
-        group_tasks::start(&world, &router, &service, events, &mut background);
+        group_tasks::start(&world, &dispatcher, &service, events, &mut background);
         let (ended, replica_ended) = watch::channel(None);
         let stored = recovered.groups;
         background.spawn(Replicas { host, stored, leaders, ended }.run(node.placement.clone()));
@@ -371,7 +371,7 @@ impl Node {
         // Sending fails only if no task listens any more.
         let _ = self.stop.send(true);
         while self.serving.join_next().await.is_some() {}
-        history_exchange::before_stop(&self.status.router).await;
+        history_exchange::before_stop(&self.status.dispatcher).await;
         drop(self.peer_server);
         self.background.shutdown().await;
         join_all(replicas_of(&self.groups).iter().map(|group| group.stop())).await;

@@ -53,11 +53,11 @@ pub(crate) async fn serve(node: Arc<Contexts>, mut queries: mpsc::Receiver<Forwa
 async fn of_groups(node: &Contexts, request: &[u8]) -> Option<String> {
     let (groups, query): (Vec<u32>, GroupQuery) = serde_json::from_slice(request).ok()?;
     let inspection = &node.inspection;
-    let router = &node.inspection.router;
+    let dispatcher = &node.inspection.dispatcher;
     if let GroupQuery::Relayed(query) = query {
-        return json(&GroupQuery::relay(router, *groups.first()?, query).await?);
+        return json(&GroupQuery::relay(dispatcher, *groups.first()?, query).await?);
     }
-    let replica = |group| router.groups.get(GroupId(group))?.local_service();
+    let replica = |group| dispatcher.groups.get(GroupId(group))?.local_service();
     let all: Replicas = groups.into_iter().map(replica).collect::<Option<_>>()?;
     let one = all.first()?.clone();
     match query {
@@ -87,11 +87,11 @@ async fn of_groups(node: &Contexts, request: &[u8]) -> Option<String> {
         GroupQuery::Catalog => json(&endpoints::catalog_in(&all)),
         GroupQuery::Correlation(id) => json(&correlation::trace_in(&node.catalog, all, id).await),
         GroupQuery::Policy(question) => json(&access_keys::explain_in(&one, serde_json::from_value(question).ok()?)),
-        GroupQuery::Preview(queue, query) => json(&preview::preview_in(router, one, &queue, query).await),
+        GroupQuery::Preview(queue, query) => json(&preview::preview_in(dispatcher, one, &queue, query).await),
         GroupQuery::Partitions => json(&readings::read_in(&all)),
-        GroupQuery::SpreadQueues => json(&repair::known_in(router, one).await),
+        GroupQuery::SpreadQueues => json(&repair::known_in(dispatcher, one).await),
         GroupQuery::Settings(queue) => json(&one.group.read(|state| state.settings_of(&queue))),
-        GroupQuery::Names => json(&names_in(router, all).await),
+        GroupQuery::Names => json(&names_in(dispatcher, all).await),
         GroupQuery::DeadLetterSources => json(&dead_letter_sources::links_in(&all)),
         GroupQuery::DeadLetterTopics => json(&dead_letter_sources::topics_in(&all)),
         // A relayed query was answered above, since it needs no local replica.

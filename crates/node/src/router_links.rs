@@ -203,7 +203,7 @@ impl Link {
 
     /// Sends a large body as the router pulls it. Returns `None` if the router stalls while other requests need the memory.
     async fn send_parts(&self, call: u64, body: Bytes, mut pulled: oneshot::Receiver<Pull>) -> Option<()> {
-        let memory = &self.endpoints.node.router.responses;
+        let memory = &self.endpoints.node.dispatcher.responses;
         let mut rest = &body[..];
         while !rest.is_empty() {
             let pull = tokio::select! {

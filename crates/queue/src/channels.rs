@@ -289,7 +289,7 @@ impl Channels {
         self.missing.remove(queue);
     }
 
-    /// Marks the dead-letter queue of a new redrive policy as existing. The router has just confirmed this with the
+    /// Marks the dead-letter queue of a new redrive policy as existing. The dispatcher has just confirmed this with the
     /// group that holds the dead-letter queue.
     pub(crate) fn note_changes(&mut self, changes: &AttributeChanges) {
         if let Some(Change::Set(policy)) = &changes.redrive_policy {

@@ -24,7 +24,6 @@ use crate::message::{ContentLocation, LoggedMessage, NewMessage};
 use crate::messages::identity::Identity;
 use crate::messages::receipt_handle::ReceiptHandle;
 use crate::queues::attributes::{AttributeChanges, Tags};
-
 use crate::time::{Millis, Seconds};
 use crate::topics::command::{Publication, SubscriptionsOf, TopicCommand};
 
@@ -62,7 +61,7 @@ impl Batch {
 pub struct Request {
     /// The id of the request, which is the same for each retry.
     pub id: RequestId,
-    /// The router has finished with all requests of this session below this sequence number. Their replies can be
+    /// The dispatcher has finished with all requests of this session below this sequence number. Their replies can be
     /// dropped, and late copies of them are not executed.
     pub finished_below: u64,
     /// The caller, for [management commands](Command::changes_queues). The state machine does not use this field. It is

@@ -1,6 +1,6 @@
 //! Identifiers of queues, topics, messages and requests.
 //!
-//! The [glossary](crate#glossary) explains *dead letter*, *outbox*, *partition* and *router*.
+//! The [glossary](crate#glossary) explains *dead letter*, *outbox*, *partition* and *dispatcher*.
 
 use std::fmt;
 
@@ -168,7 +168,7 @@ impl fmt::Debug for MessageId {
     }
 }
 
-/// The session of a router, from its start to its end. The router numbers its requests and says which ones it has
+/// The session of a dispatcher, from its start to its end. The dispatcher numbers its requests and says which ones it has
 /// finished with, as client sessions do in section 6.3 of the Raft dissertation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct SessionId(pub u64);
@@ -176,7 +176,7 @@ pub struct SessionId(pub u64);
 /// A request id, by which retries are recognized and not executed again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct RequestId {
-    /// The session of the router.
+    /// The session of the dispatcher.
     pub session: SessionId,
     /// The number of the request in its session, from 1.
     pub sequence: u64,

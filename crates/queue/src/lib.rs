@@ -27,7 +27,7 @@
 //! | stamp | The time, in milliseconds, that the leader wrote into a batch. The state has no other source of time. |
 //! | queue time | The latest stamp, plus the total by which tests have advanced the clock. Delays and timeouts use it. |
 //! | rules | The version of the state machine's behavior. "Since rules 8" means from [version](cluster::rules) 8 on. |
-//! | router | The part of a node that gives a client's request an id, sends it to the leader and retries it. |
+//! | dispatcher | The part of a node that gives a client's request an id, sends it to the leader and retries it. |
 //! | work budget | The number of expired timeouts, messages and ids that one batch may still process. |
 //! | dead letter | A message that was moved to a dead-letter queue after too many receives. Also *letter*. |
 //! | notification | A message that a topic delivered to a queue, and that is received in the JSON envelope of SNS. |

@@ -26,17 +26,17 @@ const CHECK_TIMEOUT: Duration = Duration::from_secs(3);
 /// Why a call has no result.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum CallError {
-    /// It had no effect.
+    /// The call had no effect.
     #[error("{0}")]
     Failed(String),
-    /// It may have taken effect, or may do so later.
+    /// The call may have taken effect, or may do so later.
     #[error("the result is unknown: {0}")]
     Unknown(String),
 }
 
 /// The API of a request.
 #[derive(Clone, Copy)]
-enum To<'c> {
+enum Api<'c> {
     Operation(&'c str),
     /// A path of the operator API.
     Path(&'c str),
@@ -72,13 +72,13 @@ impl Nodes {
         nodes.push(node);
     }
 
-    /// The address of a node. Numbers wrap around.
-    fn place(&self, number: usize) -> usize {
+    /// The index of the node with this number. Numbers wrap around.
+    fn index_of(&self, number: usize) -> usize {
         number % self.0.read().len()
     }
 
-    fn at(&self, place: usize) -> SocketAddr {
-        self.0.read()[place]
+    fn at(&self, index: usize) -> SocketAddr {
+        self.0.read()[index]
     }
 }
 
@@ -86,12 +86,12 @@ impl Nodes {
 pub struct Client<N: Network> {
     network: N,
     nodes: Nodes,
-    /// The number of the current node.
+    /// The index of the current node.
     at: usize,
-    /// The number of the first node.
+    /// The index of the *home*, the node with which the client begins.
     home: usize,
-    /// Present if it returns to the first node. Its task ends when that one serves again.
-    check_of_home: Option<JoinSet<()>>,
+    /// Present if the client returns to its home after a failure. The task ends when the home serves again.
+    home_check: Option<JoinSet<()>>,
     connection: Option<SendRequest<Full<Bytes>>>,
     credentials: Option<Credentials>,
 }
@@ -103,9 +103,9 @@ impl<N: Network> Client<N> {
         Client {
             credentials,
             network,
-            at: nodes.place(first),
-            home: nodes.place(first),
-            check_of_home: None,
+            at: nodes.index_of(first),
+            home: nodes.index_of(first),
+            home_check: None,
             nodes,
             connection: None,
         }
@@ -120,7 +120,7 @@ impl<N: Network> Client<N> {
 
     /// Returns to the first node now, and after each failure as soon as that node serves again.
     pub(crate) fn stay_at_home(&mut self) {
-        self.check_of_home = Some(JoinSet::new());
+        self.home_check = Some(JoinSet::new());
         if self.at != self.home {
             self.at = self.home;
             self.connection = None;
@@ -130,7 +130,7 @@ impl<N: Network> Client<N> {
     /// Checks the first node beside the calls, so that they do not wait for it.
     fn check_home(&mut self) {
         let mut probe = self.sibling();
-        let Some(check) = self.check_of_home.as_mut().filter(|it| it.is_empty()) else {
+        let Some(check) = self.home_check.as_mut().filter(|it| it.is_empty()) else {
             return;
         };
         check.spawn(async move {
@@ -138,56 +138,56 @@ impl<N: Network> Client<N> {
             while probe.connection.is_none() {
                 sleep(CHECK_PAUSE).await;
                 let deadline = Instant::now() + CHECK_TIMEOUT;
-                let _ = probe.attempt(To::Operation("ListQueues"), &json!({}), deadline).await;
+                let _ = probe.attempt(Api::Operation("ListQueues"), &json!({}), deadline).await;
             }
         });
     }
 
     /// Calls an SQS operation and waits for the result.
     pub async fn call(&mut self, operation: &str, input: &Value, within: Duration) -> Result<Value, CallError> {
-        self.exchange(To::Operation(operation), input, within).await
+        self.exchange(Api::Operation(operation), input, within).await
     }
 
     /// Advances the queue time and waits for the result.
     pub async fn advance_clock(&mut self, millis: u64, within: Duration) -> Result<Value, CallError> {
         let AdminRequest { path, json, .. } = AdminRequest::advance_clock(millis);
-        self.exchange(To::Path(&path), &json.unwrap_or_default(), within).await
+        self.exchange(Api::Path(&path), &json.unwrap_or_default(), within).await
     }
 
     /// Calls an SNS operation and waits for the result, which is XML.
     pub async fn ask_topics(&mut self, form: &str, within: Duration) -> Result<String, CallError> {
         let form = Value::from(format!("{form}&Version=2010-03-31"));
-        let answer = self.exchange(To::Topics, &form, within).await?;
+        let answer = self.exchange(Api::Topics, &form, within).await?;
         Ok(answer.as_str().unwrap_or_default().to_owned())
     }
 
-    async fn exchange(&mut self, to: To<'_>, input: &Value, within: Duration) -> Result<Value, CallError> {
-        if self.check_of_home.as_mut().is_some_and(|it| it.try_join_next().is_some()) {
+    async fn exchange(&mut self, api: Api<'_>, input: &Value, within: Duration) -> Result<Value, CallError> {
+        if self.home_check.as_mut().is_some_and(|it| it.try_join_next().is_some()) {
             self.stay_at_home();
         }
         let deadline = Instant::now() + within;
-        let result = self.attempt(to, input, deadline).await;
+        let result = self.attempt(api, input, deadline).await;
         if let Err(CallError::Unknown(_) | CallError::Failed(_)) = &result
             && self.connection.is_none()
         {
-            self.at = self.nodes.place(self.at + 1);
+            self.at = self.nodes.index_of(self.at + 1);
             self.check_home();
         }
         result
     }
 
-    async fn attempt(&mut self, to: To<'_>, input: &Value, deadline: Instant) -> Result<Value, CallError> {
-        let mut connection = match self.rested().await {
+    async fn attempt(&mut self, api: Api<'_>, input: &Value, deadline: Instant) -> Result<Value, CallError> {
+        let mut connection = match self.open_connection().await {
             Some(connection) => connection,
             None => self.connect(deadline).await?,
         };
         let node = self.nodes.at(self.at);
-        let request = match to {
-            To::Operation(name) => Request::post("/")
+        let request = match api {
+            Api::Operation(name) => Request::post("/")
                 .header(header::CONTENT_TYPE, "application/x-amz-json-1.0")
                 .header("x-amz-target", format!("AmazonSQS.{name}")),
-            To::Path(path) => Request::post(path).header(header::CONTENT_TYPE, "application/json"),
-            To::Topics => Request::post("/").header(header::CONTENT_TYPE, "application/x-www-form-urlencoded"),
+            Api::Path(path) => Request::post(path).header(header::CONTENT_TYPE, "application/json"),
+            Api::Topics => Request::post("/").header(header::CONTENT_TYPE, "application/x-www-form-urlencoded"),
         };
         let input = match input {
             Value::String(form) => form.clone(),
@@ -198,7 +198,7 @@ impl<N: Network> Client<N> {
             .body(Bytes::from(input))
             .map_err(|error| CallError::Failed(error.to_string()))?;
         if let Some(Credentials { key, region, now }) = &self.credentials {
-            let service = if let To::Topics = to { "sns" } else { "sqs" };
+            let service = if let Api::Topics = api { "sns" } else { "sqs" };
             let signature = Signature { key, region, service };
             signature.add_to(&mut request, now());
         }
@@ -222,7 +222,7 @@ impl<N: Network> Client<N> {
         if !status.is_success() {
             return Err(CallError::Failed(String::from_utf8_lossy(&body).into_owned()));
         }
-        if let To::Topics = to {
+        if let Api::Topics = api {
             return Ok(Value::from(String::from_utf8_lossy(&body)));
         }
         serde_json::from_slice(&body).or_else(|error| {
@@ -231,9 +231,9 @@ impl<N: Network> Client<N> {
         })
     }
 
-    /// The connection of the last call, if the node has not closed it. It accepts the next request after its task has
+    /// The connection of the last call, if the node has not closed it. Waits until the connection's task has
     /// read the last response.
-    async fn rested(&mut self) -> Option<SendRequest<Full<Bytes>>> {
+    async fn open_connection(&mut self) -> Option<SendRequest<Full<Bytes>>> {
         let mut connection = self.connection.take()?;
         connection.ready().await.ok()?;
         Some(connection)

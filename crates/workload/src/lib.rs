@@ -38,7 +38,7 @@ pub use calls::calls;
 pub use client::{CallError, Client, Credentials, Nodes};
 pub use expectations::{InvalidExpectation, check_expectations, expectations, unmeasurable};
 pub use lesson_client::{Contacts, LessonClient, deduplication_id};
-pub use recorded_client::{CALL_TIMEOUT, CallResult, Names, Permits, RecordedClient};
+pub use recorded_client::{CALL_TIMEOUT, CallFilter, CallResult, Names, RecordedClient};
 pub use recorder::{Recorder, Stopwatch};
 pub use seeded::Seeded;
 pub use start::{NOT_SET_UP, SET_UP_TIMEOUT, Start};
@@ -173,7 +173,7 @@ impl ClientPool {
             recorder: self.recorder.clone(),
             random: config.random,
             names: config.names,
-            permits: Permits::new(config.kept, self.phase.subscribe()),
+            permits: CallFilter::new(config.kept, self.phase.subscribe()),
             body_bytes: self.load.message_bytes,
             refusal: String::new(),
             timeout: CALL_TIMEOUT,

@@ -34,7 +34,7 @@ pub struct RecordedClient<N: Network, C> {
     /// Names of queues in requests.
     pub names: Names,
     /// Decides which calls the client makes.
-    pub permits: Permits,
+    pub permits: CallFilter,
     /// Shorter bodies are filled up to this size in requests. The history has them without the padding.
     pub body_bytes: usize,
     /// The response to the last call that was refused.
@@ -120,18 +120,18 @@ impl Names {
 /// A filter for the calls of a client. To minimize a failing run, the simulator repeats it with only some of the calls,
 /// each at its original time. Calls that create or drain queues are always made. Clones count their calls together.
 #[derive(Clone)]
-pub struct Permits {
+pub struct CallFilter {
     /// The numbers of the calls that are made, each with its time. `None` allows all calls.
     kept: Option<Arc<BTreeMap<u64, Duration>>>,
     phases: watch::Receiver<Phase>,
     number: Arc<AtomicU64>,
 }
 
-impl Permits {
+impl CallFilter {
     /// Allows all calls, or only the given numbers with their times in milliseconds.
-    pub fn new(kept: Option<Vec<(u64, u64)>>, phases: watch::Receiver<Phase>) -> Permits {
+    pub fn new(kept: Option<Vec<(u64, u64)>>, phases: watch::Receiver<Phase>) -> CallFilter {
         let timed = |(number, millis)| (number, Duration::from_millis(millis));
-        Permits {
+        CallFilter {
             kept: kept.map(|kept| Arc::new(kept.into_iter().map(timed).collect())),
             phases,
             number: Arc::default(),

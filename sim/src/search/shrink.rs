@@ -333,7 +333,7 @@ fn by_client(calls: &[CallName]) -> Calls {
 }
 
 /// The calls of a history before all faults were undone, except those that create queues, numbered per client as in
-/// [`zonemq_workload::Permits`].
+/// [`zonemq_workload::CallFilter`].
 fn calls_in(events: &[Event]) -> Vec<CallName> {
     let mut calls: Vec<CallName> = Vec::new();
     let mut numbers = std::collections::BTreeMap::<String, u64>::new();

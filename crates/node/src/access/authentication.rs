@@ -31,7 +31,7 @@ use super::request_time::Now;
 use super::requirement::Requirement;
 use crate::config::{Authentication, IfUnrecorded, NodeConfig};
 use crate::encryption::keyring::Keyring;
-use crate::routing::router::Router;
+use crate::routing::dispatcher::Dispatcher;
 
 /// The service name in the signatures of the `zonemq` commands. Other tools sign the operator's requests for `sqs`.
 const OWN_SERVICE: &str = "zonemq";
@@ -123,7 +123,11 @@ impl Authenticator {
 
     /// Reads who claims to make this request, and when, from its headers. If signatures are required, a caller that names
     /// an unknown or disabled key is rejected here, before its body is read.
-    pub(crate) async fn caller_claim(&self, head: &Request<Bytes>, router: &Router) -> Result<CallerClaim, Denied> {
+    pub(crate) async fn caller_claim(
+        &self,
+        head: &Request<Bytes>,
+        dispatcher: &Dispatcher,
+    ) -> Result<CallerClaim, Denied> {
         let needed_key = || self.keyring.needed_key(&self.config);
         if self.requirement.may_be_unknown() || needed_key().is_some() {
             let caught_up = catch_up(&self.cluster, &self.config).await;
@@ -135,7 +139,7 @@ impl Authenticator {
         if !self.advises() && !self.requires_signatures() {
             return self.check_routed(head).map(|()| CallerClaim::Unchecked);
         }
-        match self.find_caller_claim(head, router, self.now()).await {
+        match self.find_caller_claim(head, dispatcher, self.now()).await {
             Ok(CallerClaim::Unsigned(_)) if self.advises() => {
                 self.log_rejection("It is not signed.");
                 Ok(CallerClaim::Unchecked)
@@ -194,15 +198,20 @@ impl Authenticator {
     }
 
     /// See [`Requirement::record`].
-    pub(crate) async fn record_requirement(&self, router: &Router) -> Result<(), String> {
-        self.requirement.record(router).await
+    pub(crate) async fn record_requirement(&self, dispatcher: &Dispatcher) -> Result<(), String> {
+        self.requirement.record(dispatcher).await
     }
 
-    async fn find_caller_claim(&self, head: &Request<Bytes>, router: &Router, now: Now) -> Result<CallerClaim, Denied> {
+    async fn find_caller_claim(
+        &self,
+        head: &Request<Bytes>,
+        dispatcher: &Dispatcher,
+        now: Now,
+    ) -> Result<CallerClaim, Denied> {
         let Some(claim) = read_claim(head, now)? else {
             return Ok(CallerClaim::Unsigned(now));
         };
-        let key = self.valid_key(claim.access_key(), router).await?;
+        let key = self.valid_key(claim.access_key(), dispatcher).await?;
         let cached = self.signing_keys.lock().get(&(claim.scope(), key.version)).cloned();
         let is_cached = cached.is_some();
         let derived = || {
@@ -256,7 +265,7 @@ impl Authenticator {
         }
     }
 
-    async fn valid_key(&self, id: &str, router: &Router) -> Result<ValidKey, Denied> {
+    async fn valid_key(&self, id: &str, dispatcher: &Dispatcher) -> Result<ValidKey, Denied> {
         if self.is_root(id) {
             return Ok(ValidKey {
                 account: self.config.account.clone(),
@@ -265,7 +274,7 @@ impl Authenticator {
                 who: VerifiedIdentity::Root,
             });
         }
-        let group = router.groups.cluster();
+        let group = dispatcher.groups.cluster();
         let lookup = || group.read(|state| state.access_keys().get(id).cloned());
         let mut stored = lookup();
         if stored.is_none() || !self.keyring.is_unlocked() {
@@ -275,7 +284,7 @@ impl Authenticator {
         let stored = match stored.filter(|it| it.status == KeyStatus::Active) {
             Some(stored) => stored,
             // The local replica may lag, and the key may just have been created or enabled.
-            None => ask_leader(id, router).await?.ok_or_else(unknown_key)?,
+            None => ask_leader(id, dispatcher).await?.ok_or_else(unknown_key)?,
         };
         match stored.status {
             KeyStatus::Active => Ok(ValidKey {
@@ -385,10 +394,10 @@ async fn catch_up(group: &Group, config: &NodeConfig) -> Result<(), Denied> {
 }
 
 /// Asks the leader for an access key that is not active here; `None` if it does not exist.
-async fn ask_leader(id: &str, router: &Router) -> Result<Option<StoredKey>, Denied> {
+async fn ask_leader(id: &str, dispatcher: &Dispatcher) -> Result<Option<StoredKey>, Denied> {
     let get = AccessKeyCommand::Get { id: id.to_owned() };
     let get = Command::AccessKey(Box::new(get));
-    match router.execute(get, None).await {
+    match dispatcher.execute(get, None).await {
         Ok(Ok(Outcome::AccessKey(key))) => Ok(Some(*key)),
         Ok(_) => Ok(None),
         Err(unavailable) => Err(try_again(&unavailable.to_string())),

@@ -12,7 +12,7 @@ use zonemq_raft::{CopyState, Group};
 
 use crate::config::{Authentication, IfUnrecorded};
 use crate::encryption::keyring::is_current;
-use crate::routing::router::Router;
+use crate::routing::dispatcher::Dispatcher;
 
 /// Whether signatures are required.
 #[derive(Debug)]
@@ -36,14 +36,14 @@ impl Requirement {
 
     /// Records that a new cluster requires signatures, if this node is configured to ask for that. This must precede the
     /// cluster's first queue, topic or queue group.
-    pub(super) async fn record(&self, router: &Router) -> Result<(), String> {
+    pub(super) async fn record(&self, dispatcher: &Dispatcher) -> Result<(), String> {
         if self.mode != Authentication::AsBootstrapped(IfUnrecorded::RecordOrStop)
             || self.cluster.read(|it| is_recorded(it) || !it.is_new())
         {
             return Ok(());
         }
         let require = Command::AccessKey(Box::new(AccessKeyCommand::RequireSignatures));
-        match router.execute(require, None).await {
+        match dispatcher.execute(require, None).await {
             Ok(_) => Ok(()),
             Err(unavailable) => Err(unavailable.to_string()),
         }

@@ -58,7 +58,7 @@ async fn explain(
     let route = node.groups.route_to_queue(&queue_of(&question));
     let query = GroupQuery::Policy(serde_json::json!(question));
     let here = |it: Arc<LeaderService>| ready(explain_in(&it, question.clone()));
-    let explanation = query.ask(&node.router, route, here).await?;
+    let explanation = query.ask(&node.dispatcher, route, here).await?;
     Ok(explanation.ok_or_else(|| Refusal::not_found("there is no such queue"))? + "\n")
 }
 
@@ -154,8 +154,8 @@ async fn execute(node: &AdminContext, command: AccessKeyCommand) -> Result<(), R
     );
     let deadline = Instant::now() + SPREAD_TIMEOUT;
     let command = Command::AccessKey(Box::new(command));
-    node.router.execute(command, None).await??;
-    let spreading = node.router.spread_cluster_changes();
+    node.dispatcher.execute(command, None).await??;
+    let spreading = node.dispatcher.spread_cluster_changes();
     if !revokes {
         // A timeout is no error here: the new key exists even if a group is down, and the client must show its secret.
         let _ = timeout_at(deadline, spreading).await;

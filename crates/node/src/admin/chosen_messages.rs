@@ -84,7 +84,7 @@ pub(crate) async fn return_messages(
 ) -> Result<Json<Returned>, Refusal> {
     let Found { queue, messages, partial } = chosen.find(&node, &name, &uri, "returned").await?;
     let command = Command::ReturnDeadLetters { queue, messages };
-    match node.router.execute(command, None).await?? {
+    match node.dispatcher.execute(command, None).await?? {
         Outcome::MessagesMoved { count } => match partial {
             Some(partial) => Err(partial.refusal("returned", count)),
             None => Ok(Json(Returned { returned: count })),
@@ -102,7 +102,7 @@ pub(crate) async fn delete_messages(
 ) -> Result<Json<Deleted>, Refusal> {
     let Found { queue, messages, partial } = chosen.find(&node, &name, &uri, "deleted").await?;
     let command = Command::DeleteMessagesById { queue, messages };
-    match node.router.execute(command, None).await?? {
+    match node.dispatcher.execute(command, None).await?? {
         Outcome::DeletedById(ids) => match partial {
             Some(partial) => Err(partial.refusal("deleted", ids.len() as u64)),
             None => Ok(Json(Deleted { deleted: ids.len() })),
@@ -120,11 +120,11 @@ impl Chosen {
         }
         let ids = self.messages.iter().map(|id| message_id(id));
         let ids = ids.collect::<Result<BTreeSet<_>, _>>()?;
-        let queue = queue_named(&node.router, &node.config, name, uri).await?;
+        let queue = queue_named(&node.dispatcher, &node.config, name, uri).await?;
         let question = GroupQuery::MessageKeys(queue.clone(), ids.clone());
         let here = |replica| keys_in(node, replica, queue.clone(), ids.clone());
         let routes = node.groups.routes_to_partitions(&queue);
-        let parts = join_all(routes.iter().map(|route| question.ask(&node.router, route, &here))).await;
+        let parts = join_all(routes.iter().map(|route| question.ask(&node.dispatcher, route, &here))).await;
         let mut messages = Vec::new();
         let mut left_out = LeftOut::none_of(routes.len());
         for (route, part) in routes.iter().zip(parts) {
@@ -160,7 +160,7 @@ pub(crate) async fn keys_in(
     ids: BTreeSet<MessageId>,
 ) -> Vec<(MessageKey, MessageId)> {
     // A follower may not have applied a send that the leader has just acknowledged.
-    let _ = timeout(CATCH_UP_TIMEOUT, node.router.until_current(&replica)).await;
+    let _ = timeout(CATCH_UP_TIMEOUT, node.dispatcher.until_current(&replica)).await;
     let state = replica.group.read(Clone::clone);
     let found = node.world.compute(move || state.message_keys(&queue, &ids));
     found.await.unwrap_or_default()

@@ -7,8 +7,8 @@ use zonemq_world::AnyWorld;
 use crate::access::authentication::Authenticator;
 use crate::config::NodeConfig;
 use crate::placement::context::PlacementContext;
+use crate::routing::dispatcher::Dispatcher;
 use crate::routing::groups::Groups;
-use crate::routing::router::Router;
 use crate::secrets::context::SecretsContext;
 use crate::status::context::StatusContext;
 
@@ -16,7 +16,7 @@ use crate::status::context::StatusContext;
 pub(crate) struct AdminContext {
     pub(crate) world: AnyWorld,
     pub(crate) config: Arc<NodeConfig>,
-    pub(crate) router: Router,
+    pub(crate) dispatcher: Dispatcher,
     pub(crate) groups: Arc<Groups>,
     pub(crate) authenticator: Arc<Authenticator>,
     pub(crate) secrets: Arc<SecretsContext>,

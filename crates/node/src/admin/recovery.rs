@@ -62,12 +62,12 @@ async fn execute(node: &AdminContext, plan: &RecoveryPlan) -> Vec<String> {
     let has_leader = plan.diagnosis.groups.first().is_some_and(|own| own.state.serves());
     let due = plan.continued.iter().filter(|it| has_leader || it.group == 0);
     let orders = due.cloned().map(|Continued { group, node: from, how, .. }| async move {
-        let done = node.router.continue_group(group, from, how).await;
+        let done = node.dispatcher.continue_group(group, from, how).await;
         done.map_err(|why| format!("{}: {why}", group_name(group)))
     });
     let removal = async {
         if has_leader && !plan.removed.is_empty() {
-            destroyed::remove(&node.router, &plan.removed).await
+            destroyed::remove(&node.dispatcher, &plan.removed).await
         } else {
             Ok(())
         }

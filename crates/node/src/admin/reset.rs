@@ -127,12 +127,12 @@ async fn reset_other_services(node: &ApiContext, caller: SocketAddr) -> Result<(
 
 async fn delete_all(node: &ApiContext) -> Result<(usize, usize), String> {
     let execute = |command| async move {
-        let reply = node.router.execute(command, None).await;
+        let reply = node.dispatcher.execute(command, None).await;
         reply.map(drop).map_err(|unavailable| unavailable.to_string())
     };
     let mut queues = Vec::<QueueKey>::new();
     let mut topics = Vec::<TopicKey>::new();
-    for part in GroupQuery::Names.ask_all(&node.router, |replicas| names_in(&node.router, replicas)).await {
+    for part in GroupQuery::Names.ask_all(&node.dispatcher, |replicas| names_in(&node.dispatcher, replicas)).await {
         let (its_queues, its_topics) = part.map_err(|unanswered| unanswered.to_string())??;
         queues.extend(its_queues);
         topics.extend(its_topics);

@@ -23,7 +23,7 @@ use super::context::AdminContext;
 use crate::access::operator_request::OperatorRequest;
 use crate::cluster_query::queue_key::queue_named;
 use crate::placement::planner;
-use crate::routing::router::Unavailable;
+use crate::routing::dispatcher::Unavailable;
 
 const GROUPS_ARE_CREATED: &str = "the queue groups are still being created, which needs all nodes";
 
@@ -58,8 +58,8 @@ fn in_progress(node: &AdminContext, what: &str) -> Refusal {
 
 /// Brings this node's replica up to date.
 async fn prepare(node: &AdminContext) -> Result<(), Refusal> {
-    node.router.until_bootstrapped().await;
-    Ok(node.router.until_cluster_is_current().await?)
+    node.dispatcher.until_bootstrapped().await;
+    Ok(node.dispatcher.until_cluster_is_current().await?)
 }
 
 /// `POST /admin/scale`: creates the queue groups if there are none, and sets which queues are spread. It is idempotent.
@@ -82,7 +82,7 @@ async fn scale(
             let command =
                 planner::bootstrap_command(&node.placement, &members, count.unwrap_or(DEFAULT_QUEUE_GROUPS)).await;
             let command = command.map_err(Refusal::conflict)?;
-            accepted(&node, node.router.execute(command, None).await)?;
+            accepted(&node, node.dispatcher.execute(command, None).await)?;
         }
         (has, Some(count)) if has != count as usize => {
             let why = format!("the cluster has {has} queue groups, and their number cannot change");
@@ -92,7 +92,7 @@ async fn scale(
     }
     let spread_queues = asked.spread_queues.unwrap_or(Spreading::Busy);
     let command = Command::Group(Box::new(GroupCommand::SetSpreading(spread_queues)));
-    accepted(&node, node.router.execute(command, None).await)?;
+    accepted(&node, node.dispatcher.execute(command, None).await)?;
     if timeout(node.config.request_timeout, node.groups.until_directory()).await.is_err() {
         return Err(in_progress(&node, GROUPS_ARE_CREATED));
     }
@@ -116,10 +116,10 @@ async fn spread(
         let why = "the cluster has no queue groups: `zonemq scale` turns them on";
         return Err(Refusal::conflict(why));
     }
-    let queue = queue_named(&node.router, &node.config, &name, request.uri()).await?;
+    let queue = queue_named(&node.dispatcher, &node.config, &name, request.uri()).await?;
     let command = Command::Group(Box::new(GroupCommand::Spread(queue.clone())));
     let home = node.groups.route_to_queue(&queue);
-    let result = node.router.execute_single_group(home, &command, None).await;
+    let result = node.dispatcher.execute_single_group(home, &command, None).await;
     if matches!(result, Ok(Err(CommandError::CopiesPending))) {
         // Only a replica of the home knows how many are missing.
         let missing = home.local_service().map(|it| {

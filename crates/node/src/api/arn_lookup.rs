@@ -12,7 +12,7 @@ use zonemq_queue::topics::command::{SubscriptionChange, TopicCommand};
 use zonemq_queue::topics::endpoint::Endpoint;
 
 use super::context::ApiContext;
-use crate::routing::router::Unavailable;
+use crate::routing::dispatcher::Unavailable;
 
 /// Whether the queue's name alone identifies a queue of the ElasticMQ file. Never true if callers must sign their requests:
 /// names are then as strict as in AWS.
@@ -31,7 +31,7 @@ pub(super) async fn resolve(node: &ApiContext, command: &mut Command) -> Result<
             continue;
         }
         let lookup = Command::GetQueueUrl { queue: queue.clone() };
-        if node.router.execute(lookup, None).await? == Err(CommandError::QueueDoesNotExist) {
+        if node.dispatcher.execute(lookup, None).await? == Err(CommandError::QueueDoesNotExist) {
             *queue = of_file;
         }
     }

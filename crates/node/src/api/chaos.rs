@@ -1,7 +1,7 @@
 //! Chaos: makes the rare but legal behaviours of SQS and SNS happen on purpose, so that tests of applications meet them.
 //!
 //! A queue or topic has at most one [`Behaviour`] at a time, such as duplicates, reordering, redelivery after a delete,
-//! empty polls, failed batch entries or server errors. This module produces them in front of the router, by changing
+//! empty polls, failed batch entries or server errors. This module produces them in front of the dispatcher, by changing
 //! commands and replies and by issuing ordinary commands of its own. The state machine knows nothing of chaos. The
 //! ledger decides whether a request is affected, and records what was done.
 
@@ -19,7 +19,7 @@ use zonemq_queue::topics::command::{Publication, TopicCommand};
 use super::chaos_commands::{DUPLICATE_BIT, deleted_by, for_each_handle, request_of};
 use crate::fault_injection::chaos::Chaos;
 use crate::fault_injection::chaos::ledger::Request;
-use crate::routing::router::{Router, Unavailable};
+use crate::routing::dispatcher::{Dispatcher, Unavailable};
 
 /// The receives that a withheld message needs: one by chaos, one for its delivery, and one for a retry.
 const RECEIVES_IF_WITHHELD: u32 = 3;
@@ -57,14 +57,14 @@ impl Chaos {
     /// Executes the command of an operation. Returns `None` if the client is to get a server error instead.
     pub(crate) async fn execute(
         &self,
-        router: &Router,
+        dispatcher: &Dispatcher,
         operation: &'static str,
         command: &mut Command,
         by: Option<&Requester>,
     ) -> Option<Executed> {
         self.locked().ledger.count_request();
         let Some(request) = request_of(command, operation) else {
-            let executed = router.execute_borrowed(command, by).await;
+            let executed = dispatcher.execute_borrowed(command, by).await;
             if let (Ok(Ok(_)), Some(deleted)) = (&executed, deleted_by(command)) {
                 self.locked().ledger.forget(|target| *target == deleted);
             }
@@ -81,7 +81,7 @@ impl Chaos {
             }
             (behaviour, has_failed)
         };
-        let call = Call { chaos: self, router, by, request, behaviour };
+        let call = Call { chaos: self, dispatcher, by, request, behaviour };
         Some(match &*command {
             Command::SendMessages { .. } | Command::Publish { .. } if operation.ends_with("Batch") && !has_failed => {
                 call.batch(command).await
@@ -95,7 +95,7 @@ impl Chaos {
     /// Changes the result of a receive that was already waiting when chaos was switched on. Other results stay as they are.
     pub(crate) async fn join(
         &self,
-        router: &Router,
+        dispatcher: &Dispatcher,
         operation: &'static str,
         command: &Command,
         by: Option<&Requester>,
@@ -104,7 +104,7 @@ impl Chaos {
         match (command, request_of(command, operation)) {
             (Command::ReceiveMessages { queue, .. }, Some(request)) if !queue.is_fifo() => {
                 let behaviour = self.locked().behaviour_of(&request.target.name);
-                let call = Call { chaos: self, router, by, request, behaviour };
+                let call = Call { chaos: self, dispatcher, by, request, behaviour };
                 call.received(command, executed?).await
             }
             _ => executed,
@@ -115,7 +115,7 @@ impl Chaos {
 /// One client request that is being executed under chaos.
 struct Call<'c> {
     chaos: &'c Chaos,
-    router: &'c Router,
+    dispatcher: &'c Dispatcher,
     by: Option<&'c Requester>,
     request: Request,
     /// The active behaviour of the request's queue or topic.
@@ -124,7 +124,7 @@ struct Call<'c> {
 
 impl Call<'_> {
     async fn execute(&self, command: &Command) -> Executed {
-        self.router.execute_borrowed(command, self.by).await
+        self.dispatcher.execute_borrowed(command, self.by).await
     }
 
     /// Counts an opportunity for `behaviour` in the ledger, and returns whether that behaviour is active.

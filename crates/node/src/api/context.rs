@@ -18,8 +18,8 @@ use crate::fault_injection::active_faults::ActiveFaults;
 use crate::member_list::MemberList;
 use crate::metrics::registry::Metrics;
 use crate::readiness::Readiness;
+use crate::routing::dispatcher::Dispatcher;
 use crate::routing::groups::Groups;
-use crate::routing::router::Router;
 use crate::sns_signatures::signer::Signer;
 use crate::space::disk::DiskMonitor;
 
@@ -28,7 +28,7 @@ pub(crate) struct ApiContext {
     pub(crate) world: AnyWorld,
     pub(crate) config: Arc<NodeConfig>,
     pub(crate) defaults: Defaults,
-    pub(crate) router: Router,
+    pub(crate) dispatcher: Dispatcher,
     pub(crate) groups: Arc<Groups>,
     pub(crate) member_list: MemberList,
     pub(crate) peer_client: PeerClient,

@@ -105,9 +105,9 @@ pub(super) async fn answer_in(
         node.groups.of_cluster().mistakes.note_creation(queue);
     }
     unmark_duplicates(&mut command);
-    let router = &node.router;
+    let dispatcher = &node.dispatcher;
     if matches!(command, Command::CreateQueue { .. } | Command::Topic(_))
-        && let Err(why) = node.authenticator.record_requirement(router).await
+        && let Err(why) = node.authenticator.record_requirement(dispatcher).await
     {
         return Ok(call.unavailable(&why, request_id));
     }
@@ -123,18 +123,18 @@ pub(super) async fn answer_in(
     let by = requester.as_deref();
     let mut reply = match mode {
         Mode::Plain | Mode::BeforeChaos(_) | Mode::Repeatable(_) if matches!(&call, Call::Queues(call) if call.asks_only_for_settings()) => {
-            Box::pin(router.describe_settings(&command, by)).await
+            Box::pin(dispatcher.describe_settings(&command, by)).await
         }
         // The rare paths are boxed, so that the future of a send stays small.
-        Mode::Repeatable(it) if it.is_repeat() => Box::pin(router.execute_repeat(&command, by, it)).await,
+        Mode::Repeatable(it) if it.is_repeat() => Box::pin(dispatcher.execute_repeat(&command, by, it)).await,
         Mode::Plain | Mode::BeforeChaos(_) | Mode::Repeatable(_) => {
             let id = match mode {
                 Mode::Repeatable(it) => it.id_for(&command),
                 _ => None,
             };
-            router.execute_first(&command, by, id).await
+            dispatcher.execute_first(&command, by, id).await
         }
-        Mode::Chaos(chaos) => match Box::pin(chaos.execute(router, call.operation(), &mut command, by)).await {
+        Mode::Chaos(chaos) => match Box::pin(chaos.execute(dispatcher, call.operation(), &mut command, by)).await {
             Some(reply) => reply,
             None => {
                 return Ok(call
@@ -145,7 +145,7 @@ pub(super) async fn answer_in(
     if let Mode::BeforeChaos(chaos) = mode
         && chaos.is_on()
     {
-        reply = Box::pin(chaos.join(router, call.operation(), &command, by, reply)).await;
+        reply = Box::pin(chaos.join(dispatcher, call.operation(), &command, by, reply)).await;
     }
     if matches!(reply, Ok(Err(CommandError::DeadLetterQueueDoesNotExist)))
         && matches!(&call, Call::Queues(call) if call.is_from_template())
@@ -180,15 +180,15 @@ pub(super) async fn answer_in(
 
 /// Encodes a reply as a response. If escaping will enlarge it much, first waits for response memory.
 async fn encode(node: &ApiContext, mut call: Call, reply: Reply, request_id: &str) -> Response<Bytes> {
-    let router = &node.router;
-    let counted = large_size(&reply).map(|bytes| router.responses.take(bytes));
+    let dispatcher = &node.dispatcher;
+    let counted = large_size(&reply).map(|bytes| dispatcher.responses.take(bytes));
     let escaped = match (&counted, &reply, &call) {
         (Some(_), Ok(outcome), Call::Queues(call)) => call.escaped_bytes(outcome),
         _ => None,
     };
     let escaped = match escaped {
         Some(bytes) => {
-            let reserving = timeout(MEMORY_TIMEOUT, router.responses.reserve_escaped(bytes));
+            let reserving = timeout(MEMORY_TIMEOUT, dispatcher.responses.reserve_escaped(bytes));
             let Ok(reserved) = Box::pin(reserving).await else {
                 return call.unavailable(NO_MEMORY_FOR_RESPONSE, request_id);
             };

@@ -155,7 +155,7 @@ async fn serve<'a>(
         began: micros(started),
         outcome: outcome.into(),
     });
-    // Without a majority, all requests fail with 503. The router logs that once, so they get no warning here.
+    // Without a majority, all requests fail with 503. The dispatcher logs that once, so they get no warning here.
     if response.status().is_server_error() && response.status() != StatusCode::SERVICE_UNAVAILABLE {
         tracing::warn!(request_id, operation, outcome, ?took, "request failed");
     } else {
@@ -164,7 +164,7 @@ async fn serve<'a>(
     if let Some(origin) = origin {
         allow_origin(origin, response.headers_mut());
     }
-    Ok(response.map(|body| node.router.responses.count(body)))
+    Ok(response.map(|body| node.dispatcher.responses.count(body)))
 }
 
 /// Decodes a request and identifies its caller. The headers are dropped here, unless `queue_lookup` may need them:
@@ -233,7 +233,7 @@ async fn identify(
     let caller_claim = match rejection(node, caller, request) {
         None => {
             let authenticator = &node.authenticator;
-            authenticator.caller_claim(request, &node.router).await
+            authenticator.caller_claim(request, &node.dispatcher).await
         }
         Some(why) => Err(Denied { denial: Denial::Access, why }),
     };

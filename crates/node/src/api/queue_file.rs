@@ -24,7 +24,7 @@ use super::execution;
 use super::service_call::{self, Call};
 use crate::access::authentication::verified_caller;
 use crate::config::setup::{Attributes, QueueDefinition, TopicDefinition, is_fifo, is_http_endpoint};
-use crate::routing::router::Unavailable;
+use crate::routing::dispatcher::Unavailable;
 
 const REDRIVE: &str = "RedrivePolicy";
 const RETENTION: &str = "MessageRetentionPeriod";
@@ -265,7 +265,7 @@ pub(crate) async fn subscribers(node: &ApiContext, topic: &TopicKey) -> Result<V
 /// Executes a command about topics, and returns its outcome, or `None` if the command was rejected.
 pub(crate) async fn ask_topics(node: &ApiContext, command: TopicCommand) -> Result<Option<TopicOutcome>, Unavailable> {
     let command = Command::Topic(Box::new(command));
-    Ok(match node.router.execute(command, None).await? {
+    Ok(match node.dispatcher.execute(command, None).await? {
         Ok(Outcome::Topic(outcome)) => Some(*outcome),
         _ => None,
     })

@@ -27,7 +27,7 @@ use super::{arn_lookup, queue_file};
 use crate::cluster_query::group_queries::{GroupQuery, Unanswered, complete};
 use crate::cluster_query::queue_key::named_in;
 use crate::config::setup::Definitions;
-use crate::routing::router::Unavailable;
+use crate::routing::dispatcher::Unavailable;
 
 /// How long an error response may be delayed by the search for queues of the same name, which it mentions as advice.
 const ADVICE_TIMEOUT: Duration = Duration::from_millis(100);
@@ -135,7 +135,7 @@ pub(crate) async fn intended_queue(
     }
     // Catch up with the leaders first, since the queue may just have been created through another node.
     let replicas = node.groups.with_queues();
-    let current = try_join_all(replicas.iter().map(|it| node.router.until_current(it)));
+    let current = try_join_all(replicas.iter().map(|it| node.dispatcher.until_current(it)));
     current.await.map_err(|why| why.to_string())?;
     let found = complete(queues_named(node, &named.name).await);
     let mut found = found.map_err(|why| why.to_string())?.concat();
@@ -169,7 +169,7 @@ fn elasticmq_file(node: &ApiContext) -> Option<&Definitions> {
 
 async fn queues_named(node: &ApiContext, name: &str) -> Vec<Result<Vec<QueueKey>, Unanswered>> {
     let query = GroupQuery::QueuesNamed(name.to_owned());
-    let asked = query.ask_all(&node.router, |replicas| ready(named_in(&replicas, name)));
+    let asked = query.ask_all(&node.dispatcher, |replicas| ready(named_in(&replicas, name)));
     asked.await
 }
 
@@ -181,8 +181,8 @@ async fn list_with_file(node: &ApiContext, list: &Command) -> Result<Reply, Unav
         region.clone_from(&node.defaults.region);
         page_size = usize::from(std::mem::replace(limit, u16::MAX));
     }
-    let own = node.router.execute_borrowed(list, None).await?;
-    let of_file = node.router.execute(of_file, None).await?;
+    let own = node.dispatcher.execute_borrowed(list, None).await?;
+    let of_file = node.dispatcher.execute(of_file, None).await?;
     let (Ok(Outcome::Queues { names, more }), Ok(Outcome::Queues { names: others, .. })) = (&own, &of_file) else {
         return Ok(own);
     };

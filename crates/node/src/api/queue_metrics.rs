@@ -66,7 +66,7 @@ struct MetricsRequest<'a> {
 impl MetricsRequest<'_> {
     /// Executes a `GetQueueAttributes` as the caller. Returns `None` if the queue does not exist.
     async fn execute(&self, command: Command) -> Result<Option<Outcome>, Refusal> {
-        match self.node.router.describe_settings(&command, self.by.as_ref()).await {
+        match self.node.dispatcher.describe_settings(&command, self.by.as_ref()).await {
             Ok(Ok(outcome)) => Ok(Some(outcome)),
             Ok(Err(CommandError::AccessDenied(why))) => Err(Refusal::Denied(why)),
             Ok(Err(_)) => Ok(None),
@@ -87,7 +87,7 @@ impl MetricsRequest<'_> {
         }
         let QueueKey { account, region, name: prefix } = self.call.queue("");
         let command = Command::ListQueues { account, region, prefix, after, limit: METRICS_PER_PAGE };
-        match self.node.router.execute_borrowed(&command, self.by.as_ref()).await {
+        match self.node.dispatcher.execute_borrowed(&command, self.by.as_ref()).await {
             Ok(Ok(Outcome::Queues { names, more })) => Ok((names, more)),
             Ok(Err(CommandError::AccessDenied(why))) => Err(Refusal::Denied(why)),
             Ok(_) => Ok((Vec::new(), false)),

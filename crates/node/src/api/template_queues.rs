@@ -11,7 +11,7 @@ use zonemq_queue::command::{Command, CommandError, Reply};
 use zonemq_queue::queues::attributes::{Change, Tags};
 
 use super::context::ApiContext;
-use crate::routing::router::Unavailable;
+use crate::routing::dispatcher::Unavailable;
 
 /// How many times `CreateQueue` is retried, each time after [`PAUSE`], while the plugin may still create the dead-letter
 /// queue.
@@ -26,7 +26,7 @@ pub(super) async fn create_with_dead_letter_queue(
 ) -> Result<Reply, Unavailable> {
     for _ in 0..ATTEMPTS {
         sleep(PAUSE).await;
-        let reply = node.router.execute_borrowed(command, by).await?;
+        let reply = node.dispatcher.execute_borrowed(command, by).await?;
         if !matches!(reply, Err(CommandError::DeadLetterQueueDoesNotExist | CommandError::QueueNameExists { .. })) {
             return Ok(reply);
         }
@@ -43,9 +43,9 @@ pub(super) async fn create_with_dead_letter_queue(
             cooldown: *cooldown,
         };
         // If this is refused, the last attempt reports that the queue is missing.
-        drop(node.router.execute_borrowed(&create, by).await?);
+        drop(node.dispatcher.execute_borrowed(&create, by).await?);
     }
-    let reply = node.router.execute_borrowed(command, by).await?;
+    let reply = node.dispatcher.execute_borrowed(command, by).await?;
     let (Err(CommandError::QueueNameExists { .. }), Command::CreateQueue { queue, attributes, .. }) = (&reply, command)
     else {
         return Ok(reply);
@@ -55,6 +55,6 @@ pub(super) async fn create_with_dead_letter_queue(
     let queue = queue.clone();
     let changes = attributes.clone();
     let set = Command::SetQueueAttributes { queue, changes };
-    drop(node.router.execute_borrowed(&set, by).await?);
-    node.router.execute_borrowed(command, by).await
+    drop(node.dispatcher.execute_borrowed(&set, by).await?);
+    node.dispatcher.execute_borrowed(command, by).await
 }

@@ -7,14 +7,14 @@ use zonemq_world::AnyWorld;
 
 use crate::config::NodeConfig;
 use crate::encryption::keyring::Keyring;
+use crate::routing::dispatcher::Dispatcher;
 use crate::routing::groups::Groups;
-use crate::routing::router::Router;
 
 #[derive(Debug)]
 pub(crate) struct BackupContext {
     pub(crate) world: AnyWorld,
     pub(crate) config: Arc<NodeConfig>,
-    pub(crate) router: Router,
+    pub(crate) dispatcher: Dispatcher,
     pub(crate) groups: Arc<Groups>,
     pub(crate) keyring: Arc<Keyring>,
     /// Limits the number of backups that this node makes concurrently.

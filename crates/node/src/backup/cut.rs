@@ -75,7 +75,7 @@ fn source_of(node: &BackupContext, route: &Route) -> Result<BackupSource, String
         let replica = route.local_service().ok_or("it is moving")?;
         return Ok(BackupSource::here(&replica.group));
     }
-    BackupSource::at(&node.router.peers, leader, route.id).map_err(|error| error.to_string())
+    BackupSource::at(&node.dispatcher.peers, leader, route.id).map_err(|error| error.to_string())
 }
 
 async fn round(sources: &mut [BackupSource]) -> Result<Vec<Captured>, String> {

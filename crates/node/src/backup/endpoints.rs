@@ -48,7 +48,7 @@ async fn backup(State(node): State<Arc<BackupContext>>) -> Result<Response, Refu
         let why = format!("this node is making {MAX_AT_ONCE} backups already: wait until one has ended");
         return Err(Refusal::new(StatusCode::TOO_MANY_REQUESTS, why));
     };
-    let mut stopping = node.router.stopping.clone();
+    let mut stopping = node.dispatcher.stopping.clone();
     let cut = tokio::select! {
         biased;
         _ = stopping.wait_for(|it| *it) => Err("this node is stopping".to_owned()),
@@ -128,6 +128,6 @@ async fn send(to: &mpsc::Sender<Bytes>, record: impl FnOnce() -> Bytes) -> Resul
 
 async fn resume_webhooks(State(node): State<Arc<BackupContext>>) -> Result<StatusCode, Refusal> {
     let command = Command::AccessKey(Box::new(AccessKeyCommand::resume_webhooks()));
-    node.router.execute(command, None).await??;
+    node.dispatcher.execute(command, None).await??;
     Ok(StatusCode::NO_CONTENT)
 }

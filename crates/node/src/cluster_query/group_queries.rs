@@ -23,8 +23,8 @@ use zonemq_raft::GroupId;
 use super::queue_query::{PeekQuery, PreviewQuery, QueueQuery};
 use crate::leader::service::LeaderService;
 use crate::message_kinds::Query;
+use crate::routing::dispatcher::Dispatcher;
 use crate::routing::route::Route;
-use crate::routing::router::Router;
 
 /// The maximum number of groups that are tried as stand-ins for a home group. Each one can cost a timeout.
 const MAX_STAND_INS: usize = 3;
@@ -108,13 +108,13 @@ impl GroupQuery {
     /// Answers the query for one group: by calling `here` if this node has a replica, and otherwise by asking another node.
     pub(crate) async fn ask<T: DeserializeOwned, F: Future<Output = T>>(
         &self,
-        router: &Router,
+        dispatcher: &Dispatcher,
         route: &Route,
         here: impl Fn(Arc<LeaderService>) -> F,
     ) -> Result<T, Unanswered> {
         match route.local_service() {
             Some(replica) => Ok(here(replica).await),
-            None => self.ask_node(router, self.holder(router, route), &[route]).await,
+            None => self.ask_node(dispatcher, self.holder(dispatcher, route), &[route]).await,
         }
     }
 
@@ -122,39 +122,39 @@ impl GroupQuery {
     /// releases do not relay queries.
     pub(crate) async fn ask_with_detour<T: DeserializeOwned, F: Future<Output = T>>(
         &self,
-        router: &Router,
+        dispatcher: &Dispatcher,
         route: &Route,
         here: impl Fn(Arc<LeaderService>) -> F,
     ) -> Result<T, Unanswered> {
-        if let Some(via) = router.groups.relay_to(route) {
+        if let Some(via) = dispatcher.groups.relay_to(route) {
             let relayed = GroupQuery::Relayed(json!(self));
-            if let Ok(answer) = relayed.ask_node(router, Some(via), &[route]).await {
+            if let Ok(answer) = relayed.ask_node(dispatcher, Some(via), &[route]).await {
                 return Ok(answer);
             }
         }
-        self.ask(router, route, here).await
+        self.ask(dispatcher, route, here).await
     }
 
     /// Passes a [relayed](GroupQuery::Relayed) query on to the group's leader, and returns the answer.
-    pub(crate) async fn relay(router: &Router, group: u32, query: Value) -> Option<Value> {
-        let route = router.groups.get(GroupId(group))?;
+    pub(crate) async fn relay(dispatcher: &Dispatcher, group: u32, query: Value) -> Option<Value> {
+        let route = dispatcher.groups.get(GroupId(group))?;
         let query: GroupQuery = serde_json::from_value(query).ok()?;
-        query.ask_node(router, route.leader(), &[route]).await.ok()
+        query.ask_node(dispatcher, route.leader(), &[route]).await.ok()
     }
 
     /// Asks another queue group in place of the unavailable `homes`. Any group will do, since it has a partition of every
     /// spread queue. Groups that serve, and then those with a local replica, are tried first.
     pub(crate) async fn ask_stand_in<T: DeserializeOwned, F: Future<Output = Option<T>>>(
         &self,
-        router: &Router,
+        dispatcher: &Dispatcher,
         homes: &[u32],
         here: impl Fn(Arc<LeaderService>) -> F,
     ) -> Option<T> {
-        let others = router.groups.queue_groups().iter();
+        let others = dispatcher.groups.queue_groups().iter();
         let mut others: Vec<&Route> = others.filter(|it| !homes.contains(&it.id.0)).collect();
-        others.sort_by_cached_key(|it| (!router.groups.serves(it), it.local_service().is_none()));
+        others.sort_by_cached_key(|it| (!dispatcher.groups.serves(it), it.local_service().is_none()));
         for route in others.into_iter().take(MAX_STAND_INS) {
-            if let Ok(Some(answer)) = self.ask(router, route, &here).await {
+            if let Ok(Some(answer)) = self.ask(dispatcher, route, &here).await {
                 return Some(answer);
             }
         }
@@ -165,19 +165,19 @@ impl GroupQuery {
     /// `here` answers for this node, and for a silent node whose groups all have local replicas.
     pub(crate) async fn ask_all<T: DeserializeOwned, F: Future<Output = T>>(
         &self,
-        router: &Router,
+        dispatcher: &Dispatcher,
         here: impl Fn(Replicas) -> F,
     ) -> Vec<Result<T, Unanswered>> {
         let mut by_holder: BTreeMap<Option<u64>, Vec<&Route>> = BTreeMap::new();
-        for route in router.groups.routes_to_queues() {
-            by_holder.entry(self.holder(router, route)).or_default().push(route);
+        for route in dispatcher.groups.routes_to_queues() {
+            by_holder.entry(self.holder(dispatcher, route)).or_default().push(route);
         }
         let mut asked = Vec::new();
         for (holder, routes) in by_holder {
             let here = &here;
             asked.push(async move {
-                let other = holder.filter(|holder| *holder != router.me);
-                let unanswered = match self.ask_node(router, other, &routes).await {
+                let other = holder.filter(|holder| *holder != dispatcher.me);
+                let unanswered = match self.ask_node(dispatcher, other, &routes).await {
                     Ok(answer) => return Ok(answer),
                     Err(unanswered) => unanswered,
                 };
@@ -190,22 +190,22 @@ impl GroupQuery {
 
     /// Chooses the node to ask about a group: this node if it has a replica, or the leader, or else any running voter. With
     /// queue groups, a query for leaders prefers the leader to this node.
-    fn holder(&self, router: &Router, route: &Route) -> Option<u64> {
+    fn holder(&self, dispatcher: &Dispatcher, route: &Route) -> Option<u64> {
         let has_leader = route.id == GroupId::CLUSTER || route.current_report().is_some();
         let leader = route.leader().filter(|_| has_leader);
-        let here = route.local_service().map(|_| router.me);
+        let here = route.local_service().map(|_| dispatcher.me);
         let any_voter = || {
             let report = route.last_report()?;
-            let running = router.reports.disks();
+            let running = dispatcher.reports.disks();
             report.members.all_voters().into_iter().find(|it| running.contains_key(it))
         };
-        let asks_leader = self.is_for_leaders() && router.groups.is_sharded();
+        let asks_leader = self.is_for_leaders() && dispatcher.groups.is_sharded();
         if asks_leader { leader.or(here) } else { here.or(leader) }.or_else(any_voter)
     }
 
     async fn ask_node<T: DeserializeOwned>(
         &self,
-        router: &Router,
+        dispatcher: &Dispatcher,
         holder: Option<u64>,
         asked: &[&Route],
     ) -> Result<T, Unanswered> {
@@ -213,7 +213,7 @@ impl GroupQuery {
         let answer = async {
             let holder = holder?;
             let request = serde_json::to_vec(&(&groups, self)).ok()?;
-            let asked = router.peers.inspect(holder, Query::Groups.id(), request.into());
+            let asked = dispatcher.peers.inspect(holder, Query::Groups.id(), request.into());
             serde_json::from_slice(&timeout(self.timeout(), asked).await.ok()?.ok()?).ok()
         };
         let answer = answer.await;

@@ -13,7 +13,7 @@ use zonemq_raft::Peers;
 use super::inspection::Inspection;
 use super::peer::query_link;
 use crate::leader::service::LeaderService;
-use crate::routing::router::Router;
+use crate::routing::dispatcher::Dispatcher;
 use crate::statistics::queue_history::copies::Offer;
 
 /// The maximum number of round trips in one exchange. Remaining records follow in the next exchange.
@@ -31,10 +31,10 @@ pub(crate) async fn run(peers: Peers, replica: Arc<LeaderService>, has_led: Arc<
 }
 
 /// Completes the current records, and tries for [`STOP_TIMEOUT`] to pass them to the other voters before this node stops.
-pub(crate) async fn before_stop(router: &Router) {
-    let each = router.groups.replicas().map(async |replica| {
+pub(crate) async fn before_stop(dispatcher: &Dispatcher) {
+    let each = dispatcher.groups.replicas().map(async |replica| {
         replica.end_history();
-        exchange(&router.peers, &replica).await;
+        exchange(&dispatcher.peers, &replica).await;
     });
     let _ = timeout(STOP_TIMEOUT, join_all(each)).await;
 }

@@ -13,7 +13,7 @@ use zonemq_queue::ids::{QueueKey, TopicKey};
 
 use super::group_queries::{GroupQuery, Replicas};
 use crate::mistakes::Named;
-use crate::routing::router::Router;
+use crate::routing::dispatcher::Dispatcher;
 
 /// How long a search for a similar name waits for a group. An error response may be waiting for the result.
 const SEARCH_TIMEOUT: Duration = Duration::from_secs(1);
@@ -24,11 +24,14 @@ const LONG_NAME: usize = 10;
 const SHORTEST_NAME: usize = 4;
 
 /// The queues and topics of some groups, including all that were created before this call.
-pub(crate) async fn names_in(router: &Router, replicas: Replicas) -> Result<(Vec<QueueKey>, Vec<TopicKey>), String> {
+pub(crate) async fn names_in(
+    dispatcher: &Dispatcher,
+    replicas: Replicas,
+) -> Result<(Vec<QueueKey>, Vec<TopicKey>), String> {
     let mut queues = Vec::new();
     let mut topics = Vec::new();
     for replica in replicas {
-        let current = router.until_current(&replica).await;
+        let current = dispatcher.until_current(&replica).await;
         current.map_err(|unavailable| unavailable.to_string())?;
         replica.group.read(|state| {
             queues.extend(state.queue_keys().filter(|key| !key.is_outbox() && !state.is_guest(key)).cloned());
@@ -40,12 +43,12 @@ pub(crate) async fn names_in(router: &Router, replicas: Replicas) -> Result<(Vec
 
 /// Finds the existing queue or topic that is most similar to `wanted`, which may be `wanted` itself. `except` is never
 /// returned. Groups that do not answer within [`SEARCH_TIMEOUT`] are left out.
-pub(crate) async fn nearest(router: &Router, wanted: &Named, except: Option<&Named>) -> Option<Named> {
+pub(crate) async fn nearest(dispatcher: &Dispatcher, wanted: &Named, except: Option<&Named>) -> Option<Named> {
     // Each group is asked on its own, because a node answers for all groups of a query at once.
     let question = GroupQuery::Names;
     let mut asked = Vec::new();
-    for route in router.groups.routes_to_queues() {
-        let names = question.ask(router, route, |replica| names_in(router, vec![replica]));
+    for route in dispatcher.groups.routes_to_queues() {
+        let names = question.ask(dispatcher, route, |replica| names_in(dispatcher, vec![replica]));
         asked.push(timeout(SEARCH_TIMEOUT, names));
     }
     let parts = join_all(asked).await;
@@ -59,8 +62,8 @@ pub(crate) async fn nearest(router: &Router, wanted: &Named, except: Option<&Nam
 }
 
 /// Returns "Did you mean …?" if a queue or topic is similar to the missing one.
-pub(crate) async fn advice(router: &Router, wanted: &Named) -> Option<String> {
-    did_you_mean(wanted, &nearest(router, wanted, None).await?)
+pub(crate) async fn advice(dispatcher: &Dispatcher, wanted: &Named) -> Option<String> {
+    did_you_mean(wanted, &nearest(dispatcher, wanted, None).await?)
 }
 
 /// Formats "Did you mean …?", with the region and account if they differ. Returns `None` if `found` is `wanted`.

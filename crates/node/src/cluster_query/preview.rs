@@ -10,7 +10,7 @@ use super::group_queries::GroupQuery;
 use super::large_views::bytes_in_view;
 use super::queue_query::PreviewQuery;
 use crate::leader::service::LeaderService;
-use crate::routing::router::Router;
+use crate::routing::dispatcher::Dispatcher;
 
 const MAX_MESSAGES: usize = 10_000;
 /// A preview ends once its content reaches this size, since its JSON must fit into one frame between
@@ -22,12 +22,16 @@ pub(crate) type Preview = (Vec<Notified>, Vec<MessageState>);
 
 /// The oldest messages of a queue, up to [`MAX_MESSAGES`], and about [`MAX_BYTES`]. Each replica first
 /// catches up with its leader. `None` if the queue does not exist.
-pub(crate) async fn preview(router: &Router, queue: &QueueKey, query: PreviewQuery) -> Result<Option<Preview>, String> {
+pub(crate) async fn preview(
+    dispatcher: &Dispatcher,
+    queue: &QueueKey,
+    query: PreviewQuery,
+) -> Result<Option<Preview>, String> {
     let question = GroupQuery::Preview(queue.clone(), query);
     let mut all = None::<Vec<_>>;
-    let partitions = router.groups.routes_to_partitions(queue);
+    let partitions = dispatcher.groups.routes_to_partitions(queue);
     for route in &partitions {
-        let asked = question.ask(router, route, |replica| preview_in(router, replica, queue, query));
+        let asked = question.ask(dispatcher, route, |replica| preview_in(dispatcher, replica, queue, query));
         if let Some((messages, states)) = asked.await.map_err(|unanswered| unanswered.to_string())?? {
             let all = all.get_or_insert_default();
             all.extend(messages.into_iter().zip(states));
@@ -52,12 +56,12 @@ fn keep_oldest(messages: &mut Vec<(Notified, MessageState)>) {
 
 /// Like [`preview`], for one replica on this node.
 pub(crate) async fn preview_in(
-    router: &Router,
+    dispatcher: &Dispatcher,
     replica: Arc<LeaderService>,
     queue: &QueueKey,
     query: PreviewQuery,
 ) -> Result<Option<Preview>, String> {
-    let current = router.until_current(&replica).await;
+    let current = dispatcher.until_current(&replica).await;
     current.map_err(|unavailable| unavailable.to_string())?;
     let group = &replica.group;
     let now = group.time().now();

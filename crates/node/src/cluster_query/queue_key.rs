@@ -18,7 +18,7 @@ use super::names;
 use crate::config::NodeConfig;
 use crate::leader::service::LeaderService;
 use crate::mistakes::Named;
-use crate::routing::router::Router;
+use crate::routing::dispatcher::Dispatcher;
 
 /// How long a node waits to catch up with a leader, before it answers from its own replicas as they are.
 pub(crate) const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(1);
@@ -26,7 +26,7 @@ pub(crate) const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(1);
 /// Finds the queue that a request means by `name`. The parameters `account` and `region` narrow the search. The default
 /// account and region are preferred; otherwise the name must be unique.
 pub(crate) async fn queue_named(
-    router: &Router,
+    dispatcher: &Dispatcher,
     config: &NodeConfig,
     name: &str,
     uri: &Uri,
@@ -38,33 +38,33 @@ pub(crate) async fn queue_named(
         region: region.as_ref().unwrap_or(&config.region).clone(),
         name: name.to_owned(),
     };
-    let route = router.groups.route_to_queue(&preferred);
+    let route = dispatcher.groups.route_to_queue(&preferred);
     let question = GroupQuery::QueuesNamed(name.to_owned());
     let has_it = |state: &State| state.statistics_of(&preferred).is_some();
     let exists = match route.local_service() {
         Some(replica) => {
             (replica.group.read(has_it) && !preferred.is_outbox())
-                || lacks_partition(&router.groups, &replica, &preferred)
+                || lacks_partition(&dispatcher.groups, &replica, &preferred)
         }
         None => question
-            .ask(router, route, |it| ready(named_in(&[it], name)))
+            .ask(dispatcher, route, |it| ready(named_in(&[it], name)))
             .await
             .is_ok_and(|all| all.contains(&preferred)),
     };
     // A spread queue's other partitions work while its home group, which would confirm that it exists, is down.
-    if exists || (!router.groups.serves(route) && is_spread(&router.groups, &preferred)) {
+    if exists || (!dispatcher.groups.serves(route) && is_spread(&dispatcher.groups, &preferred)) {
         return Ok(preferred);
     }
     // A follower may not have applied a `CreateQueue` that the leader has just acknowledged.
-    let replicas = router.groups.with_queues();
-    let current = join_all(replicas.iter().map(|it| router.until_current(it)));
+    let replicas = dispatcher.groups.with_queues();
+    let current = join_all(replicas.iter().map(|it| dispatcher.until_current(it)));
     let _ = timeout(CATCH_UP_TIMEOUT, current).await;
-    let parts = question.ask_all(router, |replicas| ready(named_in(&replicas, name))).await;
+    let parts = question.ask_all(dispatcher, |replicas| ready(named_in(&replicas, name))).await;
     if parts.iter().flatten().flatten().any(|key| *key == preferred) {
         return Ok(preferred);
     }
     let is_home_silent = parts.iter().any(|it| it.as_ref().is_err_and(|it| it.0.contains(&route.id.0)));
-    if is_home_silent && is_spread(&router.groups, &preferred) {
+    if is_home_silent && is_spread(&dispatcher.groups, &preferred) {
         return Ok(preferred);
     }
     let mut found = complete(parts)?.concat();
@@ -80,13 +80,13 @@ pub(crate) async fn queue_named(
         0 => {
             let queue = Named::queue(&preferred);
             let topic = Named { kind: "topic", ..queue.clone() };
-            if names::nearest(router, &topic, None).await == Some(topic) {
+            if names::nearest(dispatcher, &topic, None).await == Some(topic) {
                 return Err(Refusal::not_found(format!(
                     "there is no queue {name}, but a topic, which keeps no messages: name a queue that \
                      is subscribed to it"
                 )));
             }
-            let advice = names::advice(router, &queue).await;
+            let advice = names::advice(dispatcher, &queue).await;
             let advice = advice.map_or_default(|it| format!(". {it}"));
             Err(Refusal::not_found(format!("there is no queue {name}{advice}")))
         }

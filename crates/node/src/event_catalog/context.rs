@@ -6,14 +6,14 @@ use zonemq_world::AnyWorld;
 
 use crate::config::NodeConfig;
 use crate::encryption::message_bodies::Encryption;
+use crate::routing::dispatcher::Dispatcher;
 use crate::routing::groups::Groups;
-use crate::routing::router::Router;
 
 #[derive(Debug)]
 pub(crate) struct CatalogContext {
     pub(crate) world: AnyWorld,
     pub(crate) config: Arc<NodeConfig>,
-    pub(crate) router: Router,
+    pub(crate) dispatcher: Dispatcher,
     pub(crate) groups: Arc<Groups>,
     pub(crate) encryption: Encryption,
 }

@@ -42,7 +42,7 @@ pub(super) async fn trace(
 ) -> Result<Json<CorrelationTrace>, Refusal> {
     let correlation_id = text_in(&uri, "id").unwrap_or(correlation_id);
     let question = GroupQuery::Correlation(correlation_id.clone());
-    let parts = question.ask_all(&node.router, |replicas| trace_in(&node, replicas, correlation_id.clone()));
+    let parts = question.ask_all(&node.dispatcher, |replicas| trace_in(&node, replicas, correlation_id.clone()));
     let parts = complete(parts.await)?;
     let mut trace = CorrelationTrace { correlation_id, ..CorrelationTrace::default() };
     for part in parts {

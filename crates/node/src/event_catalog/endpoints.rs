@@ -28,13 +28,13 @@ pub(crate) fn routes(node: &Arc<CatalogContext>) -> Router {
         .route(EVENTS, get(events))
         .route(RECIPIENTS, post(topics::recipients))
         .route(CORRELATION, get(correlation::trace))
-        .route_layer(from_fn_with_state(node.router.responses.clone(), in_turn))
+        .route_layer(from_fn_with_state(node.dispatcher.responses.clone(), in_turn))
         .with_state(node.clone())
 }
 
 /// `GET /admin/events`: the cluster as an AsyncAPI document.
 async fn events(State(node): State<Arc<CatalogContext>>) -> Result<Json<Document>, Refusal> {
-    let parts = GroupQuery::Catalog.ask_all(&node.router, |replicas| ready(catalog_in(&replicas)));
+    let parts = GroupQuery::Catalog.ask_all(&node.dispatcher, |replicas| ready(catalog_in(&replicas)));
     let (topics, queues): (Vec<_>, Vec<_>) = complete(parts.await)?.into_iter().unzip();
     let mut topics = topics.into_iter().flatten().collect::<Vec<_>>();
     let mut queues = queues.into_iter().flatten().collect::<Vec<_>>();

@@ -254,12 +254,12 @@ pub(super) async fn recipients(
     event.check_numbers()?;
     let route = node.groups.route_to_topic(&event.topic.key());
     let question = GroupQuery::Recipients(json!(event));
-    let found = question.ask(&node.router, route, |it| recipients_in(it, &event));
+    let found = question.ask(&node.dispatcher, route, |it| recipients_in(it, &event));
     let missing = || Refusal::not_found("there is no such topic");
     let recipients = found.await?.ok_or_else(missing)?;
     // The recipients are of use even without the reasons.
     let question = GroupQuery::Omissions(json!(event));
-    let omissions = question.ask(&node.router, route, |it| omissions_in(it, &event)).await;
+    let omissions = question.ask(&node.dispatcher, route, |it| omissions_in(it, &event)).await;
     Ok(Json(Recipients { recipients, omissions: omissions.unwrap_or_default() }))
 }
 

@@ -19,7 +19,7 @@ use zonemq_queue::state::State;
 use zonemq_raft::{Group, GroupId, Pause};
 use zonemq_sns::arn_of_subscription;
 
-use crate::routing::router::Router;
+use crate::routing::dispatcher::Dispatcher;
 use crate::space::disk::CHECK_PAUSES;
 use crate::space::memory::{MemoryMonitor, MemoryReport, MemoryReports, Refused};
 use crate::space::memory_levels::{Level, Levels, Thresholds};
@@ -40,20 +40,20 @@ const NAMED_QUEUES: usize = 5;
 const REPORTED_QUEUES: usize = 256;
 
 /// Checks once immediately, and returns a future that keeps checking until it is dropped.
-pub(crate) fn run(router: Router, budget: MemoryBudget) -> impl Future<Output = ()> + Send {
-    let monitor = router.groups.of_cluster().memory.clone();
-    let mut check = Check { router, monitor, budget, sizes: BTreeMap::new(), logged: Logged::Nothing };
+pub(crate) fn run(dispatcher: Dispatcher, budget: MemoryBudget) -> impl Future<Output = ()> + Send {
+    let monitor = dispatcher.groups.of_cluster().memory.clone();
+    let mut check = Check { dispatcher, monitor, budget, sizes: BTreeMap::new(), logged: Logged::Nothing };
     let mut pause = check.run();
     async move {
         loop {
-            check.router.peers.ticks().sleep(pause).await;
+            check.dispatcher.peers.ticks().sleep(pause).await;
             pause = check.run();
         }
     }
 }
 
 struct Check {
-    router: Router,
+    dispatcher: Dispatcher,
     monitor: Arc<MemoryMonitor>,
     budget: MemoryBudget,
     sizes: BTreeMap<GroupId, SizeHistory>,
@@ -107,8 +107,8 @@ fn subscription_of(queue: &QueueKey, groups: &[Arc<Group>]) -> Option<String> {
 impl Check {
     /// Checks the memory once, and publishes the result. Returns the time until the next check.
     fn run(&mut self) -> Duration {
-        let groups: Vec<Arc<Group>> = self.router.groups.replicas().map(|it| it.group.clone()).collect();
-        let me = self.router.me;
+        let groups: Vec<Arc<Group>> = self.dispatcher.groups.replicas().map(|it| it.group.clone()).collect();
+        let me = self.dispatcher.me;
         let mut own = self.measure(&groups);
         let mut reports = self.monitor.reports.lock().clone();
         reports.insert(me, own.clone());
@@ -141,7 +141,7 @@ impl Check {
     fn measure(&mut self, groups: &[Arc<Group>]) -> MemoryReport {
         let mut own = MemoryReport { capacity_bytes: self.budget.capacity_bytes(), ..MemoryReport::default() };
         let cache_bytes = self.budget.cache_bytes() / groups.len().max(1);
-        for replica in self.router.groups.replicas() {
+        for replica in self.dispatcher.groups.replicas() {
             replica.message_counters.events.limit_to(cache_bytes);
         }
         let sizes = groups.iter().map(|it| it.read(|state| (state.memory_bytes(), state.reserved_bytes())));
@@ -179,7 +179,7 @@ impl Check {
     fn paused_nodes(&self, groups: &[Arc<Group>]) -> BTreeSet<u64> {
         let led = groups.iter().filter(|it| it.led_term().is_some());
         let paused = led.flat_map(|group| {
-            let is_paused = |node: &u64| self.router.peers.pause_of(*node, group.id()) == Some(Pause::SmallMemory);
+            let is_paused = |node: &u64| self.dispatcher.peers.pause_of(*node, group.id()) == Some(Pause::SmallMemory);
             group.members().all().into_iter().filter(is_paused)
         });
         paused.collect()
@@ -194,7 +194,7 @@ impl Check {
         refused: &mut Refused,
         usage: &mut MemoryUse,
     ) -> Vec<QueueKey> {
-        let me = self.router.me;
+        let me = self.dispatcher.me;
         // The partitions of a spread queue count together.
         let mut queues: BTreeMap<QueueKey, Candidate> = BTreeMap::new();
         let mut topics = Vec::new();
@@ -232,7 +232,7 @@ impl Check {
         refused.with_room = with_room.map(|(key, _)| key.clone()).collect();
         usage.refused_queues = (queues.len() + refused.topics.len()) as u64;
         usage.refuses_all = !refused.groups.is_empty();
-        let is_sharded = self.router.groups.is_sharded();
+        let is_sharded = self.dispatcher.groups.is_sharded();
         let reported = queues.iter().filter(|(_, it)| is_sharded && it.is_led_here);
         let reported = reported.take(REPORTED_QUEUES).map(|(key, _)| key.clone()).collect();
         refused.queues.extend(queues.into_iter().map(|(key, _)| key));
@@ -242,7 +242,7 @@ impl Check {
     /// Selects the refused queues whose sends are only slowed down, because they have consumers and some room is left.
     fn slowed(&self, queues: &[QueueKey], refused: &Refused) -> Vec<QueueKey> {
         let is_slowed = |queue: &&QueueKey| {
-            let mut replicas = self.router.groups.replicas();
+            let mut replicas = self.dispatcher.groups.replicas();
             refused.with_room.contains(*queue) && replicas.any(|it| it.group.read(|state| it.is_consumed(state, queue)))
         };
         queues.iter().filter(is_slowed).cloned().collect()
@@ -257,7 +257,7 @@ impl Check {
             (false, false) => Logged::Nothing,
         };
         if due > self.logged {
-            tracing::warn!("{}", MemoryUse::warnings([(self.router.me, usage)]).join(" "));
+            tracing::warn!("{}", MemoryUse::warnings([(self.dispatcher.me, usage)]).join(" "));
             self.logged = due;
         } else if due == Logged::Nothing && self.logged > due && !self.monitor.levels.borrow().is_any_high() {
             tracing::info!("there is enough memory for messages again");

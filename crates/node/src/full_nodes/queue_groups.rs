@@ -7,21 +7,21 @@ use tokio::time::sleep;
 
 use super::enforcement::Enforcement;
 use crate::leader::service::LeaderService;
-use crate::routing::router::Router;
+use crate::routing::dispatcher::Dispatcher;
 use crate::space::disk::CHECK_PAUSES;
 use crate::space::memory_levels::Levels;
 
 /// Enforces the decisions for one replica until it is dropped. Sleeps while all nodes have enough disk space and memory.
-pub(crate) async fn run(router: Router, service: Arc<LeaderService>) {
+pub(crate) async fn run(dispatcher: Dispatcher, service: Arc<LeaderService>) {
     let mut is_any_full = service.disk_monitor.is_any_full.subscribe();
     let mut levels = service.memory.levels.subscribe();
     let mut enforcement = Enforcement::default();
     loop {
         let goes_on = *is_any_full.borrow_and_update() || levels.borrow().is_any_high();
-        let disks = router.reports.disks().into_iter();
+        let disks = dispatcher.reports.disks().into_iter();
         let disks = disks.map(|(id, it)| (id, it.into())).collect();
-        let can_serve = |node| router.reports.is_ready_to_lead(node, service.group.id());
-        let plan = enforcement.run(&service, &router.peers, disks, can_serve).await;
+        let can_serve = |node| dispatcher.reports.is_ready_to_lead(node, service.group.id());
+        let plan = enforcement.run(&service, &dispatcher.peers, disks, can_serve).await;
         service.lacks_disk_space.store(plan.refuses_sends, Relaxed);
         if goes_on {
             sleep(CHECK_PAUSES[1]).await;

@@ -23,7 +23,7 @@ pub(super) async fn of_queue(node: &InspectionContext, queue: &QueueKey, limit: 
         return Vec::new();
     }
     let question = GroupQuery::InChannels(queue.clone(), limit);
-    let parts = question.ask_all(&node.router, |replicas| waiting_in(node, replicas, queue, limit));
+    let parts = question.ask_all(&node.dispatcher, |replicas| waiting_in(node, replicas, queue, limit));
     let mut all: Vec<ChannelMessage> = parts.await.into_iter().flatten().flatten().collect();
     all.sort_by_key(|message| std::cmp::Reverse(message.waited_millis));
     all.truncate(limit);

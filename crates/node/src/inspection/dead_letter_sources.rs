@@ -34,8 +34,8 @@ pub(super) async fn elsewhere(node: &InspectionContext) -> Arc<Sources> {
         return Arc::clone(sources);
     }
     let (queues, topics) = tokio::join!(
-        GroupQuery::DeadLetterSources.ask_all(&node.router, |replicas| ready(links_in(&replicas))),
-        GroupQuery::DeadLetterTopics.ask_all(&node.router, |replicas| ready(topics_in(&replicas)))
+        GroupQuery::DeadLetterSources.ask_all(&node.dispatcher, |replicas| ready(links_in(&replicas))),
+        GroupQuery::DeadLetterTopics.ask_all(&node.dispatcher, |replicas| ready(topics_in(&replicas)))
     );
     let mut all = Sources::default();
     for (queue, sources) in queues.into_iter().flatten().flatten() {

@@ -18,7 +18,7 @@ pub(crate) fn routes(node: &Arc<InspectionContext>) -> Router {
         .route("/admin/messages/{id}/body", get(message_trace::body))
         .route("/admin/topics", get(topics::topics))
         .route("/admin/recording", get(recording::recording))
-        .route_layer(from_fn_with_state(node.router.responses.clone(), in_turn))
+        .route_layer(from_fn_with_state(node.dispatcher.responses.clone(), in_turn))
         .route("/admin/overview", get(overview::overview))
         .route("/admin/log", get(raft_log::log))
         .route("/admin/queues/{name}", get(queue_endpoints::report))

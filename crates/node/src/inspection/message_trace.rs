@@ -244,7 +244,7 @@ pub(super) async fn body(
     let id = message_id(&id)?;
 
     let question = GroupQuery::Body(id);
-    let mut parts = question.ask_all(&node.router, |replicas| body_in(&node, replicas, id)).await;
+    let mut parts = question.ask_all(&node.dispatcher, |replicas| body_in(&node, replicas, id)).await;
     let Some(body) = parts.iter_mut().flatten().find_map(Option::take) else {
         complete(parts)?;
         return Err(Refusal::not_found(format!("no queue holds the message {id}")));

@@ -109,7 +109,7 @@ pub(super) async fn overview_of(node: &InspectionContext, entries: u64, has_queu
 
 /// The first [`MAX_QUEUES`] queues of the cluster, and whether there may be more. Groups that do not answer are left out.
 async fn queues(node: &InspectionContext) -> (Vec<QueueOverview>, bool) {
-    let parts = GroupQuery::Overview.ask_all(&node.router, |replicas| ready(queues_in(&replicas))).await;
+    let parts = GroupQuery::Overview.ask_all(&node.dispatcher, |replicas| ready(queues_in(&replicas))).await;
     let is_complete = parts.iter().all(Result::is_ok);
     let mut all: Vec<OverviewEntry> = parts.into_iter().flatten().flatten().collect();
     all.sort_by(|one, other| one.key.cmp(&other.key));

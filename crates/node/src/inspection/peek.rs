@@ -53,7 +53,7 @@ pub(super) async fn peek(
         search: search.map(|text| text.to_lowercase()),
         envelope: text_in(&uri, "envelope").is_some_and(|it| it != "false"),
     };
-    let queue = queue_named(&node.router, &node.config, &name, &uri).await?;
+    let queue = queue_named(&node.dispatcher, &node.config, &name, &uri).await?;
     let missing = || Refusal::not_found(format!("there is no queue {name}"));
     let mut peeked = peek_all(&node, &queue, &query).await?.ok_or_else(missing)?;
     if query.after.is_none() && query.search.is_none() {
@@ -75,7 +75,7 @@ async fn peek_all(node: &InspectionContext, queue: &QueueKey, query: &PeekQuery)
     let mut routes = routes.split_off(first.unwrap_or(0)).into_iter();
     for route in routes.by_ref() {
         let question = GroupQuery::Peek(queue.clone(), rest.clone());
-        let part = question.ask(&node.router, route, |replica| peek_in(node, replica, queue, &rest));
+        let part = question.ask(&node.dispatcher, route, |replica| peek_in(node, replica, queue, &rest));
         let is_current =
             || node.groups.serves(route) && route.local_service().is_none_or(|it| it.has_applied_its_log());
         let mut part = match part.await {

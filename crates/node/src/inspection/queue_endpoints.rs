@@ -53,7 +53,7 @@ pub(super) async fn list(State(node): State<Arc<InspectionContext>>, uri: Uri) -
     // Any one node may hold all queues up to the end of the page, so each is asked for that many.
     let first = QueueQuery { offset: 0, limit: query.offset + query.limit, ..query.clone() };
     let question = GroupQuery::Queues(first.clone());
-    let parts = question.ask_all(&node.router, |replicas| part_in(&node, replicas, &first));
+    let parts = question.ask_all(&node.dispatcher, |replicas| part_in(&node, replicas, &first));
     let parts = parts.await;
     let homes = parts.iter().flat_map(|part| match part {
         Ok(part) => &part.starting,
@@ -67,7 +67,7 @@ pub(super) async fn list(State(node): State<Arc<InspectionContext>>, uri: Uri) -
         });
         let question = GroupQuery::QueuesOfHomes(homes.clone(), first.clone());
         let here = |replica| part_for_homes(&node, replica, &homes, &first);
-        parts.extend(question.ask_stand_in(&node.router, &homes, here).await);
+        parts.extend(question.ask_stand_in(&node.dispatcher, &homes, here).await);
     }
     let mut page = page_of(node.config.id, parts, query.offset, query.limit);
     page.incomplete = incomplete;
@@ -80,7 +80,7 @@ pub(super) async fn report(
     Path(name): Path<String>,
     uri: Uri,
 ) -> Result<Response, Refusal> {
-    let queue = queue_named(&node.router, &node.config, &name, &uri).await?;
+    let queue = queue_named(&node.dispatcher, &node.config, &name, &uri).await?;
     let route = node.groups.route_to_queue(&queue);
     let answer = answer_of_leader(&node, route.leader(), &uri, &Inspection::Queue(queue.clone())).await;
     if answer.is_ok() || text_in(&uri, NODE_PARAMETER).is_some() {
@@ -88,7 +88,7 @@ pub(super) async fn report(
     }
     // The leader has not answered, so ask any replica of the queue's group.
     let here = async |_| QueueReport::detailed(&node, &queue).await;
-    let report = GroupQuery::Report(queue.clone()).ask(&node.router, route, here).await;
+    let report = GroupQuery::Report(queue.clone()).ask(&node.dispatcher, route, here).await;
     let is_home_down = report.is_err() || !node.groups.serves(route);
     match report {
         Ok(Some(report)) => Ok(Json(report).into_response()),
@@ -99,7 +99,7 @@ pub(super) async fn report(
             let here =
                 |replica: Arc<LeaderService>| async move { QueueReport::detailed_in(node, &replica, queue).await };
             let question = GroupQuery::PartitionReport(queue.clone());
-            let report = question.ask_stand_in(&node.router, &homes, here).await;
+            let report = question.ask_stand_in(&node.dispatcher, &homes, here).await;
             Ok(Json(report.ok_or_else(|| Unanswered(homes.into()))?).into_response())
         }
         Ok(None) => answer,
@@ -113,7 +113,7 @@ pub(super) async fn near_match(State(node): State<Arc<InspectionContext>>, uri: 
     let asked = ["queue", "topic"].into_iter().find_map(|kind| Some((kind, text_in(&uri, kind)?)));
     let (kind, name) = asked.ok_or_else(|| Refusal::bad_request("add ?queue=NAME or ?topic=NAME"))?;
     let wanted = Named::new(kind, [&node.config.account, &node.config.region, &name]);
-    Ok(advice(&node.router, &wanted).await.unwrap_or_default())
+    Ok(advice(&node.dispatcher, &wanted).await.unwrap_or_default())
 }
 
 /// `GET /admin/queues/{name}/history?intervals=60`, from the histories of all nodes that answer.
@@ -122,7 +122,7 @@ pub(super) async fn history(
     Path(name): Path<String>,
     uri: Uri,
 ) -> Result<Response, Refusal> {
-    let queue = queue_named(&node.router, &node.config, &name, &uri).await?;
+    let queue = queue_named(&node.dispatcher, &node.config, &name, &uri).await?;
     let route = node.groups.route_to_queue(&queue);
     // Without a replica of the queue's group, use the cluster's own group, which gives a window with empty curves.
     let service = route.local_service().unwrap_or_else(|| node.groups.of_cluster().clone());

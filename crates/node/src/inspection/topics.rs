@@ -18,7 +18,7 @@ use crate::event_catalog::topics::{topics_in, topics_of};
 /// `GET /admin/topics`: merges the topics of all groups, or asks the leader in a cluster without queue groups.
 pub(super) async fn topics(State(node): State<Arc<InspectionContext>>, uri: Uri) -> Result<Response, Refusal> {
     if node.groups.is_sharded() {
-        let parts = GroupQuery::Topics.ask_all(&node.router, |replicas| ready(topics_in(&replicas)));
+        let parts = GroupQuery::Topics.ask_all(&node.dispatcher, |replicas| ready(topics_in(&replicas)));
         let (parts, incomplete) = complete_unless_partial(parts.await, &uri)?;
         return Ok(Json(topics_of(parts, incomplete)).into_response());
     }

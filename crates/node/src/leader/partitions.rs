@@ -20,7 +20,7 @@ impl LeaderService {
         self.group.read(|state| state.spread_of(queue))
     }
 
-    /// Whether [`reply_of_partition`](Self::reply_of_partition) must see a command whose router does not know the queue
+    /// Whether [`reply_of_partition`](Self::reply_of_partition) must see a command whose dispatcher does not know the queue
     /// as spread. A standard queue accepts sends at its home whether or not it is spread.
     pub(super) fn may_need_partitions(&self, command: &Command) -> bool {
         match command {
@@ -37,7 +37,7 @@ impl LeaderService {
     }
 
     /// The reply to a request that needs no log entry in this partition, or `None` if it must be executed. `known` is
-    /// what the request's router knows of the queue.
+    /// what the request's dispatcher knows of the queue.
     pub(super) async fn reply_of_partition(
         &self,
         known: Option<Spread>,
@@ -145,7 +145,7 @@ impl LeaderService {
     }
 
     /// Fails if this group is the home of one of these queues and [was set back](Self::is_set_back). Until it is
-    /// repaired, it would use old settings and copy them to the partitions. The router retries.
+    /// repaired, it would use old settings and copy them to the partitions. The dispatcher retries.
     pub(super) fn refuse_if_set_back<'q>(
         &self,
         queues: impl IntoIterator<Item = &'q QueueKey>,

@@ -1,4 +1,4 @@
-//! Requests of a node's router to the leader of a group, and the replies. "Since rules N" names the rules version from
+//! Requests of a node's dispatcher to the leader of a group, and the replies. "Since rules N" names the rules version from
 //! which a request may be sent. These types define the format on the link between nodes.
 
 use serde::{Deserialize, Serialize};
@@ -13,7 +13,7 @@ use zonemq_queue::time::Seconds;
 pub(crate) enum LeaderRequest {
     /// Execute a command. Boxed, since it passes through several futures, each of which is as large as its content.
     Execute(Box<Request>),
-    /// Wait until the queue may have a message, without receiving it. The router uses this for spread queues, and for
+    /// Wait until the queue may have a message, without receiving it. The dispatcher uses this for spread queues, and for
     /// long polls while the rules version does not allow `LongPoll`.
     Wait(Box<WaitingReceiver>),
     /// Execute a command for a caller, who is checked against the policies, and recorded if the command changes queues.
@@ -25,11 +25,11 @@ pub(crate) enum LeaderRequest {
     /// Wait until the leader's node has applied the entry with this index in the cluster's own group, and the leader's
     /// group follows it.
     CatchUp(u64),
-    /// Execute a command that [spans groups](Command::spans_groups), for a router that has taken care of the others.
+    /// Execute a command that [spans groups](Command::spans_groups), for a dispatcher that has taken care of the others.
     ExecutePart(Option<Box<Requester>>, Box<Request>),
     /// Wait for messages, and receive them. Since rules 11.
     LongPoll(Box<LongPoll>),
-    /// Execute a command in one partition of a spread queue. The `Spread` is what the router knows of the queue. Since
+    /// Execute a command in one partition of a spread queue. The `Spread` is what the dispatcher knows of the queue. Since
     /// rules 12.
     ToPartition(Box<Spread>, Option<Box<Requester>>, Box<Request>),
     /// Wait until the messages for a queue that are in the channels of this group have arrived: those of some message
@@ -95,7 +95,7 @@ pub(crate) struct WaitingReceiver {
 pub(crate) enum LeaderReply {
     /// The command was executed, or a receiver's wait time has passed without a message.
     Done(Reply),
-    /// There is no message yet, and the receiver waits, under a new request id. A router gives the same reply for a
+    /// There is no message yet, and the receiver waits, under a new request id. A dispatcher gives the same reply for a
     /// partition that is missing.
     NothingYet,
     /// There may be a message for a receiver that waited, which must ask again.

@@ -349,7 +349,7 @@ impl LeaderService {
 
     async fn execute(&self, request: Box<Request>, is_partition: bool) -> Result<LeaderReply, ProposeError> {
         match &request.command {
-            Command::Deliver(delivery) if delivery.has_copies() && delivery.contents().next().is_none() => {
+            Command::Deliver(delivery) if delivery.has_spread_changes() && delivery.contents().next().is_none() => {
                 let reply = self.group.propose(request).await;
                 self.move_task_started.notify_one();
                 reply.map(LeaderReply::Done)

@@ -31,7 +31,7 @@ pub(crate) async fn run(node: Arc<MembershipContext>) {
         sleep(PAUSE).await;
     }
     node.member_list.trust();
-    node.member_list.update(&group.read(|state| state.members().clone()), &node.router);
+    node.member_list.update(&group.read(|state| state.members().clone()), &node.dispatcher);
     // Take a snapshot before the marker file is removed, so that a restart does not replay the old addresses from the log.
     let applied = group.applied_index();
     while group.status().snapshot_index < applied {
@@ -46,7 +46,7 @@ pub(crate) async fn run(node: Arc<MembershipContext>) {
 async fn reset(node: &MembershipContext) -> Option<()> {
     let me = node.config.own()?;
     let configured = &node.config.members;
-    node.router.until_cluster_is_current().await.ok()?;
+    node.dispatcher.until_cluster_is_current().await.ok()?;
     let members = node.groups.members();
     // Another node leads, and has kept the addresses up to date or has replaced them already.
     if node.groups.cluster().led_term().is_none() && !is_foreign(configured, &members) {
@@ -55,7 +55,7 @@ async fn reset(node: &MembershipContext) -> Option<()> {
     let record = |node_id, addresses| async move {
         let command = Command::Member(Box::new(MemberCommand::Move { node: node_id, addresses }));
         // A rejection is ignored, since the node may have been removed meanwhile.
-        node.router.execute(command, None).await.ok().map(drop)
+        node.dispatcher.execute(command, None).await.ok().map(drop)
     };
     let others = members.nodes().iter();
     let others = others.filter(|(id, it)| **id != me.id && !agrees(configured, **id, &it.addresses));
@@ -68,5 +68,5 @@ async fn reset(node: &MembershipContext) -> Option<()> {
     if members.nodes().get(&me.id).is_some_and(|it| it.addresses != addresses_of(me)) {
         record(me.id, addresses_of(me)).await?;
     }
-    node.router.until_cluster_is_current().await.ok()
+    node.dispatcher.until_cluster_is_current().await.ok()
 }

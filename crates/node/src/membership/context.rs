@@ -9,15 +9,15 @@ use crate::cluster_query::peer::PeerClient;
 use crate::config::NodeConfig;
 use crate::encryption::message_bodies::Encryption;
 use crate::member_list::MemberList;
+use crate::routing::dispatcher::Dispatcher;
 use crate::routing::groups::Groups;
-use crate::routing::router::Router;
 use crate::status::context::StatusContext;
 
 #[derive(Debug)]
 pub(crate) struct MembershipContext {
     pub(crate) world: AnyWorld,
     pub(crate) config: Arc<NodeConfig>,
-    pub(crate) router: Router,
+    pub(crate) dispatcher: Dispatcher,
     pub(crate) groups: Arc<Groups>,
     pub(crate) member_list: MemberList,
     pub(crate) authenticator: Arc<Authenticator>,

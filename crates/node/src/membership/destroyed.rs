@@ -8,18 +8,18 @@ use zonemq_queue::cluster::members::{MemberCommand, NodeRole};
 use zonemq_queue::command::Command;
 
 use super::plan::{MemberStatus, without_destroyed};
-use crate::routing::router::Router;
+use crate::routing::dispatcher::Dispatcher;
 
 /// Removes these nodes from the desired members, and gives their votes to others. The error says why that has failed.
-pub(crate) async fn remove(router: &Router, destroyed: &BTreeSet<u64>) -> Result<(), String> {
-    let current = router.until_cluster_is_current().await;
+pub(crate) async fn remove(dispatcher: &Dispatcher, destroyed: &BTreeSet<u64>) -> Result<(), String> {
+    let current = dispatcher.until_cluster_is_current().await;
     current.map_err(|error| error.to_string())?;
-    let members = router.groups.members();
+    let members = dispatcher.groups.members();
     let voters = members.nodes().values().filter(|it| it.wanted == NodeRole::Voter);
     if voters.count() >= SAFE_COPIES {
         // Record that the cluster has had `SAFE_COPIES` voters, since the smaller member list will no longer show that the
         // operator wants that many.
-        execute(router, Command::AccessKey(Box::new(AccessKeyCommand::note_replication()))).await?;
+        execute(dispatcher, Command::AccessKey(Box::new(AccessKeyCommand::note_replication()))).await?;
     }
     let nodes = members.nodes().iter().map(|(id, member)| MemberStatus {
         id: *id,
@@ -29,11 +29,11 @@ pub(crate) async fn remove(router: &Router, destroyed: &BTreeSet<u64>) -> Result
     });
     let wanted = without_destroyed(&nodes.collect::<Vec<_>>(), destroyed);
     let change = MemberCommand::Change { revision: members.revision(), wanted };
-    execute(router, Command::Member(Box::new(change))).await
+    execute(dispatcher, Command::Member(Box::new(change))).await
 }
 
-async fn execute(router: &Router, command: Command) -> Result<(), String> {
-    let reply = router.execute(command, None).await;
+async fn execute(dispatcher: &Dispatcher, command: Command) -> Result<(), String> {
+    let reply = dispatcher.execute(command, None).await;
     let reply = reply.map_err(|error| error.to_string())?;
     reply.map(drop).map_err(|error| error.to_string())
 }

@@ -91,7 +91,7 @@ async fn list(
 async fn query_members(node: &Arc<MembershipContext>) -> Vec<(Member, NodeRole, Option<Status>)> {
     let known = node.groups.members();
     // Update the list first, so that it includes nodes that have just joined.
-    node.member_list.update(&known, &node.router);
+    node.member_list.update(&known, &node.dispatcher);
     let mut asking = JoinSet::new();
     for member in node.member_list.current().iter().cloned() {
         let wanted = known.nodes().get(&member.id);
@@ -136,7 +136,7 @@ async fn change(
         };
         return Err(Refusal::unavailable(why).with_code(code, []));
     }
-    node.router.until_bootstrapped().await;
+    node.dispatcher.until_bootstrapped().await;
     let change = match change_request {
         MemberChange::Join(new_node) => return join(&node, new_node).await,
         MemberChange::Replace { node } => Change::Replace(node),
@@ -209,7 +209,7 @@ async fn join(node: &Arc<MembershipContext>, new_node: NewNode) -> Result<Respon
     // If this takes too long, the response contains the members known by now.
     let _ = timeout(node.config.request_timeout, is_known).await;
     let members = node.groups.members();
-    node.member_list.update(&members, &node.router);
+    node.member_list.update(&members, &node.dispatcher);
     Ok(join_response(node, id))
 }
 
@@ -272,5 +272,5 @@ async fn apply_change(node: &Arc<MembershipContext>, change: Change) -> Result<A
 
 async fn execute(node: &MembershipContext, command: MemberCommand) -> Result<Outcome, Refusal> {
     let command = Command::Member(Box::new(command));
-    Ok(node.router.execute(command, None).await??)
+    Ok(node.dispatcher.execute(command, None).await??)
 }

@@ -42,7 +42,7 @@ pub(crate) async fn run(node: Arc<MembershipContext>) {
             Round::Changed => SHORTEST_PAUSE,
             Round::Idle => LONGEST_PAUSE.min(pause * 2),
         };
-        node.router.peers.ticks().sleep(pause).await;
+        node.dispatcher.peers.ticks().sleep(pause).await;
     }
 }
 
@@ -64,12 +64,12 @@ impl Reconciler {
         if status.role == Role::Learner && status.hears_leader != Some(true) {
             // A learner never campaigns, so it contacts its peers itself: its address may have changed, or it may have been
             // removed.
-            node.router.peers.greet(node.groups.cluster().id()).await;
+            node.dispatcher.peers.greet(node.groups.cluster().id()).await;
         }
         let members = node.groups.cluster().read(|state| state.members().clone());
         let latest = Some((members.revision(), node.groups.cluster().members()));
         if self.applied != latest {
-            node.member_list.update(&members, &node.router);
+            node.member_list.update(&members, &node.dispatcher);
             self.applied = latest;
         }
         if !members.are_known() {
@@ -78,14 +78,14 @@ impl Reconciler {
         let me = node.config.id;
         // A removed node stops only once no group relies on it. If it leads, it first removes itself from the voters.
         if members.have_removed(me) && !node.groups.cluster().may_lead() && !node.groups.may_need(me, &members) {
-            node.router.peers.note_removal();
+            node.dispatcher.peers.note_removal();
             return Round::Idle;
         }
         // A new leader may lack earlier decisions until it has applied an entry of its own term.
         let leads = status.role == Role::Leader && status.applied_term == status.term;
         if let Some(command) = changed_address(node, &members) {
             // A failure is ignored: the next round tries again while the stored address differs.
-            let _ = node.router.execute(Command::Member(Box::new(command)), None).await;
+            let _ = node.dispatcher.execute(Command::Member(Box::new(command)), None).await;
             return Round::Idle;
         }
         if !leads || !members.are_known() {
@@ -125,7 +125,7 @@ impl Reconciler {
         }
         let revision = members.revision();
         let change = MemberCommand::Change { revision, wanted };
-        let _ = node.router.execute(Command::Member(Box::new(change)), None).await;
+        let _ = node.dispatcher.execute(Command::Member(Box::new(change)), None).await;
         Round::Changed
     }
 

@@ -45,14 +45,14 @@ impl RulesUpgrade {
             let next = self.next(&node);
             if let Some(command) = next.clone() {
                 // If this fails, the next round tries again.
-                let _ = node.router.execute(command, None).await;
+                let _ = node.dispatcher.execute(command, None).await;
             }
             // Hurry only after a new command. A node that lags behind repeats its command until it sees the effect.
             if next.is_some() && next != last {
                 pause = SHORTEST_PAUSE;
             }
             last = next;
-            node.router.peers.ticks().sleep(pause).await;
+            node.dispatcher.peers.ticks().sleep(pause).await;
             pause = LONGEST_PAUSE.min(pause * 2);
         }
     }
@@ -67,7 +67,7 @@ impl RulesUpgrade {
             (state.cluster().clone(), state.is_new(), are_known, cluster_id)
         });
         if let Some(cluster_id) = cluster_id {
-            node.router.peers.know_cluster_id(cluster_id);
+            node.dispatcher.peers.know_cluster_id(cluster_id);
         }
         // The leader may have no requests, or run an earlier release, which would wait for all nodes.
         if let Some(to) = cluster.step_to_served_rules() {
@@ -93,7 +93,7 @@ impl RulesUpgrade {
         // The cluster id is recorded before any node can join, because new nodes read it from the state.
         if cluster_id.is_none()
             && leads
-            && let Some(cluster_id) = node.router.peers.cluster_id()
+            && let Some(cluster_id) = node.dispatcher.peers.cluster_id()
         {
             let command = AccessKeyCommand::set_cluster_id(cluster_id);
             return Some(Command::AccessKey(Box::new(command)));

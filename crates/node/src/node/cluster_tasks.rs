@@ -16,15 +16,15 @@ use crate::webhooks::workers;
 
 pub(super) fn start(node: &Contexts, settled: watch::Sender<bool>, background: &mut JoinSet<()>) {
     let membership = &node.membership;
-    let router = &node.membership.router;
+    let dispatcher = &node.membership.dispatcher;
     background.spawn(rules_upgrade(&membership.config, settled).run(membership.clone()));
     background.spawn(reconciler::run(membership.clone()));
     background.spawn(address_reset::run(membership.clone()));
     background.spawn(planner::run(node.placement.clone()));
     background.spawn(survey::run(node.status.clone()));
-    background.spawn(readings::run(router.clone()));
-    background.spawn(repair::run(router.clone()));
-    background.spawn(hints::run(router.clone()));
+    background.spawn(readings::run(dispatcher.clone()));
+    background.spawn(repair::run(dispatcher.clone()));
+    background.spawn(hints::run(dispatcher.clone()));
 
     background.spawn(workers::run(node.webhooks.clone()));
     background.spawn(cluster_secrets::wrap_for_all_keys(node.secrets.clone()));

@@ -10,8 +10,8 @@ use crate::access::authentication::Authenticator;
 use crate::cluster_query::peer::PeerClient;
 use crate::config::NodeConfig;
 use crate::member_list::MemberList;
+use crate::routing::dispatcher::Dispatcher;
 use crate::routing::groups::Groups;
-use crate::routing::router::Router;
 use crate::slow_zones::context::SlowZonesContext;
 use crate::space::disk::DiskMonitor;
 use crate::status::context::StatusContext;
@@ -20,7 +20,7 @@ use crate::status::context::StatusContext;
 pub(crate) struct PlacementContext {
     pub(crate) world: AnyWorld,
     pub(crate) config: Arc<NodeConfig>,
-    pub(crate) router: Router,
+    pub(crate) dispatcher: Dispatcher,
     pub(crate) groups: Arc<Groups>,
     pub(crate) member_list: MemberList,
     pub(crate) authenticator: Arc<Authenticator>,

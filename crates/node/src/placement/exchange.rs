@@ -25,8 +25,8 @@ pub(super) async fn run(node: Arc<PlacementContext>) {
     loop {
         news.mark_unchanged();
         placed.mark_unchanged();
-        let encoded = node.router.reports.encoded();
-        node.router.reports.store(&encoded, false);
+        let encoded = node.dispatcher.reports.encoded();
+        node.dispatcher.reports.store(&encoded, false);
         let mut others = node.member_list.replicas(&node.groups.cluster().members());
         others.remove(&node.config.id);
         let send_to_all = async {
@@ -55,7 +55,7 @@ pub(super) async fn look_for_detours(node: Arc<PlacementContext>) {
         let is_wanted = !groups.cluster().status().has_working_leader()
             && !config.faults.as_ref().is_some_and(ActiveFaults::forbid_detours);
         if is_wanted {
-            let encoded = node.router.reports.encoded();
+            let encoded = node.dispatcher.reports.encoded();
             let others = node.member_list.replicas(&groups.cluster().members());
             for other in others.into_iter().filter(|it| *it != config.id) {
                 let node = node.clone();
@@ -67,12 +67,12 @@ pub(super) async fn look_for_detours(node: Arc<PlacementContext>) {
         } else {
             groups.forget_detour();
         }
-        node.router.peers.ticks().sleep(DETOUR_PAUSE).await;
+        node.dispatcher.peers.ticks().sleep(DETOUR_PAUSE).await;
     }
 }
 
 async fn send_report(node: &PlacementContext, other: u64, report: Bytes) {
-    if let Ok(answer) = node.router.peers.forward(other, Forwarded::Report.id(), report).await {
-        node.router.reports.store(&answer, true);
+    if let Ok(answer) = node.dispatcher.peers.forward(other, Forwarded::Report.id(), report).await {
+        node.dispatcher.reports.store(&answer, true);
     }
 }

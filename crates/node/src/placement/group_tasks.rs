@@ -13,7 +13,7 @@ use crate::leader::service::LeaderService;
 use crate::leader::{expirations, message_moves};
 use crate::queue_readings;
 use crate::routing::channel_delivery;
-use crate::routing::router::Router;
+use crate::routing::dispatcher::Dispatcher;
 use crate::spread::busy_queues;
 
 /// The capacity of the channel that carries the events of applied entries to the group's service.
@@ -22,23 +22,23 @@ pub(crate) const WAITING_EVENTS: usize = 1024;
 /// Spawns the tasks of one replica into `tasks`. `events` delivers the events of the entries that the replica applies.
 pub(crate) fn start(
     world: &AnyWorld,
-    router: &Router,
+    dispatcher: &Dispatcher,
     service: &Arc<LeaderService>,
     events: mpsc::Receiver<EntryEvents>,
     tasks: &mut JoinSet<()>,
 ) {
-    let me = router.me;
+    let me = dispatcher.me;
     tasks.spawn(service.clone().wake_receivers(me, events));
     tasks.spawn(note_terms(me, world.clone(), service.clone()));
     service.begin_history();
     let has_led = Arc::new(Notify::new());
     tasks.spawn(queue_readings::keep_history(service.clone(), has_led.clone()));
-    tasks.spawn(history_exchange::run(router.peers.clone(), service.clone(), has_led));
-    let ticks = router.peers.ticks();
+    tasks.spawn(history_exchange::run(dispatcher.peers.clone(), service.clone(), has_led));
+    let ticks = dispatcher.peers.ticks();
     tasks.spawn(message_moves::run(me, ticks, service.clone()));
     tasks.spawn(expirations::run(me, ticks, service.clone()));
-    tasks.spawn(channel_delivery::run(router.clone(), service.clone()));
-    tasks.spawn(busy_queues::run(router.clone(), service.clone()));
+    tasks.spawn(channel_delivery::run(dispatcher.clone(), service.clone()));
+    tasks.spawn(busy_queues::run(dispatcher.clone(), service.clone()));
 }
 
 /// Notes who leads each term, until the group ends.

@@ -25,7 +25,7 @@ const PAUSE: Duration = Duration::from_secs(1);
 pub(super) async fn run(node: Arc<PlacementContext>, service: Arc<LeaderService>) {
     let lead = || async {
         loop {
-            node.router.peers.ticks().sleep(PAUSE).await;
+            node.dispatcher.peers.ticks().sleep(PAUSE).await;
             check(&node, &service).await;
         }
     };
@@ -39,7 +39,7 @@ async fn check(node: &PlacementContext, service: &LeaderService) {
         return;
     }
     let (required, _) = service.revisions(node.groups.cluster());
-    let current = node.router.until_cluster_is_current();
+    let current = node.dispatcher.until_cluster_is_current();
     if !matches!(timeout(PAUSE, current).await, Ok(Ok(()))) {
         return hand_over(node, service, awaited).await;
     }

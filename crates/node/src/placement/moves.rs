@@ -16,8 +16,8 @@ use super::context::PlacementContext;
 use super::plan::next_voters;
 use crate::leader::service::LeaderService;
 use crate::membership::catch_up::CatchUp;
+use crate::routing::dispatcher::Dispatcher;
 use crate::routing::reports::wanted_voters;
-use crate::routing::router::Router;
 use crate::slow_zones::context::SlowZonesContext;
 
 /// The pause between two checks while something is to be done.
@@ -29,16 +29,16 @@ const HAND_OVER_PAUSE: Duration = Duration::from_secs(30);
 /// Runs until the group stops.
 pub(super) async fn run(node: Arc<PlacementContext>, service: Arc<LeaderService>) {
     let mover = Mover {
-        router: &node.router,
+        dispatcher: &node.dispatcher,
         slow_zones: &node.slow_zones,
         group: &service.group,
         handed_over: Mutex::default(),
     };
-    service.while_leading(node.router.me, || mover.lead()).await;
+    service.while_leading(node.dispatcher.me, || mover.lead()).await;
 }
 
 struct Mover<'m> {
-    router: &'m Router,
+    dispatcher: &'m Dispatcher,
     slow_zones: &'m Arc<SlowZonesContext>,
     group: &'m Group,
     handed_over: Mutex<Option<Instant>>,
@@ -46,21 +46,21 @@ struct Mover<'m> {
 
 impl Mover<'_> {
     async fn lead(&self) {
-        let router = self.router;
+        let dispatcher = self.dispatcher;
         let group = self.group;
-        let mut placed = router.groups.placed.subscribe();
+        let mut placed = dispatcher.groups.placed.subscribe();
         let mut catch_up = CatchUp::default();
         loop {
             let members = placed.borrow_and_update().clone();
             let mut durable = group.durable_indexes();
-            durable.retain(|(id, _)| router.reports.is_ready_to_lead(*id, group.id()));
+            durable.retain(|(id, _)| dispatcher.reports.is_ready_to_lead(*id, group.id()));
             catch_up.record(Instant::now(), group.status().last_log_index, &durable);
             let keeps_up = |id| catch_up.has_kept_up(Instant::now(), id);
             let first = wanted_voters(&members, group.id()).first().copied();
             match first.map(|first| (first, self.next_step(&members, keeps_up))) {
-                Some((first, Step::Settled)) if first != router.me => {
+                Some((first, Step::Settled)) if first != dispatcher.me => {
                     if keeps_up(first)
-                        && !router.groups.of_cluster().memory.levels.borrow().is_short(first)
+                        && !dispatcher.groups.of_cluster().memory.levels.borrow().is_short(first)
                         && self.slow_zones.may_return(group, first)
                         && self.may_hand_over()
                     {
@@ -82,7 +82,7 @@ impl Mover<'_> {
     }
 
     fn next_step(&self, members: &Members, keeps_up: impl Fn(u64) -> bool) -> Step {
-        let me = self.router.me;
+        let me = self.dispatcher.me;
         let now = self.group.members();
         let placed: BTreeSet<u64> = wanted_voters(members, self.group.id()).iter().copied().collect();
         let zone_of = |id| Some(members.nodes().get(&id)?.addresses.zone.as_str());
@@ -99,11 +99,11 @@ impl Mover<'_> {
     /// Takes a step that was planned from `revision` of the placement. First checks that this is still the latest revision,
     /// because this node's replica of the cluster's own group may lag.
     async fn take(&self, step: Step, revision: u64) {
-        let router = self.router;
+        let dispatcher = self.dispatcher;
         let id = self.group.id().0;
         if !matches!(step, Step::EndJoint(_)) {
-            let is_current = router.until_cluster_is_current().await.is_ok();
-            if !is_current || router.groups.members().revision() != revision {
+            let is_current = dispatcher.until_cluster_is_current().await.is_ok();
+            if !is_current || dispatcher.groups.members().revision() != revision {
                 return;
             }
         }
@@ -111,7 +111,7 @@ impl Mover<'_> {
         if let Err(error) = self.group.take_step(step).await {
             tracing::warn!(group = id, %error, "a move of a queue group failed, and will be retried");
         }
-        router.groups.news.send_replace(());
+        dispatcher.groups.news.send_replace(());
     }
 
     fn may_hand_over(&self) -> bool {

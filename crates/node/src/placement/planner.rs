@@ -36,13 +36,13 @@ pub(crate) async fn run(node: Arc<PlacementContext>) {
             // A new cluster must record first whether it requires signatures, since it is no longer new once it has queue
             // groups.
             let authenticator = &node.authenticator;
-            if authenticator.record_requirement(&node.router).await.is_ok() {
+            if authenticator.record_requirement(&node.dispatcher).await.is_ok() {
                 // If this fails, the next round decides again.
-                let _ = node.router.execute(command, None).await;
+                let _ = node.dispatcher.execute(command, None).await;
             }
         }
-        node.router.peers.ticks().sleep(pause).await;
-        let is_urgent = members.is_bootstrapping() || node.router.awaits_queue_groups();
+        node.dispatcher.peers.ticks().sleep(pause).await;
+        let is_urgent = members.is_bootstrapping() || node.dispatcher.awaits_queue_groups();
         pause = (pause * 2).min(if is_urgent { BOOTSTRAP_PAUSE } else { LONGEST_PAUSE });
     }
 }
@@ -63,7 +63,7 @@ fn publish(node: &PlacementContext, members: &Members) -> bool {
         );
     }
     // Update the links first, since a leader may add any of these nodes to its group immediately.
-    node.member_list.update(members, &node.router);
+    node.member_list.update(members, &node.dispatcher);
     node.groups.placed.send_replace(Arc::new(members.clone()));
     true
 }
@@ -98,7 +98,7 @@ async fn next(node: &PlacementContext, members: &Members, warnings: &LogThrottle
     } else {
         // Check that a node responds, because its last report stays valid for a while after it has failed.
         let responds = |id| id == node.config.id || node.groups.cluster().answers(id);
-        let is_ready = |id| responds(id) && node.router.reports.is_ready_for_replicas(id);
+        let is_ready = |id| responds(id) && node.dispatcher.reports.is_ready_for_replicas(id);
         let placement = placed(members.placement(), members, is_ready);
         (placement != *members.placement()).then_some(placement)?
     };

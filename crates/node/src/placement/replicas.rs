@@ -100,10 +100,10 @@ impl ReplicaSupervisor {
         let service = node.groups.of_cluster().for_queue_group(group.clone(), route.session.clone());
         let service = Arc::new(service);
         let mut running = JoinSet::new();
-        group_tasks::start(&node.world, &node.router, &service, applied, &mut running);
+        group_tasks::start(&node.world, &node.dispatcher, &service, applied, &mut running);
         running.spawn(moves::run(node.clone(), service.clone()));
         running.spawn(key_revision::run(node.clone(), service.clone()));
-        running.spawn(full_nodes::run(node.router.clone(), service.clone()));
+        running.spawn(full_nodes::run(node.dispatcher.clone(), service.clone()));
         running.spawn(recovery::follow_decisions(node.clone(), group.clone()));
         node.groups.set_replica(route, Some(service));
         let committed = tokio::select! {
@@ -168,7 +168,7 @@ impl ReplicaSupervisor {
         };
         let voters = || node.groups.cluster().read(|state| voters(state.members()));
         voters()?;
-        while node.router.until_cluster_is_current().await.is_err() {}
+        while node.dispatcher.until_cluster_is_current().await.is_err() {}
         voters()
     }
 
@@ -223,7 +223,7 @@ impl ReplicaSupervisor {
         }
     }
 
-    /// Keeps telling the router who leads the group: the leader with the highest term, according to the local replica or to
+    /// Keeps telling the dispatcher who leads the group: the leader with the highest term, according to the local replica or to
     /// the reports of other nodes. The replica knows it first, unless it is behind or no longer a member.
     async fn publish_leader(&self, replica: Option<&Group>) -> Infallible {
         let mut reports = self.route().report.subscribe();

@@ -41,7 +41,7 @@ async fn report(State((node, leases)): State<(Arc<StatusContext>, Arc<RouterLeas
     apply_request_faults(node.config.faults.as_ref()).await;
     let status = node.groups.cluster().status();
     let members = node.groups.cluster().members();
-    let answers = |id: &u64| node.router.peers.answers_pings(*id, PING_TIMEOUT);
+    let answers = |id: &u64| node.dispatcher.peers.answers_pings(*id, PING_TIMEOUT);
     let mut reached = members.all_voters();
     reached.retain(|id| *id == node.config.id || answers(id));
     let current = node.member_list.current();
@@ -54,7 +54,7 @@ async fn report(State((node, leases)): State<(Arc<StatusContext>, Arc<RouterLeas
         term: status.term,
         leads: status.hears_majority == Some(true),
         members: addresses.collect(),
-        cluster: node.router.peers.cluster_id().map(|id| format!("{} ({id:032x})", node.config.cluster)),
+        cluster: node.dispatcher.peers.cluster_id().map(|id| format!("{} ({id:032x})", node.config.cluster)),
         clock_millis: Some(leases.clock_millis()),
         accepts: Accepts { repeats: true, link: (!node.config.cluster_keys.is_empty()).then_some(handshake::VERSION) },
         failing_services,

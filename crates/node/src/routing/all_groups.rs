@@ -6,10 +6,10 @@ use zonemq_queue::cluster::requester::Requester;
 use zonemq_queue::command::{Command, Reply};
 use zonemq_queue::ids::GroupId;
 
-use super::router::{Router, Unavailable};
+use super::dispatcher::{Dispatcher, Unavailable};
 use crate::leader::service::LeaderService;
 
-impl Router {
+impl Dispatcher {
     /// Executes a listing in each group that holds queues, and merges their pages. It fails if one group does not
     /// answer: a tool would take an incomplete list for the truth, and create the missing queues again.
     pub(super) async fn list(

@@ -20,7 +20,7 @@ use zonemq_queue::message::ContentLocation;
 use zonemq_queue::state::State;
 use zonemq_raft::ProposeError;
 
-use super::router::{Router, Unavailable};
+use super::dispatcher::{Dispatcher, Unavailable};
 use crate::leader::arrivals::LONGEST_WAIT;
 use crate::leader::service::LeaderService;
 
@@ -56,22 +56,22 @@ enum Stalled {
 }
 
 /// Serves the channels from one group once the cluster has queue groups, until the group ends.
-pub(crate) async fn run(router: Router, from: Arc<LeaderService>) {
-    let router = &router;
+pub(crate) async fn run(dispatcher: Dispatcher, from: Arc<LeaderService>) {
+    let dispatcher = &dispatcher;
     let from = &*from;
-    let directory = router.groups.until_directory().await;
+    let directory = dispatcher.groups.until_directory().await;
     // A group also has a channel to itself, for messages that it passes on to its own partition of a spread queue.
-    let channels = directory.all_groups().map(|to| Channel { router, from, to });
+    let channels = directory.all_groups().map(|to| Channel { dispatcher, from, to });
     let channels: Vec<Channel<'_>> = channels.collect();
     let lead = || async {
         let all = join_all(channels.iter().map(Channel::run));
-        tokio::join!(all, find_missing_queues(router, from));
+        tokio::join!(all, find_missing_queues(dispatcher, from));
     };
-    from.while_leading(router.me, lead).await;
+    from.while_leading(dispatcher.me, lead).await;
 }
 
 /// Periodically checks whether missing dead-letter queues exist again, and if so, lets dead letters move to them again.
-async fn find_missing_queues(router: &Router, service: &LeaderService) {
+async fn find_missing_queues(dispatcher: &Dispatcher, service: &LeaderService) {
     loop {
         sleep(SEARCH_PAUSE).await;
         let missing: Vec<(QueueKey, bool)> = service.group.read(|state| {
@@ -80,7 +80,7 @@ async fn find_missing_queues(router: &Router, service: &LeaderService) {
         });
         for (queue, is_named) in missing {
             let question = Command::GetQueueUrl { queue: queue.clone() };
-            if !is_named || matches!(router.execute(question, None).await, Ok(Ok(_))) {
+            if !is_named || matches!(dispatcher.execute(question, None).await, Ok(Ok(_))) {
                 // If this fails, the queue is still missing at the next search.
                 let _ = service.maintain(GroupCommand::QueueFound(queue)).await;
             }
@@ -89,7 +89,7 @@ async fn find_missing_queues(router: &Router, service: &LeaderService) {
 }
 
 struct Channel<'n> {
-    router: &'n Router,
+    dispatcher: &'n Dispatcher,
     from: &'n LeaderService,
     to: GroupId,
 }
@@ -144,7 +144,7 @@ impl Channel<'_> {
                 result = self.deliver(next, &mut unreadable_since) => result,
                 never = self.report_lag(last_progress) => match never {},
             };
-            max_bytes = if began.elapsed() > self.router.request_timeout * SLOW_DELIVERY_TENTHS / 10 {
+            max_bytes = if began.elapsed() > self.dispatcher.request_timeout * SLOW_DELIVERY_TENTHS / 10 {
                 (bytes / 2).max(MIN_DELIVERY_BYTES)
             } else {
                 max_bytes.max(2 * bytes)
@@ -168,9 +168,9 @@ impl Channel<'_> {
     /// Runs beside a delivery. Tells the other nodes if this group's channels lag. After [`LONGEST_WAIT`] without
     /// progress, marks the channel as stalled, which releases the replies that wait for it.
     async fn report_lag(&self, last_progress: Instant) -> Infallible {
-        self.router.groups.announce_lag(self.from);
+        self.dispatcher.groups.announce_lag(self.from);
         sleep_until(last_progress + LONGEST_WAIT / 2).await;
-        self.router.groups.announce_lag(self.from);
+        self.dispatcher.groups.announce_lag(self.from);
         sleep_until(last_progress + LONGEST_WAIT).await;
         self.from.arrivals.note_stalled(self.to);
         std::future::pending().await
@@ -205,11 +205,11 @@ impl Channel<'_> {
                 "no node has a readable copy of a published message: it does not reach its queues in another group"
             );
         }
-        let has_copies = delivery.has_copies();
-        let Outcome::Delivered(answer) = self.router.deliver(delivery).await?? else {
+        let has_spread_changes = delivery.has_spread_changes();
+        let Outcome::Delivered(answer) = self.dispatcher.deliver(delivery).await?? else {
             return Err(Stalled::NoAcknowledgement);
         };
-        if answer.refused.is_empty() && !has_copies {
+        if answer.refused.is_empty() && !has_spread_changes {
             self.from.arrivals.note_arrived(self.to, answer.end);
             return Ok(Some(*answer));
         }

@@ -12,11 +12,11 @@ use zonemq_queue::channels::Delivery;
 use zonemq_queue::command::{Command, CommandError, Reply};
 use zonemq_queue::ids::QueueKey;
 
+use super::dispatcher::{Dispatcher, Unavailable};
 use super::route::Route;
 use super::routed_request::RoutedRequest;
-use super::router::{Router, Unavailable};
 
-impl Router {
+impl Dispatcher {
     /// Executes a delivery in the receiving group. If that group still lacks its partition of a spread queue, the reply
     /// is `QueueDoesNotExist`, and the caller tries again later. If the queue was deleted, the delivery goes ahead.
     pub(crate) async fn deliver(&self, delivery: Delivery) -> Result<Reply, Unavailable> {

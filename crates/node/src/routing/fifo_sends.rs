@@ -12,9 +12,9 @@ use tokio::time::{Instant, sleep};
 use zonemq_queue::command::{Command, CommandError, Outcome, Reply};
 use zonemq_queue::message::{NewMessage, SentMessage};
 
+use super::dispatcher::{Unavailable, has_stored};
 use super::partitions::{Partitions, pick, split};
 use super::route::Route;
-use super::router::{Unavailable, has_stored};
 use super::unfinished_batches::REPEAT_PAUSE;
 
 /// The result for one message. `IsSpread` means that it has not found its partition yet.
@@ -25,7 +25,7 @@ impl Partitions<'_> {
     /// SDKs do not retry single entries. If there are several parts, none is sent while a needed partition is known to
     /// be down, because the accepted parts would be deduplicated for only five minutes.
     pub(super) async fn send_to_owners(self, command: &Command, messages: &[NewMessage]) -> Result<Reply, Unavailable> {
-        let groups = &self.router.groups;
+        let groups = &self.dispatcher.groups;
         let owner_of = |at: usize| {
             let group = messages[at].message_group.as_deref();
             groups.directory().owner_of(group.unwrap_or_default())
@@ -41,7 +41,7 @@ impl Partitions<'_> {
         } else {
             Vec::new()
         };
-        let checks = asked.into_iter().map(|it| self.router.check(it, command, self.by));
+        let checks = asked.into_iter().map(|it| self.dispatcher.check(it, command, self.by));
         let all: Vec<usize> = (0..messages.len()).collect();
         for known in try_join_all(checks).await? {
             if let Err(error) = merge_results(&mut each, &all, known) {
@@ -73,11 +73,11 @@ impl Partitions<'_> {
     /// refuses, and the client would send all parts again. So refused parts are retried here, for up to half of the
     /// request timeout, and new batches with several parts are refused meanwhile.
     async fn send_parts(self, parts: &[(&Route, Vec<NewMessage>)]) -> Result<Vec<Reply>, Unavailable> {
-        let unfinished = &self.router.groups.unfinished_batches;
+        let unfinished = &self.dispatcher.groups.unfinished_batches;
         if parts.len() > 1 && unfinished.exist_for(self.queue) {
             return Ok(vec![Err(CommandError::Overloaded)]);
         }
-        let end = Instant::now() + self.router.request_timeout / 2;
+        let end = Instant::now() + self.dispatcher.request_timeout / 2;
         let refused = &AtomicUsize::new(0);
         let sends = parts.iter().map(|(owner, messages)| async move {
             loop {

@@ -23,7 +23,7 @@ use crate::message_kinds::Forwarded;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 enum ForwardReply {
     Served(LeaderReply),
-    /// The request was not served. The router retries, with the same id for a command.
+    /// The request was not served. The dispatcher retries, with the same id for a command.
     TryAgain {
         /// Why the request was not served, for the log.
         reason: String,
@@ -31,7 +31,7 @@ enum ForwardReply {
 }
 
 /// Makes one attempt to have a request served by the `leader` of a group, directly or through at most `relays` other
-/// nodes. After an error, the router retries.
+/// nodes. After an error, the dispatcher retries.
 pub(super) async fn to_leader(
     (groups, peers): (&Groups, &Peers),
     route: &Route,

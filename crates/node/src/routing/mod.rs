@@ -1,12 +1,13 @@
 //! Routes requests to the leader of their group, on this node or on another one.
 //!
-//! `router` is the entry point. `groups` and `route` know where each group is, `retries` repeats a request, and
+//! `dispatcher` is the entry point. `groups` and `route` know where each group is, `retries` repeats a request, and
 //! `forwarding` carries it to another node. The other modules handle requests that involve several groups.
 
 mod all_groups;
 mod balance;
 pub(crate) mod channel_delivery;
 mod channel_requests;
+pub(crate) mod dispatcher;
 mod fifo_sends;
 pub(crate) mod forwarding;
 pub(crate) mod groups;
@@ -25,7 +26,6 @@ pub(crate) mod resumable;
 mod retries;
 pub(crate) mod route;
 mod routed_request;
-pub(crate) mod router;
 mod spread_requests;
 mod spread_sightings;
 mod unfinished_batches;

@@ -14,10 +14,10 @@ use zonemq_queue::command::{Command, CommandError, Outcome, Reply};
 use zonemq_queue::ids::{GroupId, QueueKey};
 use zonemq_queue::spread::Spread;
 
+use super::dispatcher::{Dispatcher, RETRY_PAUSE, Unavailable};
 use super::reach::REACH_CHECK_PAUSE;
 use super::route::{REPORT_TTL, Route};
 use super::routed_request::RoutedRequest;
-use super::router::{RETRY_PAUSE, Router, Unavailable};
 use crate::leader::protocol::LeaderReply;
 
 /// 2^32 divided by the golden ratio, as in Fibonacci hashing. Unlike with round robin, every nth choice also visits all
@@ -27,7 +27,7 @@ const TURN_STEP: u32 = 0x9e37_79b9;
 /// A spread queue as this node knows it, and the caller (`by`) of a request to it.
 #[derive(Clone, Copy)]
 pub(super) struct Partitions<'r> {
-    pub(super) router: &'r Router,
+    pub(super) dispatcher: &'r Dispatcher,
     pub(super) queue: &'r QueueKey,
     pub(super) spread: Spread,
     pub(super) by: Option<&'r Requester>,
@@ -35,12 +35,12 @@ pub(super) struct Partitions<'r> {
 
 impl<'r> Partitions<'r> {
     pub(super) fn home(self) -> &'r Route {
-        self.router.groups.route_to_queue(self.queue)
+        self.dispatcher.groups.route_to_queue(self.queue)
     }
 
     /// All partitions, the home first.
     pub(super) fn all(self) -> impl Iterator<Item = &'r Route> {
-        let groups = &self.router.groups;
+        let groups = &self.dispatcher.groups;
         let all = groups.directory().partitions_of(self.queue);
         all.map(|group| groups.route(group))
     }
@@ -48,13 +48,13 @@ impl<'r> Partitions<'r> {
     /// The partitions whose leader this node reaches, or all if it reaches none. The list is rotated, so that
     /// successive calls begin with all partitions about equally often.
     pub(super) fn in_turn(self) -> Vec<&'r Route> {
-        let serving = self.all().filter(|it| self.router.groups.reaches(it));
+        let serving = self.all().filter(|it| self.dispatcher.groups.reaches(it));
         let mut routes: Vec<&Route> = serving.collect();
         if routes.is_empty() {
             routes.extend(self.all());
         }
         // Scale the upper 16 bits of the counter to a position in the list.
-        let fraction = self.router.turn.fetch_add(TURN_STEP, Relaxed) >> 16;
+        let fraction = self.dispatcher.turn.fetch_add(TURN_STEP, Relaxed) >> 16;
         let first = (fraction as usize * routes.len()) >> 16;
         routes.rotate_left(first);
         routes
@@ -65,17 +65,17 @@ impl<'r> Partitions<'r> {
     /// earlier attempt may still take effect. A receive without an earlier attempt gets `NothingYet` instead: a missing
     /// partition has no messages, and under overload it can take longer to arrive than a receive may last.
     pub(super) async fn attempt(self, route: &Route, command: &Command) -> Result<LeaderReply, Unavailable> {
-        let router = self.router;
+        let dispatcher = self.dispatcher;
         let since = Instant::now();
         let request = RoutedRequest::ToPartition(self.spread, command, self.by, route.session.begin());
         loop {
-            match router.retry_until_reply(route, &request).await? {
+            match dispatcher.retry_until_reply(route, &request).await? {
                 LeaderReply::Done(Err(CommandError::QueueDoesNotExist | CommandError::NeedsDirectory)) => {}
                 reply => return Ok(reply),
             }
             let queue = self.queue.clone();
             let question = Command::GetQueueUrl { queue };
-            let at_home = router.check(self.home(), &question, None).await?;
+            let at_home = dispatcher.check(self.home(), &question, None).await?;
             if !matches!(at_home, Err(CommandError::IsSpread(it)) if it.id == self.spread.id) {
                 return Ok(LeaderReply::Done(Err(CommandError::QueueDoesNotExist)));
             } else if matches!(command, Command::ReceiveMessages { .. })
@@ -83,7 +83,7 @@ impl<'r> Partitions<'r> {
                 && !is_injected(Bug::MissingPartitionAwaited)
             {
                 return Ok(LeaderReply::NothingYet);
-            } else if since.elapsed() >= router.request_timeout {
+            } else if since.elapsed() >= dispatcher.request_timeout {
                 return Err(Unavailable::because(&format!(
                     "Queue group {} has not got its partition of the queue yet. The request may be sent again.",
                     route.id.0
@@ -101,7 +101,7 @@ impl<'r> Partitions<'r> {
         route: &Route,
         command: &Command,
     ) -> Result<LeaderReply, Unavailable> {
-        let groups = &self.router.groups;
+        let groups = &self.dispatcher.groups;
         let is_avoidable = || !groups.reaches(route) && self.all().any(|it| groups.reaches(it));
         let lost = async {
             // Give an election a moment. It has failed once the group's last report has expired. The cluster's own
@@ -126,8 +126,8 @@ impl<'r> Partitions<'r> {
     /// `StorageFull` if one of them has last reported that it refuses sends. So a batch that needs several partitions
     /// changes none of them while one is known to be down.
     pub(super) async fn until_all_take_sends(self, routes: &[&Route]) -> Result<Reply, Unavailable> {
-        let deadline = Instant::now() + self.router.request_timeout;
-        while let Some(lost) = routes.iter().find(|it| !self.router.groups.reaches(it)) {
+        let deadline = Instant::now() + self.dispatcher.request_timeout;
+        while let Some(lost) = routes.iter().find(|it| !self.dispatcher.groups.reaches(it)) {
             if Instant::now() >= deadline {
                 return Err(Unavailable::because(&format!(
                     "The partition of the queue in group {} has no leader. No message of the batch was stored.",

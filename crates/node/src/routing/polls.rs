@@ -14,12 +14,12 @@ use zonemq_queue::ids::{GroupId, QueueKey};
 use zonemq_queue::time::Seconds;
 use zonemq_requests::Lease;
 
+use super::dispatcher::{Dispatcher, RETRY_PAUSE, Unavailable};
 use super::partitions::{Partitions, done};
 use super::resumable;
 use super::resumable::NotFenced;
 use super::route::Route;
 use super::routed_request::RoutedRequest;
-use super::router::{RETRY_PAUSE, Router, Unavailable};
 use crate::leader::pace::Pace;
 use crate::leader::protocol::LeaderReply;
 
@@ -32,18 +32,18 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 const SHORT_POLL_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Resolves when a partition may have a message.
-async fn until_ready(router: Router, queue: QueueKey, group: GroupId) {
-    let route = router.groups.route(group);
+async fn until_ready(dispatcher: Dispatcher, queue: QueueKey, group: GroupId) {
+    let route = dispatcher.groups.route(group);
     loop {
         let began = Instant::now();
-        if router.may_have_message(route, &queue, WAIT_TIME).await {
+        if dispatcher.may_have_message(route, &queue, WAIT_TIME).await {
             return;
         }
         sleep_until(began + RETRY_INTERVAL).await;
     }
 }
 
-impl Router {
+impl Dispatcher {
     /// Whether a partition may have a message, after waiting up to `wait_time` for one. `false` if the request fails.
     /// This writes no log entry.
     async fn may_have_message(&self, route: &Route, queue: &QueueKey, wait_time: Seconds) -> bool {
@@ -95,7 +95,7 @@ impl<'r> Partitions<'r> {
     /// Fails if none is found and an unreachable partition may have them.
     async fn reply_of_earlier_attempt(self, command: &Command) -> Result<Option<Reply>, Unavailable> {
         let may_serve =
-            move |it: &Route| it.id.0 == 0 || it.current_report().is_some() || self.router.groups.reaches(it);
+            move |it: &Route| it.id.0 == 0 || it.current_report().is_some() || self.dispatcher.groups.reaches(it);
         let execute = |route: &'r Route, fence| async move {
             while !may_serve(route) {
                 if !route.is_new() {
@@ -121,8 +121,8 @@ impl<'r> Partitions<'r> {
         let checks = all.iter().enumerate().map(|(at, route)| async move {
             tokio::select! {
                 biased;
-                known = self.router.check(route, command, None) => Ok::<_, Unavailable>((known? == Ok(Outcome::Exists)).then_some(at)),
-                () = self.router.groups.until_lost(route) => Ok(None),
+                known = self.dispatcher.check(route, command, None) => Ok::<_, Unavailable>((known? == Ok(Outcome::Exists)).then_some(at)),
+                () = self.dispatcher.groups.until_lost(route) => Ok(None),
             }
         });
         let mut checks: FuturesUnordered<_> = checks.collect();
@@ -138,7 +138,7 @@ impl<'r> Partitions<'r> {
     async fn short_poll(self, command: &Command, others: &[&Route]) -> Result<Reply, Unavailable> {
         let deadline = Instant::now() + SHORT_POLL_TIMEOUT;
         let probes = others.iter().map(|route| async move {
-            let probe = self.router.may_have_message(route, self.queue, Seconds(0));
+            let probe = self.dispatcher.may_have_message(route, self.queue, Seconds(0));
             probe.await.then_some(*route)
         });
         let mut probes: FuturesUnordered<_> = probes.collect();
@@ -153,13 +153,14 @@ impl<'r> Partitions<'r> {
     }
 
     async fn long_poll(self, command: &Command, deadline: Instant) -> Result<Reply, Unavailable> {
-        let router = self.router;
-        let mut stopping = self.router.stopping.clone();
-        let shared = Arc::new((router.clone(), self.queue.clone()));
-        let place =
-            router.groups.polls.join(self.queue, router.groups.directory().partitions_of(self.queue), move |group| {
-                until_ready(shared.0.clone(), shared.1.clone(), group)
-            });
+        let dispatcher = self.dispatcher;
+        let mut stopping = self.dispatcher.stopping.clone();
+        let shared = Arc::new((dispatcher.clone(), self.queue.clone()));
+        let place = dispatcher.groups.polls.join(
+            self.queue,
+            dispatcher.groups.directory().partitions_of(self.queue),
+            move |group| until_ready(shared.0.clone(), shared.1.clone(), group),
+        );
         let mut attempts = Pace::since(Instant::now());
         loop {
             let group = tokio::select! {
@@ -174,7 +175,7 @@ impl<'r> Partitions<'r> {
                 place.wake_another();
             }
             // Boxed, since most of the time is spent waiting.
-            let tried = Box::pin(self.try_partition(router.groups.route(group), command)).await;
+            let tried = Box::pin(self.try_partition(dispatcher.groups.route(group), command)).await;
             if let Ok(Some(reply)) = tried {
                 // Wake one receiver here, and a second one by dropping `place`. So the number of active receivers
                 // doubles with each round of successful receives, and a backlog soon keeps all of them busy.
@@ -185,7 +186,7 @@ impl<'r> Partitions<'r> {
             tried?;
             attempts.after_empty_attempt().await;
         }
-        if !self.all().any(|it| router.groups.reaches(it)) {
+        if !self.all().any(|it| dispatcher.groups.reaches(it)) {
             return Err(Unavailable::because("This node hears no leader of any partition of the queue. Try again."));
         }
         done(LeaderReply::nothing())

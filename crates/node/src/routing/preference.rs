@@ -12,8 +12,8 @@ use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_queue::ids::QueueKey;
 
 use super::balance::{Balance, Group, crowded};
+use super::dispatcher::Dispatcher;
 use super::route::Route;
-use super::router::Router;
 
 /// A partition counts as busy once it has this many open requests from this node.
 const BUSY_REQUESTS: usize = 4;
@@ -47,7 +47,7 @@ impl Preference {
     }
 }
 
-impl Router {
+impl Dispatcher {
     /// The numbers of the crowded groups, for a send to this queue.
     pub(super) fn crowded_groups(&self, queue: &QueueKey) -> BTreeSet<u32> {
         let estimate = |route: &Route| {

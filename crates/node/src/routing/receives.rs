@@ -9,10 +9,10 @@ use zonemq_queue::ids::QueueKey;
 use zonemq_queue::state::Readiness;
 use zonemq_queue::time::Seconds;
 
+use super::dispatcher::{Dispatcher, Unavailable};
 use super::resumable;
 use super::route::Route;
 use super::routed_request::{RoutedRequest, longest_wait};
-use super::router::{Router, Unavailable};
 use crate::leader::pace::Pace;
 use crate::leader::protocol::LeaderReply;
 
@@ -22,7 +22,7 @@ const LAST_ATTEMPT: Duration = Duration::from_millis(500);
 /// detailed error comes first.
 const ATTEMPT_FAILS_FIRST: Duration = Duration::from_millis(20);
 
-impl Router {
+impl Dispatcher {
     /// Executes a receive within its deadline, once there is memory for its response.
     pub(super) async fn receive(
         &self,

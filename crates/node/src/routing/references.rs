@@ -9,10 +9,10 @@ use zonemq_queue::command::{Command, CommandError, Outcome, Reply};
 use zonemq_queue::ids::QueueKey;
 use zonemq_queue::topics::command::TopicError;
 
+use super::dispatcher::{Dispatcher, Unavailable};
 use super::route::Route;
-use super::router::{Router, Unavailable};
 
-impl Router {
+impl Dispatcher {
     /// Checks the queues that a command mentions in other groups than its own (`home`). Returns the error for the
     /// command, if any.
     pub(super) async fn check_references(

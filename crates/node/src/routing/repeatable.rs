@@ -21,9 +21,9 @@ use zonemq_queue::ids::RequestId;
 use zonemq_queue::spread::Spread;
 use zonemq_requests::{Lease, Repeatable};
 
-use super::router::{Router, Unavailable};
+use super::dispatcher::{Dispatcher, Unavailable};
 
-impl Router {
+impl Dispatcher {
     /// Executes a command for a spread queue. `id` is that of a regional router, which may have repeated the command.
     pub(super) async fn execute_outside_home(
         &self,
@@ -84,7 +84,7 @@ impl Router {
         let id = (!is_injected(Bug::RepeatedUnderANewId)).then_some(id);
         let requester = requester.filter(|by| by.verified.is_some());
         let reply = self.execute_under(id, home, command, requester).await?;
-        if Spread::told_by(&reply).is_some() || reply == Err(CommandError::NeedsDirectory) {
+        if Spread::from_reply(&reply).is_some() || reply == Err(CommandError::NeedsDirectory) {
             return Err(refusal());
         }
         Ok(reply)

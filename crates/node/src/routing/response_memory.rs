@@ -1,7 +1,7 @@
 //! Makes a receive of large messages wait until its response fits into the memory of this node.
 //!
 //! The receive waits before it takes the messages, so their visibility timeout does not run meanwhile. If the size was
-//! not known and the reply does not fit, the router drops the reply, and asks for it again under the same id when there
+//! not known and the reply does not fit, the dispatcher drops the reply, and asks for it again under the same id when there
 //! is room.
 
 use std::convert::Infallible;
@@ -12,7 +12,7 @@ use zonemq_edge::body_memory::{Reservation, SMALL_BYTES, large_size};
 use zonemq_queue::command::Reply;
 use zonemq_queue::ids::QueueKey;
 
-use super::router::Router;
+use super::dispatcher::Dispatcher;
 
 /// How often a reservation is checked. It gives a receive that has taken the last messages time to get their bodies.
 const RESERVATION_CHECK_INTERVAL: Duration = Duration::from_millis(200);
@@ -20,7 +20,7 @@ const RESERVATION_CHECK_INTERVAL: Duration = Duration::from_millis(200);
 /// leader.
 const LONGEST_RESERVATION: Duration = Duration::from_secs(1);
 
-impl Router {
+impl Dispatcher {
     pub(super) fn lacks_memory_for(&self, reply: &Reply) -> bool {
         large_size(reply).is_some_and(|bytes| self.responses.is_overdrawn(bytes))
     }

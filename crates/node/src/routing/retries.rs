@@ -10,18 +10,18 @@ use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_edge::body_memory::large_size;
 
+use super::dispatcher::{Dispatcher, RETRY_PAUSE, Unavailable};
 use super::forwarding;
 use super::resumable;
 use super::route::Route;
 use super::routed_request::RoutedRequest;
-use super::router::{RETRY_PAUSE, Router, Unavailable};
 use super::ways::MAX_RELAYS;
 use crate::leader::protocol::{LeaderReply, LeaderRequest};
 
 /// An attempt that has taken this long is given up if another way to the leader is found.
 const SLOW_ATTEMPT: Duration = Duration::from_millis(500);
 
-impl Router {
+impl Dispatcher {
     /// Retries until there is a reply. Fails after the request timeout, plus the remaining wait time of a waiting
     /// receive.
     pub(super) async fn retry_until_reply(
@@ -69,7 +69,7 @@ impl Router {
             }
             if let Some(bytes) = bytes_to_reserve {
                 // The reply did not fit into the memory for responses, and was dropped. With that memory reserved, the next
-                // attempt gets the stored reply. This wait needs no timeout, because `Router::receive` limits the receive.
+                // attempt gets the stored reply. This wait needs no timeout, because `Dispatcher::receive` limits the receive.
                 reserved = Some(Box::pin(self.responses.reserve(bytes)).await);
                 continue;
             }

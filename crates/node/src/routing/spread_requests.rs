@@ -14,10 +14,10 @@ use zonemq_queue::ids::{GroupId, MessageKey};
 use zonemq_queue::messages::redrive::move_task::MoveTask;
 use zonemq_queue::spread::Spread;
 
+use super::dispatcher::{Dispatcher, Unavailable, has_stored};
 use super::partitions::{Partitions, done, pick, split};
 use super::preference::Preference;
 use super::route::Route;
-use super::router::{Router, Unavailable, has_stored};
 use crate::leader::arrivals::LONGEST_WAIT;
 
 /// The keys of the messages that a command names.
@@ -47,7 +47,7 @@ fn part_of(command: &Command, positions: &[usize]) -> Command {
     part
 }
 
-impl Router {
+impl Dispatcher {
     /// How the command's queue is spread according to the cluster's own group, if the command needs its partitions. If
     /// that is out of date, the leaders say so in their replies.
     pub(super) fn known_spread(&self, command: &Command) -> Option<Spread> {
@@ -79,7 +79,7 @@ impl Router {
         };
         let mut is_stored_in_part = false;
         loop {
-            let partitions = Partitions { router: self, queue, spread, by };
+            let partitions = Partitions { dispatcher: self, queue, spread, by };
             let mut reply = partitions.serve(command, since).await?;
             if reply == Err(CommandError::QueueDoesNotExist) {
                 // There may be another queue of this name by now.
@@ -87,7 +87,7 @@ impl Router {
             }
             // Only FIFO sends are refused in part. When they are repeated, their accepted messages count as
             // duplicates.
-            match Spread::told_by(&reply) {
+            match Spread::from_reply(&reply) {
                 Some(newer) => spread = newer,
                 None if is_stored_in_part => return Unavailable::if_throttled(reply),
                 None => return Ok(reply),
@@ -105,7 +105,7 @@ impl Router {
         if let Some((queue, spread)) = command.queue().zip(self.known_spread(command))
             && self.groups.is_sharded()
         {
-            let partitions = Partitions { router: self, queue, spread, by };
+            let partitions = Partitions { dispatcher: self, queue, spread, by };
             let reply = partitions.execute(partitions.home(), command).await?;
             if reply != Err(CommandError::QueueDoesNotExist) {
                 return Ok(reply);
@@ -202,7 +202,7 @@ impl Partitions<'_> {
     /// their nodes are crowded. Among busy ones, a slow partition has more open requests, and so gets fewer new ones.
     /// The cluster's own group is the last resort, because every node stores it.
     async fn send(self, command: &Command) -> Result<Reply, Unavailable> {
-        let crowded = self.router.crowded_groups(self.queue);
+        let crowded = self.dispatcher.crowded_groups(self.queue);
         // Compared in order: a full disk is worst, then the limit of messages in flight, then the cluster's own group.
         let cost = |route: &&Route| {
             let is_full = route.last_report().is_some_and(|it| it.refuses_sends);
@@ -214,7 +214,7 @@ impl Partitions<'_> {
                 if crowded.contains(&route.id.0) {
                     Preference::of_crowded(open)
                 } else {
-                    Preference::of(open, || self.router.distance_to(route))
+                    Preference::of(open, || self.dispatcher.distance_to(route))
                 },
             )
         };
@@ -231,19 +231,19 @@ impl Partitions<'_> {
 
     /// Purges all partitions. Purging the home starts the cooldown, so the home comes last. Then the retry of a failed purge repeats all of it.
     async fn purge(self, command: &Command) -> Result<Reply, Unavailable> {
-        let router = self.router;
+        let dispatcher = self.dispatcher;
         let is_home_last = !is_injected(Bug::HalfDoneLooksDone);
         let allowed = if is_home_last {
-            router.check(self.home(), command, self.by).await?
+            dispatcher.check(self.home(), command, self.by).await?
         } else {
             self.execute(self.home(), command).await?
         };
         if allowed.is_err() {
             return Ok(allowed);
         }
-        let origins = router.groups.routes_to_queues().map(|origin| {
+        let origins = dispatcher.groups.routes_to_queues().map(|origin| {
             let is_partition = self.all().any(|it| it.id == origin.id);
-            router.await_channels_of(origin, self.queue, None, is_partition)
+            dispatcher.await_channels_of(origin, self.queue, None, is_partition)
         });
         try_join_all(origins).await?;
         let others = self.all().skip(1 + usize::from(is_injected(Bug::PurgeSkipsAPartition)));
@@ -261,7 +261,7 @@ impl Partitions<'_> {
     /// Deletes the queue at its home, which tells the partitions. That notice may wait behind messages for a group
     /// whose disks are full. So if the notice is late, the partitions are purged to free space.
     async fn delete(self, command: &Command) -> Result<Reply, Unavailable> {
-        let reply = self.router.execute_single_group(self.home(), command, self.by).await?;
+        let reply = self.dispatcher.execute_single_group(self.home(), command, self.by).await?;
         if reply == Err(CommandError::CopiesPending) {
             let allowed = Partitions { by: None, ..self };
             let purge = self.purge_of_part();

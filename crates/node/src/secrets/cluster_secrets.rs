@@ -31,14 +31,14 @@ pub(crate) async fn secret(
     if !keyring.has_cluster_key() {
         return None;
     }
-    node.router.until_bootstrapped().await;
+    node.dispatcher.until_bootstrapped().await;
     ensure_key(node).await;
     let command = AccessKeyCommand::InitSecret {
         name: name.to_owned(),
         sealed: keyring.encrypt(name, &make(), node.world.random())?,
     };
     let command = Command::AccessKey(Box::new(command));
-    match node.router.execute(command, None).await {
+    match node.dispatcher.execute(command, None).await {
         Ok(Ok(Outcome::Secret(sealed))) => keyring.decrypt(name, &sealed),
         _ => None,
     }
@@ -51,7 +51,7 @@ pub(crate) async fn ensure_key(node: &SecretsContext) {
     }
     if let Some(command) = node.keyring.new_key(node.world.random()) {
         let command = Command::AccessKey(Box::new(command));
-        if let Ok(Ok(Outcome::WrappedKeys(wrapped_keys))) = node.router.execute(command, None).await {
+        if let Ok(Ok(Outcome::WrappedKeys(wrapped_keys))) = node.dispatcher.execute(command, None).await {
             node.keyring.unwrap_key(&wrapped_keys);
         }
     }
@@ -63,7 +63,7 @@ pub(crate) async fn wrap_for_all_keys(node: Arc<SecretsContext>) {
     let mut pause = SHORTEST_PAUSE;
     let mut reported = None;
     loop {
-        node.router.peers.ticks().sleep(pause).await;
+        node.dispatcher.peers.ticks().sleep(pause).await;
         pause = LONGEST_PAUSE.min(pause * 2);
         let missing = node.keyring.missing_key(node.config.last_key.as_ref());
         if let Some(missing) = missing.as_ref().filter(|_| missing != reported) {
@@ -80,7 +80,7 @@ pub(crate) async fn wrap_for_all_keys(node: Arc<SecretsContext>) {
         if let Some(command) = command.flatten() {
             // If this fails, the next round tries again.
             let command = Command::AccessKey(Box::new(command));
-            let _ = node.router.execute(command, None).await;
+            let _ = node.dispatcher.execute(command, None).await;
         }
     }
 }

@@ -9,7 +9,7 @@ use zonemq_queue::topics::report::Rejection;
 
 use crate::cluster_query::names::{did_you_mean, nearest};
 use crate::mistakes::{HINT_TARGET, Mistake, Mistakes, Named};
-use crate::routing::router::Router;
+use crate::routing::dispatcher::Dispatcher;
 
 /// If a client creates a queue within this time after failing to find it, the name was not misspelt.
 const TIME_TO_CREATE: Duration = Duration::from_millis(500);
@@ -36,8 +36,8 @@ impl Drop for HeldLine<'_> {
 }
 
 /// Logs mistakes as they are noted, until it is dropped.
-pub(crate) async fn run(router: Router) {
-    let mistakes = router.groups.of_cluster().mistakes.clone();
+pub(crate) async fn run(dispatcher: Dispatcher) {
+    let mistakes = dispatcher.groups.of_cluster().mistakes.clone();
     let mut held = VecDeque::<HeldLine<'_>>::new();
     loop {
         let due = held.front().map(|it| it.until);
@@ -57,7 +57,7 @@ pub(crate) async fn run(router: Router) {
         // Never suggest the looked-up queue itself, which the client may have created before the search reaches its group.
         let except = wanted.as_ref().filter(|_| matches!(mistake, Mistake::Lookup(_)));
         let found = match &wanted {
-            Some(wanted) => nearest(&router, wanted, except).await,
+            Some(wanted) => nearest(&dispatcher, wanted, except).await,
             None => None,
         };
         let advice = wanted.and_then(|it| did_you_mean(&it, found.as_ref()?));

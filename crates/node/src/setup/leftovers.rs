@@ -10,7 +10,7 @@ use zonemq_queue::topics::subscription::{DeliveryFormat, FilterScope};
 use crate::api::context::ApiContext;
 use crate::api::queue_file::{ask_topics, subscribers};
 use crate::config::setup::{Attributes, Definitions, QueueDefinition, TopicDefinition};
-use crate::routing::router::Unavailable;
+use crate::routing::dispatcher::Unavailable;
 
 /// The maximum number of names in one line. Further ones are only counted.
 const NAMES_SHOWN: usize = 20;
@@ -35,7 +35,7 @@ pub(super) async fn of(node: &ApiContext, file: &Definitions) -> Result<Vec<Stri
         after: None,
         limit: u16::MAX,
     };
-    if let Ok(Outcome::Queues { mut names, .. }) = node.router.execute(queues, None).await? {
+    if let Ok(Outcome::Queues { mut names, .. }) = node.dispatcher.execute(queues, None).await? {
         names.retain(|name| !file.queues.contains_key(name) && file.templates.is_none());
         lines.extend(line("queues", &names));
     }
@@ -62,7 +62,7 @@ fn line(owner: &str, names: &[String]) -> Option<String> {
 async fn of_queue(node: &ApiContext, queue: QueueKey, wanted: &QueueDefinition) -> Result<Vec<String>, Unavailable> {
     let mut left = Vec::new();
     let describe = Command::GetQueueAttributes { queue: queue.clone() };
-    if let Ok(Outcome::Described(stored)) = node.router.describe_settings(&describe, None).await? {
+    if let Ok(Outcome::Described(stored)) = node.dispatcher.describe_settings(&describe, None).await? {
         let has = |name: &str| wanted.attributes.contains_key(name);
         let is_wanted = |name: &&str| match *name {
             "RedrivePolicy" if wanted.dead_letters.is_some() => true,
@@ -73,7 +73,7 @@ async fn of_queue(node: &ApiContext, queue: QueueKey, wanted: &QueueDefinition) 
         let set = QueueAttributes::defaults_for(&queue).differences(&stored.attributes);
         left.extend(set.filter(|name| !is_wanted(name)).map(str::to_owned));
     }
-    let tags = node.router.execute(Command::ListQueueTags { queue }, None);
+    let tags = node.dispatcher.execute(Command::ListQueueTags { queue }, None);
     if let Ok(Outcome::Tags(tags)) = tags.await? {
         let keys = tags.keys().filter(|key| !wanted.tags.contains_key(*key));
         left.extend(keys.map(|key| format!("tag {key:?}")));

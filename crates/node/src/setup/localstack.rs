@@ -45,7 +45,7 @@ pub(crate) fn routes(status: &Arc<StatusContext>, api: &Arc<ApiContext>) -> Rout
         // Some SDKs add a slash to their endpoint.
         .route("/_aws/sqs/messages/", get(by_url).post(by_url))
         .route("/_aws/sqs/messages/{region}/{account}/{name}", get(by_path).post(by_path))
-        .route_layer(from_fn_with_state(api.router.responses.clone(), in_turn))
+        .route_layer(from_fn_with_state(api.dispatcher.responses.clone(), in_turn))
         .with_state(api.clone())
         .route("/health", get(health_with_services))
         .route("/_localstack/health", get(services))
@@ -165,11 +165,11 @@ async fn find(node: &ApiContext, peek: &Peek) -> Result<Option<Preview>, String>
     if peek.queue.is_outbox() {
         return Ok(None);
     }
-    if let Some(found) = preview(&node.router, &peek.queue, query).await? {
+    if let Some(found) = preview(&node.dispatcher, &peek.queue, query).await? {
         return Ok(Some(found));
     }
     match queue_lookup::intended_queue(node, &peek.queue, peek.is_region_open).await? {
-        Some(queue) => preview(&node.router, &queue, query).await,
+        Some(queue) => preview(&node.dispatcher, &queue, query).await,
         None => Ok(None),
     }
 }

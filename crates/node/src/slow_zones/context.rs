@@ -11,12 +11,12 @@ use zonemq_raft::{GroupId, RecentTimes};
 use super::decision::NodeTimes;
 use crate::config::NodeConfig;
 use crate::fault_injection::active_faults::ActiveFaults;
-use crate::routing::router::Router;
+use crate::routing::dispatcher::Dispatcher;
 
 #[derive(Debug)]
 pub(crate) struct SlowZonesContext {
     pub(super) config: Arc<NodeConfig>,
-    pub(super) router: Router,
+    pub(super) dispatcher: Dispatcher,
     pub(super) measurements: Mutex<Measurements>,
     pub(super) answers: Answers,
     /// This node's last transfer of leadership because of slowness, and its time, for each group.
@@ -41,11 +41,11 @@ pub(super) struct Answers {
 }
 
 impl SlowZonesContext {
-    pub(crate) fn new(config: Arc<NodeConfig>, router: Router) -> SlowZonesContext {
+    pub(crate) fn new(config: Arc<NodeConfig>, dispatcher: Dispatcher) -> SlowZonesContext {
         let now = Instant::now();
         SlowZonesContext {
             config,
-            router,
+            dispatcher,
             measurements: Mutex::new(Measurements {
                 wanted_until: now,
                 sync: RecentTimes::new(now),

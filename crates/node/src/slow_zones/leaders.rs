@@ -37,10 +37,10 @@ struct Term {
 pub(crate) async fn run(node: Arc<SlowZonesContext>, log: Arc<Stats>) {
     let mut terms: BTreeMap<GroupId, Term> = BTreeMap::new();
     loop {
-        node.router.peers.ticks().sleep(PAUSE).await;
+        node.dispatcher.peers.ticks().sleep(PAUSE).await;
         let mut before = std::mem::take(&mut terms);
         let mut chosen: Vec<(Arc<Group>, Successor)> = Vec::new();
-        for replica in node.router.groups.replicas().filter(|_| node.is_on()) {
+        for replica in node.dispatcher.groups.replicas().filter(|_| node.is_on()) {
             let group = &replica.group;
             let Some(number) = group.led_term() else {
                 continue;
@@ -82,7 +82,7 @@ impl Term {
         let now = Instant::now();
         let members = group.members();
         let required = std::mem::replace(&mut self.last_log_index, group.status().last_log_index);
-        let peers = &node.router.peers;
+        let peers = &node.dispatcher.peers;
         let round_trip = peers.round_trip_to_majority(&members, |it| it.mean(now));
         let large = time_to_majority(&members, |id| Some(peers.large_round_trip(id)));
         let round_trip = round_trip.map(|it| it.max(large.unwrap_or_default()));
@@ -146,8 +146,9 @@ impl SlowZonesContext {
         let members = group.members();
         let now = Instant::now();
         let voters = Voters { group: group.id().0, members: &members, times: &self.survey(&members.all_voters()) };
-        let link = self.router.peers.round_trips(wanted, |it| it.range(now));
-        let is_near = link.is_some_and(|it| it.worst.max(self.router.peers.large_round_trip(wanted)) < NEAR_ROUND_TRIP);
+        let link = self.dispatcher.peers.round_trips(wanted, |it| it.range(now));
+        let is_near =
+            link.is_some_and(|it| it.worst.max(self.dispatcher.peers.large_round_trip(wanted)) < NEAR_ROUND_TRIP);
         let was_never_slow = voters.times.get(&wanted).is_some_and(|it| it.hand_overs.is_empty());
         (is_near && was_never_slow) || voters.is_fast_enough(wanted, group.me())
     }

@@ -48,7 +48,7 @@ impl Syncs {
 
 /// Samples the latencies and sends pings, until the node stops.
 pub(crate) async fn run(node: Arc<SlowZonesContext>, log: Arc<Stats>) {
-    let router = &node.router;
+    let dispatcher = &node.dispatcher;
     let mut syncs = Syncs::default();
     let mut due = Instant::now();
     let mut large_due = Instant::now();
@@ -61,7 +61,7 @@ pub(crate) async fn run(node: Arc<SlowZonesContext>, log: Arc<Stats>) {
             now < measurements.wanted_until
         };
         let is_on = node.is_on();
-        let replicas = router.groups.replicas();
+        let replicas = dispatcher.groups.replicas();
         let replicas = replicas.filter(|it| is_wanted || (is_on && it.group.led_term().is_some()));
         let voters: BTreeSet<u64> = replicas.flat_map(|it| it.group.members().all_voters()).collect();
         let is_large_due = now >= large_due && !voters.is_empty();
@@ -69,12 +69,12 @@ pub(crate) async fn run(node: Arc<SlowZonesContext>, log: Arc<Stats>) {
             large_due = now + LARGE_PAUSE;
         }
         for voter in voters {
-            router.peers.measure_round_trip(voter);
+            dispatcher.peers.measure_round_trip(voter);
             if is_large_due {
-                router.peers.measure_large_round_trip(voter);
+                dispatcher.peers.measure_large_round_trip(voter);
             }
         }
-        due = router.peers.ticks().next(if is_wanted { SHORT_PAUSE } else { PAUSE });
+        due = dispatcher.peers.ticks().next(if is_wanted { SHORT_PAUSE } else { PAUSE });
         sleep_until(due).await;
     }
 }
@@ -84,15 +84,15 @@ impl SlowZonesContext {
     /// complete once a leader has kept asking for a whole window.
     pub(crate) fn own_times(&self) -> NodeTimes {
         let now = Instant::now();
-        let router = &self.router;
-        let peers = &router.peers;
-        let groups = &router.groups;
+        let dispatcher = &self.dispatcher;
+        let peers = &dispatcher.peers;
+        let groups = &dispatcher.groups;
         let round_trip = |node| {
             let (small, large) = (peers.round_trips(node, |it| it.range(now))?, peers.large_round_trip(node));
             Some((node, TimeRange { best: small.best.max(large), worst: small.worst.max(large), ..small }))
         };
-        let is_fit = !router.reports.is_leaving()
-            && !groups.of_cluster().memory.levels.borrow().is_short(router.me)
+        let is_fit = !dispatcher.reports.is_leaving()
+            && !groups.of_cluster().memory.levels.borrow().is_short(dispatcher.me)
             && FreeSpace::from(groups.of_cluster().disk_monitor.disk()) == FreeSpace::Ample;
         let can_lead = |it: &Arc<LeaderService>| is_fit && it.is_complete();
         let (sync, scheduling_delay) = {

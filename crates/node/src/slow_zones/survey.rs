@@ -38,7 +38,7 @@ impl SlowZonesContext {
     }
 
     async fn ask(self: Arc<Self>, node: u64, asked: Instant) {
-        let answer = self.router.peers.inspect(node, Query::Times.id(), Bytes::new());
+        let answer = self.dispatcher.peers.inspect(node, Query::Times.id(), Bytes::new());
         if let Ok(Ok(times)) = answer.await.map(|it| serde_json::from_slice(&it)) {
             self.answers.latest.lock().insert(node, (asked, times));
         }

@@ -71,7 +71,7 @@ impl Signer {
         }
         drop(known);
         let describe = TopicCommand::Describe { topic: topic.clone() };
-        let reply = self.node.router.execute(Command::Topic(Box::new(describe)), None).await;
+        let reply = self.node.dispatcher.execute(Command::Topic(Box::new(describe)), None).await;
         let mut version = SignatureVersion::of(None);
         if let Ok(Ok(Outcome::Topic(outcome))) = reply
             && let TopicOutcome::Described { attributes, .. } = *outcome

@@ -13,14 +13,14 @@ use zonemq_queue::spread::Spreading;
 use crate::leader::send_load::{PERIOD, Streaks};
 use crate::leader::service::LeaderService;
 use crate::leader::spreading::is_spreadable;
-use crate::routing::router::Router;
+use crate::routing::dispatcher::Dispatcher;
 
 /// The maximum number of existing queues that are spread in one period, if all queues are to be spread.
 const QUEUES_PER_PERIOD: usize = 100;
 
 /// Runs once the cluster has queue groups, until the group ends.
-pub(crate) async fn run(router: Router, service: Arc<LeaderService>) {
-    let groups = &router.groups;
+pub(crate) async fn run(dispatcher: Dispatcher, service: Arc<LeaderService>) {
+    let groups = &dispatcher.groups;
     let load = &service.send_load;
     groups.until_directory().await;
     let watch = || async {
@@ -47,5 +47,5 @@ pub(crate) async fn run(router: Router, service: Arc<LeaderService>) {
             let _ = service.end_hand_overs(&mut empty_since).await;
         }
     };
-    service.while_leading(router.me, watch).await;
+    service.while_leading(dispatcher.me, watch).await;
 }

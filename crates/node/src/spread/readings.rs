@@ -13,7 +13,7 @@ use crate::cluster_query::group_queries::GroupQuery;
 use crate::cluster_query::inspection::Inspection;
 use crate::cluster_query::peer::query_link;
 use crate::leader::service::LeaderService;
-use crate::routing::router::Router;
+use crate::routing::dispatcher::Dispatcher;
 use crate::statistics::partition_readings::GroupReadings;
 
 /// The pause between two polls. It grows by this much for each `QUEUES_PER_PAUSE` spread queues.
@@ -21,18 +21,18 @@ const PAUSE: Duration = Duration::from_secs(1);
 const QUEUES_PER_PAUSE: usize = 100;
 
 /// Polls the partitions while the cluster has spread queues, until the node stops.
-pub(crate) async fn run(router: Router) {
-    let groups = &router.groups;
+pub(crate) async fn run(dispatcher: Dispatcher) {
+    let groups = &dispatcher.groups;
     groups.until_directory().await;
     loop {
         let queues = groups.spread_queues();
         if queues > 0 {
-            let asked = GroupQuery::Partitions.ask_all(&router, |replicas| ready(read_in(&replicas)));
+            let asked = GroupQuery::Partitions.ask_all(&dispatcher, |replicas| ready(read_in(&replicas)));
             let mut answers: BTreeMap<u32, GroupReadings> = asked.await.into_iter().flatten().flatten().collect();
             let known = &groups.of_cluster().partition_readings;
             let silent = groups.routes_to_queues().map(|it| it.id.0).filter(|it| !answers.contains_key(it));
             let uncounted: Vec<u32> = silent.filter(|it| known.last_of(*it).is_none()).collect();
-            for (group, readings) in last_of_peers(&router, uncounted).await {
+            for (group, readings) in last_of_peers(&dispatcher, uncounted).await {
                 known.update(group, Some(readings), false);
             }
             for route in groups.routes_to_queues() {
@@ -48,13 +48,13 @@ pub(crate) async fn run(router: Router) {
 }
 
 /// Asks the other nodes for their last readings of `groups`, which have not answered since this node started.
-async fn last_of_peers(router: &Router, groups: Vec<u32>) -> Vec<(u32, GroupReadings)> {
+async fn last_of_peers(dispatcher: &Dispatcher, groups: Vec<u32>) -> Vec<(u32, GroupReadings)> {
     if groups.is_empty() {
         return Vec::new();
     }
     let query = Inspection::LastReadings(groups);
-    let running = router.reports.disks().into_keys().filter(|it| *it != router.me);
-    let asked = running.map(|node| query_link::<Vec<_>>(&router.peers, node, &query));
+    let running = dispatcher.reports.disks().into_keys().filter(|it| *it != dispatcher.me);
+    let asked = running.map(|node| query_link::<Vec<_>>(&dispatcher.peers, node, &query));
     join_all(asked).await.into_iter().flatten().flatten().collect()
 }
 

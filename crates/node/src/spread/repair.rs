@@ -19,7 +19,7 @@ use zonemq_queue::spread::{Settings, Spread};
 
 use crate::cluster_query::group_queries::GroupQuery;
 use crate::leader::service::LeaderService;
-use crate::routing::router::Router;
+use crate::routing::dispatcher::Dispatcher;
 
 /// The pause between two comparisons. It grows by this much for each `QUEUES_PER_PAUSE` spread queues.
 const PAUSE: Duration = Duration::from_secs(2);
@@ -29,8 +29,8 @@ const QUEUES_PER_PAUSE: usize = 500;
 type Views = BTreeMap<GroupId, Option<Spread>>;
 
 /// Compares and repairs spread queues while this node leads the cluster's own group. Runs until the node stops.
-pub(crate) async fn run(router: Router) {
-    router.groups.until_directory().await;
+pub(crate) async fn run(dispatcher: Dispatcher) {
+    dispatcher.groups.until_directory().await;
     let lead = || async {
         // A new leader compares once even if its node knows no spread queue: it may be the one that has forgotten.
         let mut is_due = true;
@@ -40,31 +40,31 @@ pub(crate) async fn run(router: Router) {
             // Look again sooner after a difference, because a home group that was set back serves nothing until it is
             // repaired.
             sleep(if before.is_empty() { PAUSE } else { PAUSE / 4 } * pauses).await;
-            is_due |= router.groups.spread_queues() > 0;
+            is_due |= dispatcher.groups.spread_queues() > 0;
             if !is_due {
                 continue;
             }
-            let (mut queues, have_all_answered) = ask_groups(&router).await;
+            let (mut queues, have_all_answered) = ask_groups(&dispatcher).await;
             is_due = !queues.is_empty() || !have_all_answered;
             pauses = u32::try_from(1 + queues.len() / QUEUES_PER_PAUSE).unwrap_or(u32::MAX);
             queues.retain(|_, views| views.values().any(|it| Some(it) != views.values().next()));
             // Repair only differences that have not changed since the last comparison. Others may be changes that are on
             // their way.
             for (queue, views) in queues.iter().filter(|(queue, views)| before.get(*queue) == Some(*views)) {
-                restore(&router, queue, views, have_all_answered).await;
+                restore(&dispatcher, queue, views, have_all_answered).await;
             }
             before = queues;
         }
     };
-    router.groups.of_cluster().while_leading(router.me, lead).await;
+    dispatcher.groups.of_cluster().while_leading(dispatcher.me, lead).await;
 }
 
 /// Asks all groups for their spread queues. Returns the views of each queue, and whether all groups have answered.
-async fn ask_groups(router: &Router) -> (BTreeMap<QueueKey, Views>, bool) {
-    let groups = router.groups.directory().all_groups();
+async fn ask_groups(dispatcher: &Dispatcher) -> (BTreeMap<QueueKey, Views>, bool) {
+    let groups = dispatcher.groups.directory().all_groups();
     let asked = groups.map(|group| async move {
-        let route = Some(router.groups.route(group)).filter(|it| router.groups.reaches(it))?;
-        let known = GroupQuery::SpreadQueues.ask_with_detour(router, route, |it| known_in(router, it));
+        let route = Some(dispatcher.groups.route(group)).filter(|it| dispatcher.groups.reaches(it))?;
+        let known = GroupQuery::SpreadQueues.ask_with_detour(dispatcher, route, |it| known_in(dispatcher, it));
         Some((group, BTreeMap::from_iter(known.await.ok()??)))
     });
     let answers: Vec<Option<(GroupId, BTreeMap<QueueKey, Spread>)>> = join_all(asked).await;
@@ -76,20 +76,20 @@ async fn ask_groups(router: &Router) -> (BTreeMap<QueueKey, Views>, bool) {
 }
 
 /// The spread queues of a replica, after it has caught up with its leader. An old state could bring a deleted queue back.
-pub(crate) async fn known_in(router: &Router, replica: Arc<LeaderService>) -> Option<Vec<(QueueKey, Spread)>> {
-    router.until_current(&replica).await.ok()?;
+pub(crate) async fn known_in(dispatcher: &Dispatcher, replica: Arc<LeaderService>) -> Option<Vec<(QueueKey, Spread)>> {
+    dispatcher.until_current(&replica).await.ok()?;
     let state = replica.group.read(Clone::clone);
     Some(state.spread_queues().map(|(queue, spread)| (queue.clone(), spread)).collect())
 }
 
 /// Makes the groups agree on the newest settings of a queue, or on its deletion if no queue group has it. If this fails,
 /// the next comparison finds the same difference.
-async fn restore(router: &Router, queue: &QueueKey, views: &Views, have_all_answered: bool) {
+async fn restore(dispatcher: &Dispatcher, queue: &QueueKey, views: &Views, have_all_answered: bool) {
     let of_partitions =
         views.iter().map(|(group, view)| (*group, view)).filter(|(group, _)| *group != GroupId::CLUSTER);
     let latest =
         of_partitions.clone().filter_map(|(group, view)| Some((view.map(|it| (it.id, it.revision))?, group))).max();
-    let home = router.groups.route_to_queue(queue);
+    let home = dispatcher.groups.route_to_queue(queue);
     // The repair goes through the home group, so that group must have answered. Newer settings can be taken from any
     // partition, but the queue counts as deleted only if all groups have answered, and no partition has it.
     if !views.contains_key(&GroupId(home.id.0)) || (latest.is_none() && !have_all_answered) {
@@ -100,7 +100,7 @@ async fn restore(router: &Router, queue: &QueueKey, views: &Views, have_all_answ
         let here = |it: Arc<LeaderService>| ready(it.group.read(|state| state.settings_of(queue)));
         let question = GroupQuery::Settings(queue.clone());
         settings = question
-            .ask_with_detour(router, router.groups.route(group), here)
+            .ask_with_detour(dispatcher, dispatcher.groups.route(group), here)
             .await
             .ok()
             .flatten()
@@ -115,12 +115,12 @@ async fn restore(router: &Router, queue: &QueueKey, views: &Views, have_all_answ
         "the groups disagree on a spread queue, as they can after a recovery: all get its newest settings"
     );
     let command = Command::Group(Box::new(GroupCommand::RestoreSpread(queue.clone(), settings)));
-    let _ = router.execute_single_group(home, &command, None).await;
+    let _ = dispatcher.execute_single_group(home, &command, None).await;
     // Restore missing partitions directly only if the home knows the queue. Otherwise it may have been deleted.
     if matches!(views.get(&GroupId(home.id.0)), Some(Some(_))) {
         for (group, _) in of_partitions.filter(|(_, view)| view.is_none()) {
-            let route = router.groups.route(group);
-            let _ = router.execute_single_group(route, &command, None).await;
+            let route = dispatcher.groups.route(group);
+            let _ = dispatcher.execute_single_group(route, &command, None).await;
         }
     }
 }

@@ -101,7 +101,7 @@ impl SubscriptionTraffic {
     pub(crate) fn reason(&self, filter: Option<&Filter>, has_queue: bool) -> Option<(String, bool)> {
         let omission =
             self.omission.as_ref().filter(|(_, by)| self.is_filtered_since_delivery && filter == by.filter.as_ref());
-        let omission = omission.map(|(why, ..)| (why.to_string(), why.is_of_form()));
+        let omission = omission.map(|(why, ..)| (why.to_string(), why.is_format_mismatch()));
         let failure = self.failure.as_ref().map(|failure| match failure {
             Failure::Queue(queue, Rejection::NoQueue) if has_queue => {
                 (format!("the queue {} did not exist yet", queue.name), false)

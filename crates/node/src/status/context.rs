@@ -11,15 +11,15 @@ use crate::config::NodeConfig;
 use crate::encryption::keyring::Keyring;
 use crate::member_list::MemberList;
 use crate::readiness::Readiness;
+use crate::routing::dispatcher::Dispatcher;
 use crate::routing::groups::Groups;
-use crate::routing::router::Router;
 use crate::slow_zones::context::SlowZonesContext;
 use crate::space::disk::DiskMonitor;
 
 #[derive(Debug)]
 pub(crate) struct StatusContext {
     pub(crate) config: Arc<NodeConfig>,
-    pub(crate) router: Router,
+    pub(crate) dispatcher: Dispatcher,
     pub(crate) groups: Arc<Groups>,
     pub(crate) member_list: MemberList,
     pub(crate) authenticator: Arc<Authenticator>,

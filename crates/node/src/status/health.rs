@@ -47,7 +47,7 @@ pub(crate) async fn health(State(node): State<Arc<StatusContext>>) -> Response {
     let missing_key = node.keyring.missing_key(node.config.last_key.as_ref());
     lines.extend(missing_key.map(|key| format!("this node lacks {key}")));
     let refuses_sends = routes.iter().any(|route| route.current_report().is_some_and(|it| it.refuses_sends));
-    if node.router.reports.are_complete()
+    if node.dispatcher.reports.are_complete()
         && (!has_leader || refuses_sends || !node.groups.have_leaders())
         && let Some(diagnosis) = node.diagnosis.get(DIAGNOSIS_TIMEOUT).await
     {
@@ -71,7 +71,7 @@ fn problem(node: &StatusContext, group: &GroupStatus) -> Option<&'static str> {
     // a node that has just started, and may yet find that leader.
     let serves_without_leader = leader_problem(group, leader_hears_majority).is_some()
         && group.copy != CopyState::Empty
-        && node.router.reports.are_complete()
+        && node.dispatcher.reports.are_complete()
         && routes.iter().any(|route| route.current_report().is_some());
     let reason = health_problem(group, leader_hears_majority).filter(|_| !serves_without_leader);
     // A node with a full disk gets no entries and so stays behind, but passes requests on like any other.

@@ -45,7 +45,7 @@ pub(crate) fn status_of(node: &StatusContext) -> Status {
     let lags = node.groups.replicas().filter_map(|it| it.group.time().large_lag());
     Status {
         cluster: config.cluster.clone(),
-        cluster_fingerprint: node.router.peers.cluster_id().map(|id| (id >> 96) as u32),
+        cluster_fingerprint: node.dispatcher.peers.cluster_id().map(|id| (id >> 96) as u32),
         id: config.id,
         zone: config.zone.clone(),
         pid: config.pid,
@@ -77,7 +77,7 @@ pub(crate) fn status_of(node: &StatusContext) -> Status {
         queue_groups: queue_groups(node),
         bootstraps_queue_groups: desired.is_bootstrapping(),
         spread: spread_queues(node, QueueNames::Hidden),
-        is_restored: node.router.peers.is_restored(),
+        is_restored: node.dispatcher.peers.is_restored(),
         was_replicated: node.groups.cluster().read(|state| state.access_keys().was_replicated()),
         missing_key: node.keyring.missing_key(config.last_key.as_ref()),
         paused_webhooks: Some(paused_webhooks).filter(|count| *count > 0),

@@ -56,9 +56,9 @@ pub(crate) fn health_problem(node: &StatusContext) -> Option<&'static str> {
             })
         })
     };
-    let knows_others = || node.member_list.current().len() == 1 || node.router.reports.hears_peers();
+    let knows_others = || node.member_list.current().len() == 1 || node.dispatcher.reports.hears_peers();
     let groups = node.groups.queue_groups();
-    if node.router.awaits_queue_groups() {
+    if node.dispatcher.awaits_queue_groups() {
         Some("the queue groups of this new cluster are being bootstrapped")
     } else if node.groups.is_sharded() && (groups.is_empty() || !knows_others()) {
         Some("this node does not know the state of the queue groups yet")

@@ -27,7 +27,7 @@ const PAUSE: Duration = Duration::from_secs(1);
 /// The statuses of this node and of all nodes that respond. Only the links between nodes are used: a node that is cut off
 /// cannot take part in anything, even if its API can be reached.
 pub(crate) async fn ask_all(node: &StatusContext) -> Vec<Status> {
-    let peers = &node.router.peers;
+    let peers = &node.dispatcher.peers;
     let question = Bytes::from(serde_json::json!(Inspection::Status).to_string());
     let asked = peers.nodes().into_iter().map(|id| {
         let answer = timeout(RESPONSE_TIMEOUT, peers.inspect(id, GroupId::CLUSTER, question.clone()));
@@ -44,7 +44,7 @@ pub(crate) async fn run(node: Arc<StatusContext>) {
         node.diagnosis.until_wanted().await;
         let statuses = ask_all(&node).await;
         // While all nodes respond, a survey is quick, and the next caller can wait for its own.
-        if statuses.len() > node.router.peers.nodes().len() {
+        if statuses.len() > node.dispatcher.peers.nodes().len() {
             node.diagnosis.end_renewals();
         }
         node.diagnosis.set(diagnose(&statuses));

@@ -7,15 +7,15 @@ use zonemq_world::AnyWorld;
 
 use crate::config::NodeConfig;
 use crate::member_list::MemberList;
+use crate::routing::dispatcher::Dispatcher;
 use crate::routing::groups::Groups;
-use crate::routing::router::Router;
 use crate::sns_signatures::signer::Signer;
 
 #[derive(Debug)]
 pub(crate) struct WebhookContext {
     pub(crate) world: AnyWorld,
     pub(crate) config: Arc<NodeConfig>,
-    pub(crate) router: Router,
+    pub(crate) dispatcher: Dispatcher,
     pub(crate) groups: Arc<Groups>,
     pub(crate) member_list: MemberList,
     pub(crate) signer: Arc<Signer>,

@@ -35,7 +35,7 @@ use super::hosts::{Host, Permit};
 use crate::leader::protocol::{LeaderReply, LeaderRequest, WaitingReceiver};
 use crate::leader::service::LeaderService;
 use crate::mistakes::Mistake;
-use crate::routing::router::Unavailable;
+use crate::routing::dispatcher::Unavailable;
 use crate::statistics::message_events::EventKind;
 
 /// How long an endpoint may take to respond, as in SNS.
@@ -113,7 +113,7 @@ impl Worker {
         // The deliveries are aborted when the worker is dropped.
         let mut deliveries = JoinSet::new();
         let mut next = Instant::now();
-        while !*worker.node.router.stopping.borrow() {
+        while !*worker.node.dispatcher.stopping.borrow() {
             let Some(settings) = worker.settings() else {
                 return;
             };
@@ -213,8 +213,11 @@ impl Worker {
     }
 
     async fn execute(&self, command: Command) -> Result<Option<Outcome>, Unavailable> {
-        let reply =
-            self.node.router.execute_single_group(self.node.groups.route_to_topic(&self.topic), &command, None).await?;
+        let reply = self
+            .node
+            .dispatcher
+            .execute_single_group(self.node.groups.route_to_topic(&self.topic), &command, None)
+            .await?;
         Ok(reply.ok())
     }
 
@@ -232,7 +235,7 @@ impl Worker {
             self.wait_for_messages(queue).await;
             self.host.permits(wanted).await
         };
-        let mut stopping = self.node.router.stopping.clone();
+        let mut stopping = self.node.dispatcher.stopping.clone();
         let permits = tokio::select! {
             permits = permits => permits,
             _ = stopping.wait_for(|stopping| *stopping) => return Ok(Vec::new()),
@@ -314,7 +317,7 @@ impl Worker {
         let url = without_credentials(server.address());
         let topic = &self.topic.name;
         let sentence = format!("{url}, subscribed to {topic}, {what}: {why}");
-        if self.node.router.failures.admits(&sentence) {
+        if self.node.dispatcher.failures.admits(&sentence) {
             tracing::warn!("{sentence}");
         }
     }

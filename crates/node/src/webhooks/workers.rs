@@ -39,7 +39,7 @@ pub(crate) async fn run(node: Arc<WebhookContext>) {
         while led_groups(&node).next().is_some() {
             update_workers(&node, &hosts, &mut workers, &mut tasks);
             hosts.clean_up();
-            let next = node.router.peers.ticks().next(PAUSE);
+            let next = node.dispatcher.peers.ticks().next(PAUSE);
             if let Ok(false) = timeout_at(next, any_change(&mut leadership, &mut news)).await {
                 return;
             }

@@ -132,7 +132,7 @@ impl<C> Delivery<C> {
 
     /// Whether any item is a change of a spread queue (its settings, its deletion or a move task) instead of a message.
     /// A client may be waiting for the acknowledgement of such an item.
-    pub fn has_copies(&self) -> bool {
+    pub fn has_spread_changes(&self) -> bool {
         self.items.iter().any(|(item, _)| item.content().is_none())
     }
 

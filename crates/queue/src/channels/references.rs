@@ -1,10 +1,10 @@
 //! Commands that refer to a second queue: redrive policies, subscriptions and move tasks.
 //!
-//! A group can check only its own queues when it applies a command. So the router first asks the other groups to check
+//! A group can check only its own queues when it applies a command. So the dispatcher first asks the other groups to check
 //! theirs, without a log entry. Such a queue may be deleted before the command is applied. That does no harm, since it
 //! could just as well be deleted a moment afterwards.
 //!
-//! The [glossary](crate#glossary) explains *partition*, *queue group*, *router*, *spread queue* and *stamp*.
+//! The [glossary](crate#glossary) explains *partition*, *queue group*, *dispatcher*, *spread queue* and *stamp*.
 
 use crate::command::{Command, CommandError, Outcome, Reply};
 use crate::ids::QueueKey;

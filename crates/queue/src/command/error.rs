@@ -1,6 +1,6 @@
 //! Errors of commands. They are stored in snapshots: new variants go at the end.
 //!
-//! The [glossary](crate#glossary) explains *partition*, *queue group*, *router* and *spread queue*.
+//! The [glossary](crate#glossary) explains *partition*, *queue group*, *dispatcher* and *spread queue*.
 
 use serde::{Deserialize, Serialize};
 
@@ -44,7 +44,7 @@ pub enum CommandError {
         /// The queue's MaximumMessageSize.
         limit: u32,
     },
-    /// The router no longer waits for this request, so this copy of it is not executed. An earlier copy may have been.
+    /// The dispatcher no longer waits for this request, so this copy of it is not executed. An earlier copy may have been.
     #[error("the router gave up on the request before it was executed")]
     RequestAbandoned,
     /// CreateQueue: the queue of this name was deleted less than 60 seconds ago, or it was spread and not all queue

@@ -7,7 +7,7 @@
 //! message is moved atomically. A message for another Raft group counts against the rate when it enters the channel, and
 //! counts as moved when it is acknowledged.
 //!
-//! The [glossary](crate#glossary) explains *channel*, *partition*, *queue group* and *router*.
+//! The [glossary](crate#glossary) explains *channel*, *partition*, *queue group* and *dispatcher*.
 
 pub mod move_task;
 
@@ -46,7 +46,7 @@ impl State {
         if let Some(destination) = destination.filter(|it| self.is_home_of(it)) {
             self.check_move_destination(source, destination)?;
         }
-        // With queue groups, the queues that use this one as their dead-letter queue may be in other groups. The router
+        // With queue groups, the queues that use this one as their dead-letter queue may be in other groups. The dispatcher
         // has checked that.
         if !self.catalog.is_dead_letter_queue(source) && !self.channels.are_used() {
             return Err(CommandError::MoveSourceIsNotDeadLetterQueue);

@@ -6,7 +6,7 @@
 //!
 //! 1. If the home knows the deduplication id, the message is a duplicate.
 //! 2. If the home is the owner, or still has a message of that message group, it accepts the message.
-//! 3. Otherwise it *passes the message on*: it declines, and the router or the sending group sends it to the owner.
+//! 3. Otherwise it *passes the message on*: it declines, and the dispatcher or the sending group sends it to the owner.
 //!
 //! A message group of another owner that is empty at the home therefore stays empty. So it has messages in one partition
 //! at a time, and the third case needs no log entry.
@@ -99,7 +99,7 @@ impl State {
         }) && !is_injected(Bug::HandOverEndsWithMessages)
     }
 
-    /// Ends the hand-over, so that routers and origins send to the owners directly. Also announces that the home has
+    /// Ends the hand-over, so that dispatchers and origins send to the owners directly. Also announces that the home has
     /// [stopped forwarding](super::Spread::has_stopped_forwarding), if that is the case. Does nothing if the queue has
     /// another id than `id`.
     pub(crate) fn end_hand_over(&mut self, queue: &QueueKey, id: QueueId, context: &mut Context<'_>) {

@@ -1,15 +1,15 @@
 //! Reads and merges the replies of the partitions of a queue.
 //!
-//! The [glossary](crate#glossary) explains *home*, *partition*, *router* and *spread queue*.
+//! The [glossary](crate#glossary) explains *home*, *partition*, *dispatcher* and *spread queue*.
 
 use super::Spread;
 use crate::command::{CommandError, Outcome, Reply};
 use crate::messages::redrive::move_task::{MoveTask, MoveTaskStatus};
 
 impl Spread {
-    /// The facts about a spread queue that an [`IsSpread`](CommandError::IsSpread) error in this reply carries. A router
+    /// The facts about a spread queue that an [`IsSpread`](CommandError::IsSpread) error in this reply carries. A dispatcher
     /// learns from them that the queue is spread, or that its own facts are outdated.
-    pub fn told_by(reply: &Reply) -> Option<Spread> {
+    pub fn from_reply(reply: &Reply) -> Option<Spread> {
         let of_error = |error: &CommandError| match error {
             CommandError::IsSpread(spread) => Some(**spread),
             _ => None,

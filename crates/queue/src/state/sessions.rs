@@ -1,13 +1,13 @@
 //! Idempotent retries: a retried request gets the reply of the first attempt and is not executed again. Requests that
 //! are safe to repeat are the exception: reads, receives that found nothing, and the commands between Raft groups.
 //!
-//! As in section 6.3 of the Raft dissertation, each router is a client session that numbers its requests. Each request
-//! also carries `finished_below`: the router no longer waits for any lower number. The state keeps the replies from
+//! As in section 6.3 of the Raft dissertation, each dispatcher is a client session that numbers its requests. Each request
+//! also carries `finished_below`: the dispatcher no longer waits for any lower number. The state keeps the replies from
 //! that number on, and rejects requests below it, so no request takes effect twice while its session lasts. A session
 //! expires after ten minutes without a request, or earlier if there are too many. That time is measured by the stamps
 //! in the log, so all replicas drop it at the same entry.
 //!
-//! The [glossary](crate#glossary) explains *queue time*, *router*, *rules* and *stamp*.
+//! The [glossary](crate#glossary) explains *queue time*, *dispatcher*, *rules* and *stamp*.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -138,7 +138,7 @@ fn allocated_bytes(outcome: &Outcome<ContentLocation>) -> usize {
 
 impl Sessions {
     /// Updates the request's session, and returns a reply if the request must not be executed: the stored reply if it was
-    /// executed before, or an error if its router has given up on it.
+    /// executed before, or an error if its dispatcher has given up on it.
     pub(crate) fn reply_without_executing(
         &mut self,
         wall: Millis,

@@ -25,7 +25,7 @@ impl Omission {
     /// Whether the message is rejected only for its form: its body is not JSON, or all failing keys have the wrong
     /// type. That suggests a mistake. A message that also has a non-matching value is probably meant for other
     /// subscribers.
-    pub fn is_of_form(&self) -> bool {
+    pub fn is_format_mismatch(&self) -> bool {
         match self {
             Omission::Filtered(_, keys) => !keys.is_empty() && keys.iter().all(|it| it.wrong_type.is_some()),
             other => *other == Omission::NoJson,

@@ -260,7 +260,7 @@ fn summary(nodes: &[NodeTrace]) -> String {
     let on_disk = traces.clone().filter_map(|trace| trace.entry.as_ref());
     let on_disk = on_disk.filter(|entry| entry.durable).count();
     let message = traces.clone().find_map(|it| it.message.as_ref().zip(it.queue.as_ref()));
-    let has_copies = traces.clone().any(|trace| !trace.copies.is_empty());
+    let has_spread_changes = traces.clone().any(|trace| !trace.copies.is_empty());
     let is_on_its_way = traces.clone().any(|trace| !trace.on_its_way_to.is_empty());
     let story = story(nodes);
     let has_events = !story.life.is_empty() || !story.deliveries.is_empty();
@@ -277,7 +277,7 @@ fn summary(nodes: &[NodeTrace]) -> String {
         None if !subscribers.is_empty() => {
             format!("Queues that got a copy: {}.", Vec::from_iter(subscribers).join(", "))
         }
-        None if has_copies => "Each copy has its own id, which `zonemq peek` shows.".to_owned(),
+        None if has_spread_changes => "Each copy has its own id, which `zonemq peek` shows.".to_owned(),
         None if on_disk > 0 || has_events => "No queue contains it.".to_owned(),
         None => "No queue contains it, and neither do the last entries of the log.".to_owned(),
     };

@@ -7,7 +7,7 @@ use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 use zonemq_history::event::{Delivery, NewMessage, Settings};
 use zonemq_scenario::Workload;
-use zonemq_workload::{CallResult, Client, Names, Permits, Phase, RecordedClient, Recorder};
+use zonemq_workload::{CallFilter, CallResult, Client, Names, Phase, RecordedClient, Recorder};
 
 use crate::cluster::Cluster;
 use crate::run::workload;
@@ -59,7 +59,7 @@ impl SetupHandle {
                     recorder: recorder.clone(),
                     random: SimRandom::new(seed, &host.name),
                     names: Names::default(),
-                    permits: Permits::new(None, phases),
+                    permits: CallFilter::new(None, phases),
                     body_bytes: 0,
                     refusal: String::new(),
                     timeout: zonemq_workload::CALL_TIMEOUT,

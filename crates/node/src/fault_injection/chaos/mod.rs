@@ -1,6 +1,6 @@
 //! Chaos: does what SQS and SNS are allowed to do but rarely do, to show which wrong assumptions a client makes.
 //!
-//! Chaos changes commands and replies in front of the router (`api/chaos.rs`), so it covers both wire protocols, and the
+//! Chaos changes commands and replies in front of the dispatcher (`api/chaos.rs`), so it covers both wire protocols, and the
 //! replicated state knows nothing of it. A queue or topic has at most one behaviour at a time. Past faults are recorded
 //! only in the `ledger`, in this node's memory. So each node of a cluster may cause a one-time fault once, which AWS may do
 //! as well.
@@ -12,10 +12,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use axum::http::Request;
 use bytes::Bytes;
 use parking_lot::{Mutex, MutexGuard};
+use zonemq_faults::chaos::{Behaviour, Example, Report};
 use zonemq_queue::ids::MessageId;
 
 use self::ledger::Ledger;
-use zonemq_faults::chaos::{Behaviour, Example, Report};
 
 /// The active behaviours and the ledger of a node that allows chaos.
 #[derive(Debug, Default)]

@@ -13,7 +13,7 @@ use zonemq_queue::topics::report::CopyResult;
 
 use super::{DeliveryPolicy, DeliverySettings, RESPONSE_TIMEOUT, Worker, published_id};
 use crate::mistakes::Mistake;
-use crate::routing::router::Unavailable;
+use crate::routing::dispatcher::Unavailable;
 use crate::statistics::endpoint_events::{AttemptEnd, GiveUpCause};
 use crate::statistics::message_events::EventKind;
 use crate::webhooks::concurrency_limit::Load;

@@ -14,7 +14,7 @@ use zonemq_queue::topics::report::CopyResult;
 use zonemq_queue::topics::subscription::DeliveryFormat;
 
 use super::{DeliveryPolicy, DeliverySettings, RESPONSE_TIMEOUT, Worker, published_id};
-use crate::routing::router::Unavailable;
+use crate::routing::dispatcher::Unavailable;
 use crate::statistics::endpoint_events::GiveUpCause;
 use crate::statistics::message_events::EventKind;
 
@@ -130,7 +130,7 @@ impl Worker {
             queue: QueueKey::clone(queue),
             messages: vec![dead_letter(content, body, settings.subscriber.subscription.form)],
         };
-        let sent = match self.node.router.execute(command, None).await? {
+        let sent = match self.node.dispatcher.execute(command, None).await? {
             Ok(Outcome::Sent(mut sent)) => sent.pop().transpose(),
             other => other.map(|_| None),
         };

@@ -81,9 +81,9 @@ impl Unavailable {
     }
 }
 
-/// Routes the requests of this node. Clones share all parts.
+/// Sends the commands of this node to their leaders. Clones share all parts.
 #[derive(Clone, Debug)]
-pub(crate) struct Router {
+pub(crate) struct Dispatcher {
     pub(crate) me: u64,
     pub(crate) peers: Peers,
     pub(crate) groups: Arc<Groups>,
@@ -103,7 +103,7 @@ pub(crate) struct Router {
     pub(crate) responses: BodyMemory,
 }
 
-impl Router {
+impl Dispatcher {
     /// Executes a command on the leader. A receive from an empty queue waits first, up to its wait time. `requester` is
     /// the caller, whom the leader checks against access policies, and records for commands that change queues.
     pub(crate) async fn execute(
@@ -177,7 +177,7 @@ impl Router {
                 self.execute_under(id, home, command, requester).await?
             };
             // The leader may know more than this node: that the queue is spread, or that there are queue groups.
-            match (Spread::told_by(&reply), directory.is_in_force()) {
+            match (Spread::from_reply(&reply), directory.is_in_force()) {
                 (Some(spread), true) => {
                     let again = Box::pin(self.execute_outside_home(command, requester, id, spread, since)).await?;
                     return if has_stored(&reply) { Unavailable::if_throttled(again) } else { Ok(again) };
