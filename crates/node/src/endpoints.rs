@@ -27,7 +27,7 @@ use zonemq_edge::request_body::RequestBody;
 use zonemq_keys::RouterKey;
 use zonemq_regional::caller;
 use zonemq_regional::caller::Routed;
-use zonemq_requests::{Identity, Lease, Repeatable};
+use zonemq_requests::{Lease, RequestIdentity};
 use zonemq_world::World;
 
 use crate::access::{console_login, path_permissions};
@@ -37,7 +37,6 @@ use crate::api::handler::{self, ApiResponse};
 use crate::contexts::Contexts;
 use crate::metrics::endpoint;
 use crate::routers::leases::RouterLeases;
-use crate::routing::resumable;
 use crate::secrets::certificates;
 use crate::sns_signatures::certificate_endpoint;
 use crate::status::{health, node_status, survey};
@@ -56,12 +55,12 @@ pub(crate) struct Origin {
     caller: SocketAddr,
     is_routed: bool,
     lease: Option<Lease>,
-    identity: Option<Identity>,
+    identity: Option<RequestIdentity>,
     guard: Option<CloseGuard>,
 }
 
 impl Origin {
-    pub(crate) fn routed(caller: SocketAddr, lease: Option<Lease>, identity: Option<Identity>) -> Origin {
+    pub(crate) fn routed(caller: SocketAddr, lease: Option<Lease>, identity: Option<RequestIdentity>) -> Origin {
         Origin { caller, is_routed: true, lease, identity, guard: None }
     }
 }
@@ -112,16 +111,12 @@ impl Endpoints {
             // request.
             let may_be_send = !origin.is_routed && !is_own_path(request.uri().path());
             CloseGuard::keep_if(&mut origin.guard, may_be_send).await;
-            let (receive, repeatable) = match &origin.identity {
-                Some(Identity::Receive(it)) => (Some(*it), None),
-                Some(Identity::Other(it)) => (None, Some(it)),
-                None => (None, None),
-            };
+            let identity = origin.identity.as_ref();
             let caller = origin.caller;
             let lease = origin.lease;
             let ip = caller.ip().to_canonical();
             if let Some(emulator) = self.reroute_for_tests(&mut request) {
-                if repeatable.is_some_and(Repeatable::is_repeat) {
+                if identity.is_some_and(RequestIdentity::is_repeat_of_other) {
                     return handler::refuse_repeat();
                 }
                 return Box::pin(emulator.forward(ip, request.map(Body::from))).await.map(Either::Right);
@@ -136,12 +131,8 @@ impl Endpoints {
             }
             if !is_own_path(request.uri().path()) {
                 // Nearly all requests take this branch, so it bypasses axum's router.
-                let handling = pin!(handler::handle(&self.node, ip, request, origin.guard, repeatable));
-                return if origin.is_routed {
-                    Lease::scope(lease, resumable::scope(receive, handling)).await
-                } else {
-                    handling.await
-                };
+                let handling = pin!(handler::handle(&self.node, ip, request, origin.guard, identity));
+                return if origin.is_routed { Lease::scope(lease, handling).await } else { handling.await };
             }
             let node = &self.node;
             if let Err(error) = node.origin_check.check_host(request.uri(), request.headers()) {

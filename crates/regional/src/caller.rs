@@ -7,7 +7,7 @@
 //! Times are in milliseconds. The words in brackets are optional.
 //!
 //! The first three words are the client's address, its transport, and the router's port that it has called. The next three
-//! are a grant that renews the router's lease (see `leases.rs`). The last four are the [`Identity`] of a request that may
+//! are a grant that renews the router's lease (see `leases.rs`). The last four are the [`RequestIdentity`] of a request that may
 //! reach another node too. The HMAC covers all other words.
 //!
 //! The header's name begins with `x-forwarded-`, which marks a request as proxied. So a node that has no cluster key to
@@ -20,7 +20,7 @@ use axum::http::{HeaderName, HeaderValue, Request};
 use zonemq_edge::local_request::{RoutedFromNetwork, is_this_machine};
 use zonemq_keys::RouterKey;
 use zonemq_queue::cluster::requester::Transport;
-use zonemq_requests::Identity;
+use zonemq_requests::RequestIdentity;
 use zonemq_sqs::RouterPort;
 
 pub(crate) const HEADER: HeaderName = HeaderName::from_static("x-forwarded-zonemq-caller");
@@ -38,7 +38,7 @@ pub struct Caller {
     /// Renews the router's lease at the node.
     pub grant: Option<RouterGrant>,
     /// Sent only together with a grant.
-    pub identity: Option<Identity>,
+    pub identity: Option<RequestIdentity>,
 }
 
 /// A [grant](zonemq_requests::Grant) as a router sends it to a node.
@@ -60,7 +60,7 @@ pub struct Routed {
     /// Renews the router's lease at the node.
     pub grant: Option<RouterGrant>,
     /// The identity of a request that may reach another node too.
-    pub identity: Option<Identity>,
+    pub identity: Option<RequestIdentity>,
 }
 
 /// A request names a caller, but not with the signature of a router.
@@ -80,7 +80,7 @@ impl Caller {
         };
         let mut claim = format!("{} {transport} {}", self.address, self.port);
         let grant = self.grant.map(|it| [it.lease, it.at_millis, it.valid_millis]);
-        let identity = self.grant.and(self.identity).map(Identity::to_numbers);
+        let identity = self.grant.and(self.identity).map(RequestIdentity::to_numbers);
         let numbers = grant.into_iter().flatten().chain(identity.into_iter().flatten());
         for number in numbers {
             // Writing to a string cannot fail.
@@ -109,7 +109,7 @@ impl Caller {
         let mut number = || words.next()?.parse::<u64>().ok();
         let grant =
             number().and_then(|lease| Some(RouterGrant { lease, at_millis: number()?, valid_millis: number()? }));
-        let identity = Identity::from_numbers([(); 4].map(|()| number().unwrap_or(0)));
+        let identity = RequestIdentity::from_numbers([(); 4].map(|()| number().unwrap_or(0)));
         Some(Caller { address, transport, port, grant, identity })
     }
 

@@ -14,7 +14,7 @@ use crate::ranking::Observation;
 
 /// What a node reports as its cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
-enum Identity {
+enum RequestIdentity {
     Named(String),
     /// The node has no data yet.
     Unnamed,
@@ -24,15 +24,15 @@ enum Identity {
 pub(crate) struct ClusterChoice {
     configured: Vec<Address>,
     /// The cluster that each configured address has reported in its latest probe; `None` if that probe has failed.
-    latest: BTreeMap<Address, Option<Identity>>,
-    chosen: Option<Identity>,
+    latest: BTreeMap<Address, Option<RequestIdentity>>,
+    chosen: Option<RequestIdentity>,
 }
 
-fn identity(observation: &Observation) -> Option<Identity> {
+fn identity(observation: &Observation) -> Option<RequestIdentity> {
     let Observation::Reported(report) = observation else {
         return None;
     };
-    Some(report.cluster.clone().map_or(Identity::Unnamed, Identity::Named))
+    Some(report.cluster.clone().map_or(RequestIdentity::Unnamed, RequestIdentity::Named))
 }
 
 impl ClusterChoice {
@@ -46,23 +46,23 @@ impl ClusterChoice {
     /// router has changed from one cluster to another.
     pub(crate) fn note(&mut self, node: &Address, observation: &Observation, is_member: bool) -> bool {
         let reported = identity(observation);
-        if is_member && reported.is_some() && self.chosen == Some(Identity::Unnamed) {
+        if is_member && reported.is_some() && self.chosen == Some(RequestIdentity::Unnamed) {
             self.chosen.clone_from(&reported);
         }
         if self.configured.contains(node) {
             self.latest.insert(node.clone(), reported);
         }
         let answers = || self.latest.values().flatten();
-        let votes = |one: &Identity| answers().filter(|it| *it == one).count();
-        let Some(best) = answers().max_by_key(|it| (votes(it), **it != Identity::Unnamed)) else {
+        let votes = |one: &RequestIdentity| answers().filter(|it| *it == one).count();
+        let Some(best) = answers().max_by_key(|it| (votes(it), **it != RequestIdentity::Unnamed)) else {
             return false;
         };
         let most = votes(best);
         let all = self.configured.len();
-        let is_ahead = answers().all(|it| it == best || *it == Identity::Unnamed || votes(it) < most);
+        let is_ahead = answers().all(|it| it == best || *it == RequestIdentity::Unnamed || votes(it) < most);
         let wins = match &self.chosen {
             None => 2 * most > all || (self.latest.len() == all && is_ahead),
-            Some(chosen) => most == all && best != chosen && *best != Identity::Unnamed,
+            Some(chosen) => most == all && best != chosen && *best != RequestIdentity::Unnamed,
         };
         wins && self.chosen.replace(best.clone()).is_some()
     }
@@ -73,12 +73,13 @@ impl ClusterChoice {
         let why = match (identity(&observation), &self.chosen) {
             _ if is_injected(Bug::RouterMixesClusters) => return observation,
             (Some(_), None) => "the configured addresses do not agree on a cluster yet".to_owned(),
-            (Some(Identity::Named(name)), Some(chosen)) if !matches!(chosen, Identity::Named(it) if *it == name) => {
+            (Some(RequestIdentity::Named(name)), Some(chosen)) if !matches!(chosen, RequestIdentity::Named(it) if *it == name) =>
+            {
                 format!(
                     "it belongs to another cluster, {name}; to use that, as after a restore, restart the router with its addresses"
                 )
             }
-            (Some(Identity::Unnamed), Some(Identity::Named(_))) if !is_member => {
+            (Some(RequestIdentity::Unnamed), Some(RequestIdentity::Named(_))) if !is_member => {
                 "it is no member of the cluster".to_owned()
             }
             _ => return observation,

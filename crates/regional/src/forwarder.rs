@@ -25,7 +25,7 @@ use zonemq_edge::own_paths::is_own_path;
 use zonemq_edge::plain_http::PlainHttp;
 use zonemq_edge::refusal::Refusal;
 use zonemq_edge::request_body::RequestBodies;
-use zonemq_requests::Identity;
+use zonemq_requests::RequestIdentity;
 use zonemq_sqs::{Denial, transport};
 use zonemq_world::{AnyWorld, World};
 
@@ -188,9 +188,9 @@ impl Forwarder {
 
 /// Whether the response to a later attempt may say that the request has had no effect, which an earlier attempt may have had.
 /// A status 4xx promises that, and the text of some 503 says it. Only the node that resumes a receive knows of its past.
-fn may_deny_effect(status: StatusCode, identity: Option<Identity>) -> bool {
+fn may_deny_effect(status: StatusCode, identity: Option<RequestIdentity>) -> bool {
     match identity {
-        Some(Identity::Receive(_)) => status.is_client_error(),
+        Some(RequestIdentity::Receive(_)) => status.is_client_error(),
         _ => !status.is_success(),
     }
 }

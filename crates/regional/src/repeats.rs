@@ -17,7 +17,7 @@ use bytes::Bytes;
 use tokio::time::Instant;
 use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_edge::emulator::bridge;
-use zonemq_requests::{Identity, LoneTicket, Repeatable, Resumable, Session};
+use zonemq_requests::{LoneTicket, Repeatable, RequestIdentity, Resumable, Session};
 use zonemq_world::Random;
 
 use crate::operations::is_receive;
@@ -73,10 +73,10 @@ pub(crate) struct Attempts {
 
 impl Attempts {
     /// The identity of the next attempt.
-    pub(crate) fn identity(&self) -> Identity {
+    pub(crate) fn identity(&self) -> RequestIdentity {
         let id = self.ticket.id();
         if self.is_receive {
-            return Identity::Receive(Resumable {
+            return RequestIdentity::Receive(Resumable {
                 id: id.to_resumable(),
                 moves: self.failed,
                 waited: self.began.elapsed(),
@@ -84,7 +84,7 @@ impl Attempts {
         }
         // Rounded up, since the node gets whole milliseconds.
         let rest = |end: Instant| (end + Duration::from_millis(1)) - Instant::now();
-        Identity::Other(Repeatable {
+        RequestIdentity::Other(Repeatable {
             id,
             earlier_attempts: self.failed,
             first_lease: self.first_lease_ends.map_or_default(rest),

@@ -14,6 +14,8 @@ use parking_lot::Mutex;
 use zonemq_queue::command::{Command, Request};
 use zonemq_queue::ids::{RequestId, SessionId};
 
+use crate::identity::RouterId;
+
 /// A session of this process with one group. The state machine keeps the replies to its open requests, so that a retry never
 /// takes effect twice, and drops them once the requests are finished.
 #[derive(Debug)]
@@ -68,7 +70,7 @@ impl Session {
         });
         let sequence = numbers.next;
         numbers.next += 1;
-        LoneTicket { owner: self.clone(), id: RequestId { session, sequence } }
+        LoneTicket { owner: self.clone(), id: RequestId { session, sequence }, router_id: None }
     }
 
     /// Numbers a new request, which is open until the ticket is dropped.
@@ -77,7 +79,7 @@ impl Session {
         let sequence = numbers.next;
         numbers.next += 1;
         numbers.open.push_back(sequence);
-        Ticket { session: self.clone(), sequence, foreign_id: None, attempts: AtomicU32::new(0) }
+        Ticket { session: self.clone(), sequence, router_id: None, attempts: AtomicU32::new(0) }
     }
 }
 
@@ -86,9 +88,17 @@ impl Session {
 pub struct LoneTicket {
     owner: Arc<Session>,
     id: RequestId,
+    router_id: Option<RouterId>,
 }
 
 impl LoneTicket {
+    /// Proposes the request under the id of a router, if there is one.
+    #[must_use]
+    pub fn with_id(mut self, id: Option<RouterId>) -> LoneTicket {
+        self.router_id = id;
+        self
+    }
+
     /// The id of all attempts of this request.
     pub fn id(&self) -> RequestId {
         self.id
@@ -96,7 +106,10 @@ impl LoneTicket {
 
     /// The request to propose. Retries have the same id.
     pub fn request(&self, command: Command) -> Box<Request> {
-        request(self.id, self.id.sequence, command)
+        match self.router_id {
+            Some(RouterId { id, finished_below }) => request(id, finished_below, command),
+            None => request(self.id, self.id.sequence, command),
+        }
     }
 }
 
@@ -111,15 +124,15 @@ impl Drop for LoneTicket {
 pub struct Ticket {
     session: Arc<Session>,
     sequence: u64,
-    foreign_id: Option<RequestId>,
+    router_id: Option<RouterId>,
     attempts: AtomicU32,
 }
 
 impl Ticket {
-    /// Replaces the id by that of a [`LoneTicket`] in another process. The request still counts as open here.
+    /// Proposes the request under the id of a router, if there is one. The request still counts as open here.
     #[must_use]
-    pub fn with_id(mut self, id: Option<RequestId>) -> Ticket {
-        self.foreign_id = id;
+    pub fn with_id(mut self, id: Option<RouterId>) -> Ticket {
+        self.router_id = id;
         self
     }
 
@@ -131,8 +144,8 @@ impl Ticket {
     /// The request to propose. Retries have the same id.
     pub fn request(&self, command: Command) -> Box<Request> {
         self.attempts.fetch_add(1, Relaxed);
-        if let Some(id) = self.foreign_id {
-            return request(id, id.sequence, command);
+        if let Some(RouterId { id, finished_below }) = self.router_id {
+            return request(id, finished_below, command);
         }
         let id = RequestId { session: self.session.id, sequence: self.sequence };
         // This ticket is open, so there is a lowest open number.

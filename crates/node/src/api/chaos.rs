@@ -15,6 +15,7 @@ use zonemq_queue::messages::receipt_handle::ReceiptHandle;
 use zonemq_queue::queues::attributes::QueueDescription;
 use zonemq_queue::time::Seconds;
 use zonemq_queue::topics::command::{Publication, TopicCommand};
+use zonemq_requests::RequestIdentity;
 
 use super::chaos_commands::{DUPLICATE_BIT, deleted_by, for_each_handle, request_of};
 use crate::fault_injection::chaos::Chaos;
@@ -61,6 +62,7 @@ impl Chaos {
         operation: &'static str,
         command: &mut Command,
         by: Option<&Requester>,
+        identity: Option<&RequestIdentity>,
     ) -> Option<Executed> {
         self.locked().ledger.count_request();
         let Some(request) = request_of(command, operation) else {
@@ -86,9 +88,9 @@ impl Chaos {
             Command::SendMessages { .. } | Command::Publish { .. } if operation.ends_with("Batch") && !has_failed => {
                 call.batch(command).await
             }
-            Command::ReceiveMessages { queue, .. } if !queue.is_fifo() => call.receive(queue, command).await,
+            Command::ReceiveMessages { queue, .. } if !queue.is_fifo() => call.receive(queue, command, identity).await,
             Command::DeleteMessages { queue, handles } if !queue.is_fifo() => call.delete(queue, handles).await,
-            _ => call.execute(command).await,
+            _ => dispatcher.execute_first(command, by, identity).await,
         })
     }
 
@@ -180,7 +182,7 @@ impl Call<'_> {
     }
 
     /// Executes a receive from a standard queue, which may return nothing, be reordered, or contain a duplicate.
-    async fn receive(&self, queue: &QueueKey, command: &Command) -> Executed {
+    async fn receive(&self, queue: &QueueKey, command: &Command, identity: Option<&RequestIdentity>) -> Executed {
         if let &Command::ReceiveMessages { wait_time, .. } = command
             && wait_time.is_none_or(|time| time == Seconds(0))
             && self.chance(Behaviour::EmptyPoll)
@@ -191,7 +193,7 @@ impl Call<'_> {
         {
             return Ok(Ok(Outcome::Received(Vec::new())));
         }
-        self.received(command, self.execute(command).await?).await
+        self.received(command, self.dispatcher.execute_first(command, self.by, identity).await?).await
     }
 
     /// Records the messages of a receive, and may reorder them or add a duplicate.

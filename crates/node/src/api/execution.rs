@@ -12,7 +12,7 @@ use zonemq_queue::cluster::requester::{Requester, VerifiedIdentity};
 use zonemq_queue::command::{Command, CommandError, Outcome, Reply};
 use zonemq_queue::ids::QueueKey;
 use zonemq_queue::topics::command::TopicError;
-use zonemq_requests::Repeatable;
+use zonemq_requests::RequestIdentity;
 use zonemq_sqs::QueueNames;
 
 use super::arn_lookup;
@@ -47,31 +47,25 @@ impl Missed {
     }
 }
 
-/// How a call is executed: as usual, under chaos, or under the request id of a regional router.
+/// How a call is executed.
 #[derive(Clone, Copy)]
-pub(super) enum Mode<'a> {
-    Plain,
-    /// Like `Plain`, but chaos can be switched on while a receive waits.
-    BeforeChaos(&'a Chaos),
-    Chaos(&'a Chaos),
-    /// The first command of a request that a regional router may repeat, or is repeating.
-    Repeatable(&'a Repeatable),
+pub(super) struct Mode<'a> {
+    /// The chaos that takes part in the call, or can be switched on while a receive waits.
+    pub(super) chaos: Option<&'a Chaos>,
+    /// The identity under which a regional router may send the request to another node, or is doing so.
+    pub(super) identity: Option<&'a RequestIdentity>,
 }
 
 impl<'a> Mode<'a> {
-    /// The mode of a client's call. Chaos makes several commands of one request, and would ignore the router's id. So a
-    /// request with such an id meets no chaos, and routers send none while chaos is on.
-    pub(super) fn of(node: &'a ApiContext, repeatable: Option<&'a Repeatable>) -> Mode<'a> {
-        repeatable.map_or_else(|| Mode::usual(node), Mode::Repeatable)
-    }
-
-    fn usual(node: &'a ApiContext) -> Mode<'a> {
-        match node.config.faults.as_ref().and_then(ActiveFaults::chaos) {
-            None => Mode::Plain,
-            Some(chaos) if !chaos.is_awake() => Mode::BeforeChaos(chaos),
-            Some(_) if node.authenticator.requires_signatures() => Mode::Plain,
-            Some(chaos) => Mode::Chaos(chaos),
-        }
+    /// The mode of a client's call. Chaos makes several commands of a send, and would ignore the router's id. So only a
+    /// receive with such an id meets chaos, and routers send no ids while chaos is on.
+    pub(super) fn of(node: &'a ApiContext, identity: Option<&'a RequestIdentity>) -> Mode<'a> {
+        let chaos = node.config.faults.as_ref().and_then(ActiveFaults::chaos).filter(|chaos| {
+            let is_exempt = matches!(identity, Some(RequestIdentity::Other(_)))
+                || (chaos.is_awake() && node.authenticator.requires_signatures());
+            !is_exempt
+        });
+        Mode { chaos, identity }
     }
 }
 
@@ -83,7 +77,7 @@ pub(crate) fn answer(
     by: Option<Box<Requester>>,
     request_id: &str,
 ) -> impl Future<Output = Result<Response<Bytes>, Box<Missed>>> {
-    answer_in(Mode::usual(node), node, caller, call, by, request_id)
+    answer_in(Mode::of(node, None), node, caller, call, by, request_id)
 }
 
 /// Executes a call as [`answer`] does, in the given mode.
@@ -121,30 +115,25 @@ pub(super) async fn answer_in(
         by.address = Some(caller);
     }
     let by = requester.as_deref();
-    let mut reply = match mode {
-        Mode::Plain | Mode::BeforeChaos(_) | Mode::Repeatable(_) if matches!(&call, Call::Queues(call) if call.asks_only_for_settings()) => {
-            Box::pin(dispatcher.describe_settings(&command, by)).await
-        }
-        // The rare paths are boxed, so that the future of a send stays small.
-        Mode::Repeatable(it) if it.is_repeat() => Box::pin(dispatcher.execute_repeat(&command, by, it)).await,
-        Mode::Plain | Mode::BeforeChaos(_) | Mode::Repeatable(_) => {
-            let id = match mode {
-                Mode::Repeatable(it) => it.id_for(&command),
-                _ => None,
-            };
-            dispatcher.execute_first(&command, by, id).await
-        }
-        Mode::Chaos(chaos) => match Box::pin(chaos.execute(dispatcher, call.operation(), &mut command, by)).await {
-            Some(reply) => reply,
-            None => {
-                return Ok(call
-                    .unavailable("The chaos behaviour server-error has failed this request. Try again.", request_id));
-            }
-        },
-    };
-    if let Mode::BeforeChaos(chaos) = mode
-        && chaos.is_on()
+    let awake_chaos = mode.chaos.filter(|it| it.is_awake());
+    // The rare paths are boxed, so that the future of a send stays small.
+    let mut reply = if let Some(chaos) = awake_chaos {
+        let executing = chaos.execute(dispatcher, call.operation(), &mut command, by, mode.identity);
+        let Some(reply) = Box::pin(executing).await else {
+            let why = "The chaos behaviour server-error has failed this request. Try again.";
+            return Ok(call.unavailable(why, request_id));
+        };
+        reply
+    } else if matches!(&call, Call::Queues(call) if call.asks_only_for_settings()) {
+        Box::pin(dispatcher.describe_settings(&command, by)).await
+    } else if let Some(identity @ RequestIdentity::Other(repeat)) = mode.identity
+        && identity.is_repeat()
     {
+        Box::pin(dispatcher.execute_repeat(&command, by, repeat)).await
+    } else {
+        dispatcher.execute_first(&command, by, mode.identity).await
+    };
+    if let Some(chaos) = mode.chaos.filter(|it| awake_chaos.is_none() && it.is_on()) {
         reply = Box::pin(chaos.join(dispatcher, call.operation(), &command, by, reply)).await;
     }
     if matches!(reply, Ok(Err(CommandError::DeadLetterQueueDoesNotExist)))

@@ -20,7 +20,7 @@ use zonemq_edge::request_body::{RequestBody, discard};
 use zonemq_queue::cluster::requester::Requester;
 use zonemq_queue::command::Command;
 use zonemq_recording::{EventKind, micros};
-use zonemq_requests::Repeatable;
+use zonemq_requests::{Repeatable, RequestIdentity};
 use zonemq_sqs::{Denial, Identity, OtherService, OutcomeCode, transport};
 use zonemq_world::{Clock, World};
 
@@ -88,16 +88,16 @@ pub(crate) async fn handle(
     caller: IpAddr,
     request: Request<RequestBody>,
     guard: Option<CloseGuard>,
-    repeatable: Option<&Repeatable>,
+    routed: Option<&RequestIdentity>,
 ) -> ApiResponse {
     apply_request_faults(node.config.faults.as_ref()).await;
-    let served = serve(node, caller, request, guard, repeatable).await;
+    let served = serve(node, caller, request, guard, routed).await;
     match served {
         Ok(response) => {
             apply_response_faults(node.config.faults.as_ref()).await;
             response.map(|body| Either::Left(Full::new(body)))
         }
-        Err(_) if repeatable.is_some_and(Repeatable::is_repeat) => refuse_repeat(),
+        Err(_) if routed.is_some_and(RequestIdentity::is_repeat_of_other) => refuse_repeat(),
         Err(unserved) => {
             let Unserved { emulator, request } = *unserved;
             let forwarded = emulator.forward(caller, request.map(Body::from));
@@ -119,7 +119,7 @@ async fn serve<'a>(
     caller: IpAddr,
     request: Request<RequestBody>,
     mut guard: Option<CloseGuard>,
-    repeatable: Option<&Repeatable>,
+    routed: Option<&RequestIdentity>,
 ) -> Result<Response<Bytes>, Box<Unserved<'a>>> {
     let started = node.world.clock().elapsed();
     let request_id = request_id(node.world.random());
@@ -140,7 +140,7 @@ async fn serve<'a>(
             queue = call.command().and_then(Command::queue).map(|it| Box::from(&*it.name));
             let operation = call.operation();
             CloseGuard::keep_if(&mut guard, SENDS.contains(&operation)).await;
-            let answering = answer(node, caller, decoded, repeatable, &request_id);
+            let answering = answer(node, caller, decoded, routed, &request_id);
             (operation, answering.await)
         }
         Err(Rejection::Failed(failure)) => (failure.operation().unwrap_or(UNKNOWN), failure.into_response(&request_id)),
@@ -292,7 +292,7 @@ async fn answer(
     node: &ApiContext,
     caller: IpAddr,
     Decoded { call, by, kept, sender }: Decoded,
-    repeatable: Option<&Repeatable>,
+    routed: Option<&RequestIdentity>,
     request_id: &str,
 ) -> Response<Bytes> {
     // The rare paths are boxed, so that the future of a send stays small.
@@ -305,13 +305,13 @@ async fn answer(
         return Box::pin(queue_metrics::answer(node, caller, *call, by, request_id)).await;
     }
     if sender == Sender::Bridge {
-        let mode = repeatable.map_or(Mode::Plain, Mode::Repeatable);
+        let mode = Mode { chaos: None, identity: routed };
         let answered = Box::pin(execution::answer_in(mode, node, caller, call, by, request_id));
         return answered.await.unwrap_or_else(|missed| missed.into_response(request_id));
     }
-    let mode = Mode::of(node, repeatable);
+    let mode = Mode::of(node, routed);
     // The first attempt may have executed a second command for the queue that it has found, without the router's id.
-    if let Some(kept) = kept.filter(|_| !repeatable.is_some_and(Repeatable::is_repeat)) {
+    if let Some(kept) = kept.filter(|_| !routed.is_some_and(RequestIdentity::is_repeat_of_other)) {
         let answering = queue_lookup::answer(mode, node, caller, call, by, &kept, request_id);
         return Box::pin(answering).await;
     }

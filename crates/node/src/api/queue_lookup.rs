@@ -18,6 +18,7 @@ use zonemq_queue::cluster::requester::Requester;
 use zonemq_queue::command::{Command, Outcome, Reply};
 use zonemq_queue::ids::QueueKey;
 use zonemq_queue::state::State;
+use zonemq_requests::RequestIdentity;
 use zonemq_sqs::Identity;
 
 use super::context::ApiContext;
@@ -59,8 +60,8 @@ pub(super) fn may_be_needed(node: &ApiContext, call: &Call) -> bool {
         || (!call.names_region() && call.command().and_then(Command::queue).is_some_and(is_unknown))
 }
 
-/// Executes a call, and repeats it for the queue that it means if the named queue does not exist. `mode` applies to
-/// the first execution.
+/// Executes a call, and repeats it for the queue that it means if the named queue does not exist. Only the
+/// identity of a receive covers the second execution too.
 pub(super) async fn answer(
     mode: Mode<'_>,
     node: &ApiContext,
@@ -104,14 +105,15 @@ pub(super) async fn answer(
         Ok(call) => call,
         Err(failure) => return failure.into_response(request_id),
     };
-    let mut answered = execution::answer(node, caller, call, by.clone(), request_id).await;
+    let mode = Mode::of(node, mode.identity.and_then(RequestIdentity::if_receive));
+    let mut answered = execution::answer_in(mode, node, caller, call, by.clone(), request_id).await;
     if let Err(missed) = &answered
         && let Some(template) = elasticmq_file(node).and_then(|it| it.template(&missed.queue.name))
     {
         if let Err(why) = queue_file::create_on_demand(node, &missed.queue.name, template).await {
             tracing::warn!(queue = missed.queue.name, %why, "a queue cannot be created on demand");
         } else if let Ok(call) = kept.decode_for(node, &missed.queue) {
-            answered = execution::answer(node, caller, call, by, request_id).await;
+            answered = execution::answer_in(mode, node, caller, call, by, request_id).await;
         }
     }
     answered.unwrap_or_else(|missed| {

@@ -18,9 +18,10 @@ use zonemq_edge::refusal::Refusal;
 use zonemq_queue::cluster::requester::Requester;
 use zonemq_queue::command::{Command, CommandError, Outcome, Reply};
 use zonemq_queue::directory::Directory;
-use zonemq_queue::ids::{GroupId, RequestId};
+use zonemq_queue::ids::GroupId;
 use zonemq_queue::spread::Spread;
 use zonemq_raft::{Continuation, LogThrottle, Peers};
+use zonemq_requests::RequestIdentity;
 
 use super::groups::Groups;
 use super::recovery_orders;
@@ -123,20 +124,20 @@ impl Dispatcher {
         self.execute_first(command, requester, None)
     }
 
-    /// Like [`execute_borrowed`](Self::execute_borrowed). If the command goes to its home, it has the `id` that a regional
-    /// router has given it, so that it [can be repeated](super::repeatable).
+    /// Like [`execute_borrowed`](Self::execute_borrowed), under the `identity` that a regional router has given the
+    /// request, so that it can be [repeated](super::repeatable) or [resumed](super::resumable) at another node.
     pub(crate) fn execute_first(
         &self,
         command: &Command,
         requester: Option<&Requester>,
-        id: Option<RequestId>,
+        identity: Option<&RequestIdentity>,
     ) -> impl Future<Output = Result<Reply, Unavailable>> {
         // Not `async`, because another level of futures would enlarge that of a send.
         match command {
             Command::ReceiveMessages { queue, wait_time, max_messages, .. } => {
-                Either::Left(self.receive(command, requester, queue, *wait_time, u64::from(*max_messages)))
+                Either::Left(self.receive(command, requester, identity, queue, *wait_time, u64::from(*max_messages)))
             }
-            _ => Either::Right(self.dispatch(command, requester, id)),
+            _ => Either::Right(self.dispatch(command, requester, identity)),
         }
     }
 
@@ -150,13 +151,13 @@ impl Dispatcher {
         &self,
         command: &Command,
         requester: Option<&Requester>,
-        id: Option<RequestId>,
+        identity: Option<&RequestIdentity>,
     ) -> Result<Reply, Unavailable> {
         let requester = requester.filter(|by| by.verified.is_some() || command.changes_queues());
         if matches!(command, Command::CreateQueue { .. } | Command::Topic(_)) && self.awaits_queue_groups() {
             let _ = Box::pin(timeout(BOOTSTRAP_WAIT, self.groups.until_directory())).await;
         }
-        let since = resumable::start();
+        let since = resumable::start(identity);
         loop {
             let directory = self.groups.directory();
             let home = self.home_in(directory, command);
@@ -164,7 +165,7 @@ impl Dispatcher {
                 Box::pin(self.await_channels(command)).await?;
             }
             let reply = if !directory.is_in_force() {
-                self.execute_under(id, home, command, requester).await?
+                self.execute_under(identity, home, command, requester).await?
             } else if command.spans_groups() {
                 Box::pin(self.execute_cross_group(home, command, requester)).await?
             } else if command.confirmation_token().is_some() {
@@ -172,14 +173,15 @@ impl Dispatcher {
             } else if self.names_partitions(command) {
                 Box::pin(self.execute_by_keys(home, command, requester)).await?
             } else if let Some(spread) = self.known_spread(command) {
-                Box::pin(self.execute_outside_home(command, requester, id, spread, since)).await?
+                Box::pin(self.execute_outside_home(command, requester, identity, spread, since)).await?
             } else {
-                self.execute_under(id, home, command, requester).await?
+                self.execute_under(identity, home, command, requester).await?
             };
             // The leader may know more than this node: that the queue is spread, or that there are queue groups.
             match (Spread::from_reply(&reply), directory.is_in_force()) {
                 (Some(spread), true) => {
-                    let again = Box::pin(self.execute_outside_home(command, requester, id, spread, since)).await?;
+                    let again =
+                        Box::pin(self.execute_outside_home(command, requester, identity, spread, since)).await?;
                     return if has_stored(&reply) { Unavailable::if_throttled(again) } else { Ok(again) };
                 }
                 (None, is_in_force) if is_in_force || !matches!(reply, Err(CommandError::NeedsDirectory)) => {
@@ -244,18 +246,18 @@ impl Dispatcher {
         self.execute_under(None, route, command, requester)
     }
 
-    /// Like [`execute_single_group`](Self::execute_single_group), under this id instead of one of the node.
+    /// Like [`execute_single_group`](Self::execute_single_group), under the id of a router if `identity` covers the command.
     pub(super) fn execute_under(
         &self,
-        id: Option<RequestId>,
+        identity: Option<&RequestIdentity>,
         route: &Route,
         command: &Command,
         requester: Option<&Requester>,
     ) -> impl Future<Output = Result<Reply, Unavailable>> {
         match command {
-            Command::ReceiveMessages { .. } => Either::Left(self.receive_in_group(route, command, requester)),
+            Command::ReceiveMessages { .. } => Either::Left(self.receive_in_group(route, command, requester, identity)),
             _ => Either::Right(async move {
-                let ticket = route.session.begin().with_id(id);
+                let ticket = route.session.begin().with_id(identity.and_then(|it| it.id_for(command)));
                 let routed = RoutedRequest::Execute(command, requester, ticket);
                 self.until_done(route, &routed).await
             }),

@@ -13,6 +13,7 @@ use zonemq_queue::cluster::requester::Requester;
 use zonemq_queue::command::{Command, CommandError, Outcome, Reply};
 use zonemq_queue::ids::{GroupId, QueueKey};
 use zonemq_queue::spread::Spread;
+use zonemq_requests::RequestIdentity;
 
 use super::dispatcher::{Dispatcher, RETRY_PAUSE, Unavailable};
 use super::reach::REACH_CHECK_PAUSE;
@@ -31,6 +32,8 @@ pub(super) struct Partitions<'r> {
     pub(super) queue: &'r QueueKey,
     pub(super) spread: Spread,
     pub(super) by: Option<&'r Requester>,
+    /// The identity of a receive that a regional router can resume at another node.
+    pub(super) identity: Option<&'r RequestIdentity>,
 }
 
 impl<'r> Partitions<'r> {
@@ -67,7 +70,8 @@ impl<'r> Partitions<'r> {
     pub(super) async fn attempt(self, route: &Route, command: &Command) -> Result<LeaderReply, Unavailable> {
         let dispatcher = self.dispatcher;
         let since = Instant::now();
-        let request = RoutedRequest::ToPartition(self.spread, command, self.by, route.session.begin());
+        let ticket = route.session.begin().with_id(self.identity.and_then(|it| it.id_for(command)));
+        let request = RoutedRequest::ToPartition(self.spread, command, self.by, ticket);
         loop {
             match dispatcher.retry_until_reply(route, &request).await? {
                 LeaderReply::Done(Err(CommandError::QueueDoesNotExist | CommandError::NeedsDirectory)) => {}

@@ -12,7 +12,7 @@ use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 use zonemq_queue::command::{Command, CommandError, Outcome, Reply};
 use zonemq_queue::ids::{GroupId, QueueKey};
 use zonemq_queue::time::Seconds;
-use zonemq_requests::Lease;
+use zonemq_requests::{Lease, RequestIdentity};
 
 use super::dispatcher::{Dispatcher, RETRY_PAUSE, Unavailable};
 use super::partitions::{Partitions, done};
@@ -55,9 +55,8 @@ impl Dispatcher {
 impl<'r> Partitions<'r> {
     /// Executes a receive that arrived at `since`.
     pub(super) async fn receive(self, command: &Command, since: Instant) -> Result<Reply, Unavailable> {
-        if resumable::is_resumed()
-            && let Some(reply) = Box::pin(self.reply_of_earlier_attempt(command)).await?
-        {
+        let is_resumed = self.identity.is_some_and(RequestIdentity::is_repeat);
+        if is_resumed && let Some(reply) = Box::pin(self.reply_of_earlier_attempt(command)).await? {
             return Ok(reply);
         }
         let mut routes = self.in_turn();
@@ -74,7 +73,7 @@ impl<'r> Partitions<'r> {
         match first_reply {
             LeaderReply::NothingWithin(wait_time) => {
                 let deadline = since + Duration::from_secs(wait_time.0.into());
-                if resumable::is_resumed() && deadline <= Instant::now() {
+                if is_resumed && deadline <= Instant::now() {
                     // The wait time is over, but the earlier attempt of this resumed receive may have asked no
                     // partition at all.
                     return self.short_poll(command, &routes[1..]).await;
@@ -96,7 +95,7 @@ impl<'r> Partitions<'r> {
     async fn reply_of_earlier_attempt(self, command: &Command) -> Result<Option<Reply>, Unavailable> {
         let may_serve =
             move |it: &Route| it.id.0 == 0 || it.current_report().is_some() || self.dispatcher.groups.reaches(it);
-        let execute = |route: &'r Route, fence| async move {
+        let execute = |route: &'r Route, fence, attempt| async move {
             while !may_serve(route) {
                 if !route.is_new() {
                     return Err(Unavailable::from(NotFenced(route.id.0)));
@@ -104,14 +103,15 @@ impl<'r> Partitions<'r> {
                 sleep(RETRY_PAUSE).await;
             }
             // The fence is an empty delete, for which the caller needs no permission.
-            let own = Partitions { by: None, ..self };
+            let own = Partitions { by: None, identity: Some(&attempt), ..self };
             done(own.attempt_while_served(route, &fence).await?)
         };
         let routes: Vec<&Route> = self.all().collect();
-        let Some((attempt, route)) = resumable::fence_earlier(self.queue, &routes, execute).await? else {
+        let Some((attempt, route)) = resumable::fence_earlier(self.identity, self.queue, &routes, execute).await?
+        else {
             return Ok(None);
         };
-        resumable::scope(Some(attempt), self.execute(route, command)).await.map(Some)
+        Partitions { identity: Some(&attempt), ..self }.execute(route, command).await.map(Some)
     }
 
     /// Moves the partition that has already answered this receive's attempt id, if any, to the front of `routes`. Waits

@@ -8,6 +8,7 @@ use zonemq_queue::command::{Command, Reply};
 use zonemq_queue::ids::QueueKey;
 use zonemq_queue::state::Readiness;
 use zonemq_queue::time::Seconds;
+use zonemq_requests::{RequestIdentity, RouterId};
 
 use super::dispatcher::{Dispatcher, Unavailable};
 use super::resumable;
@@ -28,11 +29,12 @@ impl Dispatcher {
         &self,
         command: &Command,
         requester: Option<&Requester>,
+        identity: Option<&RequestIdentity>,
         queue: &QueueKey,
         wait_time: Option<Seconds>,
         max_messages: u64,
     ) -> Result<Reply, Unavailable> {
-        if resumable::is_resumed() && self.wait_time(queue, wait_time) == Some(Seconds(0)) {
+        if identity.is_some_and(RequestIdentity::is_repeat) && self.wait_time(queue, wait_time) == Some(Seconds(0)) {
             return Err(Unavailable::because(
                 "Another node failed during this receive. Messages that it may have received become visible again \
                  after their visibility timeout. Try again.",
@@ -41,10 +43,10 @@ impl Dispatcher {
         let receive = async move {
             match self.large_response(queue, max_messages) {
                 Some(bytes) => {
-                    let dispatch = move || self.dispatch(command, requester, None);
+                    let dispatch = move || self.dispatch(command, requester, identity);
                     Box::pin(self.with_response_memory((queue, max_messages), bytes, dispatch)).await
                 }
-                None => self.dispatch(command, requester, None).await,
+                None => self.dispatch(command, requester, identity).await,
             }
         };
         // A receive can take any number of attempts, each with a request timeout of its own, so it needs an overall
@@ -55,7 +57,7 @@ impl Dispatcher {
                 Ok(Ok(it)) if it.is_fence() => Err(Unavailable::because("This receive has moved to another node.")),
                 reply => reply,
             },
-            () = self.until_overdue(queue, wait_time) => Err(Unavailable::because(
+            () = self.until_overdue(queue, wait_time, identity) => Err(Unavailable::because(
                 "The receive did not finish within its wait time and the request timeout. Messages that it may have \
                  received become visible again after their visibility timeout. Try again.",
             )),
@@ -72,8 +74,8 @@ impl Dispatcher {
     }
 
     /// Resolves when a receive that has just arrived has used up its wait time and the request timeout.
-    async fn until_overdue(&self, queue: &QueueKey, requested: Option<Seconds>) {
-        let overdue = resumable::start() + self.request_timeout + ATTEMPT_FAILS_FIRST;
+    async fn until_overdue(&self, queue: &QueueKey, requested: Option<Seconds>, identity: Option<&RequestIdentity>) {
+        let overdue = resumable::start(identity) + self.request_timeout + ATTEMPT_FAILS_FIRST;
         // Twice, because this node may not have applied a change of the queue's wait time yet.
         for _ in 0..2 {
             sleep_until(overdue + longest_wait(self.wait_time(queue, requested))).await;
@@ -86,32 +88,35 @@ impl Dispatcher {
         route: &Route,
         command: &Command,
         requester: Option<&Requester>,
+        identity: Option<&RequestIdentity>,
     ) -> Result<Reply, Unavailable> {
-        let since = resumable::start();
+        let id = identity.and_then(|it| it.id_for(command));
+        let since = resumable::start(identity);
         if let Command::ReceiveMessages { queue, .. } = command
-            && resumable::is_resumed()
+            && identity.is_some_and(RequestIdentity::is_repeat)
         {
             let session = &route.session;
-            let execute = |route, fence| async move {
-                let routed = RoutedRequest::Execute(&fence, None, session.begin());
+            let execute = |route, fence, attempt: RequestIdentity| async move {
+                let routed = RoutedRequest::Execute(&fence, None, session.begin().with_id(attempt.id_for(&fence)));
                 self.until_done(route, &routed).await
             };
-            if let Some((attempt, _)) = Box::pin(resumable::fence_earlier(queue, &[route], execute)).await? {
-                let routed = RoutedRequest::Execute(command, requester, session.begin());
-                return Box::pin(resumable::scope(Some(attempt), self.until_done(route, &routed))).await;
+            if let Some((attempt, _)) = Box::pin(resumable::fence_earlier(identity, queue, &[route], execute)).await? {
+                let routed =
+                    RoutedRequest::Execute(command, requester, session.begin().with_id(attempt.id_for(command)));
+                return Box::pin(self.until_done(route, &routed)).await;
             }
         }
         if should_wait_first(route, command, requester) {
             self.groups.of_cluster().admission.admitted().await;
         } else {
-            let routed = RoutedRequest::Execute(command, requester, route.session.begin());
+            let routed = RoutedRequest::Execute(command, requester, route.session.begin().with_id(id));
             match self.retry_until_reply(route, &routed).await? {
                 LeaderReply::Done(reply) => return Ok(reply),
                 LeaderReply::NothingYet => Pace::since(since).after_empty_attempt().await,
                 other => return Err(Unavailable::unexpected(&other)),
             }
         }
-        Box::pin(self.long_poll(route, command, requester, since)).await
+        Box::pin(self.long_poll(route, command, requester, id, since)).await
     }
 
     /// Hands a receive to the leader, which executes it once there is a message.
@@ -120,9 +125,10 @@ impl Dispatcher {
         route: &Route,
         command: &Command,
         requester: Option<&Requester>,
+        id: Option<RouterId>,
         since: Instant,
     ) -> Result<Reply, Unavailable> {
-        let mut ticket = route.session.begin_alone();
+        let mut ticket = route.session.begin_alone().with_id(id);
         let mut pace = Pace::since(since);
         loop {
             let routed = RoutedRequest::LongPoll {
@@ -135,7 +141,7 @@ impl Dispatcher {
             };
             match self.retry_until_reply(route, &routed).await? {
                 LeaderReply::Done(reply) => return Ok(reply),
-                LeaderReply::NothingYet => ticket = route.session.begin_alone(),
+                LeaderReply::NothingYet => ticket = route.session.begin_alone().with_id(id),
                 LeaderReply::Ready => {}
                 other => return Err(Unavailable::unexpected(&other)),
             }

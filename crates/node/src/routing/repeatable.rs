@@ -17,29 +17,30 @@ use tokio::time::{Instant, sleep_until};
 use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_queue::cluster::requester::Requester;
 use zonemq_queue::command::{Command, CommandError, Reply};
-use zonemq_queue::ids::RequestId;
 use zonemq_queue::spread::Spread;
-use zonemq_requests::{Lease, Repeatable};
+use zonemq_requests::{Lease, Repeatable, RequestIdentity};
 
 use super::dispatcher::{Dispatcher, Unavailable};
 
 impl Dispatcher {
-    /// Executes a command for a spread queue. `id` is that of a regional router, which may have repeated the command.
+    /// Executes a command for a spread queue. `identity` is from a regional router, which may have repeated the command.
     pub(super) async fn execute_outside_home(
         &self,
         command: &Command,
         requester: Option<&Requester>,
-        id: Option<RequestId>,
+        identity: Option<&RequestIdentity>,
         spread: Spread,
         since: Instant,
     ) -> Result<Reply, Unavailable> {
-        if let Some(lease) = id.and_then(|_| Lease::current())
+        if let Some(identity @ RequestIdentity::Other(_)) = identity
+            && identity.id_for(command).is_some()
+            && let Some(lease) = Lease::current()
             && !is_injected(Bug::LateAttemptLeavesTheHome)
         {
             let admitted = self.groups.spread_sightings.admit(spread.id, &lease).await;
             admitted.map_err(|_| Unavailable::because("The regional router has given up this request."))?;
         }
-        self.execute_spread(command, requester, spread, since).await
+        self.execute_spread(command, requester, identity, spread, since).await
     }
 
     /// Executes the command of a request that another node may have executed.
@@ -53,7 +54,8 @@ impl Dispatcher {
             return self.execute_borrowed(command, requester).await;
         }
         let refusal = || Unavailable::because(Repeatable::REFUSAL);
-        let id = repeat.id_for(command).ok_or_else(refusal)?;
+        let identity = RequestIdentity::Other(*repeat);
+        identity.id_for(command).ok_or_else(refusal)?;
         let first_lease_ends = Instant::now() + repeat.first_lease;
         if !self.groups.is_sharded() {
             // The first node may have known of queue groups that this one has yet to hear of.
@@ -81,9 +83,9 @@ impl Dispatcher {
                 self.await_channels(command).await?;
             }
         }
-        let id = (!is_injected(Bug::RepeatedUnderANewId)).then_some(id);
+        let identity = (!is_injected(Bug::RepeatedUnderANewId)).then_some(&identity);
         let requester = requester.filter(|by| by.verified.is_some());
-        let reply = self.execute_under(id, home, command, requester).await?;
+        let reply = self.execute_under(identity, home, command, requester).await?;
         if Spread::from_reply(&reply).is_some() || reply == Err(CommandError::NeedsDirectory) {
             return Err(refusal());
         }

@@ -12,7 +12,6 @@ use zonemq_edge::body_memory::large_size;
 
 use super::dispatcher::{Dispatcher, RETRY_PAUSE, Unavailable};
 use super::forwarding;
-use super::resumable;
 use super::route::Route;
 use super::routed_request::RoutedRequest;
 use super::ways::MAX_RELAYS;
@@ -110,14 +109,13 @@ impl Dispatcher {
             }
             _ => None,
         };
-        let mut request = match with_new_id.as_ref().unwrap_or(routed).request() {
+        let request = match with_new_id.as_ref().unwrap_or(routed).request() {
             LeaderRequest::LongPoll(mut poll) if is_injected(Bug::LongPollUnderANewId) => {
                 poll.request = route.session.begin_alone().request(poll.request.command);
                 LeaderRequest::LongPoll(poll)
             }
             request => request,
         };
-        resumable::identify(&mut request);
         forwarding::to_leader((&self.groups, &self.peers), route, leader, request, MAX_RELAYS).await
     }
 

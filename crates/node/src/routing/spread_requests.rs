@@ -13,6 +13,7 @@ use zonemq_queue::command::{Command, CommandError, Cooldown, Outcome, Reply};
 use zonemq_queue::ids::{GroupId, MessageKey};
 use zonemq_queue::messages::redrive::move_task::MoveTask;
 use zonemq_queue::spread::Spread;
+use zonemq_requests::RequestIdentity;
 
 use super::dispatcher::{Dispatcher, Unavailable, has_stored};
 use super::partitions::{Partitions, done, pick, split};
@@ -71,19 +72,21 @@ impl Dispatcher {
         &self,
         command: &Command,
         by: Option<&Requester>,
+        identity: Option<&RequestIdentity>,
         mut spread: Spread,
         since: Instant,
     ) -> Result<Reply, Unavailable> {
         let Some(queue) = command.queue() else {
             return Ok(Err(CommandError::QueueDoesNotExist));
         };
+        let identity = identity.and_then(RequestIdentity::if_receive);
         let mut is_stored_in_part = false;
         loop {
-            let partitions = Partitions { dispatcher: self, queue, spread, by };
+            let partitions = Partitions { dispatcher: self, queue, spread, by, identity };
             let mut reply = partitions.serve(command, since).await?;
             if reply == Err(CommandError::QueueDoesNotExist) {
                 // There may be another queue of this name by now.
-                reply = self.execute_single_group(partitions.home(), command, by).await?;
+                reply = self.execute_under(identity, partitions.home(), command, by).await?;
             }
             // Only FIFO sends are refused in part. When they are repeated, their accepted messages count as
             // duplicates.
@@ -105,7 +108,7 @@ impl Dispatcher {
         if let Some((queue, spread)) = command.queue().zip(self.known_spread(command))
             && self.groups.is_sharded()
         {
-            let partitions = Partitions { dispatcher: self, queue, spread, by };
+            let partitions = Partitions { dispatcher: self, queue, spread, by, identity: None };
             let reply = partitions.execute(partitions.home(), command).await?;
             if reply != Err(CommandError::QueueDoesNotExist) {
                 return Ok(reply);
@@ -125,7 +128,7 @@ impl Dispatcher {
         let Some(spread) = self.known_spread(&list) else {
             return Ok(false);
         };
-        let listed = self.execute_spread(&list, None, spread, Instant::now()).await?;
+        let listed = self.execute_spread(&list, None, None, spread, Instant::now()).await?;
         Ok(matches!(listed, Ok(Outcome::MoveTasks(tasks)) if tasks.iter().any(MoveTask::is_running)))
     }
 

@@ -12,7 +12,7 @@ use bytes::{Buf, BufMut, Bytes, BytesMut};
 use tokio::io::{AsyncRead, AsyncReadExt};
 use zonemq_bug_injection::{Limit, limit};
 use zonemq_queue::cluster::requester::Transport;
-use zonemq_requests::Identity;
+use zonemq_requests::RequestIdentity;
 
 use crate::caller::{self, Caller, RouterGrant};
 
@@ -164,7 +164,7 @@ pub(super) fn put_request(bytes: &mut Vec<u8>, caller: &Caller, request: &Reques
     bytes.put_u8((caller.transport == Transport::Tls).into());
     bytes.put_u16(caller.port);
     put_grant(bytes, caller.grant);
-    for number in caller.identity.map_or([0; 4], Identity::to_numbers) {
+    for number in caller.identity.map_or([0; 4], RequestIdentity::to_numbers) {
         bytes.put_u64(number);
     }
     put_field(bytes, target(request).as_bytes());
@@ -184,7 +184,7 @@ pub fn read_request(mut content: Bytes) -> Option<(Caller, Request<Bytes>)> {
         },
         port: content.try_get_u16().ok()?,
         grant: Some(read_grant(&mut content)?),
-        identity: Identity::from_numbers(read_numbers(&mut content)?),
+        identity: RequestIdentity::from_numbers(read_numbers(&mut content)?),
     };
     let mut request = Request::new(Bytes::new());
     *request.method_mut() = Method::POST;
@@ -285,7 +285,7 @@ mod tests {
             transport: Transport::Tls,
             port: 3,
             grant: Some(RouterGrant { lease: 0, at_millis: 4, valid_millis: 5 }),
-            identity: Identity::from_numbers([6, 7, 1, 9]),
+            identity: RequestIdentity::from_numbers([6, 7, 1, 9]),
         }
     }
 
