@@ -125,6 +125,7 @@ pub(crate) const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
             "zonemq-report",
             "zonemq-scenario",
             "zonemq-signature",
+            "zonemq-sqs",
             "zonemq-trigger",
             "zonemq-workload",
             "zonemq-world",

@@ -15,7 +15,7 @@ use tokio::sync::mpsc;
 use tokio::time::sleep;
 use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_edge::body_memory::NO_MEMORY_FOR_RESPONSE;
-use zonemq_edge::early_close::CloseGuard;
+use zonemq_edge::early_close::{CloseGuard, SENDS};
 use zonemq_edge::emulator::config::OtherServices;
 use zonemq_edge::emulator::connections::EmulatorConnections;
 use zonemq_edge::emulator::forwarding::{Forwarding, ServiceCall, is_for_other_service};
@@ -26,14 +26,13 @@ use zonemq_edge::plain_http::PlainHttp;
 use zonemq_edge::refusal::Refusal;
 use zonemq_edge::request_body::RequestBodies;
 use zonemq_requests::RequestIdentity;
-use zonemq_sqs::{Denial, transport};
+use zonemq_sqs::{Denial, is_for_queues_or_topics, named_operation, transport};
 use zonemq_world::{AnyWorld, World};
 
 use crate::attempt::{Content, Nodes};
 use crate::caller::Caller;
 use crate::link::client::NoResponse;
 use crate::link::frame;
-use crate::operations::{is_for_queues_or_topics, is_send};
 use crate::ranking::Reach;
 use crate::repeats::{Attempts, Sessions};
 use crate::standby::Standby;
@@ -92,7 +91,8 @@ impl Forwarder {
             }
         };
         let mut guard = Some(guard);
-        CloseGuard::keep_if(&mut guard, is_send(&request)).await;
+        let is_send = named_operation(&request).is_some_and(|it| SENDS.contains(&&*it));
+        CloseGuard::keep_if(&mut guard, is_send).await;
         let is_own = is_own_path(request.uri().path());
         let pending = match self.traffic.as_ref().filter(|_| !is_own) {
             Some(traffic) => Some(Box::pin(Pending::begin(traffic, &request)).await),

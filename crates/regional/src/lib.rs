@@ -28,7 +28,6 @@ pub mod link;
 pub mod probe;
 
 pub mod caller;
-mod operations;
 mod response_memory;
 mod traffic;
 

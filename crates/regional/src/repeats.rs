@@ -18,9 +18,9 @@ use tokio::time::Instant;
 use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_edge::emulator::bridge;
 use zonemq_requests::{LoneTicket, Repeatable, RequestIdentity, Resumable, Session};
+use zonemq_sqs::named_operation;
 use zonemq_world::Random;
 
-use crate::operations::is_receive;
 use crate::upstream::Upstream;
 
 /// A receive is not resumed once it is this old: the longest wait time (20 s) plus the default request timeout.
@@ -49,7 +49,7 @@ impl Sessions {
         if has_chaos && !agent().is_some_and(|it| it.starts_with(bridge::AGENT.as_bytes())) {
             return None;
         }
-        let is_receive = is_receive(request);
+        let is_receive = named_operation(request).is_some_and(|it| it == "ReceiveMessage");
         let session = if is_receive { &self.of_receives } else { self.of_others.as_ref()? };
         (!is_injected(Bug::LateRequestExecuted)).then(|| Attempts {
             ticket: session.begin_alone(),

@@ -4,12 +4,11 @@ use ::http::Request;
 use bytes::Bytes;
 use percent_encoding::percent_decode_str;
 use serde_json::Value;
+use zonemq_sqs::named_operation;
 
 /// The name of a request's operation. It has only letters, because it is printed.
 pub(super) fn operation(request: &Request<Bytes>) -> String {
-    let target = request.headers().get("x-amz-target");
-    let target = target.and_then(|it| Some(it.to_str().ok()?.rsplit('.').next()?.to_owned()));
-    let name = target.or_else(|| of_request(request, "Action").pop());
+    let name = named_operation(request).map(String::from);
     let is_name = |name: &String| name.len() < 64 && name.bytes().all(|it| it.is_ascii_alphabetic());
     name.filter(is_name).unwrap_or_else(|| "other requests".to_owned())
 }
