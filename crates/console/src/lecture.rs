@@ -28,7 +28,7 @@ fn joined(module: &str) -> String {
     for line in module.lines() {
         is_import |= line.starts_with("import ");
         if !is_import {
-            text.push_str(line.strip_prefix("export ").unwrap_or(line));
+            text.push_str(line.trim_prefix("export "));
             text.push('\n');
         }
         is_import &= !line.ends_with(';');

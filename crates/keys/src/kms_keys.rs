@@ -77,7 +77,7 @@ impl KmsKeys {
 pub fn master_key_name(named: &str) -> &str {
     let resource = named.strip_prefix("arn:").and_then(|rest| rest.splitn(5, ':').last());
     let name = resource.unwrap_or(named);
-    name.strip_prefix("key/").unwrap_or(name)
+    name.trim_prefix("key/")
 }
 
 #[cfg(test)]

@@ -4,7 +4,6 @@
 //! The task that reads a link never waits for a call, since an injected fault can hold one for ever.
 
 use std::collections::BTreeMap;
-use std::convert::Infallible;
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
@@ -63,7 +62,7 @@ async fn serve_one(
     endpoints: Arc<Endpoints>,
     mut accepted: Accepted,
     stopping: watch::Receiver<bool>,
-) -> io::Result<Infallible> {
+) -> io::Result<!> {
     let challenge = endpoints.node.world.random().next_u128();
     handshake::verify(&mut accepted.stream, &endpoints.router_keys, challenge).await?;
     // The timeout for a request header has limited the handshake, and ends here.
@@ -112,7 +111,7 @@ struct Link {
 }
 
 impl Link {
-    async fn keep_reading(self: &Arc<Self>, mut reader: FrameReader<ReadHalf<AnyStream>>) -> io::Result<Infallible> {
+    async fn keep_reading(self: &Arc<Self>, mut reader: FrameReader<ReadHalf<AnyStream>>) -> io::Result<!> {
         loop {
             // A router that reads no responses gets no further ones.
             self.outbox.until_less_than(FULL_BYTES).await;

@@ -122,7 +122,7 @@ fn hash(account: &str, region: &str, name: &str) -> u64 {
 /// A name without `.fifo`, and without the ending that sets a dead-letter queue apart from its source. So most dead
 /// letters stay in their group.
 fn stem(name: &str) -> &[u8] {
-    let name = name.strip_suffix(".fifo").unwrap_or(name).as_bytes();
+    let name = name.trim_suffix(".fifo").as_bytes();
     match name.split_last_chunk::<4>() {
         Some((stem, [b'-' | b'_', ending @ ..])) if ending.eq_ignore_ascii_case(b"dlq") => stem,
         _ => name,

@@ -243,7 +243,7 @@ fn zone_or_node(text: &str) -> Option<Target> {
     if let Some(name) = text.strip_prefix("zone:") {
         return (!name.is_empty()).then(|| Target::Zone(name.to_owned()));
     }
-    let number = text.strip_prefix('n').unwrap_or(text);
+    let number = text.trim_prefix('n');
     number.parse().ok().map(Target::Node)
 }
 

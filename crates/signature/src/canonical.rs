@@ -60,8 +60,8 @@ impl<'r> Canonical<'r> {
 /// Normalizes a path: `/a/./b/../c//d` becomes `/a/c/d`.
 fn without_dots(path: &str) -> Cow<'_, str> {
     let is_simple = |part: &str| !matches!(part, "" | "." | "..");
-    let inner = path.strip_prefix('/').unwrap_or(path);
-    let inner = inner.strip_suffix('/').unwrap_or(inner);
+    let inner = path.trim_prefix('/');
+    let inner = inner.trim_suffix('/');
     if inner.is_empty() && path.len() <= 1 || inner.split('/').all(is_simple) {
         return Cow::Borrowed(path);
     }

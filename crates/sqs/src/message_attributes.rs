@@ -245,7 +245,7 @@ pub fn is_number(text: &str) -> bool {
 }
 
 fn without_sign(number: &str) -> &str {
-    number.strip_prefix(['+', '-']).unwrap_or(number)
+    number.trim_prefix(['+', '-'])
 }
 
 #[cfg(test)]

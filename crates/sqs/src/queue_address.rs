@@ -52,13 +52,13 @@ pub(crate) fn own_queue(name: &str, caller: &Caller<'_>) -> QueueKey {
 /// The name of the queue in a URL of any form that ElasticMQ, LocalStack or moto accept: the last part of its path.
 pub fn name_in_emulator_url(url: &str) -> Option<&str> {
     let path = url.split_once("://").map_or(url, |(_, rest)| rest);
-    let (_, name) = split_last_segment(path.strip_suffix('/').unwrap_or(path))?;
+    let (_, name) = split_last_segment(path.trim_suffix('/'))?;
     is_queue_name(name).then_some(name)
 }
 
 /// Whether this is a valid name for a standard or FIFO queue.
 pub(crate) fn is_queue_name(name: &str) -> bool {
-    let stem = name.strip_suffix(".fifo").unwrap_or(name);
+    let stem = name.trim_suffix(".fifo");
     is_identifier(stem) && name.len() <= limits::QUEUE_NAME_CHARACTERS
 }
 
@@ -99,7 +99,7 @@ impl<'u> Address<'u> {
 
     /// Reads the end of a path, which may have a trailing slash, and `/queue/<region>` before the account.
     fn in_path(path: &'u str) -> Option<Address<'u>> {
-        let path = path.strip_suffix('/').unwrap_or(path);
+        let path = path.trim_suffix('/');
         let (path, name) = split_last_segment(path)?;
         let (path, account) = split_last_segment(path)?;
         let region = split_last_segment(path).and_then(|(path, region)| path.ends_with("/queue").then_some(region));

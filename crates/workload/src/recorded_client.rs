@@ -113,7 +113,7 @@ impl Names {
     /// The queue's name in the history, from its ARN.
     fn queue_of(&self, arn: &str) -> String {
         let name = arn.rsplit(':').next().unwrap_or_default();
-        name.strip_prefix(&self.prefix).unwrap_or(name).to_owned()
+        name.trim_prefix(&self.prefix).to_owned()
     }
 }
 

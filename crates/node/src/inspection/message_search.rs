@@ -46,7 +46,7 @@ impl Search {
 fn compact(text: &str) -> String {
     let mut compact = String::with_capacity(text.len());
     for part in text.split_inclusive(PUNCTUATION) {
-        let word = part.strip_suffix(PUNCTUATION).unwrap_or(part);
+        let word = part.trim_suffix(PUNCTUATION);
         compact.push_str(word.trim());
         compact.push_str(&part[word.len()..]);
     }

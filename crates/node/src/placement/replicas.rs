@@ -5,7 +5,6 @@
 //! this node, with a term that is not behind the replica's, and a commit index that covers the replica's whole log.
 
 use std::collections::BTreeMap;
-use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -225,7 +224,7 @@ impl ReplicaSupervisor {
 
     /// Keeps telling the dispatcher who leads the group: the leader with the highest term, according to the local replica or to
     /// the reports of other nodes. The replica knows it first, unless it is behind or no longer a member.
-    async fn publish_leader(&self, replica: Option<&Group>) -> Infallible {
+    async fn publish_leader(&self, replica: Option<&Group>) -> ! {
         let mut reports = self.route().report.subscribe();
         let (_none, unknown) = watch::channel(Leadership::default());
         let mut own = replica.map_or(unknown, Group::leadership);

@@ -6,7 +6,6 @@
 //! step, and a former leader does no harm. Channels are served concurrently, so a group without a majority holds up no
 //! other.
 
-use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -167,7 +166,7 @@ impl Channel<'_> {
 
     /// Runs beside a delivery. Tells the other nodes if this group's channels lag. After [`LONGEST_WAIT`] without
     /// progress, marks the channel as stalled, which releases the replies that wait for it.
-    async fn report_lag(&self, last_progress: Instant) -> Infallible {
+    async fn report_lag(&self, last_progress: Instant) -> ! {
         self.dispatcher.groups.announce_lag(self.from);
         sleep_until(last_progress + LONGEST_WAIT / 2).await;
         self.dispatcher.groups.announce_lag(self.from);

@@ -4,7 +4,6 @@
 //! not known and the reply does not fit, the dispatcher drops the reply, and asks for it again under the same id when there
 //! is room.
 
-use std::convert::Infallible;
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
@@ -61,7 +60,7 @@ impl Dispatcher {
 
     /// Keeps the reservation only while a large response is still likely. If other receivers were faster, this one may
     /// wait for a long time, and must not hold up the next. Never returns.
-    async fn keep_while_likely(&self, reserved: Reservation, queue: &QueueKey, max_messages: u64) -> Infallible {
+    async fn keep_while_likely(&self, reserved: Reservation, queue: &QueueKey, max_messages: u64) -> ! {
         let end = Instant::now() + LONGEST_RESERVATION;
         while self.large_response(queue, max_messages).is_some() && Instant::now() < end {
             sleep(RESERVATION_CHECK_INTERVAL).await;

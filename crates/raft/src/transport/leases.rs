@@ -8,7 +8,6 @@
 //! A *grant* says that the caller was still waiting at a certain time. That time is on this node's clock, and derived
 //! from a reading that has already travelled to the caller, so a delay can only make a grant look older, never newer.
 
-use std::convert::Infallible;
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -95,7 +94,7 @@ impl Leases {
     pub(crate) async fn keep_renewing<F: Future<Output = Option<RenewalReply>>>(
         &self,
         ask: impl Fn(RenewalRequest) -> F,
-    ) -> Infallible {
+    ) -> ! {
         let mut extra = Duration::ZERO;
         loop {
             while self.state.lock().calls.is_empty() {

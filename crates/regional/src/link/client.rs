@@ -261,7 +261,7 @@ impl Driver {
         tokio::select! {
             biased;
             failed = reading => {
-                let Err::<std::convert::Infallible, _>(error) = failed;
+                let Err::<!, _>(error) = failed;
                 error
             }
             error = link.outbox.keep_writing() => error,

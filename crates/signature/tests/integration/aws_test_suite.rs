@@ -39,7 +39,7 @@ fn parsed(text: &str) -> Request<Bytes> {
     let mut lines = head.lines();
     let first = lines.next().expect("a first line");
     let (method, rest) = first.split_once(' ').expect("a method");
-    let mut request = Request::builder().method(method).uri(rest.strip_suffix(" HTTP/1.1").unwrap_or(rest));
+    let mut request = Request::builder().method(method).uri(rest.trim_suffix(" HTTP/1.1"));
     for line in lines.filter(|line| !line.is_empty()) {
         let (name, value) = line.split_once(':').expect("a header");
         request = request.header(name, value.trim());

@@ -91,7 +91,7 @@ fn next_line(text: &mut dyn BufRead, number: usize) -> io::Result<Option<String>
     if number > MAX_LINES {
         return Err(invalid(format!("it has more than {MAX_LINES} lines")));
     }
-    let line = line.strip_prefix(UTF_8_MARK).unwrap_or(&line);
+    let line = line.trim_prefix(UTF_8_MARK);
     match std::str::from_utf8(line.trim_ascii_end()) {
         Ok(line) => Ok(Some(line.to_owned())),
         Err(_) => Err(invalid(format!("line {number} is not UTF-8: save it as UTF-8"))),

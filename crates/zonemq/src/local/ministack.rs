@@ -4,6 +4,7 @@
 use std::ffi::OsString;
 use std::fs;
 use std::io::ErrorKind;
+use std::mem::DropGuard;
 use std::net::{Ipv4Addr, TcpListener};
 use std::os::fd::OwnedFd;
 use std::path::{Path, PathBuf};
@@ -95,16 +96,6 @@ pub(crate) struct Launch {
     is_on_demand: bool,
 }
 
-/// Kills the process and its functions when it is dropped.
-struct ProcessGroup(Pid);
-
-impl Drop for ProcessGroup {
-    fn drop(&mut self) {
-        // An error means that all of its processes have ended.
-        let _ = killpg(self.0, Signal::SIGKILL);
-    }
-}
-
 impl Launch {
     /// `None` unless the cluster's options ask for `MiniStack`. They are replaced by its address.
     pub(crate) fn prepare(
@@ -168,7 +159,9 @@ impl Launch {
         drop(self.command);
         let mut process = process.context("its Python cannot be started")?;
         let group = process.id().and_then(|id| i32::try_from(id).ok());
-        let _group = group.filter(|_| self.lifetime == Lifetime::FollowsUp).map(|it| ProcessGroup(Pid::from_raw(it)));
+        // The guard kills the process and its functions. An error means that all of them have ended.
+        let kill = |group| _ = killpg(Pid::from_raw(group), Signal::SIGKILL);
+        let _group = group.filter(|_| self.lifetime == Lifetime::FollowsUp).map(|it| DropGuard::new(it, kill));
         let mut input = process.stdin.take().context("it has no input")?;
         // If the process has ended already, its status says so.
         let _ = input.write_all(self.settings.as_bytes()).await;

@@ -13,7 +13,7 @@ pub(crate) fn memory_size(text: &str) -> Result<u64, String> {
     let unit = text.trim_start_matches(|it: char| it.is_ascii_digit());
     let number = text[..text.len() - unit.len()].parse::<u64>().ok();
     let unit = unit.trim().to_ascii_lowercase();
-    let unit = unit.strip_suffix('b').unwrap_or(&unit);
+    let unit = unit.trim_suffix('b');
     let (prefix, base) = unit.strip_suffix('i').map_or((unit, 1000_u64), |it| (it, 1024));
     let power = (0..).zip(["", "k", "m", "g", "t"]).find(|(_, it)| *it == prefix);
     let bytes = number.zip(power).and_then(|(number, (power, _))| number.checked_mul(base.pow(power)));

@@ -192,7 +192,7 @@ impl TryFrom<String> for DurationArg {
 
 /// Parses whole seconds: a number, or a time such as `10s` or `2m`.
 pub(crate) fn seconds(text: &str) -> Result<u32, String> {
-    if let Ok(number) = text.strip_suffix('s').unwrap_or(text).parse() {
+    if let Ok(number) = text.trim_suffix('s').parse() {
         return Ok(number);
     }
     let DurationArg(time) = text.parse()?;
@@ -213,7 +213,7 @@ pub(crate) fn queue_groups() -> RangedI64ValueParser<u32> {
 
 /// Parses the name of a node: `n1` or `1`.
 pub(crate) fn node_name(name: &str) -> Result<u64, String> {
-    let number = name.strip_prefix('n').unwrap_or(name);
+    let number = name.trim_prefix('n');
     number.parse().map_err(|_| "expected a node such as n1".to_owned())
 }
 

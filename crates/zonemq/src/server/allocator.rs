@@ -1,6 +1,5 @@
 //! Adapts the allocator, mimalloc, to a server. Its own functions for that need `unsafe`.
 
-use std::convert::Infallible;
 use std::hint::black_box;
 use std::os::unix::process::CommandExt;
 use std::process::Command;
@@ -40,7 +39,7 @@ pub(crate) fn fit_into_data_limit() {
 ///
 /// mimalloc has no thread of its own. It returns free pages after every 10,000 allocations that miss its fast path, so a
 /// server would keep the buffers of its last burst for minutes. This function makes these allocations.
-pub(super) async fn return_free_memory() -> Infallible {
+pub(super) async fn return_free_memory() -> ! {
     loop {
         tokio::time::sleep(PAUSE).await;
         for _ in 0..ALLOCATIONS {

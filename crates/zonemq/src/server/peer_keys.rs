@@ -1,6 +1,5 @@
 //! The keys with which a node authenticates its peers, and encrypts stored data.
 
-use std::convert::Infallible;
 use std::path::Path;
 use std::time::Duration;
 
@@ -83,7 +82,7 @@ pub(crate) fn of_itself(
 
 /// Keeps the fingerprint of the key that decrypts the data in the node's folder, so that a start with another key can
 /// name it.
-pub(crate) async fn note_fingerprint(node: &Node, folder: &Path) -> Infallible {
+pub(crate) async fn note_fingerprint(node: &Node, folder: &Path) -> ! {
     let mut written = last_key(folder);
     let mut pause = KEY_CHECK_PAUSES[0];
     loop {

@@ -3,6 +3,7 @@
 use std::ffi::OsString;
 use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader, Read};
+use std::mem::DropGuard;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::Duration;
@@ -147,27 +148,17 @@ impl ScriptRunner {
         }
         let spawned = command.stdin(Stdio::null()).stdout(io::stderr()).process_group(0).spawn();
         let mut child = spawned.with_context(|| format!("{} cannot be started", program.display()))?;
-        let mut group = ProcessGroup(child.id().and_then(|id| i32::try_from(id).ok()));
+        // The guard kills the script's process group. An error means that the group has ended by itself.
+        let kill = |group| _ = killpg(Pid::from_raw(group), Signal::SIGKILL);
+        let group = child.id().and_then(|id| i32::try_from(id).ok()).map(|it| DropGuard::new(it, kill));
         let Ok(ended) = tokio::time::timeout(SCRIPT_TIMEOUT, child.wait()).await else {
             bail!("it was killed after {} s", SCRIPT_TIMEOUT.as_secs());
         };
-        // What it has started in the background may go on.
-        group.0 = None;
+        // Processes that the script has started in the background may go on.
+        group.map(DropGuard::dismiss);
         let ended = ended?;
         ensure!(ended.success(), "{ended}");
         Ok(())
-    }
-}
-
-/// Kills a process group when it is dropped.
-struct ProcessGroup(Option<i32>);
-
-impl Drop for ProcessGroup {
-    fn drop(&mut self) {
-        if let Some(leader) = self.0 {
-            // The group may have ended by itself.
-            let _ = killpg(Pid::from_raw(leader), Signal::SIGKILL);
-        }
     }
 }
 

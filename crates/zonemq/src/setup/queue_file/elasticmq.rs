@@ -117,7 +117,7 @@ fn is_in_names(byte: u8) -> bool {
 }
 
 fn is_queue_name(name: &str) -> bool {
-    let stem = name.strip_suffix(".fifo").unwrap_or(name);
+    let stem = name.trim_suffix(".fifo");
     !stem.is_empty() && stem.bytes().all(is_in_names) && name.len() <= MAX_NAME_BYTES
 }
 
