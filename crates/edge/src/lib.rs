@@ -26,6 +26,8 @@ pub mod listener;
 mod peeked_stream;
 
 // Which requests are admitted.
+pub mod door;
+
 pub mod local_request;
 pub mod origin_check;
 pub mod plain_http;

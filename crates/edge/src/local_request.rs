@@ -47,9 +47,9 @@ pub enum NotLocal {
 }
 
 /// Rejects requests that were not made by a program on this machine, with one of its local names as host.
-pub fn check_local(caller: SocketAddr, uri: &Uri, headers: &HeaderMap) -> Result<(), NotLocal> {
+pub(crate) fn check_local(caller: IpAddr, uri: &Uri, headers: &HeaderMap) -> Result<(), NotLocal> {
     check_direct(headers)?;
-    if !is_this_machine(caller) {
+    if !caller.to_canonical().is_loopback() {
         return Err(NotLocal::Address);
     }
     if uri.authority().is_none_or(is_local_name) && names_this_machine(headers) { Ok(()) } else { Err(NotLocal::Host) }
@@ -101,7 +101,7 @@ mod tests {
         for (name, value) in headers {
             map.append(HeaderName::from_static(name), value.parse().unwrap());
         }
-        check_local(caller.parse().unwrap(), &Uri::from_static("/"), &map)
+        check_local(caller.parse::<SocketAddr>().unwrap().ip(), &Uri::from_static("/"), &map)
     }
 
     #[test]

@@ -8,9 +8,9 @@
 
 use std::net::IpAddr;
 
-use axum::http::header::{ACCEPT_LANGUAGE, HOST, ORIGIN, USER_AGENT};
+use axum::http::header::{ACCEPT_LANGUAGE, HOST, ORIGIN, REFERER, USER_AGENT};
 use axum::http::uri::Authority;
-use axum::http::{HeaderMap, HeaderName, Method, Request, Uri};
+use axum::http::{HeaderMap, HeaderName, Request, Uri};
 use zonemq_policy::Subnet;
 
 /// Domains that nobody can register: names for one machine or one network, and those of tools for local SQS
@@ -80,7 +80,7 @@ impl OriginCheck {
 
     /// Whether the request comes from a network with operator access, and uses a host name that cannot belong to
     /// another site.
-    pub fn allows_operator(&self, caller: IpAddr, uri: &Uri, headers: &HeaderMap) -> bool {
+    pub(crate) fn allows_operator(&self, caller: IpAddr, uri: &Uri, headers: &HeaderMap) -> bool {
         let is_from_there = self.admin_from.iter().any(|subnet| subnet.contains(caller));
         let host = headers.get(HOST).and_then(|host| host.to_str().ok());
         let named = [host, uri.authority().map(Authority::as_str)];
@@ -90,7 +90,7 @@ impl OriginCheck {
 
     /// Rejects requests with several `Host` headers and, on a loopback address, those whose host may belong to another
     /// site. Returns the `Host` header.
-    pub fn check_host<'r>(&self, uri: &Uri, headers: &'r HeaderMap) -> Result<Option<&'r str>, OriginError> {
+    pub(crate) fn check_host<'r>(&self, uri: &Uri, headers: &'r HeaderMap) -> Result<Option<&'r str>, OriginError> {
         let mut hosts = headers.get_all(HOST).iter();
         let host = hosts.next().map(|host| host.to_str().unwrap_or_default());
         if hosts.next().is_some() {
@@ -107,9 +107,10 @@ impl OriginCheck {
     }
 
     /// Rejects a browser's request for a host that may belong to another site, whose page could read the response.
-    pub fn check_browser<B>(&self, request: &Request<B>) -> Result<(), OriginError> {
+    pub(crate) fn check_browser<B>(&self, request: &Request<B>) -> Result<(), OriginError> {
         let headers = request.headers();
-        if !is_of_browser(request.method(), headers) {
+        let signs = BrowserSigns::of(request);
+        if !signs.names_page && !signs.may_be_script {
             return Ok(());
         }
         let is_announced = |name: &str| {
@@ -129,7 +130,7 @@ impl OriginCheck {
 
     /// Rejects requests from pages of other sites. Such a page shows in `Origin` or `Sec-Fetch-Site`, which clients other
     /// than browsers do not send. Includes [`Self::check_host`].
-    pub fn check(&self, uri: &Uri, headers: &HeaderMap) -> Result<(), OriginError> {
+    pub(crate) fn check(&self, uri: &Uri, headers: &HeaderMap) -> Result<(), OriginError> {
         let host = self.check_host(uri, headers)?;
         let is_own_page = |origin: &str| {
             let site = origin.split_once("://").map_or("", |(_, site)| site);
@@ -155,31 +156,52 @@ impl OriginCheck {
     }
 }
 
-/// Whether a web page may have caused a request.
-///
-/// A page's GET to its own site has no `Origin`, and over plain HTTP no `Sec-Fetch-Site`. Some browsers also let a page
-/// replace `User-Agent`. What remains is `Accept-Language`, which a page can change, but not remove. `fetch` of Node.js
-/// sends it too, but with `Sec-Fetch-Mode` alone, which a page cannot set.
-fn is_of_browser(method: &Method, headers: &HeaderMap) -> bool {
-    let has = |name| headers.contains_key(name);
-    let may_lack_origin = || method.is_safe() || names_mozilla(headers);
-    has(ORIGIN) || has(SEC_FETCH_SITE) || (has(ACCEPT_LANGUAGE) && !has(SEC_FETCH_MODE) && may_lack_origin())
+/// The ways in which a web page may have caused a request, according to its headers.
+struct BrowserSigns {
+    /// The browser says which site the page belongs to.
+    names_page: bool,
+    /// A link or an image, for which browsers name no page over plain HTTP to a host other than localhost. They send
+    /// `Mozilla/` in `User-Agent` together with `Accept-Language`, which other clients that call themselves Mozilla, such as
+    /// PowerShell, do not send.
+    may_be_link: bool,
+    /// A script's GET to its own site, which has no `Origin`, and over plain HTTP no `Sec-Fetch-Site`. Some browsers also let
+    /// a script replace `User-Agent`. What remains is `Accept-Language`, which a script can change, but not remove. `fetch`
+    /// of Node.js sends it too, but with `Sec-Fetch-Mode` alone, which a script cannot set.
+    may_be_script: bool,
 }
 
-fn names_mozilla(headers: &HeaderMap) -> bool {
-    let agent = headers.get(USER_AGENT);
-    agent.is_some_and(|it| it.as_bytes().starts_with(b"Mozilla/"))
-}
-
-/// Rejects a browser's request that does not say which page has caused it. Browsers send such requests for links and
-/// images, over plain HTTP to a host other than localhost. A browser is recognized by `Mozilla/` in `User-Agent` together
-/// with `Accept-Language`, which other clients that call themselves Mozilla, such as PowerShell, do not send.
-pub fn check_page_is_named(headers: &HeaderMap) -> Result<(), OriginError> {
-    let is_browser = names_mozilla(headers) && headers.contains_key(ACCEPT_LANGUAGE);
-    if is_browser && !headers.contains_key(ORIGIN) && !headers.contains_key(SEC_FETCH_SITE) {
-        return Err(OriginError::UnknownPage);
+impl BrowserSigns {
+    fn of<B>(request: &Request<B>) -> BrowserSigns {
+        let has = |name| request.headers().contains_key(name);
+        let is_mozilla = || request.headers().get(USER_AGENT).is_some_and(|it| it.as_bytes().starts_with(b"Mozilla/"));
+        let has_language = has(ACCEPT_LANGUAGE);
+        BrowserSigns {
+            names_page: has(ORIGIN) || has(SEC_FETCH_SITE),
+            may_be_link: has_language && is_mozilla(),
+            may_be_script: has_language && !has(SEC_FETCH_MODE) && (request.method().is_safe() || is_mozilla()),
+        }
     }
-    Ok(())
+}
+
+/// Rejects a browser's request that does not say which page has caused it.
+pub(crate) fn check_page_is_named<B>(request: &Request<B>) -> Result<(), OriginError> {
+    let signs = BrowserSigns::of(request);
+    if signs.may_be_link && !signs.names_page { Err(OriginError::UnknownPage) } else { Ok(()) }
+}
+
+/// Returns the request's headers, with `Origin` filled in from `Referer` for a cross-site request. For an image or a link,
+/// a browser names the page only in `Referer`. A page can omit that header, but cannot name another site in it.
+pub(crate) fn with_origin_of_page<B>(head: &Request<B>) -> HeaderMap {
+    let mut headers = head.headers().clone();
+    let page = || {
+        headers.get(SEC_FETCH_SITE).filter(|it| *it == "cross-site")?;
+        let page: Uri = headers.get(REFERER)?.to_str().ok()?.parse().ok()?;
+        format!("{}://{}", page.scheme()?, page.authority()?).parse().ok()
+    };
+    if let Some(origin) = page() {
+        headers.entry(ORIGIN).or_insert(origin);
+    }
+    headers
 }
 
 /// The host of `host:port`, without the brackets of an IPv6 address.

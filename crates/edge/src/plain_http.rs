@@ -15,7 +15,7 @@ pub enum PlainHttp {
 }
 
 /// Paths that may always be read over plain HTTP, since their content is public.
-pub const PLAIN_HTTP_PATHS: [&str; 6] = [
+pub(crate) const PLAIN_HTTP_PATHS: [&str; 6] = [
     "/health",
     "/health/live",
     "/metrics",
@@ -31,7 +31,7 @@ pub struct TlsRequired;
 
 impl PlainHttp {
     /// Rejects an unencrypted request from another machine, unless plain HTTP is allowed from anywhere.
-    pub fn check(self, caller: IpAddr, request: &Extensions) -> Result<(), TlsRequired> {
+    pub(crate) fn check(self, caller: IpAddr, request: &Extensions) -> Result<(), TlsRequired> {
         let is_fine = self == PlainHttp::FromAnywhere
             || caller.to_canonical().is_loopback()
             || request.get() == Some(&Transport::Tls);

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use axum::http::Uri;
 use zonemq_admin::responses::PeerInfo;
+use zonemq_edge::door::Door;
 use zonemq_edge::emulator::config::OtherServices;
 use zonemq_edge::memory_budget::MemoryBudget;
 use zonemq_edge::origin_check::OriginCheck;
@@ -77,19 +78,20 @@ impl NodeConfig {
         }
     }
 
-    /// The check of the origins and host names in requests to this node.
-    pub(crate) fn origin_check(&self) -> OriginCheck {
+    /// The settings by which this node admits requests.
+    pub(crate) fn door(&self) -> Door {
         let own = self.own().and_then(|it| match &it.api.host {
             Host::Name(name) => Some(name.clone()),
             Host::Ip(_) => None,
         });
         let public = self.public_url.as_ref().and_then(|url| Some(url.parse::<Uri>().ok()?.host()?.to_owned()));
-        OriginCheck {
+        let origins = OriginCheck {
             host_names: self.host_names.clone(),
             announced_names: own.into_iter().chain(public).collect(),
             is_loopback_only: self.api.ip().is_loopback(),
             admin_from: self.admin_from.clone(),
-        }
+        };
+        Door { origins, plain_http: self.plain_http }
     }
 
     /// The state of chaos, if it takes part in requests.

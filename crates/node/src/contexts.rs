@@ -75,7 +75,7 @@ impl Contexts {
         let clock = world.clock().clone();
         let cluster = groups.cluster().clone();
         let authenticator = Arc::new(Authenticator::new(&config, keyring.clone(), clock, cluster));
-        let origin_check = Arc::new(config.origin_check());
+        let door = Arc::new(config.door());
         let readiness = Readiness::new(&config);
         let recorder = &config.recorder;
         let peer_client = PeerClient {
@@ -96,7 +96,7 @@ impl Contexts {
             world: world.clone(),
             config: config.clone(),
             authenticator: authenticator.clone(),
-            origin_check: origin_check.clone(),
+            door: door.clone(),
         });
         let slow_zones = Arc::new(SlowZonesContext::new(config.clone(), dispatcher.clone()));
         let status = Arc::new(StatusContext {
@@ -177,7 +177,7 @@ impl Contexts {
             dispatcher: dispatcher.clone(),
             groups: groups.clone(),
             authenticator: authenticator.clone(),
-            origin_check: origin_check.clone(),
+            door: door.clone(),
             readiness: readiness.clone(),
             disk_monitor: disk_monitor.clone(),
             signer: signer.clone(),

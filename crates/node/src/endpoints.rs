@@ -18,10 +18,10 @@ use http_body_util::Either;
 use hyper::body::Incoming;
 use hyper::service::Service;
 use hyper_util::service::TowerToHyperService;
+use zonemq_edge::door::RequestKind;
 use zonemq_edge::early_close::CloseGuard;
 use zonemq_edge::emulator::forwarding::{self, Forwarding};
 use zonemq_edge::own_paths::is_own_path;
-use zonemq_edge::plain_http::PLAIN_HTTP_PATHS;
 use zonemq_edge::refusal::Refusal;
 use zonemq_edge::request_body::RequestBody;
 use zonemq_keys::RouterKey;
@@ -121,7 +121,7 @@ impl Endpoints {
                 }
                 return Box::pin(emulator.forward(ip, request.map(Body::from))).await.map(Either::Right);
             }
-            if let Err(error) = self.node.origin_check.check_browser(&request)
+            if let Err(error) = self.node.door.admit(RequestKind::Unsigned, ip, &request)
                 && !self.node.authenticator.requires_signatures()
             {
                 return forbidden(&error);
@@ -134,14 +134,7 @@ impl Endpoints {
                 let handling = pin!(handler::handle(&self.node, ip, request, origin.guard, identity));
                 return if origin.is_routed { Lease::scope(lease, handling).await } else { handling.await };
             }
-            let node = &self.node;
-            if let Err(error) = node.origin_check.check_host(request.uri(), request.headers()) {
-                return forbidden(&error);
-            }
-            let plain_http = node.config.plain_http;
-            if !PLAIN_HTTP_PATHS.contains(&request.uri().path())
-                && let Err(error) = plain_http.check(caller.ip(), request.extensions())
-            {
+            if let Err(error) = self.node.door.admit(RequestKind::OwnPath, ip, &request) {
                 return forbidden(&error);
             }
             request.extensions_mut().insert(ConnectInfo(caller));

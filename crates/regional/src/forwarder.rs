@@ -15,14 +15,13 @@ use tokio::sync::mpsc;
 use tokio::time::sleep;
 use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_edge::body_memory::NO_MEMORY_FOR_RESPONSE;
+use zonemq_edge::door::Door;
 use zonemq_edge::early_close::{CloseGuard, SENDS};
 use zonemq_edge::emulator::config::OtherServices;
 use zonemq_edge::emulator::connections::EmulatorConnections;
 use zonemq_edge::emulator::forwarding::{Forwarding, ServiceCall, is_for_other_service};
 use zonemq_edge::failure::{Denied, Failure, request_id};
-use zonemq_edge::origin_check::OriginCheck;
 use zonemq_edge::own_paths::is_own_path;
-use zonemq_edge::plain_http::PlainHttp;
 use zonemq_edge::refusal::Refusal;
 use zonemq_edge::request_body::RequestBodies;
 use zonemq_requests::RequestIdentity;
@@ -49,7 +48,7 @@ pub(crate) struct Forwarder {
     pub(crate) sessions: Sessions,
     pub(crate) request_bodies: RequestBodies,
     pub(crate) traffic: Option<mpsc::Sender<Traffic>>,
-    pub(crate) other_services: Option<(OtherServices, OriginCheck)>,
+    pub(crate) other_services: Option<(OtherServices, Door)>,
     pub(crate) emulator_connections: EmulatorConnections,
 }
 
@@ -60,15 +59,14 @@ impl Forwarder {
         request: Request<Incoming>,
         guard: CloseGuard,
     ) -> Response<Body> {
-        if let Some((to, origin_check)) = &self.other_services
+        if let Some((to, door)) = &self.other_services
             && is_for_other_service(to, &request)
         {
             let forwarding = Forwarding {
                 to,
                 world: &self.world,
                 connections: &self.emulator_connections,
-                origin_check,
-                plain_http: PlainHttp::FromAnywhere,
+                door,
                 failing: self.nodes.choice.borrow().failing_services.clone(),
             };
             let forwarding = forwarding.forward(caller.ip().to_canonical(), request.map(Body::new));

@@ -9,12 +9,14 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 use zonemq_edge::body_memory::BodyMemory;
 use zonemq_edge::connection_limit::ConnectionLimit;
+use zonemq_edge::door::Door;
 use zonemq_edge::emulator::config::OtherServices;
 use zonemq_edge::emulator::connections::EmulatorConnections;
 use zonemq_edge::file_descriptors::FileDescriptors;
 use zonemq_edge::listener::{ListenError, LocalhostListener, listen};
 use zonemq_edge::memory_budget::MemoryBudget;
 use zonemq_edge::origin_check::OriginCheck;
+use zonemq_edge::plain_http::PlainHttp;
 use zonemq_edge::protocols::Protocols;
 use zonemq_edge::request_body::RequestBodies;
 use zonemq_edge::server;
@@ -127,7 +129,10 @@ impl RegionalRouter {
             request_bodies: RequestBodies::new(bodies_bytes),
             traffic: config.traffic,
             emulator_connections: EmulatorConnections::default(),
-            other_services: config.other_services.map(|(to, names)| (to, OriginCheck::of_router(address.ip(), names))),
+            other_services: config.other_services.map(|(to, names)| {
+                let origins = OriginCheck::of_router(address.ip(), names);
+                (to, Door { origins, plain_http: PlainHttp::FromAnywhere })
+            }),
         });
         let answer = move |caller, request, guard| forwarder.clone().answer(caller, request, guard);
         let clients = FileDescriptors::clients_of_router(config.open_files);

@@ -10,8 +10,8 @@ use std::time::Duration;
 
 use axum::BoxError;
 use axum::body::Body;
-use axum::http::header::{CONNECTION, HeaderName, ORIGIN, PROXY_AUTHORIZATION, REFERER, TE, UPGRADE};
-use axum::http::{HeaderMap, Method, Request, Response, StatusCode, Uri};
+use axum::http::header::{CONNECTION, HeaderName, PROXY_AUTHORIZATION, TE, UPGRADE};
+use axum::http::{HeaderMap, Method, Request, Response, StatusCode};
 use bytes::Bytes;
 use http_body_util::Full;
 use serde_json::Value;
@@ -26,9 +26,8 @@ use super::connections::EmulatorConnections;
 use super::failing_services::FailingServices;
 use super::targets::TargetWatch;
 use crate::client::{json_request, send_request};
-use crate::origin_check::OriginCheck;
+use crate::door::{Door, RequestKind};
 use crate::own_paths::{is_own_path, only_resembles_own_path};
-use crate::plain_http::PlainHttp;
 use crate::request_body::discard;
 
 /// The paths that reset moto, `MiniStack` and LocalStack.
@@ -69,10 +68,8 @@ pub struct Forwarding<'a> {
     pub world: &'a AnyWorld,
     /// The idle connections to the emulator.
     pub connections: &'a EmulatorConnections,
-    /// Decides which web pages may call the emulator.
-    pub origin_check: &'a OriginCheck,
-    /// Callers that may use plain HTTP.
-    pub plain_http: PlainHttp,
+    /// Decides which requests may reach the emulator.
+    pub door: &'a Door,
     /// The services that the fault `fail-service` hits.
     pub failing: FailingServices,
 }
@@ -101,14 +98,7 @@ impl Forwarding<'_> {
         let head = head_of(&request);
         let error = |status, code, why: String| OtherService::error(&head, status, code, &why).map(Body::from);
         let refused = |why| error(StatusCode::FORBIDDEN, "AccessDenied", why);
-        if let Err(error) = self
-            .origin_check
-            .check(request.uri(), &with_origin_of_page(&head))
-            .and_then(|()| self.origin_check.check_browser(&head))
-        {
-            return refused(error.to_string());
-        }
-        if let Err(error) = self.plain_http.check(caller, request.extensions()) {
+        if let Err(error) = self.door.admit(RequestKind::OtherService, caller, &request) {
             return refused(error.to_string());
         }
         if let Err(why) = self.check_caller(caller) {
@@ -202,21 +192,6 @@ impl Forwarding<'_> {
         *response.version_mut() = axum::http::Version::default();
         Ok(response)
     }
-}
-
-/// Returns the request's headers, with `Origin` filled in from `Referer` for a cross-site request. For an image or a link,
-/// a browser names the page only in `Referer`. A page can omit that header, but cannot name another site in it.
-fn with_origin_of_page(head: &Request<Bytes>) -> HeaderMap {
-    let mut headers = head.headers().clone();
-    let page = || {
-        headers.get("sec-fetch-site").filter(|it| *it == "cross-site")?;
-        let page: Uri = headers.get(REFERER)?.to_str().ok()?.parse().ok()?;
-        format!("{}://{}", page.scheme()?, page.authority()?).parse().ok()
-    };
-    if let Some(origin) = page() {
-        headers.entry(ORIGIN).or_insert(origin);
-    }
-    headers
 }
 
 /// Removes the hop-by-hop headers, which a proxy must not pass on.

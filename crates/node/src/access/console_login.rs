@@ -3,12 +3,11 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use axum::extract::{ConnectInfo, State};
+use axum::extract::{ConnectInfo, Request, State};
+use axum::http::StatusCode;
 use axum::http::header::SET_COOKIE;
-use axum::http::{Extensions, HeaderMap, StatusCode, Uri};
 use axum::response::{IntoResponse, Redirect, Response};
-use zonemq_edge::local_request::is_this_machine;
-use zonemq_queue::cluster::requester::Transport;
+use zonemq_edge::door::RequestKind;
 
 use super::context::AccessContext;
 
@@ -16,19 +15,14 @@ use super::context::AccessContext;
 pub(crate) async fn log_in(
     State(node): State<Arc<AccessContext>>,
     ConnectInfo(caller): ConnectInfo<SocketAddr>,
-    uri: Uri,
-    headers: HeaderMap,
-    extensions: Extensions,
+    request: Request,
 ) -> Response {
-    let is_private = is_this_machine(caller)
-        || extensions.get() == Some(&Transport::Tls)
-        || node.origin_check.allows_operator(caller.ip().to_canonical(), &uri, &headers);
-    if !is_private {
+    if node.door.admit(RequestKind::ConsoleLogin, caller.ip(), &request).is_err() {
         let sentence = "over plain HTTP, others on the network could take over the console session: use https:// in \
                         the link if the node has a certificate, or connect through `ssh -L`\n";
         return (StatusCode::FORBIDDEN, sentence).into_response();
     }
-    let mut pairs = uri.query().unwrap_or_default().split('&');
+    let mut pairs = request.uri().query().unwrap_or_default().split('&');
     let pass = pairs.find_map(|pair| pair.strip_prefix("pass="));
     let console = &node.authenticator.console;
     if let Some(cookie) = pass.and_then(|pass| console.open(pass, node.authenticator.now())) {

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use zonemq_edge::origin_check::OriginCheck;
+use zonemq_edge::door::Door;
 use zonemq_world::AnyWorld;
 
 use super::authentication::Authenticator;
@@ -13,5 +13,5 @@ pub(crate) struct AccessContext {
     pub(crate) world: AnyWorld,
     pub(crate) config: Arc<NodeConfig>,
     pub(crate) authenticator: Arc<Authenticator>,
-    pub(crate) origin_check: Arc<OriginCheck>,
+    pub(crate) door: Arc<Door>,
 }

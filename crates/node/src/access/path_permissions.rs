@@ -9,7 +9,8 @@ use axum::http::Request;
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
-use zonemq_edge::local_request::{check_direct, check_local, is_this_machine};
+use zonemq_edge::door::RequestKind;
+use zonemq_edge::local_request::{check_direct, is_this_machine};
 use zonemq_edge::refusal::Refusal;
 use zonemq_world::{Network, World};
 
@@ -187,7 +188,7 @@ async fn check_monitoring(
     let is_local = || check_direct(headers).is_ok() && (is_this_machine(caller) || is_own_address());
     let mut networks = config.metrics_from.iter().chain(&config.admin_from);
     let why = if networks.any(|it| it.contains(ip)) || is_local() {
-        match node.origin_check.check_browser(&request) {
+        match node.door.admit(RequestKind::Unsigned, ip, &request) {
             Ok(()) => return Ok(request),
             Err(error) => error.to_string(),
         }
@@ -207,7 +208,7 @@ async fn check_operator_or_local(
     request: Request<Body>,
 ) -> Result<Request<Body>, String> {
     let method = request.method();
-    let uri = request.uri();
+    let ip = caller.ip().to_canonical();
     let headers = request.headers();
     let console = &node.authenticator.console;
     if console.is_call(headers, node.authenticator.now()) || console.is_read(method, headers, node.authenticator.now())
@@ -217,19 +218,18 @@ async fn check_operator_or_local(
     // Any web page can make a browser on this machine or network submit a form, so changes must pass the origin check or be
     // signed. Reads are safe, because other sites cannot see the response.
     if !method.is_safe()
-        && let Err(error) = node.origin_check.check(uri, headers)
+        && let Err(error) = node.door.admit(RequestKind::OperatorChange, ip, &request)
     {
         let signed = check_signed(node, request).await;
         return signed.map_err(|_| error.to_string());
     }
-    let ip = caller.ip().to_canonical();
-    if node.origin_check.allows_operator(ip, uri, headers) && check_direct(headers).is_ok() {
+    if node.door.admit(RequestKind::OperatorNetwork, ip, &request).is_ok() {
         return Ok(request);
     }
     if node.authenticator.requires_signatures() {
         return require_signed(node, request).await;
     }
-    match check_local(caller, uri, headers) {
+    match node.door.admit(RequestKind::ThisMachine, ip, &request) {
         Ok(()) => Ok(request),
         Err(not_local) => {
             let signed = check_signed(node, request).await;

@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
+use zonemq_edge::door::Door;
 use zonemq_edge::emulator::connections::EmulatorConnections;
 use zonemq_edge::emulator::forwarding::Forwarding;
-use zonemq_edge::origin_check::OriginCheck;
 use zonemq_edge::request_body::RequestBodies;
 use zonemq_queue::ids::QueueKey;
 use zonemq_recording::Recorder;
@@ -33,7 +33,7 @@ pub(crate) struct ApiContext {
     pub(crate) member_list: MemberList,
     pub(crate) peer_client: PeerClient,
     pub(crate) authenticator: Arc<Authenticator>,
-    pub(crate) origin_check: Arc<OriginCheck>,
+    pub(crate) door: Arc<Door>,
     pub(crate) readiness: Readiness,
     pub(crate) disk_monitor: DiskMonitor,
     pub(crate) signer: Arc<Signer>,
@@ -60,8 +60,7 @@ impl ApiContext {
             to: self.config.other_services.as_ref()?,
             world: &self.world,
             connections: &self.emulator_connections,
-            origin_check: &self.origin_check,
-            plain_http: self.config.plain_http,
+            door: &self.door,
             failing: self.config.faults.as_ref().map_or_default(ActiveFaults::failing_services),
         })
     }

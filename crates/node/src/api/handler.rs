@@ -10,11 +10,11 @@ use bytes::Bytes;
 use http_body_util::{Either, Full};
 use zonemq_edge::body_memory::Reservation;
 use zonemq_edge::cors::{allow_origin, preflight};
+use zonemq_edge::door::RequestKind;
 use zonemq_edge::early_close::{CloseGuard, SENDS};
 use zonemq_edge::emulator::bridge;
 use zonemq_edge::emulator::forwarding::{Forwarding, RESETS_OF_EMULATORS};
 use zonemq_edge::failure::{Denied, Failure, request_id};
-use zonemq_edge::origin_check::check_page_is_named;
 use zonemq_edge::refusal::Refusal;
 use zonemq_edge::request_body::{RequestBody, discard};
 use zonemq_queue::cluster::requester::Requester;
@@ -124,7 +124,7 @@ async fn serve<'a>(
     let started = node.world.clock().elapsed();
     let request_id = request_id(node.world.random());
     // CORS headers are sent only to allowed origins, so that other pages cannot read the response.
-    let is_allowed = || node.origin_check.check(request.uri(), request.headers()).is_ok();
+    let is_allowed = || node.door.admit(RequestKind::CrossOrigin, caller, &request).is_ok();
     let origin = request.headers().get(ORIGIN).filter(|_| is_allowed()).cloned();
     if let Some(origin) = &origin
         && let Some(mut answer) = preflight(&request)
@@ -198,7 +198,7 @@ async fn read<'a>(
         node.groups.of_cluster().mistakes.note(Mistake::Other(hint));
     }
     let (call, identity) = decoded.map_err(Rejection::Failed)?;
-    check_link(node, &request, &call).map_err(Rejection::Failed)?;
+    check_link(node, caller, &request, &call).map_err(Rejection::Failed)?;
     if matches!(&call, Call::Queues(call) if call.is_from_template()) {
         let hint = "CreateQueue has ignored the attribute QueueName, which AWS refuses: remove it from Attributes";
         node.groups.of_cluster().mistakes.note(Mistake::Other(hint));
@@ -230,12 +230,12 @@ async fn identify(
     body: RequestBody,
     reserved: &mut Option<Reservation>,
 ) -> Result<Identity, Failure> {
-    let caller_claim = match rejection(node, caller, request) {
-        None => {
+    let caller_claim = match node.door.admit(RequestKind::Api, caller, request) {
+        Ok(()) => {
             let authenticator = &node.authenticator;
             authenticator.caller_claim(request, &node.dispatcher).await
         }
-        Some(why) => Err(Denied { denial: Denial::Access, why }),
+        Err(error) => Err(Denied { denial: Denial::Access, why: error.to_string() }),
     };
     let caller_claim = match caller_claim {
         Ok(caller_claim) => caller_claim,
@@ -260,17 +260,8 @@ async fn identify(
     identity.map_err(|denied| Failure::denied(request, denied))
 }
 
-/// Applies the origin check and the TLS requirement, which hold even for signed requests. Returns the reason for a
-/// rejection.
-fn rejection(node: &ApiContext, caller: IpAddr, request: &Request<Bytes>) -> Option<String> {
-    let error = node.origin_check.check(request.uri(), request.headers());
-    let check_tls_requirement = || node.config.plain_http.check(caller, request.extensions());
-    let why = error.map_err(|error| error.to_string());
-    why.and_then(|()| check_tls_requirement().map_err(|error| error.to_string())).err()
-}
-
 /// Rejects a change that a link or an image on any web page could have asked for, unless signatures are required.
-fn check_link(node: &ApiContext, request: &Request<Bytes>, call: &Call) -> Result<(), Failure> {
+fn check_link(node: &ApiContext, caller: IpAddr, request: &Request<Bytes>, call: &Call) -> Result<(), Failure> {
     if request.method() == Method::POST || node.authenticator.requires_signatures() {
         return Ok(());
     }
@@ -279,7 +270,7 @@ fn check_link(node: &ApiContext, request: &Request<Bytes>, call: &Call) -> Resul
     if harmless.iter().any(|it| call.operation().starts_with(it)) {
         return Ok(());
     }
-    check_page_is_named(request.headers()).map_err(|error| {
+    node.door.admit(RequestKind::ChangeByLink, caller, request).map_err(|error| {
         let denial = Denial::Access;
         let why = error.to_string();
         Failure::denied(request, Denied { denial, why })
