@@ -43,6 +43,7 @@ use crate::full_nodes::memory_check;
 use crate::inspector::Inspector;
 use crate::leader::arrivals::Arrivals;
 use crate::leader::bootstrap_barrier::BootstrapBarrier;
+use crate::leader::filter_gate::FilterGate;
 use crate::leader::long_polling::Waiters;
 use crate::leader::service::LeaderService;
 use crate::leader::topic_contracts::ContractChecker;
@@ -217,6 +218,7 @@ impl Node {
             admission: Admission::default(),
             contracts: ContractChecker::new(&world),
             filters: FilterEvaluator::new(&world),
+            filter_gate: FilterGate::default(),
             bootstrap_barrier: bootstrap_barrier.clone(),
             authentication: config.authentication,
             authorizer: Authorizer::default(),

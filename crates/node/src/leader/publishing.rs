@@ -15,7 +15,6 @@ use zonemq_queue::topics::report::DeliveryReport;
 use zonemq_raft::ProposeError;
 
 use super::service::LeaderService;
-use crate::policies::authorizer::deliveries::Delivery;
 use crate::statistics::message_events::Miss;
 
 /// A publish whose commit took longer than this is answered without waiting for its messages to arrive in other groups.
@@ -43,7 +42,7 @@ impl LeaderService {
             if !matches!(reply, Err(CommandError::FiltersChanged)) {
                 break;
             } else if changes_held.is_none() {
-                changes_held = Some(self.filters.hold_changes().await);
+                changes_held = Some(self.filter_gate.hold_changes().await);
             }
             reply = self.try_publish(request.clone()).await?;
         }
@@ -97,30 +96,6 @@ impl LeaderService {
             let results = results.ok_or(ProposeError::NotLeader { leader: None })?;
             request.decisions.get_or_insert_default().filters = Some(results);
         }
-        self.add_denials(&mut request).await?;
-        if let Some(refusal) = self.refusal_for_memory(&request).await? {
-            return Ok(Err(refusal));
-        }
-        self.propose_encrypted(request).await
-    }
-
-    /// Adds to a request which queues deny the published messages that it may offer them. A request that begins after a
-    /// change of a policy has returned sees that change, so the state machine need not check these decisions.
-    pub(super) async fn add_denials(&self, request: &mut Request) -> Result<(), ProposeError> {
-        let cluster = self.cluster_group.as_ref().unwrap_or(&self.group);
-        self.ensure_current().await?;
-        if !self.authentication.requires_signatures(cluster) {
-            return Ok(());
-        }
-        let now = self.group.time().now();
-        self.group.read(|state| {
-            for (topic, queue) in state.guarded_deliveries(&request.command) {
-                if self.authorizer.denies_delivery(&Delivery { state, topic, queue, now }) {
-                    let denied = &mut request.decisions.get_or_insert_default().denied;
-                    denied.entry(topic.clone()).or_default().insert(queue.clone());
-                }
-            }
-        });
-        Ok(())
+        self.propose(request).await
     }
 }

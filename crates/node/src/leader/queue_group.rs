@@ -15,6 +15,7 @@ use zonemq_raft::{Group, ProposeError};
 use zonemq_requests::Session;
 
 use super::arrivals::Arrivals;
+use super::filter_gate::FilterGate;
 use super::long_polling::Waiters;
 use super::service::LeaderService;
 use crate::statistics::message_counts::MessageCounters;
@@ -37,7 +38,7 @@ impl LeaderService {
             terms: Arc::default(),
             queue_history: QueueHistory::default(),
             contracts: self.contracts.for_another_group(),
-            filters: self.filters.for_another_group(),
+            filter_gate: FilterGate::default(),
             send_load: Arc::default(),
             current_in_term: Arc::default(),
             awaited_entry: Arc::default(),

@@ -22,7 +22,9 @@ use zonemq_requests::Session;
 
 use super::arrivals::Arrivals;
 use super::bootstrap_barrier::BootstrapBarrier;
+use super::filter_gate::FilterGate;
 use super::long_polling::Waiters;
+use super::proposals::has_only_spread_changes;
 use super::protocol::{LeaderReply, LeaderRequest};
 use super::send_load::SendLoad;
 use super::topic_contracts::ContractChecker;
@@ -71,6 +73,7 @@ pub(crate) struct LeaderService {
     pub(crate) admission: Admission,
     pub(crate) contracts: ContractChecker,
     pub(crate) filters: FilterEvaluator,
+    pub(crate) filter_gate: FilterGate,
     pub(crate) bootstrap_barrier: BootstrapBarrier,
     pub(crate) authentication: Authentication,
     pub(crate) authorizer: Authorizer,
@@ -129,7 +132,7 @@ impl LeaderService {
             if !is_part && self.lacks_partition_for(delivery) {
                 return Ok(LeaderReply::Done(Err(CommandError::QueueDoesNotExist)));
             }
-            Box::pin(self.add_denials(&mut request)).await?;
+            self.ensure_current().await?;
         }
         // Access policies apply only to callers whose signature was verified.
         let policies_apply = by.as_ref().is_some_and(|by| by.verified.is_some());
@@ -310,23 +313,6 @@ impl LeaderService {
         })
     }
 
-    /// Proposes a command of this node itself, and ignores its result.
-    pub(super) async fn propose_own(&self, command: Command) -> Result<(), ProposeError> {
-        let ticket = self.session.begin();
-        self.group.propose(ticket.request(command)).await.map(drop)
-    }
-
-    /// Proposes a command of this node about the group or its channels to other groups, and ignores its result.
-    pub(crate) async fn maintain(&self, command: GroupCommand) -> Result<(), ProposeError> {
-        let ticket = self.session.begin();
-        let offers_copies = matches!(&command, GroupCommand::Acknowledge(it) if !it.refused.is_empty());
-        let mut request = ticket.request(Command::Group(Box::new(command)));
-        if offers_copies {
-            self.add_denials(&mut request).await?;
-        }
-        self.group.propose(request).await.map(drop)
-    }
-
     /// Checks a command's permissions and referenced queues without executing it. Only a confirmed leader knows all of
     /// them.
     async fn check(&self, by: Option<Box<Requester>>, command: Box<Command>) -> Result<LeaderReply, ProposeError> {
@@ -349,8 +335,8 @@ impl LeaderService {
 
     async fn execute(&self, request: Box<Request>, is_partition: bool) -> Result<LeaderReply, ProposeError> {
         match &request.command {
-            Command::Deliver(delivery) if delivery.has_spread_changes() && delivery.contents().next().is_none() => {
-                let reply = self.group.propose(request).await;
+            Command::Deliver(delivery) if has_only_spread_changes(delivery) => {
+                let reply = self.propose(request).await;
                 self.move_task_started.notify_one();
                 reply.map(LeaderReply::Done)
             }
@@ -361,7 +347,7 @@ impl LeaderService {
                 if self.encryption.may_lack_key_of(queue, &self.group) {
                     Box::pin(self.ensure_current()).await?;
                 }
-                self.propose_encrypted(request).await.map(LeaderReply::Done)
+                self.propose(request).await.map(LeaderReply::Done)
             }
             // Boxed, so that the future of a send is smaller than that of a receive.
             Command::ReceiveMessages { .. } => Box::pin(self.receive(request, is_partition)).await,
@@ -370,10 +356,10 @@ impl LeaderService {
             Command::CreateQueue { .. } | Command::Topic(_) => {
                 self.bootstrap_barrier.wait(&self.group).await;
                 if request.command.topic().is_some() {
-                    Box::pin(self.filters.admit_change()).await;
+                    Box::pin(self.filter_gate.admit_change()).await;
                 }
                 let queue = request.command.queue().cloned();
-                let reply = self.group.propose(request).await?;
+                let reply = self.propose(request).await?;
                 Box::pin(self.spread_if_all_are(queue)).await?;
                 Ok(LeaderReply::Done(reply))
             }
@@ -383,24 +369,14 @@ impl LeaderService {
                 Box::pin(spreading).await.map(LeaderReply::Done)
             }
             Command::ReturnDeadLetters { .. } => {
-                let reply = self.group.propose(request).await?;
+                let reply = self.propose(request).await?;
                 Ok(LeaderReply::Done(Box::pin(self.after_arrival(reply)).await))
             }
-            _ => match self.group.propose(request).await? {
+            _ => match self.propose(request).await? {
                 reply @ Ok(Outcome::Sending(_)) => Ok(LeaderReply::Done(Box::pin(self.after_copies(reply)).await)),
                 reply => Ok(LeaderReply::Done(reply)),
             },
         }
-    }
-
-    /// Encrypts the messages in a command where encryption applies, and proposes it together with the receives that
-    /// wait for them.
-    pub(super) async fn propose_encrypted(&self, mut request: Box<Request>) -> Result<Reply, ProposeError> {
-        if let Err(why) = self.encryption.encrypt(&mut request.command, &self.group) {
-            return Ok(Err(why.into()));
-        }
-        let (receives, _announcements) = self.waiting_receives(&request);
-        self.group.propose_with(request, receives).await
     }
 
     /// Waits until a new leader has applied all that its predecessors acknowledged. After a restart, its state is that of

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use tokio::sync::{RwLock, RwLockReadGuard, Semaphore, oneshot};
+use tokio::sync::{Semaphore, oneshot};
 use zonemq_queue::command::Event;
 use zonemq_queue::ids::RequestId;
 use zonemq_queue::topics::command::Publication;
@@ -34,8 +34,6 @@ pub(crate) struct FilterEvaluator {
     world: AnyWorld,
     threads: Arc<Semaphore>,
     reasons: Arc<Mutex<Reasons>>,
-    /// Changes of filter policies pass this gate before they are proposed, and publishes that are tried again hold it.
-    gate: Arc<RwLock<()>>,
 }
 
 /// The reasons for each message, by its request and its position in it.
@@ -71,13 +69,7 @@ impl FilterEvaluator {
             world: world.clone(),
             threads: Arc::new(Semaphore::new(MAX_CONCURRENT as usize)),
             reasons: Arc::default(),
-            gate: Arc::default(),
         }
-    }
-
-    /// An evaluator with a gate of its own, so that a group without a majority holds up no other.
-    pub(super) fn for_another_group(&self) -> FilterEvaluator {
-        FilterEvaluator { gate: Arc::default(), ..self.clone() }
     }
 
     /// Evaluates the policies for the messages of a request. `None` if the node is stopping.
@@ -127,17 +119,6 @@ impl FilterEvaluator {
                 publish.omissions = self.reasons.lock().take(&publish.origin);
             }
         }
-    }
-
-    /// Keeps further changes of policies out of the log while the guard lives. Otherwise, clients that keep changing
-    /// policies could outdate each try of a publish.
-    pub(super) async fn hold_changes(&self) -> RwLockReadGuard<'_, ()> {
-        self.gate.read().await
-    }
-
-    /// Waits until no publish [holds the changes](Self::hold_changes) of policies.
-    pub(super) async fn admit_change(&self) {
-        drop(self.gate.write().await);
     }
 }
 

@@ -1,0 +1,23 @@
+//! Lets a publish succeed while clients keep changing the filter policies of its topic.
+
+use std::sync::Arc;
+
+use tokio::sync::{RwLock, RwLockReadGuard};
+
+/// Changes of filter policies pass this gate before they are proposed, and publishes that are tried again hold it. Each group
+/// has its own, so that a group without a majority holds up no other.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct FilterGate(Arc<RwLock<()>>);
+
+impl FilterGate {
+    /// Keeps further changes of policies out of the log while the guard lives. Otherwise, clients that keep changing
+    /// policies could outdate each try of a publish.
+    pub(super) async fn hold_changes(&self) -> RwLockReadGuard<'_, ()> {
+        self.0.read().await
+    }
+
+    /// Waits until no publish [holds the changes](Self::hold_changes) of policies.
+    pub(super) async fn admit_change(&self) {
+        drop(self.0.write().await);
+    }
+}
