@@ -35,6 +35,7 @@ pub struct ConnectionUsage {
 impl ConnectionUsage {
     /// The number of open client connections.
     pub fn open(&self) -> usize {
+        debug_assert!(self.free.available_permits() <= self.limit, "no more slots are returned than were taken");
         self.limit.saturating_sub(self.free.available_permits())
     }
 
@@ -84,6 +85,7 @@ impl ConnectionLimit {
 
     /// Waits until another connection is allowed.
     pub(crate) async fn acquire(&mut self) -> Option<ConnectionPermit> {
+        debug_assert!(!self.clients_waiting.should_close(), "the flag is up only while a client waits for a slot");
         if let Ok(permit) = self.free.clone().try_acquire_owned() {
             return Some(permit);
         }

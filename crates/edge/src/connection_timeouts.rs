@@ -104,6 +104,7 @@ impl<S> TimeoutStream<S> {
             }
             return Ok(());
         }
+        debug_assert!(self.check_at <= self.deadline, "the timer fires no later than the timeout ends");
         if self.timer.deadline() != self.check_at {
             self.timer.as_mut().reset(self.check_at);
         }

@@ -86,6 +86,7 @@ struct Guarded {
 
 impl CloseGuards {
     pub(crate) fn for_request(&self) -> CloseGuard {
+        debug_assert!(!self.0.lock().has_guard, "a connection has one guarded request at a time");
         self.0.lock().has_guard = true;
         CloseGuard(self.clone())
     }

@@ -34,12 +34,13 @@ impl FileDescriptors {
         let peers = (open_files / PEERS_SHARE).min(MAX_PEER_CONNECTIONS);
         let segments = (open_files / SEGMENTS_SHARE).min(MAX_SEGMENTS);
         let rest = open_files.saturating_sub(RESERVED + peers + segments);
-        FileDescriptors {
-            // At least one client can connect, so that the node can report its health.
-            clients: rest.clamp(1, MAX_CLIENTS),
-            peers,
-            segments,
-        }
+        // At least one client can connect, so that the node can report its health.
+        let clients = rest.clamp(1, MAX_CLIENTS);
+        debug_assert!(
+            open_files < Self::MIN_OPEN_FILES || RESERVED + peers + segments + clients <= open_files,
+            "the shares fit into every usable limit of open files"
+        );
+        FileDescriptors { clients, peers, segments }
     }
 
     /// The limit of client connections of a regional router. Each needs a second descriptor for its connection to a node.

@@ -23,6 +23,7 @@ pub fn is_own_path(path: &str) -> bool {
 /// Whether a path for which [`is_own_path`] holds merely begins with the same letters as one of the node's paths, as that
 /// of an S3 bucket `healthcare` does.
 pub(crate) fn only_resembles_own_path(path: &str) -> bool {
+    debug_assert!(is_own_path(path), "the path begins like one of the node's own paths");
     !path.starts_with(SNS_CERTIFICATE_PREFIX)
         && OWN_PREFIXES.iter().all(|own| own.split('/').nth(1) != path.split('/').nth(1))
 }

@@ -81,6 +81,13 @@ impl RequestBodies {
     /// response.
     pub async fn read(&self, mut body: Incoming) -> Result<(Bytes, Option<Reservation>), NotRead> {
         let whole = self.collect(&mut body).await;
+        debug_assert!(
+            whole
+                .as_ref()
+                .ok()
+                .is_none_or(|(bytes, reserved)| reserved.is_some() == (bytes.len() as u64 > SMALL_BYTES)),
+            "a body has a reservation if and only if it is large"
+        );
         match whole {
             Err(NotRead::NoMemory | NotRead::Unreadable(Unreadable::TooLarge { .. })) => {
                 drain(body).await;

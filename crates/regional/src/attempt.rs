@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use axum::body::Body;
 use axum::http::header::{CONTENT_LENGTH, EXPECT};
-use axum::http::{Request, Response, Version};
+use axum::http::{Method, Request, Response, Version};
 use bytes::Bytes;
 use futures_util::{Stream, StreamExt, stream};
 use http_body_util::Full;
@@ -136,6 +136,7 @@ impl Nodes {
     ) -> Result<Response<Content>, NoResponse> {
         match way {
             Way::Link(link) => {
+                debug_assert_eq!(request.method(), Method::POST, "a frame has no method, so the node assumes POST");
                 let (head, body) = link.exchange(request, &caller).await?.into_parts();
                 match body {
                     LinkBody::Small(body) => Ok(Response::from_parts(head, Content::Whole(body))),
@@ -157,6 +158,7 @@ impl Nodes {
         let content = match room.ok_or(NoResponse::NoMemory)? {
             Room::Whole(reserved) => Content::Whole(reserved.keep_with(body.whole().await?)),
             Room::Window(reserved) => {
+                debug_assert!(body.obeys_windows, "a body that arrives at once needs memory for all of it");
                 head.headers.insert(CONTENT_LENGTH, length.into());
                 let parts = stream::unfold(body, async |mut body| {
                     let part = body.next_part(WINDOW_BYTES).await?;
@@ -219,6 +221,7 @@ async fn exchange(
         _ => match Box::pin(memory.room_for(length, true)).await {
             Some(Room::Whole(reserved)) => Some(reserved),
             Some(Room::Window(reserved)) => {
+                debug_assert!(!memory.is_observed, "an observer of the traffic gets each body of known length whole");
                 let parts = parts_of(node.clone(), connection, body, needed);
                 let content = Content::streamed(parts, Some(reserved));
                 return Ok(Response::from_parts(head, content));

@@ -59,6 +59,7 @@ impl ClusterChoice {
         };
         let most = votes(best);
         let all = self.configured.len();
+        debug_assert!(self.latest.len() <= all, "only configured addresses vote");
         let is_ahead = answers().all(|it| it == best || *it == RequestIdentity::Unnamed || votes(it) < most);
         let wins = match &self.chosen {
             None => 2 * most > all || (self.latest.len() == all && is_ahead),

@@ -138,6 +138,7 @@ impl Monitor {
             failing_services: report.map_or_default(|it| it.failing_services.clone()),
             has_chaos: report.is_some_and(|it| it.has_chaos),
         };
+        debug_assert!(ranking.len() <= nodes.len(), "a node that is no longer probed is removed from the ranking");
         let has_started = ranking.len() >= nodes.len();
         self.standby.all_but(ranking.undisputed_leader().filter(|_| has_started));
         // Publish the new order before requests are given up below, so that a client which retries at once gets another

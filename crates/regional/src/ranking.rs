@@ -82,6 +82,7 @@ impl Ranking {
             let is_worse = Some(known.reach()) < best;
             known.worse_since = is_worse.then(|| known.worse_since.unwrap_or(now));
         }
+        debug_assert!(self.0.values().any(|it| it.worse_since.is_none()), "a node is left only for a better one");
     }
 
     /// The number of nodes that were probed.

@@ -201,6 +201,7 @@ impl Upstream {
     /// Records whether the router has left the node. Returns whether that has changed; only then are waiting requests
     /// woken.
     pub(crate) fn set_left(&self, reach: Option<Reach>) -> bool {
+        debug_assert_ne!(reach, Some(Reach::Majority), "a node that reaches the majority is never left");
         let is_news = self.left.send_if_modified(|left| std::mem::replace(left, reach) != reach);
         if is_news && reach == Some(Reach::Nowhere) {
             // End the lease. An unreachable node may have missed the TCP reset of a receiver that hung up, and a reset is
@@ -212,6 +213,7 @@ impl Upstream {
 
     /// Resolves when the node is left, and has less than the reach that a request needs.
     pub(crate) async fn until_left(&self, needed: Reach) {
+        debug_assert!(needed > Reach::Nowhere, "every request stops waiting for a node that is silent");
         let is_lacking = |left: &Option<Reach>| left.is_some_and(|reach| reach < needed);
         // The wait cannot fail, because `self` owns the sender.
         let _ = self.left.subscribe().wait_for(is_lacking).await;

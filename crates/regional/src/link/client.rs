@@ -114,6 +114,7 @@ impl LargeBody {
         if self.taken >= self.length {
             return None;
         } else if self.taken >= self.pulled {
+            debug_assert!(window > 0, "an empty pull would wait forever for its part");
             self.pulled = self.taken + window;
             let CancelGuard(link, call) = &self.call;
             let fill = |bytes: &mut _| frame::put_window(bytes, window);
@@ -130,6 +131,7 @@ impl LargeBody {
         while let Some(part) = self.next_part(self.length).await {
             whole.extend_from_slice(&part?);
         }
+        debug_assert_eq!(whole.len(), self.length, "a body that is too short or too long fails its call");
         Ok(whole.into())
     }
 }
@@ -175,11 +177,13 @@ impl Link {
         let (to, reply) = oneshot::channel();
         let has_room = self.outbox.has_less_than(FULL_BYTES);
         let mut calls = self.calls.lock();
+        debug_assert!(!calls.has_ended || calls.open.is_empty(), "no call waits on a link that has ended");
         if calls.has_ended || !has_room {
             return None;
         }
         calls.last_number += 1;
         let call = calls.last_number;
+        debug_assert!(!calls.open.contains_key(&call), "the number of an open call is not used again");
         calls.open.insert(call, Awaited::Response(to));
         Some((call, reply))
     }
@@ -188,6 +192,7 @@ impl Link {
     pub(crate) fn ping(&self, grant: Option<RouterGrant>) {
         let mut calls = self.calls.lock();
         calls.probes = calls.probes.saturating_add(1);
+        debug_assert!(calls.pings <= MAX_UNANSWERED_PINGS, "the count of unanswered pings stops at its limit");
         if calls.pings == MAX_UNANSWERED_PINGS {
             self.is_silent.notify_one();
         } else if !calls.open.is_empty() || calls.probes >= IDLE_PROBES {

@@ -70,6 +70,7 @@ impl Outbox {
         if unwritten.stream.is_none() {
             return;
         } else if unwritten.bytes.is_empty() {
+            debug_assert!(!unwritten.is_blocked, "the task of the link waits for the stream only with unwritten bytes");
             self.filled.notify_one();
         }
         frame::put(&mut unwritten.bytes, kind, call, fill);
