@@ -28,8 +28,8 @@ impl Default for Admission {
 }
 
 impl Admission {
-    /// Resolves when the caller may continue, in the order of the calls. Callers must await or drop it: a slot that
-    /// was assigned and not taken is missing for all others.
+    /// Resolves when the caller may continue, in the order of the calls. Callers must await or drop the future: while
+    /// it is not polled, it may hold a slot that other tasks need.
     pub async fn admitted(&self) {
         self.admitted_with(1).await;
     }

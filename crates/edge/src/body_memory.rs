@@ -23,7 +23,7 @@ pub const MEDIUM_BYTES: u64 = 128 << 10;
 const STALL_TIMEOUT: Duration = Duration::from_secs(3);
 /// How long a request that is being executed waits for memory. Stalled clients have given up theirs by then.
 pub const MEMORY_TIMEOUT: Duration = Duration::from_secs(4);
-/// The error of a response that has found no memory in that time.
+/// The error message for a response that gets no memory within [`MEMORY_TIMEOUT`].
 pub const NO_MEMORY_FOR_RESPONSE: &str = "Clients that read slowly hold the memory for responses. Messages that \
     this request may have received become visible again after their visibility timeout. Try again.";
 /// How often a stalled transfer checks whether others wait for memory.
@@ -76,7 +76,7 @@ impl BodyMemory {
         self.pool(bytes).reserve(bytes).await
     }
 
-    /// Reserves `bytes` if all of them are free, and nobody waits.
+    /// Reserves `bytes` if all of them are free, and no other reservation is waiting.
     pub fn try_reserve(&self, bytes: u64) -> Option<Reservation> {
         let pool = self.pool(bytes);
         let _turn = pool.turn.try_lock().ok()?;
@@ -95,8 +95,9 @@ impl BodyMemory {
         pool.reserve(bytes).await
     }
 
-    /// Whether a body of this size that exists already may not be kept. Any body may overdraw its pool up to 150 %. Beyond
-    /// that, it must fit eight times into what is left of 200 %, so that huge bodies never crowd out smaller ones.
+    /// Whether a body of this size, which is already in memory, must be dropped. Any body may overdraw its pool up to
+    /// 150 %. Beyond that, it must fit eight times into what is left of 200 %, so that huge bodies never crowd out
+    /// smaller ones.
     pub fn is_overdrawn(&self, bytes: u64) -> bool {
         let pool = self.pool(bytes);
         let used = *pool.used_bytes.borrow();

@@ -46,7 +46,7 @@ pub(crate) struct TimeoutStream<S> {
     timer: Pin<Box<Sleep>>,
 }
 
-/// The open requests of one connection, from which its timeouts follow.
+/// Counts the open requests of one connection. Its timeouts apply only while no request is open.
 #[derive(Default)]
 pub struct ConnectionRequests {
     begun: AtomicU64,

@@ -83,8 +83,9 @@ impl Listener for LocalhostListener {
     }
 }
 
-/// Listens on all IPv4 addresses, and on all IPv6 addresses once a name has one. To listen there from the start could expose
-/// a node that only a firewall for IPv4 protects. The name may not resolve until the node runs, as in Kubernetes.
+/// Listens on all IPv4 addresses, and also on all IPv6 addresses once a given host name resolves to an IPv6 address.
+/// Listening on IPv6 from the start could expose a node that only a firewall for IPv4 protects. The name may not
+/// resolve until the node runs, as in Kubernetes.
 pub struct NamedListener {
     ipv4: AnyListener,
     ipv6: watch::Receiver<Option<Arc<AnyListener>>>,

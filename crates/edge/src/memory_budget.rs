@@ -1,4 +1,4 @@
-//! Divides the memory of a process: a node, a regional router, or one that runs triggers.
+//! Divides the memory of a process: a node, a regional router, or a process that runs triggers.
 //!
 //! Whatever a process holds for another program is limited to a fraction of its budget, and all fractions are in this file.
 //!
@@ -50,7 +50,8 @@ impl MemoryBudget {
         self.share(32).min(MAX_BODIES_BYTES)
     }
 
-    /// The same for a regional router, which has no state, and copies no body.
+    /// Like [`Self::bodies_bytes`], for a regional router. Its share is larger, because it has no state and copies no
+    /// body.
     pub fn bodies_bytes_of_router(self) -> u64 {
         self.share(12).min(MAX_BODIES_BYTES)
     }

@@ -1,6 +1,6 @@
-//! Tells the paths of a node itself, such as `/health`, from those of SQS and SNS.
+//! Distinguishes the node's own paths, such as `/health`, from those of SQS and SNS.
 
-/// Begins the path of the certificate with which messages of topics are signed, as on AWS.
+/// The prefix of the path of the certificate with which messages of topics are signed, as on AWS.
 pub const SNS_CERTIFICATE_PREFIX: &str = "/SimpleNotificationService";
 
 /// Prefixes of the node's own paths. Paths of SQS begin with an account, or are empty.

@@ -34,7 +34,7 @@ impl<S: AsyncRead + Unpin> AsyncRead for PeekedStream<S> {
             return Pin::new(&mut self.stream).poll_read(context, buffer);
         };
         buffer.put_slice(&[first]);
-        // The read has a byte, so it does not wait for more.
+        // The buffer already holds one byte, so this read succeeds even if no more bytes have arrived.
         let _ = Pin::new(&mut self.stream).poll_read(context, buffer)?;
         Poll::Ready(Ok(()))
     }

@@ -18,9 +18,9 @@ pub const LINK_START: u8 = 0;
 /// The protocols that a port serves besides plain HTTP.
 #[derive(Clone, Default)]
 pub struct Protocols {
-    /// Gets the connections that begin with a TLS handshake.
+    /// Accepts the connections that begin with a TLS handshake.
     pub tls: Option<TlsServer>,
-    /// Gets the connections that begin with [`LINK_START`].
+    /// Receives the connections that begin with [`LINK_START`].
     pub links: Option<mpsc::Sender<Accepted>>,
 }
 

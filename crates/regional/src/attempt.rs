@@ -54,7 +54,7 @@ pub(crate) enum Content {
 }
 
 impl Content {
-    /// A body of these parts, which keeps its reservation until the client has all of them.
+    /// Creates a streamed body, which keeps its reservation until the client has received all parts.
     fn streamed(
         parts: impl Stream<Item = io::Result<Bytes>> + Send + 'static,
         reserved: Option<Reservation>,
@@ -125,7 +125,8 @@ impl Nodes {
         ))
     }
 
-    /// Sends the request to one node. After an error, the request is given up there, and its lease is no longer renewed.
+    /// Sends the request to one node. After an error, the router abandons the request at that node, and its lease is no
+    /// longer renewed.
     pub(crate) async fn attempt(
         &self,
         node: &Arc<Upstream>,

@@ -6,9 +6,9 @@
 //!
 //! Times are in milliseconds. The words in brackets are optional.
 //!
-//! The first three words are the client's address, its transport, and the router's port that it has called. The next three
-//! are a grant that renews the router's lease (see `leases.rs`). The last four are the [`RequestIdentity`] of a request that may
-//! reach another node too. The HMAC covers all other words.
+//! The first three words are the client's address, its transport, and the router's port that it has called. The next
+//! three are a grant that renews the router's lease (see `node/src/routers/leases.rs`). The last four are the
+//! [`RequestIdentity`] of a request that may reach another node too. The HMAC covers all other words.
 //!
 //! The header's name begins with `x-forwarded-`, which marks a request as proxied. So a node that has no cluster key to
 //! verify the header still never takes the router for a caller on its own machine.
@@ -37,7 +37,7 @@ pub struct Caller {
     pub(crate) port: u16,
     /// Renews the router's lease at the node.
     pub grant: Option<RouterGrant>,
-    /// Sent only together with a grant.
+    /// The identity of a request that may reach another node too. It is sent only together with a grant.
     pub identity: Option<RequestIdentity>,
 }
 
@@ -145,7 +145,7 @@ pub fn restore<B>(request: &mut Request<B>, peer: SocketAddr, keys: &[RouterKey]
         request.extensions_mut().insert(Routed { peer, grant: caller.grant, identity: caller.identity });
     }
     if keys.is_empty() {
-        // This only takes permissions away, so it needs no signature.
+        // Marking a caller as remote only takes permissions away, so it needs no signature.
         caller.inspect(|it| it.mark_if_remote(request));
         return Ok(peer);
     }

@@ -55,7 +55,7 @@ pub(crate) struct Choice {
     pub(crate) nodes: Vec<Arc<Upstream>>,
     /// The reasons why other nodes have failed their probes, for error messages.
     pub(crate) problems: String,
-    /// As the best node has last reported them.
+    /// The emulator's services whose calls must fail, according to the best node's last report.
     pub(crate) failing_services: FailingServices,
     /// Whether chaos is on at the best node.
     pub(crate) has_chaos: bool,
@@ -187,7 +187,7 @@ async fn keep_probing(
             Err(problem) => announce(problem, Probed::default()).await,
         }
         ticks.sleep(PROBE_PAUSE).await;
-        // The probe is due at the end of the longer pause too.
+        // A node on standby is probed as soon as it is needed, or after the longer pause at the latest.
         let _ = timeout_at(ticks.next(STANDBY_PAUSE), standby.until_needed(&node.address)).await;
     }
 }

@@ -27,7 +27,7 @@ pub struct Report {
     pub members: Vec<String>,
     /// The name and id of the node's cluster. Missing while the node has no data.
     pub cluster: Option<String>,
-    /// The node's clock, on which the router dates its grants (see `leases.rs`).
+    /// The node's clock, on which the router dates its grants (see `node/src/routers/leases.rs`).
     pub clock_millis: Option<u64>,
     /// The features that the node offers.
     pub accepts: Accepts,
@@ -42,9 +42,9 @@ pub struct Report {
 /// The features that a node offers a router besides single HTTP requests.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Accepts {
-    /// Always true. A router of the last release repeats requests only at a node that says so.
+    /// Always true. A router of the previous release repeats requests only at a node that sets this field.
     pub repeats: bool,
-    /// The version of its links. A node without a cluster key accepts none.
+    /// The version of the link protocol that the node accepts. A node without a cluster key accepts none.
     pub link: Option<u8>,
 }
 

@@ -8,7 +8,7 @@ use tokio::time::timeout;
 use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_edge::body_memory::{BodyMemory, MEDIUM_BYTES, MEMORY_TIMEOUT, Reservation};
 
-/// The most of a body that is on its way through the router at a time, if it is passed on in parts.
+/// The flow control window: the maximum number of bytes of a streamed body that the router holds at a time.
 pub(crate) const WINDOW_BYTES: usize = 64 << 10;
 
 /// The memory for the responses of a router.
@@ -28,7 +28,7 @@ pub(crate) enum Room {
 }
 
 impl ResponseMemory {
-    /// Finds room for a body of this length. `None` if there is none within [`MEMORY_TIMEOUT`].
+    /// Reserves memory for a body of this length. Returns `None` if no memory becomes free within [`MEMORY_TIMEOUT`].
     pub(crate) async fn room_for(&self, length: u64, comes_in_parts: bool) -> Option<Room> {
         if is_injected(Bug::RouterWaitsWithMessages) {
             return Some(Room::Whole(self.pools.reserve(length).await));

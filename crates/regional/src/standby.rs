@@ -1,7 +1,8 @@
 //! Lets an idle router probe only its best node at the full rate.
 //!
 //! Probes are a third of the work of an idle cluster. The next request would go to the best node, so only a failure of
-//! that node must be noticed at once. The other nodes stand by, until that failure or a request ends their pause.
+//! that node must be noticed at once. The other nodes stand by, which means that they are probed less often, until the
+//! best node fails or a request arrives.
 
 use std::sync::Arc;
 

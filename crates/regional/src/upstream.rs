@@ -1,5 +1,5 @@
-//! A regional router's state for one node: its link, its idle connections, the current lease (see `leases.rs`), and whether the
-//! router has left the node (see `ranking.rs`).
+//! A regional router's state for one node: its link, its idle connections, the current lease (see
+//! `node/src/routers/leases.rs`), and whether the router has left the node (see `ranking.rs`).
 
 use std::io;
 use std::sync::Arc;
@@ -135,8 +135,8 @@ impl Upstream {
         link.filter(|_| self.has_free_connections())
     }
 
-    /// Keeps a link to the node open while that accepts one, and is not left. Leaving it resets the link, which discards
-    /// the requests that have not arrived.
+    /// Keeps a link to the node open while the node accepts links and the router has not left it. Leaving the node
+    /// resets the link, which discards the requests that have not arrived.
     pub(crate) async fn keep_link(&self, keys: &[RouterKey]) {
         loop {
             self.accepts_link.notified().await;
@@ -211,7 +211,7 @@ impl Upstream {
         is_news
     }
 
-    /// Resolves when the node is left, and has less than the reach that a request needs.
+    /// Resolves when the router has left the node, and the node's reach is less than `needed`.
     pub(crate) async fn until_left(&self, needed: Reach) {
         debug_assert!(needed > Reach::Nowhere, "every request stops waiting for a node that is silent");
         let is_lacking = |left: &Option<Reach>| left.is_some_and(|reach| reach < needed);

@@ -3,11 +3,12 @@
 
 use serde_json::{Map, Value, json};
 
-/// Begins the `User-Agent` of all requests of the bridge.
+/// The prefix of the `User-Agent` of all requests of the bridge.
 pub const AGENT: &str = "zonemq-bridge";
-/// Begins the `User-Agent` of those that carry no message, such as the requests for a stack or an alarm.
+/// The prefix of the `User-Agent` of the bridge's requests that carry no message, such as the requests for a stack or
+/// an alarm.
 pub const AGENT_OF_SETTINGS: &str = "zonemq-bridge-settings";
-/// Begins the bridge's own paths.
+/// The prefix of the bridge's own paths.
 pub const OWN_PATHS: &str = "/_zonemq/";
 /// The header in which the secret admits a request to the bridge's own paths.
 pub const HEADER_OF_OWN_PATHS: &str = "x-zonemq-secret";

@@ -13,8 +13,8 @@ use tokio::time::{Instant, timeout};
 use zonemq_world::{Address, AnyWorld, Network, World};
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
-/// How long a connection is used again. Servers close theirs after two seconds or more, and a call that crossed that
-/// close would fail.
+/// How long an idle connection may be reused. Servers close theirs after two seconds or more, and a call that crossed
+/// that close would fail.
 const MAX_IDLE: Duration = Duration::from_secs(1);
 /// The maximum number of headers in a response. It is high because each item of an S3 object's metadata is a header.
 const MAX_HEADERS: usize = 2048;

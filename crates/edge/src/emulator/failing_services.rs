@@ -1,7 +1,7 @@
 //! The services of another emulator whose calls fail, and how routers learn of them.
 //!
-//! A router passes such calls on without a node, so that they outlast the loss of a zone. It reads the failing services from
-//! the responses to its probes.
+//! A router forwards calls to the emulator directly, not through a node, so that they still work after the loss of a
+//! zone. It reads the failing services from the responses to its probes.
 
 use std::collections::BTreeMap;
 
@@ -16,7 +16,8 @@ const MILLION: u32 = 1_000_000;
 pub struct FailingServices(BTreeMap<String, u32>);
 
 impl FailingServices {
-    /// Of several faults of one service, the strongest counts.
+    /// Collects the failing services from the effects of faults. If several faults hit one service, the highest failure
+    /// rate applies.
     pub fn of<'e>(effects: impl Iterator<Item = &'e Effect>) -> FailingServices {
         let mut failing = BTreeMap::new();
         for effect in effects {

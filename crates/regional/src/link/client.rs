@@ -17,11 +17,11 @@ use super::handshake;
 use super::outbox::{FULL_BYTES, Outbox};
 use crate::caller::{Caller, RouterGrant};
 
-/// A link without calls is pinged after this many probes, so that the node and firewalls keep it open. For a node
-/// that stands by, they take half of its idle timeout.
+/// A link without calls is pinged after this many probes, so that the node and firewalls keep it open. At the slower
+/// rate for a node on standby, these probes take half of the node's idle timeout.
 const IDLE_PROBES: u32 = 30;
-/// A link is broken if it stays silent during this many pings. Each follows a probe that the node has answered on another
-/// connection, so a paused node keeps its link.
+/// A link is broken if it stays silent during this many pings. Each ping follows a probe that the node has answered on
+/// another connection, so a paused node keeps its link.
 const MAX_UNANSWERED_PINGS: u32 = 20;
 
 /// Why a request has no response from a node.
@@ -66,7 +66,8 @@ struct Calls {
 /// The part of its response that an open call waits for. Dropping this entry makes the call fail.
 enum Awaited {
     Response(oneshot::Sender<Reply>),
-    /// The parts of a large body, of which `rest` bytes are missing. The pulls of the call bound the channel.
+    /// The parts of a large body, of which `rest` bytes are missing. The channel needs no bound, because the node sends
+    /// only the bytes that the call has pulled.
     Parts {
         to: mpsc::UnboundedSender<Bytes>,
         rest: usize,
@@ -75,12 +76,12 @@ enum Awaited {
 
 enum Reply {
     Whole(Response<Bytes>),
-    /// A response without its body, the length of that, and where its parts arrive after a pull.
+    /// A response without its body, the length of the body, and the channel on which its parts arrive after a pull.
     Large(Response<Bytes>, usize, mpsc::UnboundedReceiver<Bytes>),
     NotExecuted,
 }
 
-/// Cancels its call if that is still open when this is dropped, so that the node sees that the client has hung up.
+/// A guard that cancels its call on drop if the call is still open, so that the node sees that the client has hung up.
 struct CancelGuard(Arc<Link>, u64);
 
 impl Drop for CancelGuard {
@@ -97,7 +98,7 @@ pub(crate) struct LargeBody {
     call: CancelGuard,
     parts: mpsc::UnboundedReceiver<Bytes>,
     length: usize,
-    /// If not, the first pull brings all of the body.
+    /// Whether the node sends only as many bytes as each pull asks for. Otherwise the first pull brings the whole body.
     pub(crate) obeys_windows: bool,
     /// How many bytes were asked for, and how many were handed out.
     pulled: usize,
@@ -109,7 +110,8 @@ impl LargeBody {
         self.length
     }
 
-    /// The next part; `None` at the end. If all that was pulled has been taken, it pulls the next `window` bytes.
+    /// Returns the next part, or `None` at the end. Pulls the next `window` bytes once all pulled bytes have been
+    /// returned.
     pub(crate) async fn next_part(&mut self, window: usize) -> Option<Result<Bytes, NoResponse>> {
         if self.taken >= self.length {
             return None;

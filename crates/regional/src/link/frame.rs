@@ -22,10 +22,10 @@ const MAX_CONTENT_BYTES: usize = 1 << 20;
 /// The free space for one read, which can then return many frames.
 const READ_BYTES: usize = 64 << 10;
 
-/// Says that the node sends no more of a large body than a pull asks for.
+/// The flag with which a node announces that it sends no more of a large body than a pull asks for.
 const OBEYS_WINDOWS: u8 = 1;
 
-/// The most that a frame carries of a request or of a body, so that no call delays the others for long.
+/// The maximum number of bytes of a request or a body in one frame, so that no call delays the others for long.
 pub fn small_bytes() -> usize {
     limit(Limit::BytesInAFrame, 16 << 10)
 }
@@ -35,10 +35,11 @@ pub fn small_bytes() -> usize {
 pub enum Kind {
     /// Begins a call with a `POST`: its caller, target (a field), headers and body.
     Request,
-    /// The length of a large body (4 bytes) or else 0, then the status (2), the headers and a small body. In place of
-    /// a large one, it has [`OBEYS_WINDOWS`], or nothing from a node of 0.7.0.
+    /// The length of a large body (4 bytes) or else 0, then the status (2), the headers and a small body. In place of a
+    /// large body, the frame has [`OBEYS_WINDOWS`], which a node of version 0.7.0 omits.
     Response,
-    /// The router has memory for this many further bytes of a large body (4 bytes). Without content, for all of it.
+    /// The router has memory for this many further bytes of a large body (4 bytes). A pull without content asks for the
+    /// whole body.
     Pull,
     /// The next bytes of a large body.
     Part,

@@ -19,7 +19,7 @@ fn claim(challenge: u128) -> String {
     format!("link {challenge:032x}")
 }
 
-/// The router's side.
+/// Performs the router's side of the handshake.
 pub(super) async fn prove(stream: &mut impl Stream, key: &RouterKey) -> io::Result<()> {
     stream.write_all(&PREFACE).await?;
     let signature = key.sign(&claim(stream.read_u128().await?));
@@ -27,7 +27,7 @@ pub(super) async fn prove(stream: &mut impl Stream, key: &RouterKey) -> io::Resu
     stream.read_u8().await.map(drop)
 }
 
-/// The node's side. `challenge` must not have been used before.
+/// Performs the node's side of the handshake. `challenge` must not have been used before.
 pub async fn verify(stream: &mut impl Stream, keys: &[RouterKey], challenge: u128) -> io::Result<()> {
     if stream.read_u16().await?.to_be_bytes() != PREFACE {
         return Err(io::Error::other("it has another version"));

@@ -1,7 +1,7 @@
 //! The sending half of a link, which joins the frames of concurrent calls into few writes (write coalescing).
 //!
-//! Calls append their frames to one buffer. The first frame wakes the task of the link, which writes all that has gathered
-//! until its turn, so a lone frame waits for no timer.
+//! Calls append their frames to one buffer. The first frame wakes the task of the link, which writes all frames that
+//! have accumulated by the time it runs, so a lone frame waits for no timer.
 
 use std::future::poll_fn;
 use std::io;
@@ -15,8 +15,8 @@ use zonemq_world::AnyStream;
 
 use super::frame::{self, Kind};
 
-/// The call that appends this many frames writes them itself. So the other end works on them while this one goes on with
-/// the rest of a burst.
+/// When this many frames have accumulated, the call that appended the last one writes them itself. The receiver can
+/// then process them while the sender continues with the rest of a burst.
 const FRAMES_IN_A_WRITE: usize = 16;
 /// With this many unwritten bytes, a link takes no more requests.
 pub const FULL_BYTES: usize = 4 << 20;
@@ -76,7 +76,8 @@ impl Outbox {
         frame::put(&mut unwritten.bytes, kind, call, fill);
         unwritten.frames += 1;
         if unwritten.frames >= FRAMES_IN_A_WRITE && !unwritten.is_blocked {
-            // The task of the link is already woken. It writes what remains, and meets any error again.
+            // The task of the link is already woken. It writes the remaining bytes, and gets the same error if this
+            // write fails.
             let _ = unwritten.poll_write(&mut Context::from_waker(Waker::noop()));
         }
     }
@@ -100,7 +101,7 @@ impl Outbox {
         }
     }
 
-    /// Writes the frames until that fails. The task of the link runs this.
+    /// Writes frames until a write fails. The task of the link runs this.
     pub async fn keep_writing(&self) -> io::Error {
         loop {
             self.filled.notified().await;
