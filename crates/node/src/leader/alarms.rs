@@ -28,6 +28,7 @@ impl Alarms {
         self.remove(queue);
         self.by_queue.insert(queue.clone(), at);
         self.by_time.insert((at, queue.clone()));
+        debug_assert_eq!(self.by_time.len(), self.by_queue.len(), "a queue has only one alarm");
         is_earliest
     }
 
@@ -43,7 +44,8 @@ impl Alarms {
         while self.earliest().is_some_and(|at| at <= now)
             && let Some((_, queue)) = self.by_time.pop_first()
         {
-            self.by_queue.remove(&queue);
+            let known = self.by_queue.remove(&queue);
+            debug_assert!(known.is_some_and(|at| at <= now), "both indexes agree that the alarm is due");
             due.push(queue);
         }
         due

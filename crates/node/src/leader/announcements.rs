@@ -79,7 +79,8 @@ impl Drop for Announcement {
     fn drop(&mut self) {
         let now = Instant::now();
         let mut open = self.all.0.lock();
-        open.by_queue.remove(&self.queue);
+        let stage = open.by_queue.remove(&self.queue);
+        debug_assert!(stage.is_some(), "an announcement stays open until it is dropped");
         if now - self.made >= STALL_THRESHOLD {
             open.paused_until = Some(now + PAUSE_AFTER_STALL);
         }

@@ -106,6 +106,7 @@ impl WaitLists {
         let (wake, woken) = oneshot::channel();
         let list = self.by_queue.entry(queue.clone()).or_default();
         let at = list.partition_point(|position| position.number < number);
+        debug_assert!(list.get(at).is_none_or(|next| next.number > number), "a receiver is in its list only once");
         list.insert(at, Position { number, offer, wake });
         woken
     }
@@ -163,6 +164,7 @@ impl Waiters {
     pub(crate) fn take_first(&self, queue: &QueueKey) -> Option<(Arc<Offer>, oneshot::Sender<Wakeup>)> {
         let mut lists = self.locked();
         let list = lists.by_queue.get_mut(queue)?;
+        debug_assert!(!list.is_empty(), "a list is removed with its last receiver");
         let offer = list.front()?.offer.clone()?;
         let wake = list.pop_front()?.wake;
         if list.is_empty() {

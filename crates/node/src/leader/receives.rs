@@ -207,6 +207,7 @@ impl LeaderService {
             }
             _ => {}
         }
+        debug_assert!(receives.len() <= MAX_OFFERS, "the limit of attached receives holds for all queues together");
         (receives, announcements)
     }
 

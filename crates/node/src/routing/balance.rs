@@ -46,7 +46,9 @@ pub(super) fn crowded(groups: &[Group], disks: &BTreeMap<u64, DiskSpace>) -> BTr
     let has_space = |group: &&Group| space(group) >= most_space / 2;
     let least = groups.iter().filter(has_space).map(backlog).min().unwrap_or(0);
     let is_crowded = |group: &&Group| !has_space(group) || backlog(group) > least + least / 10 + TOLERATED_MESSAGES;
-    groups.iter().filter(is_crowded).map(|it| it.id).collect()
+    let ids: BTreeSet<u32> = groups.iter().filter(is_crowded).map(|it| it.id).collect();
+    debug_assert!(groups.is_empty() || ids.len() < groups.len(), "at least one group is not crowded");
+    ids
 }
 
 #[cfg(test)]

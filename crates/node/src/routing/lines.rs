@@ -115,6 +115,7 @@ impl Place {
         let mut ready = signals.ready.lock();
         if let Some(at) = ready.iter().position(|it| *it == group) {
             ready.remove(at);
+            debug_assert!(!ready.contains(&group), "a partition is in the ready list only once");
             if !is_injected(Bug::WaitNotRenewed) {
                 signals.found_empty[&group].notify_one();
             }

@@ -155,6 +155,7 @@ impl Dispatcher {
         let parts = split(0..keys.len(), |at| self.partition_of(keys[at]).unwrap_or(GroupId(home.id.0)));
         let replies = parts.iter().map(|(group, positions)| async move {
             let part = part_of(command, positions);
+            debug_assert_eq!(keys_of(&part).count(), positions.len(), "a partition gets only its own messages");
             match self.execute_single_group(self.groups.route(*group), &part, by).await? {
                 // That group has no partition of the queue. The home returns the proper error.
                 Err(CommandError::NeedsDirectory) => self.execute_single_group(home, &part, by).await,

@@ -82,6 +82,9 @@ pub(crate) fn plan(
             (false, able)
         }
     };
+    debug_assert!(!paused.contains_key(&me), "a leader never pauses itself");
+    debug_assert!(!successors.contains(&me), "a leader never hands over to itself");
+    debug_assert!(successors.iter().all(|it| !paused.contains_key(it)), "a paused follower cannot catch up to lead");
     Plan { refuses_sends, paused, successors }
 }
 

@@ -134,6 +134,10 @@ impl Thresholds {
             100..=SMALL_QUEUES_END_PERCENT if self.small_queues_have_room => SMALL_PERCENT,
             100.. => return Some(0),
         };
+        debug_assert!(
+            (SMALL_PERCENT..=100).contains(&percent_of_largest),
+            "the largest queue is refused, and no small one"
+        );
         Some((self.largest_bytes * percent_of_largest / 100).max(1))
     }
 }

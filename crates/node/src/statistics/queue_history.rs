@@ -242,6 +242,7 @@ fn saturating_u32(count: u64) -> u32 {
 
 impl History {
     fn record(&mut self, Moment { at, queue_time, standing }: Moment, queues: &[QueueRecord], max_points: usize) {
+        debug_assert!(queues.is_sorted_by(|a, b| a.reading.key < b.reading.key), "the queues are sorted and distinct");
         let mut changed = Vec::new();
         for record in queues {
             let reading = &record.reading;
@@ -277,6 +278,7 @@ impl History {
             self.queues.retain(|key, _| is_there(key));
         }
         changed.sort_unstable_by_key(|point| point.number);
+        debug_assert!(changed.is_sorted_by(|a, b| a.number < b.number), "no two queues share a number");
         let changed = changed.into();
         self.push(Step {
             number: self.last().map_or(1, |(number, _)| number + 1),
@@ -295,6 +297,16 @@ impl History {
                 self.drop_first();
             }
         }
+        debug_assert_eq!(
+            self.points,
+            self.steps.iter().map(|it| it.changed.len()).sum::<usize>(),
+            "the total of points matches the steps"
+        );
+        debug_assert_eq!(
+            self.records,
+            self.steps.iter().map(|it| it.records).sum::<u32>(),
+            "the total of records matches the steps"
+        );
     }
 
     fn push(&mut self, step: Step) {

@@ -101,6 +101,7 @@ impl Step {
     }
 
     pub(super) fn merge(&mut self, later: Step) {
+        debug_assert!(self.can_merge(&later), "only consecutive steps of one minute are merged");
         let mut points = std::mem::take(&mut self.changed).into_vec();
         points.extend(later.changed);
         // The sort is stable, so the later point of a queue follows the earlier one.
