@@ -139,7 +139,7 @@ impl Cipher {
         }
     }
 
-    /// A data key that may encrypt one more text, and its number.
+    /// A data key that may encrypt one more body, and its number.
     fn data_key(&self, name: &str, master: &MasterKey) -> (u128, Arc<DataKey>) {
         let mut data_keys = self.data_keys.lock();
         let now = Instant::now();

@@ -91,7 +91,8 @@ impl Keyring {
     }
 
     /// Resolves if the node cannot unwrap the secrets key once it has caught up after its start. A key that is created later
-    /// is no reason to stop: during a change of the cluster key, its second wrapped copy follows a moment after the first.
+    /// does not stop the node: during a change of the cluster key, its second wrapped copy follows a moment after the
+    /// first.
     pub(crate) async fn until_key_is_missing(&self, config: &NodeConfig) -> MissingKey {
         self.group.wait_for(is_current).await;
         if !self.may_need_key(config) || self.wrapped_keys().is_empty() || self.is_unlocked() {

@@ -1,7 +1,7 @@
 //! Timers for queues with waiting receivers: the time at which each queue may next have a visible message.
 //!
-//! Each queue has only its earliest alarm, since most messages are deleted long before their timeouts end. When it is due,
-//! the state of the queue tells the next one.
+//! Each queue has only its earliest alarm, since most messages are deleted long before their timeouts end. When an
+//! alarm is due, the next one is computed from the state of the queue.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,7 +19,8 @@ impl Alarms {
         self.by_time.first().map(|(at, _)| *at)
     }
 
-    /// Sets the alarm of a queue, unless it has an earlier one. Returns whether the earliest of all has changed.
+    /// Sets the alarm of a queue, unless it has an earlier one. Returns whether the earliest alarm of all queues has
+    /// changed.
     pub(super) fn set(&mut self, at: Millis, queue: &QueueKey) -> bool {
         if self.by_queue.get(queue).is_some_and(|known| *known <= at) {
             return false;

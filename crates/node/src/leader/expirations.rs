@@ -1,6 +1,6 @@
 //! Processes expired delays, visibility timeouts and retention periods of idle queues while this node leads.
 //!
-//! Each node counts messages as of the last command. Without this, a message that was received and never deleted
+//! Each node counts messages as of the last command. Without this task, a message that was received and never deleted
 //! would stay in flight for all observers. Idle FIFO queues and topics also drop their expired deduplication ids.
 
 use std::collections::BTreeSet;

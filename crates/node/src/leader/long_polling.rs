@@ -197,8 +197,8 @@ impl Waiters {
         self.wake_at(Millis((now.0 / WAKE_NEXT_MILLIS + 2) * WAKE_NEXT_MILLIS), queue);
     }
 
-    /// Wakes a receiver of each queue whose alarm is due, and sets the next alarms. That is not left to receivers,
-    /// which may leave.
+    /// Wakes a receiver of each queue whose alarm is due, and sets the next alarms. Receivers cannot be relied on to
+    /// set them, because they may disconnect.
     fn fire_alarms(&self, now: Millis, readiness: impl Fn(&QueueKey) -> Readiness) {
         // Release the lock before reading the state: other tasks lock the lists while they read the state.
         let due = self.locked().alarms.take_due(now);
@@ -288,8 +288,8 @@ impl Waiter {
         wakeup
     }
 
-    /// Leaves the list, so that no send can propose the receive any more. Returns the pending reply if one has just
-    /// done so.
+    /// Leaves the list, so that no send can propose the receive any more. Returns the pending reply if a send has just
+    /// proposed it.
     pub(crate) fn leave(&mut self) -> Wakeup {
         let mut woken = self.woken.take()?;
         woken.close();

@@ -24,8 +24,8 @@ impl LeaderService {
     async fn has_memory_for(&self, request: &Request) -> bool {
         match self.verdict(request) {
             Verdict::Accept => true,
-            // Boxed, so that the future of other sends stays small. Judged again after the wait, since memory may have
-            // filled up.
+            // Boxed, so that the future of other sends stays small. The request is checked again after the wait, since
+            // memory may have filled up.
             Verdict::SlowDown => {
                 Box::pin(self.slowdown.wait(&request.command)).await && self.verdict(request) != Verdict::Refuse
             }

@@ -87,7 +87,7 @@ impl LeaderService {
         if matches!(reply, Ok(Outcome::Sending(_))) {
             tracing::info!(queue = name, "a queue is spread over the queue groups");
         }
-        // If it was refused, the queue stays as it is.
+        // If the command to spread the queue was refused, the queue stays as it is.
         let _ = self.after_arrival(reply).await;
         Ok(())
     }
@@ -113,7 +113,8 @@ impl LeaderService {
         Ok(reply)
     }
 
-    /// Spreads a queue at an operator's request, and waits for its partitions, also if an earlier request has begun that.
+    /// Spreads a queue at an operator's request, and waits for its partitions, even if an earlier request began to
+    /// spread it.
     pub(super) async fn spread_on_request(
         &self,
         queue: QueueKey,
@@ -157,8 +158,8 @@ impl LeaderService {
     }
 
     /// Like [`refuse_if_set_back`](Self::refuse_if_set_back), for a delivery, whose refusal holds up its whole channel.
-    /// If this node is cut off from the cluster's own group, it may have missed a deletion. A queue that does not exist
-    /// here is then left to the sender to judge.
+    /// If this node is cut off from the cluster's own group, it may have missed a deletion. The sending group then
+    /// decides what to do about a queue that does not exist here.
     pub(super) fn refuse_delivery_if_set_back(&self, delivery: &Delivery) -> Result<(), ProposeError> {
         let is_informed = self.cluster_group.as_ref().is_some_and(|cluster| {
             let status = cluster.status();
@@ -191,7 +192,7 @@ impl LeaderService {
         // No log entry is needed: most groups that are asked have nothing for the queue, and their slow disks must not
         // hold it up.
         self.ensure_current().await?;
-        // Twice, because the home can pass a message on into another channel.
+        // Wait twice, because the home can pass a message on into another channel.
         for _ in 0..2 {
             let ends = match &groups {
                 Some(groups) => self.group.read(|state| state.channel_ends_of_groups(queue, groups)),

@@ -9,7 +9,8 @@ use zonemq_raft::ProposeError;
 use super::service::LeaderService;
 
 impl LeaderService {
-    /// Answers such a command. It gets a log entry only if a delay, timeout or retention period must end first.
+    /// Answers a command that changes nothing. It gets a log entry only if a delay, timeout or retention period must
+    /// end first.
     pub(super) async fn read(&self, request: Box<Request>) -> Result<Reply, ProposeError> {
         if !is_injected(Bug::ReadNotConfirmed) {
             self.confirm_leadership().await?;

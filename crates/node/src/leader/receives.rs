@@ -35,7 +35,7 @@ const REPEATED_AFTER_MILLIS: u64 = 10;
 /// thousands of idle receivers cause at most 50 rounds of heartbeats per second.
 const EMPTY_POLL_DELAY: Duration = Duration::from_millis(20);
 
-/// Why a receiver waits no longer.
+/// Why a receiver has stopped waiting.
 enum WaitEnd {
     /// There may be a message.
     Message(Wakeup),
@@ -239,7 +239,7 @@ impl LeaderService {
             if node.is_some() && self.spread_of(queue).is_some() && !is_injected(Bug::HomeKeepsReceivers) {
                 return Ok(waiter.leave().map_or(WaitEnd::AskAgain, |reply| WaitEnd::Message(Some(reply))));
             }
-            // Checked after joining, so that messages from now on wake a receiver.
+            // The queue is checked after the receiver has joined the list, so that any later message wakes a receiver.
             match self.readiness(queue) {
                 Readiness::Now | Readiness::NoQueue => return Ok(WaitEnd::Message(waiter.leave())),
                 Readiness::At(at) => self.waiters.wake_at(at, queue),
@@ -327,7 +327,7 @@ impl LeaderService {
     async fn after_deadline(&self, queue: &QueueKey) -> Result<LeaderReply, ProposeError> {
         self.message_counters.note_receiver(queue, self.group.time().now());
         let confirmed = self.confirm_leadership_within(EMPTY_POLL_DELAY).await;
-        // One round can answer thousands of receivers.
+        // One round of heartbeats can answer thousands of receivers, so their replies pass admission control.
         self.admission.admitted().await;
         confirmed?;
         // As for a short poll, a message may have arrived since.

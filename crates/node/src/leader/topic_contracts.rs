@@ -75,7 +75,7 @@ impl ContractChecker {
         let _permit = self.checking.acquire().await;
         let contracts = self.contracts.clone();
         let messages = messages.to_vec();
-        // On another thread, since a large message and a long schema take a while.
+        // Validate on another thread, since a large message and a long schema take a while.
         let check = move || contracts.breaches(&contract, &messages);
         let breaches = self.world.compute(check).await.unwrap_or_default();
         let first = breaches.first()?.clone();

@@ -49,7 +49,7 @@ const OWNER_ONLY: [&str; 19] = [
     "sqs:TagQueue",
     "sqs:UntagQueue",
 ];
-/// With these actions the root user can repair a policy that locks out everybody.
+/// The actions with which the root user can repair a policy that locks out all callers.
 const POLICY_REPAIR_ACTIONS: [&str; 4] =
     ["sqs:GetQueueAttributes", "sqs:SetQueueAttributes", "sns:GetTopicAttributes", "sns:SetTopicAttributes"];
 

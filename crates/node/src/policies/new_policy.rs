@@ -13,7 +13,7 @@ const MAX_WARNINGS: usize = 20;
 pub fn unknown_actions(policy: &str) -> Vec<String> {
     let of_queues = zonemq_sqs::OperationName::ALL.iter().map(|it| format!("sqs:{}", it.as_str()));
     let of_topics = zonemq_sns::Operation::ALL.iter().map(|it| format!("sns:{it}"));
-    // Batch operations are no actions: they need the action of their entries. `sns:Receive` is in AWS's default topic
+    // Batch operations are not actions: they need the action of their entries. `sns:Receive` is in AWS's default topic
     // policy.
     let operations = of_queues.chain(of_topics).filter(|it| !it.ends_with("Batch"));
     let known: Vec<String> = operations.chain(["sns:Receive", "sts:GetCallerIdentity"].map(str::to_owned)).collect();

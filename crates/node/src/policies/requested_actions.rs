@@ -36,7 +36,7 @@ pub(super) fn requested_actions<'r>(
             legacy_action: Some("sqs:CreateQueue"),
             ..RequestedAction::in_account(by, "sqs:TagQueue", queue.arn())
         }],
-        // Moving messages means to receive, delete and send them.
+        // Moving messages requires the permissions to receive, delete and send them.
         Command::StartMessageMoveTask { source, destination, .. } => {
             let taken = ["ReceiveMessage", "DeleteMessage", "GetQueueAttributes"];
             let taken = taken.map(|action| (source, action));
@@ -153,7 +153,7 @@ impl<'r> RequestedAction<'r> {
         match command {
             // An HTTP endpoint confirms by the link that it received. The token in the link is the proof.
             TopicCommand::ConfirmWith { authenticated_by: None, .. } if is_anonymous(by) => None,
-            // Everybody with the token may confirm, if the policy of the access key allows it for the token's topic.
+            // Any caller with the token may confirm, if the policy of the access key allows it for the token's topic.
             TopicCommand::ConfirmWith { topic, token, .. } => {
                 let topic = state.topics().topic_of_token(*token).unwrap_or(topic);
                 Some(RequestedAction {

@@ -246,7 +246,8 @@ impl Dispatcher {
         self.execute_under(None, route, command, requester)
     }
 
-    /// Like [`execute_single_group`](Self::execute_single_group), under the id of a router if `identity` covers the command.
+    /// Like [`execute_single_group`](Self::execute_single_group), under the request id from the regional router if
+    /// `identity` covers the command.
     pub(super) fn execute_under(
         &self,
         identity: Option<&RequestIdentity>,
@@ -291,7 +292,7 @@ impl Dispatcher {
         }
     }
 
-    /// Lets a group continue from its replica on a node, or returns why it does not yet.
+    /// Lets a group continue from its replica on a node, or returns the reason why it cannot continue yet.
     pub(crate) async fn continue_group(&self, group: u32, node: u64, how: Continuation) -> Result<(), String> {
         let peers = (node != self.me).then_some(&self.peers);
         recovery_orders::give(&self.groups, peers, node, (group, how)).await

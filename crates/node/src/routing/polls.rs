@@ -170,7 +170,7 @@ impl<'r> Partitions<'r> {
                 group = place.next_ready() => group,
             };
             if Lease::current().is_some_and(|it| !it.is_valid()) {
-                // This receiver's client may be gone, so it will wait for its lease to be renewed. Let another one
+                // This receiver's client may be gone, so it will wait for its lease to be renewed. Let another receiver
                 // try.
                 place.wake_another();
             }

@@ -108,7 +108,7 @@ impl Groups {
         }
     }
 
-    /// Ends the detour to the cluster's own group, for a node that stops asking for ways.
+    /// Ends the detour to the cluster's own group, when this node stops asking other nodes for their paths to leaders.
     pub(crate) fn forget_detour(&self) {
         self.all_routes()[0].detour.send_if_modified(|it| it.take().is_some());
     }

@@ -76,7 +76,7 @@ impl Dispatcher {
     /// Resolves when a receive that has just arrived has used up its wait time and the request timeout.
     async fn until_overdue(&self, queue: &QueueKey, requested: Option<Seconds>, identity: Option<&RequestIdentity>) {
         let overdue = resumable::start(identity) + self.request_timeout + ATTEMPT_FAILS_FIRST;
-        // Twice, because this node may not have applied a change of the queue's wait time yet.
+        // This is done twice, because this node may not have applied a change of the queue's wait time yet.
         for _ in 0..2 {
             sleep_until(overdue + longest_wait(self.wait_time(queue, requested))).await;
         }

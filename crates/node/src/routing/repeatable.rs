@@ -72,7 +72,8 @@ impl Dispatcher {
             {
                 let rules = self.groups.cluster().read(|it| it.cluster().rules);
                 if !rules.guard_first_attempts() {
-                    // A node of the last release can choose a partition for the first attempt while that has a lease.
+                    // A node of the last release can choose a partition for the first attempt while that attempt has a
+                    // lease.
                     sleep_until(first_lease_ends).await;
                 }
                 if self.knows_as_spread(home, queue).await? {

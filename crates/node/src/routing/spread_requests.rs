@@ -50,7 +50,7 @@ fn part_of(command: &Command, positions: &[usize]) -> Command {
 
 impl Dispatcher {
     /// How the command's queue is spread according to the cluster's own group, if the command needs its partitions. If
-    /// that is out of date, the leaders say so in their replies.
+    /// that group's view is out of date, the leaders say so in their replies.
     pub(super) fn known_spread(&self, command: &Command) -> Option<Spread> {
         match command {
             Command::SendMessages { queue, .. }
@@ -233,7 +233,8 @@ impl Partitions<'_> {
         done(self.attempt_while_served(route, command).await?)
     }
 
-    /// Purges all partitions. Purging the home starts the cooldown, so the home comes last. Then the retry of a failed purge repeats all of it.
+    /// Purges all partitions. Purging the home starts the cooldown, so the home comes last. The retry of a failed purge
+    /// then purges every partition again.
     async fn purge(self, command: &Command) -> Result<Reply, Unavailable> {
         let dispatcher = self.dispatcher;
         let is_home_last = !is_injected(Bug::HalfDoneLooksDone);

@@ -6,7 +6,8 @@
 //! still, and the home refuses it.
 //!
 //! The evidence is a grant of the request's [`Lease`] that is not older than the node's first *sighting* of the spread
-//! queue. Only the first sends to that queue at a node have to wait for one, until the router's next request or probe.
+//! queue. Only the first sends to that queue at a node have to wait for such a grant, until the router's next request
+//! or probe.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -15,8 +16,8 @@ use parking_lot::Mutex;
 use zonemq_queue::ids::QueueId;
 use zonemq_requests::{Expired, Lease};
 
-/// More sightings than this are forgotten together, so that deleted queues take no memory. That only makes the next send
-/// to each queue wait once more.
+/// The most sightings that are kept. Beyond this, all are cleared, so that deleted queues take no memory. Clearing only
+/// makes the next send to each queue wait once more.
 const MAX_SIGHTINGS: usize = 100_000;
 
 /// When this node first routed a send to each spread queue, on the clock of leases.

@@ -1,4 +1,5 @@
-//! Decides from the memory use of each node who should lead, which followers are paused, and which queues are refused.
+//! Decides from the memory use of each node which node should lead, which followers are paused, and which queues are
+//! refused.
 //!
 //! A node's *level* is its memory use in percent of its [capacity](zonemq_edge::memory_budget::MemoryBudget::capacity_bytes).
 //! From 60 % on, a leader hands over to a much emptier node.
@@ -81,8 +82,8 @@ impl Levels {
     }
 
     /// Whether the leader's state is too large for the memory of the follower `node`. A follower that `is_needed` for
-    /// the majority counts as too small only if it would certainly run out of memory. One that keeps up has shown that
-    /// it does not.
+    /// the majority counts as too small only if it would certainly run out of memory. A follower that keeps up has
+    /// shown that its memory is sufficient.
     pub(super) fn is_too_small(&self, node: u64, leader: u64, is_needed: bool) -> bool {
         let Level { now, peak, held } = self.of(node);
         let own = self.of(leader).peak;

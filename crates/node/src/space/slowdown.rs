@@ -22,9 +22,9 @@ const CONSUMED_MILLIS: u64 = 60_000;
 /// The memory of a waiting request beside its messages, in bytes.
 const REQUEST_BYTES: usize = 2 << 10;
 
-/// Whether a queue is being consumed. Only a leader knows the time of the `last_receive`, so a new one goes by the
-/// messages in flight. If it assumed that every queue is consumed, producers could use up the memory before the first
-/// worker has started.
+/// Whether a queue is being consumed. Only a leader knows the time of the `last_receive`, so a new leader relies on the
+/// number of messages in flight. If it assumed that every queue is consumed, producers could use up the memory before
+/// the first worker has started.
 pub(crate) fn is_consumed(state: &State, queue: &QueueKey, last_receive: Option<Millis>, now: Millis) -> bool {
     // An outbox is the hidden queue of an HTTP subscription. Its consumer sends no messages, so refusing loses
     // nothing.
@@ -47,7 +47,7 @@ impl Slowdown {
         // The other half of the memory for open requests is left to the other queues.
         let bytes = usize::try_from(budget.bodies_bytes() / 2).unwrap_or(0);
         Slowdown {
-            // A send that times out may be stored anyway.
+            // The wait stays well below the request timeout, because a send that times out may be stored anyway.
             wait: SEND_DELAY.min(request_timeout / 4),
             room: Semaphore::new(bytes),
             slowed: AtomicU64::new(0),

@@ -1,4 +1,5 @@
-//! The events of a published message at an HTTP endpoint or a function: each attempt, and why it was given up.
+//! The events of a published message at an HTTP endpoint or a function: each attempt, and why the delivery was given
+//! up.
 
 use axum::http::StatusCode;
 use zonemq_queue::time::Seconds;

@@ -1,5 +1,5 @@
 //! Caches the latest message counts of the partitions of spread queues, so that this node can show each as one queue. A
-//! spread queue has a partition in every queue group. `spread/readings.rs` polls them.
+//! spread queue has a partition in every queue group. `spread/readings.rs` polls the counts.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,7 +1,7 @@
-//! Who led the latest terms of a Raft group, as this node has heard it from each of these leaders.
+//! The leaders of the latest terms of a Raft group, as this node has learned them from those leaders.
 //!
-//! The leader and the term are taken from the same vote. A node's current term and the leader that it last followed are no
-//! such pair, since a term can end without a leader.
+//! The leader and the term are taken from the same vote. A node's current term and the leader that it last followed may
+//! not belong together, since a term can end without a leader.
 
 use std::collections::VecDeque;
 
@@ -18,7 +18,7 @@ const MAX_TERMS: usize = 8;
 pub(crate) struct LedTerm {
     term: u64,
     leader: u64,
-    /// When this node first knew of it, by the machine's clock.
+    /// When this node first learned of the term, by the machine's clock.
     since_millis: u64,
 }
 
@@ -33,7 +33,7 @@ struct Known {
 }
 
 impl Terms {
-    /// Notes what the node `me` knows now.
+    /// Records the term and leader that the node `me` currently knows.
     pub(crate) fn note(&self, me: u64, Leadership { term, leader }: Leadership, now: Millis) {
         let mut known = self.0.lock();
         let is_new = known.latest.back().is_none_or(|last| last.term != term);
