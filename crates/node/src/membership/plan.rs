@@ -134,6 +134,11 @@ pub(super) fn plan(nodes: &[MemberStatus], change: Change) -> Result<Plan, PlanE
         });
     }
     check(&before, &after)?;
+    debug_assert!(loses_vote.is_some() || after.len() >= voters, "the voters become fewer only when a voter leaves");
+    debug_assert!(
+        loses_vote.is_none() || !matches!(change, Change::Remove(_)) || !after.len().is_multiple_of(2),
+        "the removal of a voter leaves an odd number of voters"
+    );
     Ok(difference(nodes, &after, leaving, change))
 }
 
@@ -151,6 +156,7 @@ pub(super) fn without_destroyed(nodes: &[MemberStatus], destroyed: &BTreeSet<u64
         count = count.saturating_sub(1);
     }
     let after = choose(&eligible, count, Prefer::Voters);
+    debug_assert!(after.iter().all(|it| !destroyed.contains(&it.id)), "a destroyed node gets no vote");
     let mut wanted = difference(nodes, &after, None, Change::Grow).wanted;
     wanted.retain(|(id, _)| !destroyed.contains(id));
     let gone = nodes.iter().filter(|it| destroyed.contains(&it.id));
@@ -242,7 +248,7 @@ fn difference(nodes: &[MemberStatus], after: &[&MemberStatus], leaving: Option<&
     };
     let wanted = nodes.iter().map(|node| (node, wanted_of(node)));
     let wanted = wanted.filter(|(node, wanted)| *wanted != Some(node.wanted));
-    debug_assert!(leaving.is_none_or(|it| !voters.contains(&it.id)));
+    debug_assert!(leaving.is_none_or(|it| !voters.contains(&it.id)), "a leaving node gets no vote");
     Plan { wanted: wanted.map(|(node, wanted)| (node.id, wanted)).collect(), voters }
 }
 

@@ -38,13 +38,19 @@ pub(super) fn plan(before: &Placement, nodes: &[Candidate<'_>], voters: usize) -
     }
     // Both loops end, because each change makes zones less crowded, or else loads more even.
     while let Some((group, at, node)) = plan.better_replica() {
+        debug_assert!(!plan.groups[group].contains(&node), "a node holds at most one replica of a group");
         plan.groups[group][at] = node;
     }
     while let Some(chain) = nodes.iter().find_map(|node| plan.leader_transfers(node.id)) {
         for (group, at) in chain {
+            debug_assert!(at > 0, "each transfer changes the leader, or this loop would not end");
             plan.groups[group].swap(0, at);
         }
     }
+    debug_assert!(
+        plan.groups.iter().all(|group| (voters.min(nodes.len())..=voters).contains(&group.len())),
+        "each group has the wanted number of voters, if there are enough nodes"
+    );
     plan.groups
 }
 
@@ -68,7 +74,11 @@ pub(super) fn next_voters<'z>(
     }
     let voters_in_zone = |node: &u64| next.iter().filter(|it| zone_of(**it) == zone_of(*node)).count();
     match wanted.difference(now).copied().min_by_key(voters_in_zone) {
-        Some(coming) => next.into_iter().chain([coming]).collect(),
+        Some(coming) => {
+            next.insert(coming);
+            debug_assert!(next.len() >= now.len(), "an exchange of voters never shrinks a group");
+            next
+        }
         None => wanted.clone(),
     }
 }

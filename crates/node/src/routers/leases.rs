@@ -38,7 +38,9 @@ impl RouterLeases {
     }
 
     pub(super) fn clock_millis(&self) -> u64 {
-        self.first_reading + millis(self.clock.elapsed().saturating_sub(self.started))
+        let reading = self.first_reading + millis(self.clock.elapsed().saturating_sub(self.started));
+        debug_assert!(reading < (1 << 53), "the lease clock fits into a JSON number without rounding");
+        reading
     }
 
     /// A lease without a grant.

@@ -97,6 +97,7 @@ impl Voters<'_> {
             is_faster.then_some((times.leads, after, id))
         });
         let (_, after, id) = faster.min()?;
+        debug_assert!(id != leader.id && after < before, "a successor is another node, and faster than the leader");
         Some(Successor { id, before, after })
     }
 

@@ -35,6 +35,7 @@ impl SignatureCache {
         if let Some(entry) = entries.by_text.get(&signed) {
             return entry.clone();
         }
+        debug_assert_eq!(entries.order.len(), entries.by_text.len(), "each entry is queued for eviction once");
         if entries.order.len() >= MAX_ENTRIES
             && let Some(oldest) = entries.order.pop_front()
         {

@@ -62,6 +62,7 @@ impl ConcurrencyLimit {
     }
 
     pub(super) fn begin(&mut self, requests: usize) -> Round {
+        debug_assert!(requests <= self.free(), "requests begin only within the limit");
         self.open += requests;
         self.round
     }
@@ -72,6 +73,7 @@ impl ConcurrencyLimit {
 
     /// Adjusts the limit by the outcome of a request that began in round `begun`. Call this before [`Self::end`].
     pub(super) fn learn(&mut self, load: Load, begun: Round) {
+        debug_assert!(!self.is_idle(), "a request still counts as open while its outcome is recorded");
         match load {
             // While the limit is not used up, a fast response does not show that the server could handle more.
             Load::Answered(after) if after < FAST_RESPONSE && self.free() == 0 => self.grow(),
@@ -83,6 +85,7 @@ impl ConcurrencyLimit {
             }
             Load::Answered(_) | Load::Overloaded => {}
         }
+        debug_assert!((MIN_LIMIT..=MAX_LIMIT).contains(&self.limit), "the limit stays within its bounds");
     }
 
     fn grow(&mut self) {

@@ -148,6 +148,10 @@ impl Host {
         // An idle host gets one permit even if slow hosts have used up the common limit.
         let left = left.max(usize::from(limit.is_idle()));
         let count = wanted.min(limit.free()).min(left);
+        debug_assert!(
+            count > 0 || wanted == 0 || !limit.is_idle(),
+            "an idle host gets a permit, or it would wait forever"
+        );
         *open += count;
         let begun = limit.begin(count);
         let permit = || Permit { host: self.clone(), begun };

@@ -240,6 +240,7 @@ impl Worker {
             permits = permits => permits,
             _ = stopping.wait_for(|stopping| *stopping) => return Ok(Vec::new()),
         };
+        debug_assert!((1..=MAX_MESSAGES).contains(&permits.len()), "the permits are a valid size for a receive");
         let receive = Command::ReceiveMessages {
             queue: queue.clone(),
             max_messages: u8::try_from(permits.len()).unwrap_or(u8::MAX),

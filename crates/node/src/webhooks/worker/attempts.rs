@@ -149,6 +149,10 @@ impl Worker {
         refusal: &Refusal,
         policy: &DeliveryPolicy,
     ) -> Result<Seconds, GiveUpCause> {
+        debug_assert!(
+            refusal.kind != RefusalKind::Permanent || refusal.status.is_some(),
+            "only a response can reject a message permanently"
+        );
         if let (RefusalKind::Permanent, Some(status)) = (refusal.kind, refusal.status) {
             return Err(GiveUpCause::Refused(status));
         }
