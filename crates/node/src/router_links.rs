@@ -35,7 +35,8 @@ use crate::endpoints::{Endpoints, Origin};
 
 /// A part of a large body waits while this many bytes are unwritten, so that small responses pass it.
 const PARTS_AHEAD_BYTES: usize = 128 << 10;
-/// How long a stopping node leaves it to the router to close the link. Its own close could discard its last frames.
+/// How long a stopping node leaves it to the router to close the link. If the node closed the link itself, its last
+/// frames could be lost.
 const LINGER: Duration = Duration::from_millis(200);
 /// The limit for a response of another emulator, which gets the operations that SQS and SNS do not know.
 const MAX_FOREIGN_BYTES: usize = 8 << 20;
@@ -113,10 +114,10 @@ struct Link {
 impl Link {
     async fn keep_reading(self: &Arc<Self>, mut reader: FrameReader<ReadHalf<AnyStream>>) -> io::Result<!> {
         loop {
-            // A router that reads no responses gets no further ones.
+            // Backpressure: while the router does not read its responses, no further requests are read.
             self.outbox.until_less_than(FULL_BYTES).await;
             timeout(IDLE_TIMEOUT, reader.fill()).await??;
-            while let Some(frame) = reader.next()? {
+            while let Some(frame) = reader.next_frame()? {
                 self.dispatch(frame).ok_or_else(frame::malformed)?;
             }
         }
@@ -132,7 +133,8 @@ impl Link {
                 if let Some(signal) = self.open.lock().get_mut(&frame.call) {
                     let window = frame::read_window(frame.content);
                     let (to, next) = oneshot::channel();
-                    // An error means that the call has just given its body up, which it tells the router.
+                    // An error means that the call has just stopped sending its body. The call reports that to the
+                    // router itself.
                     let _ = std::mem::replace(signal, to).send(Pull { window, next });
                 }
             }
@@ -221,7 +223,7 @@ impl Link {
         Some(())
     }
 
-    /// Resolves when the node stops, and the running calls have been answered or have had their time.
+    /// Resolves when the node stops, and the running calls have been answered or have timed out.
     async fn until_drained(&self) {
         // An error means that the node is gone.
         let _ = self.stopping.clone().wait_for(|it| *it).await;

@@ -156,7 +156,8 @@ impl Authenticator {
         self.requirement.mode == Authentication::Advise
     }
 
-    /// Keeps a router on a network from opening a node that needs no signatures only because it listens on loopback.
+    /// Protects a node that accepts unsigned requests only because it listens on loopback. A regional router must not
+    /// expose such a node to the network.
     pub(super) fn check_routed<B>(&self, head: &Request<B>) -> Result<(), Denied> {
         if self.requirement.mode == Authentication::AsBootstrapped(IfUnrecorded::ServeThisMachine)
             && head.extensions().get::<RoutedFromNetwork>().is_some()

@@ -1,5 +1,6 @@
-//! `/admin/reset`: deletes all queues and topics, so that each test finds an empty cluster. With `?recreate`, those
-//! of the node's file are then created again. With `?other-services`, the other emulator is reset too.
+//! `/admin/reset`: deletes all queues and topics, so that each test finds an empty cluster. With `?recreate`, the
+//! queues and topics of the node's queue file are then created again. With `?other-services`, the other emulator is
+//! reset too.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -96,7 +97,8 @@ async fn reset(
     }
 }
 
-/// Applies the node's file, and again if that fails: a reset at another node may delete what this one has just created.
+/// Applies the node's queue file, and retries until the request timeout. A reset at another node may delete the queues
+/// and topics that this node has just created.
 async fn recreate(node: &ApiContext) -> Result<(), String> {
     let deadline = Instant::now() + node.config.request_timeout;
     loop {

@@ -46,7 +46,7 @@ fn accepted(node: &AdminContext, result: Result<Reply, Unavailable>) -> Result<(
     }
 }
 
-/// Says that a change goes on, and how far its queue groups are.
+/// The error response for a change that is still in progress. It says how many queue groups have a leader.
 fn in_progress(node: &AdminContext, what: &str) -> Refusal {
     let groups = node.groups.queue_groups().iter();
     let led = groups.filter(|it| it.leadership.borrow().leader.is_some());
@@ -121,7 +121,7 @@ async fn spread(
     let home = node.groups.route_to_queue(&queue);
     let result = node.dispatcher.execute_single_group(home, &command, None).await;
     if matches!(result, Ok(Err(CommandError::CopiesPending))) {
-        // Only a replica of the home knows how many are missing.
+        // Only a replica of the queue's home group knows how many partitions are missing.
         let missing = home.local_service().map(|it| {
             let ends = it.group.read(Replica::clone).channel_ends_of_copies(&queue);
             format!(" in {} groups", ends.len())

@@ -1,4 +1,5 @@
-//! Describes commands for the ledger of chaos, and removes the mark of a duplicate from receipt handles.
+//! Describes commands for the ledger, which records what chaos has done. Also removes the bit that marks a duplicate's
+//! receipt handle.
 
 use zonemq_queue::command::Command;
 use zonemq_queue::ids::QueueKey;

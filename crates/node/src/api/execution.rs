@@ -50,15 +50,16 @@ impl Missed {
 /// How a call is executed.
 #[derive(Clone, Copy)]
 pub(super) struct Mode<'a> {
-    /// The chaos that takes part in the call, or can be switched on while a receive waits.
+    /// The state of chaos, if chaos may affect the call. It can also be switched on while a receive waits.
     pub(super) chaos: Option<&'a Chaos>,
     /// The identity under which a regional router may send the request to another node, or is doing so.
     pub(super) identity: Option<&'a RequestIdentity>,
 }
 
 impl<'a> Mode<'a> {
-    /// The mode of a client's call. Chaos makes several commands of a send, and would ignore the router's id. So only a
-    /// receive with such an id meets chaos, and routers send no ids while chaos is on.
+    /// The mode of a client's call. Chaos turns one send into several commands, and would ignore the request id from a
+    /// router. So among the requests with such an id, chaos affects only receives. Routers send no ids while chaos is
+    /// on.
     pub(super) fn of(node: &'a ApiContext, identity: Option<&'a RequestIdentity>) -> Mode<'a> {
         let chaos = node.config.faults.as_ref().and_then(ActiveFaults::chaos).filter(|chaos| {
             let is_exempt = matches!(identity, Some(RequestIdentity::Other(_)))

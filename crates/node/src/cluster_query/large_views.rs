@@ -15,9 +15,10 @@ use zonemq_edge::body_memory::BodyMemory;
 use zonemq_edge::refusal::Refusal;
 use zonemq_queue::message::Content;
 
-/// A node with a budget of 2 GiB builds five views at once, and one with less than 768 MiB only one.
+/// The memory that is reserved for each view. A node with a budget of 2 GiB builds five views at once. With less than
+/// 768 MiB, it builds one at a time.
 const VIEW_BYTES: u64 = 24 << 20;
-/// How long a view waits for its turn.
+/// How long a view waits for its memory.
 const TURN_TIMEOUT: Duration = Duration::from_secs(20);
 /// The memory of a message attribute in a view, besides its text.
 const ATTRIBUTE_BYTES: usize = 512;

@@ -127,8 +127,8 @@ impl SubscriberInfo {
     }
 }
 
-/// The first topics of some groups, as JSON. Each group gives up to one more than [`MAX_TOPICS`], to show that there are
-/// more.
+/// The first topics of some groups, as JSON. Each group returns at most [`MAX_TOPICS`] + 1 topics. The extra topic
+/// shows that the list was cut off.
 pub(crate) type FirstTopics = Vec<(TopicKey, Box<RawValue>)>;
 
 /// Merges the topics from several nodes into a response with the first [`MAX_TOPICS`].

@@ -66,7 +66,8 @@ impl ActiveFaults {
         }
     }
 
-    /// Also allows chaos. If it `observes`, it counts the chances of behaviours at all times, which slows requests down.
+    /// Also allows chaos. With `observes`, the ledger counts the opportunities for each behaviour even while none is
+    /// active, which slows requests down.
     #[must_use]
     pub fn allowing_chaos(self, observes: bool) -> Self {
         ActiveFaults { chaos: Some(Arc::new(Chaos::new(observes))), ..self }
@@ -93,7 +94,7 @@ impl ActiveFaults {
         self.for_routers()
     }
 
-    /// Makes a change. If that concerns routers, it returns when they apply it too.
+    /// Runs `change` on the faults. If the change affects regional routers, waits until they have learned of it.
     pub(super) async fn change<T>(&self, change: impl FnOnce() -> T) -> T {
         let before = self.for_routers();
         let result = change();

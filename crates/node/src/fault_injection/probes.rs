@@ -23,7 +23,8 @@ impl Probes {
         self.arrived.notify_waiters();
     }
 
-    /// Waits until a router has read a change, if one probes this node. Its second probe shows that it has taken in the first.
+    /// Waits until a router has read a change, if one probes this node. A second probe shows that the router has
+    /// processed the response to the first.
     pub(super) async fn until_routers_know(&self) {
         for _ in 0..2 {
             if !self.has_router.load(Ordering::Relaxed)

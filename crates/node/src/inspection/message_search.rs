@@ -8,15 +8,15 @@ use zonemq_queue::state::inspect::InspectedMessage;
 
 const PUNCTUATION: [char; 6] = ['{', '}', '[', ']', ',', ':'];
 
-/// A text that is searched in the id, the message group, the body and the attributes of messages, in any case.
+/// A text that is searched in the id, the message group, the body and the attributes of messages, ignoring case.
 pub(super) struct Search {
     text: String,
-    /// Its [`compact`] form, if it has punctuation.
+    /// The [`compact`] form of `text`, if `text` contains punctuation.
     compact: Option<String>,
 }
 
 impl Search {
-    /// `text` is in lower case.
+    /// Creates a search for `text`, which must be in lower case.
     pub(super) fn new(text: String) -> Search {
         let compact = text.contains(PUNCTUATION).then(|| compact(&text));
         Search { text, compact }

@@ -22,9 +22,9 @@ fn event_at(at: Millis, event: &str, queue: &QueueKey, says: String) -> Timeline
     }
 }
 
-/// Turns the recorded events of a message into its timeline. The end of a visibility timeout is no recorded event, and is
-/// inferred. After the last event, that is done only if a queue still holds the message at the time `held_at`: otherwise it
-/// may have been purged or have expired while it was hidden.
+/// Turns the recorded events of a message into its timeline. The end of a visibility timeout is not recorded, so it is
+/// inferred. After the last event, that is done only if a queue still holds the message at the time `held_at`:
+/// otherwise it may have been purged or have expired while it was hidden.
 pub(super) fn timeline_of(
     id: MessageId,
     history: &MessageHistory,
@@ -221,7 +221,7 @@ fn copied(
     TimelineEvent {
         is_dead_letter,
         other_id: Some(copy.to_string()),
-        // A dead-letter queue is no subscriber. The rejection by the subscriber has an event of its own.
+        // A dead-letter queue is not a subscriber. The rejection by the subscriber has an event of its own.
         subscriber: (!is_dead_letter).then_some(subscriber),
         outcome: (!is_dead_letter).then_some(CopyOutcome::Delivered),
         ..event_at(at, "copied", queue, says)

@@ -26,8 +26,8 @@ use super::subscriber_names::SubscriberNames;
 use crate::cluster_query::group_queries::{GroupQuery, Replicas, complete};
 use crate::leader::service::LeaderService;
 
-/// The maximum number of log entries of one group that are examined for a published message. It can be in several, because
-/// delivery between groups may repeat, and queues refer only to the first.
+/// The maximum number of log entries of one group that are examined for a published message. The message can be in
+/// several entries, because delivery between groups may repeat, and queues refer only to the first.
 const MAX_DELIVERIES: usize = 8;
 /// The number of messages of an outbox that a search copies at once.
 const SEARCH_STEP: usize = 1_000;
@@ -122,7 +122,7 @@ async fn elsewhere(node: &InspectionContext, id: MessageId) -> Elsewhere {
         let group = &service.group;
         let past = group.search_sent_messages(MAX_RECENT_ENTRIES, MAX_DELIVERIES, |sent, _| sent == id);
         let sent = past.await.map_or_default(|past| past.found);
-        // A message that was moved back from a dead-letter queue also shares its content, but is no copy.
+        // A message that was moved back from a dead-letter queue also shares its content, but is not a copy.
         let published = sent.iter().filter(|it| matches!(it.to, Destination::Topic(_)));
         let places: BTreeSet<ContentLocation> = published.map(|it| it.location).collect();
         let mut index = sent.iter().rfind(|it| !it.is_from_channel).map(|it| it.location.index);

@@ -33,7 +33,7 @@ pub(super) struct Overview {
     status: Status,
     durable_index: u64,
     snapshot_index: u64,
-    /// Whether the node votes in elections. It does not until it knows that it has lost no data.
+    /// Whether the node votes in elections. A node votes only once it knows that it has lost no data.
     votes: bool,
     /// On the leader, the durable index of each node; empty elsewhere.
     durable_indexes: Vec<DurableIndex>,
@@ -140,7 +140,7 @@ pub(crate) fn queues_in(replicas: &[Arc<LeaderService>]) -> Vec<OverviewEntry> {
     replicas.iter().flat_map(|it| first_queues(it)).collect()
 }
 
-/// The first queues of one group: up to one more than [`MAX_QUEUES`], to show that there are more.
+/// The first queues of one group, at most [`MAX_QUEUES`] + 1. The extra queue shows that the list was cut off.
 fn first_queues(service: &LeaderService) -> Vec<OverviewEntry> {
     let stamp = service.group.time().now();
     let waiting = service.waiters.by_queue();

@@ -1,4 +1,5 @@
-//! Names subscribers in sentences. The events of a message know only the queue to which a topic has delivered it.
+//! Finds the names of subscribers for descriptions of events. The events of a message record only the queue to which a
+//! topic has delivered it.
 
 use std::collections::BTreeMap;
 
@@ -8,7 +9,7 @@ use zonemq_queue::state::State;
 use zonemq_queue::topics::endpoint::HttpEndpoint;
 use zonemq_sns::without_credentials;
 
-/// Knows each subscriber that is no queue, by its outbox.
+/// The subscribers that are not queues, by their outbox: the hidden queue that holds the messages for a subscriber.
 #[derive(Debug, Default)]
 pub(super) struct SubscriberNames(BTreeMap<QueueKey, Endpoint>);
 

@@ -1,6 +1,6 @@
-//! `/admin/undelivered`: counts the published messages that subscribers have not received. The counts come from the message
-//! events that this node has recorded. Those outlast a deleted topic, so the result is still there after a test has cleaned
-//! up.
+//! `/admin/undelivered`: counts the published messages that subscribers have not received. The counts come from the
+//! message events that this node has recorded. These events outlast a deleted topic, so the result is still there after
+//! a test has cleaned up.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -2,9 +2,9 @@
 //!
 //! All replicas must apply the log in the same way, so new behaviour of the state machine belongs to a *rules version*,
 //! which changes through the log. Each node registers the highest version that its release knows. The leader raises the
-//! version only once every replica knows it, and has done so for `raise_after`, during which a downgrade is still possible.
-//! A new cluster skips that wait, and the rules of the last release wait for nothing. The leader also records the initial
-//! data of a cluster: the key for secrets, the cluster id and the members.
+//! version only once every replica knows it, and has done so for `raise_after`, during which a downgrade is still
+//! possible. A new cluster skips that wait, and the rules of the previous release are put in force immediately. The
+//! leader also records the initial data of a cluster: the key for secrets, the cluster id and the members.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -222,8 +222,9 @@ impl ReplicaSupervisor {
         }
     }
 
-    /// Keeps telling the dispatcher who leads the group: the leader with the highest term, according to the local replica or to
-    /// the reports of other nodes. The replica knows it first, unless it is behind or no longer a member.
+    /// Keeps telling the dispatcher who leads the group: the leader with the highest term, according to the local
+    /// replica or to the reports of other nodes. The local replica learns of a new leader first, unless it is behind or
+    /// no longer a member.
     async fn publish_leader(&self, replica: Option<&Group>) -> ! {
         let mut reports = self.route().report.subscribe();
         let (_none, unknown) = watch::channel(Leadership::default());

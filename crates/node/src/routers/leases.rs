@@ -29,7 +29,8 @@ pub(crate) struct RouterLeases {
 }
 
 impl RouterLeases {
-    /// `session` is the random id of this process. Everybody can read the clock, so that begins at a hash of it.
+    /// `session` is the random id of this process. Any client can read the lease clock, so the clock starts at a hash
+    /// of the id, which keeps the id secret.
     pub(crate) fn new(clock: AnyClock, session: u64) -> RouterLeases {
         let hash = Sha1::digest(session.to_be_bytes());
         let random = u64::from_be_bytes(std::array::from_fn(|at| hash[at]));
@@ -52,7 +53,7 @@ impl RouterLeases {
     pub(crate) fn renew(&self, grant: RouterGrant) -> Lease {
         let mut all = self.by_number.lock();
         if !all.contains_key(&grant.lease) {
-            // A new lease appears, so forget those that no request holds any more.
+            // Before adding a lease, remove the leases that no request holds any more.
             all.retain(|_, lease| lease.is_shared());
         }
         let lease = all.entry(grant.lease).or_insert_with(|| self.begin());

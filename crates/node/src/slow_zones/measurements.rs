@@ -15,13 +15,13 @@ use super::decision::NodeTimes;
 use crate::leader::service::LeaderService;
 use crate::space::decision::FreeSpace;
 
-/// The pause between two measurements while nobody asks for them.
+/// The pause between two measurements while no leader asks for them.
 const PAUSE: Duration = Duration::from_millis(500);
 /// The pause while a leader asks for the measurements. It is below TCP's retransmission timeout, so each lost packet shows.
 const SHORT_PAUSE: Duration = Duration::from_millis(150);
 /// The pause between two large pings, which reveal a link with little bandwidth.
 const LARGE_PAUSE: Duration = Duration::from_secs(3);
-/// How long a leader's question keeps the frequent measurements going. Its next one may be delayed by a lossy link.
+/// How long a leader's query keeps the frequent measurements going. The next query may be delayed by a lossy link.
 const WANTED_FOR: Duration = Duration::from_secs(8);
 
 /// The mean time of the syncs since the last look at the log's statistics.

@@ -17,7 +17,8 @@ use crate::routing::route::{Absence, Route};
 
 /// The maximum number of queue names in a report. More would not fit into a message to the operator.
 const MAX_QUEUE_NAMES: usize = 20;
-/// How long a change of a spread queue must be pending before it is reported. A younger one may only await an election.
+/// How long a change of a spread queue must be pending before it is reported. A more recent change may just be waiting
+/// for an election.
 const OVERDUE_MILLIS: u64 = 2_000;
 
 /// Whether the reader of a report may see the names of queues.

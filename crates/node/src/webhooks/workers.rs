@@ -75,7 +75,8 @@ fn is_paused(node: &WebhookContext, url: &str) -> bool {
     cluster.applied_index() == 0 || cluster.read(|state| state.access_keys().is_webhook_paused(url))
 }
 
-/// Whether the queue file has made this subscription, which it then confirms too. Unlike a client, it has called no address.
+/// Whether this subscription comes from the queue file, which also confirms it. Unlike the subscription of a client, it
+/// has no record of an address at which the service was called.
 fn is_of_queue_file(node: &WebhookContext, service: &LeaderService, subscriber: &Subscriber, url: &str) -> bool {
     let file = node.config.setup.file.as_ref();
     let topic = &subscriber.topic;

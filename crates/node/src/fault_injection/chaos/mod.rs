@@ -23,7 +23,7 @@ pub(crate) struct Chaos {
     state: Mutex<State>,
     /// Whether a behaviour is active. Requests read this without the lock.
     is_on: AtomicBool,
-    /// Whether the ledger also counts the chances of behaviours while none is active.
+    /// Whether the ledger also counts the opportunities for behaviours while none is active.
     observes: bool,
 }
 
@@ -54,7 +54,8 @@ impl Chaos {
         let mut state = self.locked();
         let was_on = self.is_on.swap(!active.is_empty(), Ordering::Relaxed);
         if !(was_on || self.observes || active.is_empty()) {
-            // The ledger has missed the requests since the last time, and its one-time failures must happen again.
+            // The ledger has missed the requests since chaos was last active, and the one-time failures must happen
+            // again.
             state.ledger = Ledger::default();
         }
         state.active = active;
@@ -64,7 +65,7 @@ impl Chaos {
         self.is_on.load(Ordering::Relaxed)
     }
 
-    /// Whether requests pass through chaos. Otherwise, it costs them nothing.
+    /// Whether requests pass through chaos. If they do not, chaos adds no overhead.
     pub(crate) fn is_awake(&self) -> bool {
         self.observes || self.is_on()
     }
@@ -78,7 +79,8 @@ impl Chaos {
         self.locked().ledger.forget(|_| true);
     }
 
-    /// Shows chaos a decoded call. A batch with repeated entry ids is recorded here, since its command does not show that.
+    /// Lets chaos inspect a decoded call. A batch with repeated entry ids is recorded here, since its command does not
+    /// show that.
     pub(crate) fn decoded(&self, call: &zonemq_sqs::Call, request: &Request<Bytes>) {
         if call.repeats_entry_ids() {
             let text = format!("{} {}", request.uri(), String::from_utf8_lossy(request.body()));

@@ -1,5 +1,5 @@
-//! One *attempt* to deliver a message to an endpoint: the request, the decision what follows, and its event in the history
-//! of the message.
+//! One *attempt* to deliver a message to an endpoint: the request, the decision on what happens next, and its event in
+//! the history of the message.
 
 use axum::http::{Request, StatusCode};
 use bytes::Bytes;
