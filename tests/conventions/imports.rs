@@ -1,12 +1,13 @@
 //! Limits import cycles, because files that import each other can only be understood together, and checks the layers of
-//! the crates `node` and `raft`.
+//! the server's crates.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::Path;
 
 /// Each crate, and the maximum number of files in one of its cycles.
-const CRATES: [(&str, usize); 4] = [("node", 1), ("queue", 4), ("raft", 4), ("zonemq", 4)];
+const CRATES: [(&str, usize); 6] =
+    [("edge", 1), ("node", 1), ("queue", 4), ("raft", 4), ("regional", 1), ("zonemq", 4)];
 /// The maximum length of a chain of re-exports.
 const MAX_REEXPORTS: usize = 8;
 
@@ -181,7 +182,7 @@ fn import_cycles_stay_within_their_limit() {
     let mut too_large = BTreeSet::new();
     for (name, max_cycle_files) in CRATES {
         let modules = modules_of(&root.join("crates").join(name).join("src"));
-        assert!(modules.len() > 20, "{name}: the files were not found");
+        assert!(modules.len() > 15, "{name}: the files were not found");
         let imports: BTreeMap<&ModulePath, BTreeSet<&ModulePath>> = modules
             .iter()
             .map(|(path, module)| {
@@ -206,17 +207,14 @@ fn import_cycles_stay_within_their_limit() {
 }
 
 #[test]
-fn modules_of_the_node_import_only_from_lower_layers() {
-    assert_layers("node");
-}
-
-#[test]
-fn modules_of_raft_import_only_from_lower_layers() {
-    assert_layers("raft");
+fn modules_import_only_from_lower_layers() {
+    for (name, least_imports) in [("edge", 20), ("node", 100), ("raft", 100), ("regional", 20)] {
+        assert_layers(name, least_imports);
+    }
 }
 
 /// Each paragraph of modules in the crate's `lib.rs` is a layer, the highest first.
-fn assert_layers(name: &str) {
+fn assert_layers(name: &str, least_imports: usize) {
     let source = crate::root().join("crates").join(name).join("src");
     let root = fs::read_to_string(source.join("lib.rs")).expect("a readable file");
     let mut layers = BTreeMap::new();
@@ -237,6 +235,6 @@ fn assert_layers(name: &str) {
             }
         }
     }
-    assert!(downwards > 100, "the imports were not found");
+    assert!(downwards > least_imports, "{name}: the imports were not found");
     assert!(wrong.is_empty(), "imports against the order in crates/{name}/src/lib.rs: {wrong:#?}");
 }

@@ -53,6 +53,7 @@ impl Failure {
     }
 
     /// Replaces this failure if the request is for another AWS service, whose SDK could not parse an error of SQS.
+    #[must_use]
     pub fn or_other_service(self, request: &Request<Bytes>) -> Failure {
         if self.operation().is_some() || matches!(self, Failure::Metrics(_)) || CallerIdentity::is_asked(request) {
             return self;

@@ -25,6 +25,7 @@ impl Refusal {
     }
 
     /// Adds a machine-readable code for the reason, and the ids of the nodes that the refusal is about.
+    #[must_use]
     pub fn with_code(self, code: RefusalCode, nodes: impl IntoIterator<Item = u64>) -> Refusal {
         Refusal { code: Some(code), nodes: nodes.into_iter().collect(), ..self }
     }

@@ -1,8 +1,8 @@
 //! Decides whether a regional router sends a request to another node after its node has failed, and gives all attempts one
 //! request id.
 //!
-//! The router decodes no request, so the node decides what the id covers: `routing/resumable.rs` for a receive, and
-//! `routing/repeatable.rs` for all other requests. Each open request has a session of its own, in which a Raft group keeps
+//! The router decodes no request, so the node decides what the id covers: `resumable.rs` in `node/src/routing/` for a receive,
+//! and `repeatable.rs` for all other requests. Each open request has a session of its own, in which a Raft group keeps
 //! one reply. So the memory for replies follows the peak of open requests, however long one of them waits.
 //!
 //! Chaos would ignore the id. So a request gets none while chaos is on, and a node keeps chaos away from each request that has

@@ -160,7 +160,6 @@ fn needs_spread_queues(bug: Bug) -> bool {
 }
 
 /// The scenario that can reveal a bug.
-#[expect(clippy::too_many_lines, reason = "a table with a row for each bug")]
 fn scenario_for(bug: Bug) -> &'static str {
     match bug {
         Bug::SyncSkipped => "power-loss-of-all",

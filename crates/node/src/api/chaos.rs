@@ -159,7 +159,7 @@ impl Call<'_> {
         match &mut rest {
             Command::SendMessages { messages, .. } => drop(messages.pop()),
             Command::Publish { messages, .. } => {
-                messages.truncate(messages.iter().rposition(Publication::is_message).unwrap_or(0))
+                messages.truncate(messages.iter().rposition(Publication::is_message).unwrap_or(0));
             }
             _ => {}
         }

@@ -157,7 +157,7 @@ pub(crate) async fn peek_in(
             break;
         }
         for message in seen {
-            tally.messages = tally.messages + 1;
+            tally.messages += 1;
             counted_until = Some(message.key);
             let is_on_page = messages.len() < limit;
             if is_on_page {

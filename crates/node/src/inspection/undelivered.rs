@@ -49,7 +49,7 @@ impl Sums {
                 }
                 if sum.subscribers.len() < MAX_LISTED || sum.subscribers.contains_key(&name) {
                     let missed: &mut MissedCopies = sum.subscribers.entry(name).or_default();
-                    missed.count = missed.count + 1;
+                    missed.count += 1;
                     missed.last = says;
                 }
             }

@@ -100,7 +100,6 @@ fn request_buckets() -> Histogram {
 
 impl Metrics {
     /// Registers all metrics. `shown` is the TLS certificate, if any, and `started` the start time since the Unix epoch.
-    #[expect(clippy::too_many_lines, reason = "a flat list of the metrics")]
     pub(crate) fn new(config: &NodeConfig, shown: Option<&ShownCertificate>, started: Duration) -> Metrics {
         let mut all = Registry::default();
         let process = ProcessMetrics::new(&mut all, started, config.open_files);

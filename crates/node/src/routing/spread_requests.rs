@@ -41,7 +41,7 @@ fn part_of(command: &Command, positions: &[usize]) -> Command {
         Command::DeleteMessages { handles, .. } => *handles = pick(handles, positions),
         Command::ChangeMessageVisibilities { changes, .. } => *changes = pick(changes, positions),
         Command::DeleteMessagesById { messages, .. } | Command::ReturnDeadLetters { messages, .. } => {
-            *messages = pick(messages, positions)
+            *messages = pick(messages, positions);
         }
         _ => {}
     }

@@ -105,7 +105,7 @@ async fn of_topic(node: &ApiContext, name: &str, wanted: &TopicDefinition) -> Re
         let shown = zonemq_sns::without_password(subscriber);
         match wanted.subscribers.get(subscriber).filter(|_| can_be_in_file) {
             Some(wanted) => {
-                lines.extend(line(&format!("subscription of {shown} to {name}"), &of_subscription(&stored, wanted)))
+                lines.extend(line(&format!("subscription of {shown} to {name}"), &of_subscription(&stored, wanted)));
             }
             None => left.push(format!("subscription of {shown}")),
         }

@@ -139,10 +139,10 @@ async fn find_own_difference<F: Future<Output = Verdict>>(
             match verdict {
                 Verdict::OddOneOut => return Some(index),
                 Verdict::OthersDiffer => {
-                    tracing::error!(index, "the state of another node differs from that of the majority")
+                    tracing::error!(index, "the state of another node differs from that of the majority");
                 }
                 Verdict::Open if reported.replace(index) != Some(index) => {
-                    tracing::error!(index, "the states of two nodes differ: the others are asked which one is right")
+                    tracing::error!(index, "the states of two nodes differ: the others are asked which one is right");
                 }
                 Verdict::Agreed | Verdict::Open | Verdict::Unanswered => {}
             }

@@ -240,7 +240,7 @@ impl<N: Network> Connector<N> {
     fn add(&self, frame: &Frame, outgoing: &mut WriteBuffer) {
         match frame.content {
             FrameContent::Ping | FrameContent::PaddedPing(_) => {
-                Frame { rpc_id: self.reach.round_trips.ping_id(), content: frame.content.clone() }.write_to(outgoing)
+                Frame { rpc_id: self.reach.round_trips.ping_id(), content: frame.content.clone() }.write_to(outgoing);
             }
             FrameContent::Reset(_) => frame.write_to(outgoing),
             FrameContent::Call(Service::Forward, ..) => {

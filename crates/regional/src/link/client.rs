@@ -260,7 +260,7 @@ impl Driver {
                 let mut calls = link.calls.lock();
                 calls.probes = 0;
                 calls.pings = 0;
-                while let Some(frame) = reader.next()? {
+                while let Some(frame) = reader.next_frame()? {
                     calls.dispatch(frame)?;
                 }
             }

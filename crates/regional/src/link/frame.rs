@@ -124,7 +124,7 @@ impl<S: AsyncRead + Unpin> FrameReader<S> {
     }
 
     /// The next frame among the bytes that were read.
-    pub fn next(&mut self) -> io::Result<Option<Frame>> {
+    pub fn next_frame(&mut self) -> io::Result<Option<Frame>> {
         let Some((prefix, rest)) = self.buffer.split_first_chunk::<PREFIX_BYTES>() else {
             return Ok(None);
         };
@@ -326,9 +326,9 @@ mod tests {
         let bytes = encoded(&request);
         let mut reader = FrameReader::new(AsyncReadExt::chain(&bytes[..20], &bytes[20..]));
         reader.fill().await.unwrap();
-        assert_eq!(reader.next().unwrap(), None);
+        assert_eq!(reader.next_frame().unwrap(), None);
         reader.fill().await.unwrap();
-        let content = reader.next().unwrap().unwrap().content;
+        let content = reader.next_frame().unwrap().unwrap().content;
         let (by, read) = read_request(content.clone()).unwrap();
         assert_eq!((by, read.headers()), (caller(), &headers));
         assert_eq!((read.uri(), read.body()), (request.uri(), request.body()));
@@ -341,6 +341,6 @@ mod tests {
     async fn a_frame_that_is_too_long_is_rejected_before_it_is_read() {
         let mut reader = FrameReader::new(&[0xff, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0][..]);
         reader.fill().await.unwrap();
-        assert!(reader.next().is_err());
+        assert!(reader.next_frame().is_err());
     }
 }

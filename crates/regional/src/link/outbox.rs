@@ -148,7 +148,7 @@ mod tests {
             let mut next = 0_u64;
             while next < 1_000 {
                 reader.fill().await.unwrap();
-                while let Some(frame) = reader.next().unwrap() {
+                while let Some(frame) = reader.next_frame().unwrap() {
                     assert_eq!(frame.call, next);
                     assert_eq!(frame.content, next.to_be_bytes()[..]);
                     next += 1;

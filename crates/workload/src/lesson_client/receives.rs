@@ -23,7 +23,7 @@ impl<N: Network> LessonClient<N> {
         self.notes.received_by_second.clear();
         match *how {
             Receive::One { queue, wait_seconds } => {
-                self.notes.received = self.ask(queue, 1, wait_seconds, contacts).await?
+                self.notes.received = self.ask(queue, 1, wait_seconds, contacts).await?;
             }
             Receive::AfterTimeout { queue, wait_seconds } => {
                 self.ask(queue, 1, wait_seconds, contacts).await?;

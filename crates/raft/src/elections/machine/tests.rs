@@ -236,7 +236,7 @@ impl Cluster {
             }
             Action::Ask(service, request, until) => {
                 node.timer = Some(until);
-                node.asked = node.asked + 1;
+                node.asked += 1;
                 let asked = node.asked;
                 let lasts = until.saturating_sub(node.view.now);
                 let others: Vec<NodeId> = node.view.other_voters().collect();

@@ -131,8 +131,8 @@ impl Ledger {
     /// Notes a call of another service, which ended at this time of the scenario.
     pub(super) fn note_service_call(&mut self, service: String, has_failed: bool, at: Duration) {
         let (calls, hit) = self.service_calls.entry(service).or_default();
-        *calls = *calls + 1;
-        *hit = *hit + usize::from(has_failed);
+        *calls += 1;
+        *hit += usize::from(has_failed);
         if has_failed && self.hit_at.len() < MAX_REQUESTS {
             self.hit_at.push(at);
         }
