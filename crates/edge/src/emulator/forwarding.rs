@@ -129,8 +129,8 @@ impl Forwarding<'_> {
         self.to.awaits_first_call.store(false, Ordering::Relaxed);
         let (request, watch) = if self.to.is_bridge() { (request, None) } else { TargetWatch::of(head, request) };
         let response = self.exchange(request).await;
-        if let (Some(watch), Ok(response)) = (watch, &response)
-            && let Some(warning) = watch.warning(response.headers().contains_key("x-localstack"))
+        if response.is_ok()
+            && let Some(warning) = watch.and_then(|it| it.warning())
         {
             // If the channel is full, the warning is dropped: the user gets enough others.
             let _ = self.to.warnings.try_send(warning);

@@ -81,7 +81,7 @@ impl TargetWatch {
     }
 
     /// The warning if the call refers to a queue or topic.
-    pub(super) fn warning(&self, is_localstack: bool) -> Option<String> {
+    pub(super) fn warning(&self) -> Option<String> {
         let resource = self.resource;
         let body = self.body.lock();
         let target = if resource == "a function" {
@@ -91,11 +91,9 @@ impl TargetWatch {
             // Bodies in JSON or XML can be parsed as a form too: that changes only characters which no ARN contains.
             form_urlencoded::parse(&body).find_map(|(name, value)| target_in(&name).or_else(|| target_in(&value)))
         }?;
-        let effect = if is_localstack {
-            "LocalStack reaches zonemq only if it runs with DISTRIBUTED_MODE=1, and with zonemq's address in AWS_ENDPOINT_URL"
-        } else {
-            "That emulator has queues and topics of its own: it neither creates those of zonemq, nor sends to them or receives from them"
-        };
-        Some(format!("{resource} in the other emulator refers to {target}. {effect}. See docs/emulators.md"))
+        Some(format!(
+            "{resource} in the other emulator refers to {target}. That emulator has queues and topics of its own: it \
+             neither creates those of zonemq, nor sends to them or receives from them. See docs/emulators.md"
+        ))
     }
 }
