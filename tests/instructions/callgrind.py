@@ -9,10 +9,10 @@ LAYERS = {
     "apply": r"zonemq_raft::state_machine|openraft::core::sm",
     "log": r"zonemq_wal|zonemq_raft::(storage::(?!entry)|snapshot)",
     "Raft": r"openraft|zonemq_raft::(?!codec|storage::entry)",
-    "encryption": r"zonemq_node::encryption|propose_encrypted",
+    "encryption": r"zonemq_node::(encryption|leader::proposals)",
     "SQS": r"zonemq_(sqs|sns)|zonemq_node::api::service_call",
-    "routing": r"zonemq_node::(routing|leader|statistics|queue_readings)",
-    "HTTP": r"hyper|zonemq_node::(http|endpoints|startup|api|access|policies|metrics)",
+    "routing": r"zonemq_requests|zonemq_node::(routing|leader|statistics|queue_readings)",
+    "HTTP": r"hyper|zonemq_edge|zonemq_node::(endpoints|startup|api|access|policies|metrics)",
 }
 """The first pattern that matches the name of a function is its layer."""
 
