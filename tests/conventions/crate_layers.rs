@@ -69,6 +69,7 @@ pub(crate) const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
             "zonemq-queue",
             "zonemq-raft",
             "zonemq-recording",
+            "zonemq-regional",
             "zonemq-requests",
             "zonemq-signature",
             "zonemq-sns",

@@ -11,6 +11,7 @@ pub mod failure;
 pub mod server;
 
 mod connection_memory;
+mod empty_continue;
 pub mod protocols;
 pub mod request_body;
 
@@ -21,7 +22,6 @@ pub mod connection_timeouts;
 
 pub mod connection_limit;
 pub mod cors;
-mod empty_continue;
 pub mod listener;
 mod peeked_stream;
 
@@ -33,6 +33,8 @@ pub mod origin_check;
 pub mod plain_http;
 
 // Building blocks.
+pub mod url_query;
+
 pub mod admission;
 pub mod body_memory;
 pub mod client;
@@ -41,4 +43,3 @@ pub mod memory_budget;
 pub mod own_paths;
 pub mod refusal;
 pub mod tls;
-pub mod url_query;

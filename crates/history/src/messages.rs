@@ -131,7 +131,7 @@ impl<'h> Messages<'h> {
                 self.purges.push(OfQueue { call, queue });
             }
             Operation::StartMove { source, destination } if call.may_have_effect() => {
-                self.moves.push(Move { call, source, destination: destination.as_deref() })
+                self.moves.push(Move { call, source, destination: destination.as_deref() });
             }
             Operation::AdvanceClock { millis } if call.may_have_effect() => {
                 self.advances.push((call, *millis));

@@ -7,11 +7,6 @@ use zonemq_raft::ProposeError;
 use super::service::LeaderService;
 use crate::policies::authorizer::deliveries::Delivery;
 
-/// Whether a delivery from another group only changes spread queues, and carries no message.
-pub(super) fn has_only_spread_changes(delivery: &zonemq_queue::channels::Delivery) -> bool {
-    delivery.has_spread_changes() && delivery.contents().next().is_none()
-}
-
 /// Whether a command may put published messages into queues, whose policies can deny that.
 fn may_offer_publications(command: &Command) -> bool {
     match command {
@@ -25,7 +20,7 @@ fn may_offer_publications(command: &Command) -> bool {
 fn carries_messages(command: &Command) -> bool {
     match command {
         Command::SendMessages { .. } | Command::Publish { .. } => true,
-        Command::Deliver(delivery) => !has_only_spread_changes(delivery),
+        Command::Deliver(delivery) => !delivery.has_only_spread_changes(),
         _ => false,
     }
 }

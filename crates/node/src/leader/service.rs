@@ -24,7 +24,6 @@ use super::arrivals::Arrivals;
 use super::bootstrap_barrier::BootstrapBarrier;
 use super::filter_gate::FilterGate;
 use super::long_polling::Waiters;
-use super::proposals::has_only_spread_changes;
 use super::protocol::{LeaderReply, LeaderRequest};
 use super::send_load::SendLoad;
 use super::topic_contracts::ContractChecker;
@@ -335,7 +334,7 @@ impl LeaderService {
 
     async fn execute(&self, request: Box<Request>, is_partition: bool) -> Result<LeaderReply, ProposeError> {
         match &request.command {
-            Command::Deliver(delivery) if has_only_spread_changes(delivery) => {
+            Command::Deliver(delivery) if delivery.has_only_spread_changes() => {
                 let reply = self.propose(request).await;
                 self.move_task_started.notify_one();
                 reply.map(LeaderReply::Done)

@@ -136,6 +136,11 @@ impl<C> Delivery<C> {
         self.items.iter().any(|(item, _)| item.content().is_none())
     }
 
+    /// Whether the delivery changes spread queues, and carries no message.
+    pub fn has_only_spread_changes(&self) -> bool {
+        self.has_spread_changes() && self.contents().next().is_none()
+    }
+
     /// Whether a published message lacks its content, and so will be refused. Other refused messages return to their
     /// source queues. A published message has no source queue, so it may be lost.
     pub fn lacks_published_content(&self) -> bool {

@@ -243,7 +243,7 @@ impl AccessKeys {
                 Arc::make_mut(&mut self.policies).remove(id);
             }
             AccessKeyCommand::Create { id, user, account, sealed_secret } => {
-                self.add(id, new_key(user, account, sealed_secret, now))?
+                self.add(id, new_key(user, account, sealed_secret, now))?;
             }
             AccessKeyCommand::CreateWithPolicy { id, user, account, sealed_secret, policy } => {
                 self.add(id, new_key(user, account, sealed_secret, now))?;
