@@ -10,7 +10,7 @@ const AREA_HEIGHT: f64 = 180.0;
 const LINE_HEIGHT: f64 = 20.0;
 /// An upper estimate of a character's width, since the reader's font is not known.
 const CHARACTER_WIDTH: f64 = 8.0;
-/// The number of different lines in the style sheet.
+/// The number of styles for curves in the style sheet.
 const STYLES: usize = 6;
 
 /// A diagram.

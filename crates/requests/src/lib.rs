@@ -1,6 +1,6 @@
 //! Lets a request take effect at most once, and never long after its caller has given up.
 //!
-//! A [`Session`] gives a request the id under which all its attempts are made, and an [`RequestIdentity`] carries that id from
+//! A [`Session`] gives a request the id under which all its attempts are made, and a [`RequestIdentity`] carries that id from
 //! a regional router to each node that it tries. A [`Lease`] keeps the request out of the log once nobody waits for it.
 //! Nodes and routers both use these, so this crate knows neither Raft nor HTTP.
 

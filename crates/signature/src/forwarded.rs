@@ -57,7 +57,7 @@ fn hosts(headers: &HeaderMap, public_url: Option<&Uri>) -> Vec<String> {
 fn paths<B>(request: &Request<B>, public_url: Option<&Uri>) -> Vec<String> {
     let path = request.uri().path();
     let mut paths = vec![path.to_owned()];
-    // The path of a queue has at least two segments. A prefix must not add the account.
+    // A queue's path is `/ACCOUNT/NAME`. A shorter path gets no prefix, which would be read as the account.
     if path != "/" && path.matches('/').count() < 2 {
         return paths;
     }

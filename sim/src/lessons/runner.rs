@@ -44,7 +44,7 @@ const MAX_SCRIPT: Duration = Duration::from_mins(5);
 const TIMEOUT: Duration = Duration::from_secs(40);
 /// How long a step waits for its expected result.
 const EXPECTED_WITHIN: Duration = Duration::from_secs(20);
-/// The longest wait for a result that may never come: after a repair, or without a rule.
+/// The longest wait for a result that may never come: after a repair, or with a rule of Raft switched off.
 pub(super) const SHORT_WAIT: Duration = Duration::from_secs(3);
 /// What is recorded before and after a step.
 const MARGIN: Duration = Duration::from_millis(50);
@@ -80,7 +80,7 @@ pub(super) struct LessonRunner {
     pub(super) disks: Disks,
     queues: Queues,
     overwriting: Overwriting,
-    /// The script's written rule.
+    /// The rule of Raft that a student has written, if the script has one.
     pub(super) trial: Option<Trial>,
     /// Whether all steps are over, and the simulation continues only for the verdict.
     pub(super) has_ended: bool,
@@ -89,7 +89,7 @@ pub(super) struct LessonRunner {
     pub(super) invariants: Invariants,
     /// The last time at which no election was overdue.
     pub(super) had_leader: Duration,
-    /// The leader that a majority has reached at the last check, and its term.
+    /// The leader that a majority could reach at the last check, and its term.
     pub(super) stable_leader: Option<(HostIndex, u64)>,
     /// The nodes that have lost the end of their log, or their whole log.
     pub(super) truncated: BTreeSet<HostIndex>,

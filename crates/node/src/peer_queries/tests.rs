@@ -104,7 +104,7 @@ fn add_answer_of_groups(to: &mut Samples<Json>, query: &GroupQuery) {
         GroupQuery::QueuesOfHomes(..) => answer!(to, queue_list::part_for_homes(_, _, _, _).await),
         GroupQuery::PartitionReport(_) => answer!(to, QueueReport::detailed_in(_, _, _).await),
         GroupQuery::DeadLetterTopics => answer!(to, dead_letter_sources::topics_in(_)),
-        // The answer is that to the query within.
+        // A relayed query has the same answer as the query that it wraps.
         GroupQuery::Relayed(_) => {}
     }
 }

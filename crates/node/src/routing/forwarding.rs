@@ -1,4 +1,4 @@
-//! Forwards requests to the leader, and serves those of other nodes.
+//! Forwards requests to the leader, and serves the requests that other nodes forward.
 
 use std::pin::pin;
 use std::sync::Arc;

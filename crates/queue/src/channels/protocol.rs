@@ -38,7 +38,7 @@ pub enum GroupCommand {
     /// Records the [revision](crate::cluster::access_keys::AccessKeys::revision) of the access keys that the leaders of
     /// this queue group must know. Since rules 11.
     RequireKeys {
-        /// The revision that is recorded now. The command is ignored if it is another one.
+        /// The expected revision. The command is ignored if the group has recorded a different one.
         from: u64,
         /// The new revision. It is lower than `from` only after a recovery has set back the cluster's own group.
         to: u64,
@@ -87,12 +87,11 @@ impl GroupCommand {
 pub struct Delivery<C = Content> {
     pub from: GroupId,
     pub to: GroupId,
-    /// The rules of the sending group. The receiving group raises its own to them first.
+    /// The rules of the sending group. The receiving group first raises its rules version to this one.
     pub rules: RulesVersion,
     /// The number of the first item. All earlier ones were taken, or their refusal is in the log of the sending group.
     pub first: u64,
-    /// The items with their contents. A message has no content if no node can read it, and is then refused. Changes of
-    /// spread queues never have one.
+    /// The items with their contents. A message has no content if no node can read it, and is then refused. Items that change a spread queue have no content.
     pub items: Vec<(Arc<Item>, Option<C>)>,
 }
 

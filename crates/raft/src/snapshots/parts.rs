@@ -31,7 +31,7 @@ pub(crate) struct Resume {
 pub(crate) enum SnapshotMessage {
     Frame(Bytes),
     Contents(Vec<EntryContents>),
-    /// The transfer is complete. If the connection breaks, this is missing.
+    /// The transfer is complete. A stream that ends without this message was interrupted.
     End,
 }
 

@@ -65,7 +65,7 @@ impl<'t> Padded<'t> {
         self.whole.len() + self.end
     }
 
-    /// Returns any block after the last one, for texts that are shorter than others.
+    /// Past the end of the text, returns an arbitrary block, whose result is ignored.
     fn block(&self, index: usize) -> &Block {
         match self.whole.get(index) {
             Some(block) => block,

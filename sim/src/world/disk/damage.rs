@@ -76,7 +76,7 @@ impl SimDisk {
         self.coverage.add("disk: rolled back", 1);
     }
 
-    /// Whether a file exists. This takes no time, like the checks of the command before it starts a node.
+    /// Whether a file exists. This stands for the checks of `zonemq node` before a start, and takes no time.
     pub(crate) fn has(&self, path: &Path) -> bool {
         self.locked().names.contains_key(path)
     }

@@ -74,7 +74,7 @@ impl History {
         }
         let cut = self.cut.filter(|(number, _)| *number > after);
         let unmoved = |number, holds: Holds| (number, Point { number, holds, ..Point::default() });
-        // A step has only the queues that have changed, so it must take over the changes of the steps that are left out.
+        // A step lists only changed queues, so the changes of skipped steps are merged into the next one.
         let before = cut.iter().flat_map(|_| &self.before);
         let mut changed: BTreeMap<u32, Point> = before.map(|(number, it)| unmoved(*number, *it)).collect();
         let mut steps = Vec::new();

@@ -108,7 +108,7 @@ impl EntrySummary {
         }
     }
 
-    /// The first command and its queue, or another description.
+    /// A short label: the first command of a batch and its queue, or else the kind of the entry.
     pub fn command(&self) -> String {
         match &self.kind {
             EntryKind::Blank => "new term".to_owned(),

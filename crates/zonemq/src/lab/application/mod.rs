@@ -107,7 +107,8 @@ fn check_service(target: &Links, has_other_services: bool) -> Result<(), String>
     has_other_services.then_some(()).ok_or_else(|| FaultError::NoOtherServices.to_string())
 }
 
-/// Whether a request is one of `MiniStack` for a stack or an alarm. Its events are requests of the application.
+/// Whether the bridge to `MiniStack` has sent a request for a stack or an alarm. Events that the bridge delivers count
+/// as requests of the application.
 fn is_for_settings(user_agent: Option<&HeaderValue>) -> bool {
     user_agent.is_some_and(|it| it.as_bytes().starts_with(AGENT_OF_SETTINGS.as_bytes()))
 }
