@@ -11,7 +11,7 @@ use crate::local_request::{NotLocal, check_direct, check_local};
 use crate::origin_check::{OriginCheck, OriginError, check_page_is_named, with_origin_of_page};
 use crate::plain_http::{PLAIN_HTTP_PATHS, PlainHttp, TlsRequired};
 
-/// What a request wants, as far as that decides which rules apply.
+/// The purpose of a request, which decides the rules that it must pass.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RequestKind {
     /// Any request that is served without a signature.

@@ -72,7 +72,7 @@ impl Kind {
 /// One message on a link.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Frame {
-    /// What the content means.
+    /// The type of the frame, which decides how its content is read.
     pub kind: Kind,
     /// The number of the call to which the frame belongs, or 0.
     pub call: u64,
