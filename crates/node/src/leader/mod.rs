@@ -9,6 +9,7 @@ pub(crate) mod arrivals;
 pub(crate) mod bootstrap_barrier;
 pub(crate) mod expirations;
 pub(crate) mod filter_gate;
+mod filter_reasons;
 pub(crate) mod long_polling;
 mod memory_pressure;
 pub(crate) mod message_moves;

@@ -83,7 +83,7 @@ impl LeaderService {
         let ticket = self.session.begin();
         let name = queue.name.clone();
         let command = Command::Group(Box::new(GroupCommand::Spread(queue)));
-        let reply = self.group.propose(ticket.request(command)).await?;
+        let reply = self.propose(ticket.request(command)).await?;
         if matches!(reply, Ok(Outcome::Sending(_))) {
             tracing::info!(queue = name, "a queue is spread over the queue groups");
         }
@@ -98,7 +98,7 @@ impl LeaderService {
     pub(super) async fn change_queue(&self, request: Box<Request>) -> Result<Reply, ProposeError> {
         let queue = request.command.queue().cloned();
         let is_move = matches!(request.command, Command::StartMessageMoveTask { .. });
-        let reply = self.group.propose(request).await;
+        let reply = self.propose(request).await;
         if is_move {
             self.move_task_started.notify_one();
         }
@@ -120,7 +120,7 @@ impl LeaderService {
         queue: QueueKey,
         request: Box<Request>,
     ) -> Result<Reply, ProposeError> {
-        Ok(match self.group.propose(request).await? {
+        Ok(match self.propose(request).await? {
             reply @ Ok(Outcome::Sending(_)) => self.after_copies(reply).await,
             reply => self.after_earlier_copies(&queue, reply).await,
         })

@@ -25,7 +25,7 @@ impl LeaderService {
         let now = self.group.time().now();
         let reply = match self.group.read(|state| state.read(&request.command, now)) {
             Some(reply) => reply,
-            None => self.group.propose(request).await?,
+            None => self.propose(request).await?,
         };
         Ok(self.encryption.decrypt_reply(reply))
     }

@@ -1,11 +1,5 @@
-//! Evaluates the filter policies of topics for the leader, and keeps the reasons of their rejections until the publish is
-//! applied.
-//!
-//! The reasons tell something about a body, so they are not in the log. They wait here, by the id of their request, for
-//! the [report](zonemq_queue::topics::report) of the state machine. A publish that fails has no report, so they are kept in
-//! two generations, of which the older is dropped whenever the newer is full.
+//! Evaluates the filter policies of topics for the leader, on another thread if that would take long.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
@@ -13,8 +7,10 @@ use tokio::sync::{Semaphore, oneshot};
 use zonemq_queue::command::Event;
 use zonemq_queue::ids::RequestId;
 use zonemq_queue::topics::command::Publication;
-use zonemq_queue::topics::filters::{FilterResults, Omissions, TopicFilters};
+use zonemq_queue::topics::filters::{FilterResults, TopicFilters};
 use zonemq_world::{AnyWorld, World};
+
+use super::filter_reasons::Reasons;
 
 /// The most evaluations on other threads at one time. The limit leaves processors and memory to other requests.
 const MAX_CONCURRENT: u32 = 4;
@@ -25,8 +21,6 @@ const BYTES_PER_PERMIT: usize = 256 << 10;
 const MAX_INLINE_COST: usize = 1 << 17;
 /// Parsing a byte costs about as much as this many comparisons.
 const PARSING_COST: usize = 8;
-/// The number of reasons with which a generation is full. A reason takes about 200 bytes.
-const REASONS_PER_GENERATION: usize = 5_000;
 
 /// Evaluates filter policies. Clones share the limit of threads, and the reasons.
 #[derive(Clone, Debug)]
@@ -34,33 +28,6 @@ pub(crate) struct FilterEvaluator {
     world: AnyWorld,
     threads: Arc<Semaphore>,
     reasons: Arc<Mutex<Reasons>>,
-}
-
-/// The reasons for each message, by its request and its position in it.
-#[derive(Debug, Default)]
-struct Reasons {
-    newer: BTreeMap<(RequestId, usize), Omissions>,
-    older: BTreeMap<(RequestId, usize), Omissions>,
-    /// The number of reasons that were added to `newer`.
-    added: usize,
-}
-
-impl Reasons {
-    fn add(&mut self, request: RequestId, each: Vec<Omissions>) {
-        if self.added >= REASONS_PER_GENERATION {
-            self.older = std::mem::take(&mut self.newer);
-            self.added = 0;
-        }
-        for (at, omissions) in each.into_iter().enumerate() {
-            self.added += omissions.len().max(1);
-            self.newer.insert((request, at), omissions);
-        }
-    }
-
-    fn take(&mut self, origin: &(RequestId, usize)) -> Omissions {
-        let found = self.newer.remove(origin);
-        found.or_else(|| self.older.remove(origin)).unwrap_or_default()
-    }
 }
 
 impl FilterEvaluator {
@@ -119,27 +86,5 @@ impl FilterEvaluator {
                 publish.omissions = self.reasons.lock().take(&publish.origin);
             }
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use zonemq_queue::ids::{SessionId, SubscriptionId};
-    use zonemq_queue::topics::omission::Omission;
-
-    use super::*;
-
-    #[test]
-    fn reasons_without_a_report_are_dropped_after_two_generations() {
-        let request = |sequence: usize| RequestId { session: SessionId(1), sequence: sequence as u64 };
-        let one = Omissions::from([(SubscriptionId(1), Omission::NoJson)]);
-        let mut reasons = Reasons::default();
-        for sequence in 0..=2 * REASONS_PER_GENERATION {
-            reasons.add(request(sequence), vec![one.clone()]);
-        }
-        let mut take = |sequence| reasons.take(&(request(sequence), 0));
-        assert_eq!(take(REASONS_PER_GENERATION - 1), Omissions::new());
-        assert_eq!(take(REASONS_PER_GENERATION), one);
-        assert_eq!(take(2 * REASONS_PER_GENERATION), one);
     }
 }
