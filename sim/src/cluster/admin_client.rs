@@ -5,9 +5,8 @@ use std::net::SocketAddr;
 use bytes::Bytes;
 use http::header::{CONNECTION, CONTENT_TYPE, HOST};
 use http::{Method, Request, Response, Version};
-use http_body_util::{BodyExt, Full};
-use hyper::client::conn::http1;
-use hyper_util::rt::TokioIo;
+use http_body_util::Full;
+use zonemq_edge::client::Connection;
 use zonemq_node::BACKUP_PATH;
 use zonemq_operator::{AdminRequest, Answer, answer};
 use zonemq_signature::{Signature, UnixSeconds};
@@ -62,12 +61,8 @@ async fn exchange(
     let now = UnixSeconds((EPOCH + world::elapsed()).as_secs());
     signature.add_to(&mut request, now);
     let stream = network.connect(&node.into()).await?;
-    let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await?;
-    let exchange = async move {
-        let response = sender.send_request(request.map(Full::new)).await?;
-        let (head, body) = response.into_parts();
-        Ok(Response::from_parts(head, body.collect().await?.to_bytes()))
-    };
-    // An error of the connection also ends the exchange.
-    tokio::join!(exchange, connection).0
+    let mut connection = Connection::open(Box::new(stream)).await.map_err(anyhow::Error::msg)?;
+    let (head, body) = connection.send(request.map(Full::new)).await.map_err(anyhow::Error::msg)?.into_parts();
+    let body = connection.read(body, usize::MAX).await.map_err(anyhow::Error::msg)?;
+    Ok(Response::from_parts(head, body))
 }

@@ -1,6 +1,7 @@
 //! An RPC client for one kind of traffic to one peer. It connects when needed, and disconnects when the peer stops
 //! responding.
 
+use std::mem::DropGuard;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 
@@ -101,15 +102,16 @@ impl RpcClient {
     /// Sends a request and waits for the reply.
     pub(crate) async fn call(&self, service: Service, group: GroupId, message: Bytes) -> Result<Bytes, RpcError> {
         let (reply, replied) = oneshot::channel();
-        let mut call =
-            OpenCall { client: self, rpc_id: self.register(ReplySink::Call(reply, Lease::current())), is_over: false };
-        self.note(MessageStep::Ask, service, group, (call.rpc_id, 0));
-        self.send(call.rpc_id, FrameContent::Call(service, group, message)).await?;
+        let rpc_id = self.register(ReplySink::Call(reply, Lease::current()));
+        // If this future is dropped before the reply, the guard cancels the call.
+        let mut is_over = DropGuard::new(false, |is_over| self.close(rpc_id, is_over));
+        self.note(MessageStep::Ask, service, group, (rpc_id, 0));
+        self.send(rpc_id, FrameContent::Call(service, group, message)).await?;
         let answer = replied.await;
-        call.is_over = true;
+        *is_over = true;
         match answer {
             Ok(FrameContent::Reply(message)) => {
-                self.note(MessageStep::Answered, service, group, (call.rpc_id, 0));
+                self.note(MessageStep::Answered, service, group, (rpc_id, 0));
                 Ok(message)
             }
             Ok(FrameContent::Reset(reason)) => Err(self.refused(&reason)),
@@ -190,19 +192,6 @@ impl RpcClient {
                 .frames
                 .try_send(Frame { rpc_id, content: FrameContent::Reset(Bytes::from_static(b"the caller went away")) });
         }
-    }
-}
-
-/// A call that waits for its reply. Dropping it cancels the call.
-struct OpenCall<'l> {
-    client: &'l RpcClient,
-    rpc_id: u64,
-    is_over: bool,
-}
-
-impl Drop for OpenCall<'_> {
-    fn drop(&mut self) {
-        self.client.close(self.rpc_id, self.is_over);
     }
 }
 

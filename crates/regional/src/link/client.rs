@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::io;
+use std::mem::DropGuard;
 use std::sync::Arc;
 
 use axum::http::{Request, Response};
@@ -82,14 +83,11 @@ enum Reply {
 }
 
 /// A guard that cancels its call on drop if the call is still open, so that the node sees that the client has hung up.
-struct CancelGuard(Arc<Link>, u64);
+type CancelGuard = DropGuard<(Arc<Link>, u64), fn((Arc<Link>, u64))>;
 
-impl Drop for CancelGuard {
-    fn drop(&mut self) {
-        let CancelGuard(link, call) = self;
-        if link.calls.lock().open.remove(call).is_some() {
-            link.outbox.signal(Kind::Cancel, *call);
-        }
+fn cancel_if_open((link, call): (Arc<Link>, u64)) {
+    if link.calls.lock().open.remove(&call).is_some() {
+        link.outbox.signal(Kind::Cancel, call);
     }
 }
 
@@ -118,7 +116,7 @@ impl LargeBody {
         } else if self.taken >= self.pulled {
             debug_assert!(window > 0, "an empty pull would wait forever for its part");
             self.pulled = self.taken + window;
-            let CancelGuard(link, call) = &self.call;
+            let (link, call) = &*self.call;
             let fill = |bytes: &mut _| frame::put_window(bytes, window);
             link.outbox.send(Kind::Pull, *call, fill);
         }
@@ -162,7 +160,7 @@ impl Link {
         let (number, reply) = self.begin().ok_or(NoResponse::NotExecuted)?;
         let fill = |bytes: &mut _| frame::put_request(bytes, caller, request);
         self.outbox.send(Kind::Request, number, fill);
-        let call = CancelGuard(self, number);
+        let call = CancelGuard::new((self, number), cancel_if_open);
         match reply.await.map_err(|_| NoResponse::of_broken_call())? {
             Reply::Whole(response) => Ok(response.map(LinkBody::Small)),
             Reply::NotExecuted => Err(NoResponse::NotExecuted),
