@@ -76,7 +76,7 @@ pub enum Effect {
         #[serde(default)]
         queue: Option<String>,
     },
-    /// Makes calls fail that are passed on to another emulator, at all nodes and routers.
+    /// Fails calls that nodes and routers pass on to the emulator of another AWS service.
     Service {
         /// The name of the service in signatures, such as `dynamodb`.
         service: String,
@@ -86,7 +86,7 @@ pub enum Effect {
 }
 
 impl Effect {
-    /// The behaviour and its queue, if this is chaos.
+    /// The behaviour and the name of its queue or topic, if this is an [`Effect::Chaos`].
     pub fn chaos(&self) -> Option<(Behaviour, Option<String>)> {
         match self {
             Effect::Chaos { behaviour, queue } => Some((*behaviour, queue.clone())),
@@ -156,8 +156,8 @@ impl Fault {
         if self.number > MAX_NUMBER {
             return Err(FaultError::OutOfRange("number", "at most 1,000,000,000"));
         }
-        let is_long = |millis: u64| millis > MAX_MILLIS;
-        if self.left_millis.is_some_and(|left| left == 0 || is_long(left)) {
+        let is_too_long = |millis: u64| millis > MAX_MILLIS;
+        if self.left_millis.is_some_and(|left| left == 0 || is_too_long(left)) {
             return Err(FaultError::OutOfRange("the time of a fault", "1 ms to 24 h"));
         }
         for effect in &self.effects {
@@ -166,11 +166,11 @@ impl Fault {
                     if !(0.0..=1.0).contains(&rule.loss) {
                         return Err(FaultError::OutOfRange("loss", "a share from 0 to 1"));
                     }
-                    if is_long(rule.latency_millis) || is_long(rule.jitter_millis) {
+                    if is_too_long(rule.latency_millis) || is_too_long(rule.jitter_millis) {
                         return Err(FaultError::OutOfRange("a delay", "at most 24 h"));
                     }
                 }
-                Effect::Disk { rule, .. } if is_long(rule.fsync_millis) => {
+                Effect::Disk { rule, .. } if is_too_long(rule.fsync_millis) => {
                     return Err(FaultError::OutOfRange("the delay of an fsync", "at most 24 h"));
                 }
                 // These rules work below HTTP, where a single request cannot be refused.

@@ -1,5 +1,5 @@
-//! Channels carry dead letters, moved messages and messages of topics to queues in other Raft groups, exactly once and in
-//! order.
+//! Channels carry dead letters, moved messages and messages of topics to queues in other Raft groups, exactly once and
+//! in order.
 //!
 //! Two Raft groups cannot commit one step together. So a channel is a transactional outbox: the command that takes a
 //! message from its queue also appends it, as a numbered *item*, to a list in the sender's state. The sender's leader
@@ -8,14 +8,14 @@
 //! ```text
 //! sending group                                              receiving group
 //! a command appends items, which get numbers
-//! the leader reads the first ones ──────── Delivery ───────► takes those that it has not seen,
+//! the leader reads the first items ─────── Delivery ───────► accepts the items that are new,
 //!                                                            and remembers which it has refused
-//! removes them; what was refused ◄──── Acknowledgement ───── answers, and answers a repetition alike
+//! removes them; a refused message ◄──── Acknowledgement ──── replies, in the same way to a repetition
 //! goes back, or to a dead-letter queue
 //! ```
 //!
-//! The delivery and the acknowledgement are commands, and may be lost, repeated or late. The receiving group never waits
-//! for a channel of its own, so two full channels cannot block each other.
+//! The delivery and the acknowledgement are commands, and may be lost, repeated or late. The receiving group never
+//! waits for a channel of its own, so two full channels cannot block each other.
 //!
 //! A message stays in the state of its origin until a queue has taken it. The home of a spread FIFO queue may decline a
 //! message, or *pass it on*. The origin then moves it to the channel to the owner of its message group (`routes.rs`),
@@ -80,12 +80,12 @@ pub(crate) struct Channels {
     outgoing: BTreeMap<GroupId, Outgoing>,
     /// The channels from other groups, by sending group.
     incoming: BTreeMap<GroupId, Incoming>,
-    /// Dead-letter queues in other groups that have refused a dead letter. No more are sent to them until they are found
-    /// again.
+    /// Dead-letter queues in other groups that have refused a dead letter. Such a queue gets no more dead letters until
+    /// it is known to exist again.
     missing: PagedSet<QueueKey>,
-    /// For each queue that was purged while channels had items: its first message key after the purge. A refused message
-    /// with a lower key is dropped instead of being put back.
-    purged_below: PagedMap<QueueId, MessageKey>,
+    /// For each queue that was purged while channels had items: its first message key after the purge. A refused
+    /// message with a lower key is dropped instead of being put back.
+    first_key_after_purge: PagedMap<QueueId, MessageKey>,
     /// The number of items of each move task. This and all later fields are derived from `outgoing`.
     moving: Counts<MoveTaskId>,
     /// The number of messages that may return to each message group of a FIFO queue.
@@ -96,8 +96,8 @@ pub(crate) struct Channels {
     /// The number of messages for each message group of a FIFO queue, in each channel.
     ordered: ByMessageGroup,
     /// The part of `ordered` whose topic or source queue has its home in another group. At the home of a spread FIFO
-    /// queue, these are the messages that it *forwards*: it has taken them from their origin, and delivers them to their
-    /// owners itself (see `routes.rs`).
+    /// queue, these are the messages that it *forwards*: it has taken them from their origin, and delivers them to
+    /// their owners itself (see `routes.rs`).
     forwarded: ByMessageGroup,
     /// The number of items that are messages.
     messages: u64,
@@ -114,7 +114,7 @@ struct Outgoing {
     next: u64,
     /// The size of all items, including the contents of messages.
     bytes: usize,
-    /// The part of `bytes` that the copies of spread queues' settings take.
+    /// The part of `bytes` that is used by copies of the settings of spread queues.
     copy_bytes: usize,
 }
 
@@ -138,11 +138,12 @@ impl Outgoing {
 pub(crate) struct Incoming {
     /// All items before this number were taken or refused.
     next: u64,
-    /// The latest stamp at which one of those items was appended. An item with a later stamp is new whatever its number:
-    /// after the loss of a majority, the sender continues from an earlier state, and uses numbers again.
+    /// The latest stamp at which the sender appended any of the items before `next`. An item with a later stamp is new
+    /// whatever its number: after the loss of a majority, the sender continues from an earlier state, and uses numbers
+    /// again.
     latest: Millis,
-    /// The refusals that the sender may not know yet. If an acknowledgement is lost, the next one must name them again.
-    /// They are dropped when a delivery begins after their items.
+    /// The refusals that the sender may not know yet. If an acknowledgement is lost, the next acknowledgement must
+    /// repeat them. They are dropped when a delivery begins after their items.
     refused: BTreeSet<Refusal>,
 }
 
@@ -174,7 +175,7 @@ impl Channels {
 
     /// Appends an item, whether or not the channel is full. Returns the item's number plus one.
     fn append(&mut self, to: GroupId, item: Arc<Item>) -> u64 {
-        self.count(to, &item, 1);
+        self.update_counts(to, &item, 1);
         self.memory.add(item.memory_bytes());
         let channel = self.outgoing.entry(to).or_default();
         channel.bytes += item.size_bytes();
@@ -197,18 +198,18 @@ impl Channels {
         channel.bytes -= item.size_bytes();
         channel.copy_bytes -= item.content().map_or(item.size_bytes(), |_| 0);
         debug_assert!(channel.copy_bytes <= channel.bytes, "copies are a part of the items");
-        self.count(to, &item, -1);
+        self.update_counts(to, &item, -1);
         self.memory.subtract(item.memory_bytes());
         Some((number, item))
     }
 
     /// Updates the derived counts for an item that is appended (`change` is 1) or removed (-1).
-    fn count(&mut self, to: GroupId, item: &Item, change: i64) {
+    fn update_counts(&mut self, to: GroupId, item: &Item, change: i64) {
         self.moving.change(item.move_task(), change);
         self.leaving.change(item.message_group(), change);
         for queue in item.destinations().filter(|it| it.is_fifo()) {
             let key = (to, Arc::clone(queue), item.group().into());
-            if self.is_from_elsewhere(item) {
+            if self.has_remote_source(item) {
                 self.forwarded.change(Some(Clone::clone(&key)), change);
             }
             self.ordered.change(Some(key), change);
@@ -221,7 +222,7 @@ impl Channels {
     }
 
     /// Whether the topic or the queue that a message comes from has its home in another group.
-    fn is_from_elsewhere(&self, item: &Item) -> bool {
+    fn has_remote_source(&self, item: &Item) -> bool {
         match &item.kind {
             Kind::Published(published, _) => self.directory.group_of_topic(&published.topic) != self.group,
             Kind::DeadLetter(it) | Kind::Moved(it, _) => self.other_group_of(&it.from).is_some(),
@@ -245,8 +246,8 @@ impl Channels {
 
     /// The message groups of a FIFO queue for which [`is_leaving`](Self::is_leaving) is true.
     pub(crate) fn leaving_groups(&self, queue: QueueId) -> impl Iterator<Item = &str> {
-        let all = self.leaving.from(Bound::Included((queue, Arc::default())));
-        all.take_while(move |(id, _)| *id == queue).map(|(_, group)| &**group)
+        let keys = self.leaving.from(Bound::Included((queue, Arc::default())));
+        keys.take_while(move |(id, _)| *id == queue).map(|(_, group)| &**group)
     }
 
     /// A hash that changes with each delivery and acknowledgement that has an effect here, but not when an item is
@@ -280,7 +281,7 @@ impl Channels {
     }
 
     /// Whether dead letters may be sent to this dead-letter queue in the group `to`.
-    pub(crate) fn takes_dead_letters(&self, to: GroupId, queue: &QueueKey) -> bool {
+    pub(crate) fn accepts_dead_letters(&self, to: GroupId, queue: &QueueKey) -> bool {
         !self.is_full(to) && !self.missing.contains(queue)
     }
 
@@ -291,7 +292,7 @@ impl Channels {
 
     /// Marks the dead-letter queue of a new redrive policy as existing. The dispatcher has just confirmed this with the
     /// group that holds the dead-letter queue.
-    pub(crate) fn note_changes(&mut self, changes: &AttributeChanges) {
+    pub(crate) fn note_redrive_policy(&mut self, changes: &AttributeChanges) {
         if let Some(Change::Set(policy)) = &changes.redrive_policy {
             self.note_found(&policy.dead_letter_queue);
         }
@@ -302,15 +303,16 @@ impl Channels {
         self.moving.of(&task)
     }
 
-    /// Records that a queue was purged, so that its messages in channels, whose keys are below `next`, are not put back.
+    /// Records that a queue was purged, so that its messages in channels, whose keys are below `next`, are not put
+    /// back.
     pub(crate) fn note_purge(&mut self, queue: QueueId, next: MessageKey) {
         if self.len() > 0 {
-            self.purged_below.insert(queue, next);
+            self.first_key_after_purge.insert(queue, next);
         }
     }
 
     pub(crate) fn forget_queue(&mut self, queue: QueueId) {
-        self.purged_below.remove(&queue);
+        self.first_key_after_purge.remove(&queue);
     }
 
     /// The size of the items in all channels, in bytes, including the contents of messages.

@@ -152,8 +152,8 @@ pub struct SentMessage {
 /// A received message, with its content or with the location of the content in the log.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct ReceivedMessage<C = Content> {
-    /// The id of the message in this queue. It is the id that the sender got, unless the message came from a topic or was
-    /// moved out of a dead-letter queue.
+    /// The id of the message in this queue. It is the id that the sender got, unless the message came from a topic or
+    /// was moved out of a dead-letter queue.
     pub id: MessageId,
     /// Identifies this delivery when the message is deleted or its visibility timeout changed.
     pub receipt_handle: ReceiptHandle,
@@ -217,7 +217,7 @@ pub struct SequenceNumber(pub u64);
 impl fmt::Display for SequenceNumber {
     /// Twenty digits as in AWS, so that sequence numbers sort correctly as text.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        const FIRST: u128 = 10_000_000_000_000_000_000;
-        write!(f, "{}", FIRST + u128::from(self.0))
+        const SMALLEST_WITH_20_DIGITS: u128 = 10_000_000_000_000_000_000;
+        write!(f, "{}", SMALLEST_WITH_20_DIGITS + u128::from(self.0))
     }
 }

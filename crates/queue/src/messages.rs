@@ -1,10 +1,10 @@
 //! The messages of one queue, and the indexes that order them.
 //!
-//! Each message is stored once, under a key that grows with each arrival. It is in exactly one of three states, and each
-//! state has an ordered index: *delayed* (by the end of the delay), *visible* (in the order of receiving) or *in flight*
-//! (by the end of the visibility timeout). A further index orders all messages by age, for the retention period. There
-//! are no timers: each command on the messages first calls `Messages::advance`, which takes the due messages from the
-//! front of these indexes. So no send, receive or delete scans the queue.
+//! Each message is stored once, under a key that grows with each arrival. It is in exactly one of three states, and
+//! each state has an ordered index: *delayed* (by the end of the delay), *visible* (in the order of receiving) or *in
+//! flight* (by the end of the visibility timeout). A further index orders all messages by age, for the retention
+//! period. There are no timers: each command on the messages first calls `Messages::advance`, which takes the due
+//! messages from the front of these indexes. So no send, receive or delete scans the queue.
 //!
 //! The [glossary](crate#glossary) explains *batch*, *notification*, *partition*, *rules* and *work budget*.
 
@@ -75,8 +75,8 @@ const LONGEST_VISIBILITY: Seconds = Seconds(43_200);
 pub(crate) struct Messages {
     /// All messages, in the order of arrival.
     by_key: Pages,
-    /// The keys of the messages whose retention periods end in the order of arrival, which is all but those in
-    /// `dead_letters_by_age`.
+    /// The keys of the messages whose retention periods end in the order of arrival, which are all messages except
+    /// those in `dead_letters_by_age`.
     by_arrival: KeySet,
     /// The dead letters of a standard queue. They keep their age, so they do not expire in the order of arrival.
     dead_letters_by_age: DeadLettersByAge,
@@ -148,10 +148,10 @@ impl Messages {
         budget: &mut WorkBudget,
         rules: RulesVersion,
     ) -> bool {
-        let holds_expired = loop {
+        let has_expired_messages = loop {
             match self.expired(now, attributes.message_retention_period, skipped) {
                 Some(key) if budget.take_step() => drop(self.remove(key)),
-                left => break left.is_some(),
+                expired_key => break expired_key.is_some(),
             }
         };
         self.end_delays(now, attributes.delay, budget, rules);
@@ -159,7 +159,7 @@ impl Messages {
             && until <= now
             && budget.take_step()
         {
-            self.show(key, rules);
+            self.make_visible(key, rules);
         }
         match &mut self.order {
             Order::Standard(order) => order.advance(now),
@@ -171,7 +171,7 @@ impl Messages {
             "a message is in exactly one place"
         );
         assert_eq!(self.by_key.len(), self.by_arrival.len() + self.dead_letters_by_age.len(), "every message ages");
-        holds_expired
+        has_expired_messages
     }
 
     fn visible(&self) -> u64 {
@@ -221,15 +221,15 @@ impl Messages {
     /// Whether a receive would find a message, to return it or to make it a dead letter. Maintenance that is due is not
     /// taken into account.
     pub(crate) fn can_receive(&self) -> bool {
-        let has_some = match &self.order {
+        let has_receivable = match &self.order {
             Order::Standard(order) => order.visible() > 0,
             Order::Fifo { order, .. } => order.can_receive(),
         };
-        has_some && !self.is_at_in_flight_limit()
+        has_receivable && !self.is_at_in_flight_limit()
     }
 
-    /// Whether [`Messages::advance`] has work: delays or timeouts to end, expired messages to drop, or fixed delays in a
-    /// FIFO queue to replace by the delay of the queue.
+    /// Whether [`Messages::advance`] has work: delays or timeouts to end, expired messages to drop, or fixed delays in
+    /// a FIFO queue to replace by the delay of the queue.
     pub(crate) fn is_behind(
         &self,
         now: Millis,
@@ -303,14 +303,14 @@ impl Messages {
 
     /// Stores a message under the given key, and adds it to the indexes.
     fn insert_as(&mut self, key: MessageKey, now: Millis, delay: Delay, mut message: StoredMessage) {
-        // A message without a delay starts as delayed until now, because `show` expects a hidden message.
+        // A message without a delay starts as delayed until now, because `make_visible` expects a hidden message.
         message.set_visibility(match delay {
             Delay::None => Visibility::Delayed { until: now },
             Delay::Until(until) => Visibility::Delayed { until },
             Delay::OfQueue => Visibility::DelayedByQueue,
         });
         self.share_names(&mut message);
-        self.age(key, &message);
+        self.index_by_age(key, &message);
         if let Order::Standard(order) = &mut self.order {
             order.sent(message.group(), now);
         }
@@ -319,16 +319,16 @@ impl Messages {
         }
         self.by_key.insert(key, message);
         match delay {
-            // Going through the index of delayed messages would make a send take half as long again. The rules version
+            // Going through the index of delayed messages would make a send 50% slower. The rules version
             // only matters for messages that were in flight, so any version will do.
-            Delay::None => self.show(key, RulesVersion::FIRST),
+            Delay::None => self.make_visible(key, RulesVersion::FIRST),
             Delay::Until(until) => drop(self.delayed.insert((until, key))),
             Delay::OfQueue => drop(self.delayed_by_queue.insert(key)),
         }
     }
 
     /// Makes a hidden message visible.
-    fn show(&mut self, key: MessageKey, rules: RulesVersion) {
+    fn make_visible(&mut self, key: MessageKey, rules: RulesVersion) {
         let Some(message) = self.by_key.get_mut(key) else {
             unreachable!("a hidden message is in the queue");
         };
@@ -368,8 +368,8 @@ impl Messages {
             Order::Fifo { order, .. } => {
                 let mut position = Position::of(key);
                 message.set_visibility(Visibility::Visible);
-                // The message keeps its place in its message group. When it is first there, the group waits behind all
-                // messages that are in the queue now.
+                // The message keeps its place in its message group. When it is the first message of its group, the
+                // group waits behind all messages that are in the queue now.
                 if was_in_flight && rules.match_sqs_exactly() && !is_injected(Bug::BackToTheFront) {
                     position = Position(self.next);
                     self.next += 1;

@@ -97,29 +97,29 @@ impl Context<'_> {
         self.report_visible_in(queue, count, || Arc::new(queue.clone()));
     }
 
-    /// Like `report_visible`. `shared` returns the key for the event, and is called only if a new event is needed.
-    fn report_visible_in(&mut self, queue: &QueueKey, count: u64, shared: impl FnOnce() -> Arc<QueueKey>) {
+    /// Like `report_visible`. `shared_key` returns the key for the event, and is called only if a new event is needed.
+    fn report_visible_in(&mut self, queue: &QueueKey, count: u64, shared_key: impl FnOnce() -> Arc<QueueKey>) {
         if count == 0 {
             return;
         }
         // Many requests of a batch are about the same queue, so the count is added to the previous event if possible.
         // Events that do not concern long polls are skipped in that search.
-        let mut before = self.events.iter_mut().rev();
+        let mut earlier_events = self.events.iter_mut().rev();
         let concerns_long_polls =
             |event: &&mut Event| !matches!(event, Event::Published { .. } | Event::Moved(_) | Event::FannedOut(_));
-        let last = before.find(concerns_long_polls);
-        if let Some(Event::Visible { queue: last, count: before }) = last
+        let last = earlier_events.find(concerns_long_polls);
+        if let Some(Event::Visible { queue: last, count: total }) = last
             && **last == *queue
         {
-            *before += count;
+            *total += count;
             return;
         }
-        let queue = shared();
+        let queue = shared_key();
         self.events.push(Event::Visible { queue, count });
     }
 
-    /// Reports that a topic has delivered a message to the queue, and that `visible` messages became receivable. The key
-    /// is shared and not copied, because one publish can reach thousands of queues.
+    /// Reports that a topic has delivered a message to the queue, and that `visible` messages became receivable. The
+    /// key is shared and not copied, because one publish can reach thousands of queues.
     pub(crate) fn report_published(&mut self, to: &Recipient, message: MessageId, original: MessageId, visible: u64) {
         let queue = &to.queue;
         self.events.push(Event::Published {
@@ -206,8 +206,8 @@ impl State {
 
     fn apply_to_access_keys(&mut self, command: &AccessKeyCommand) -> Reply<ContentLocation> {
         let outcome = self.access_keys.apply(command, self.clock.now())?;
-        let counts = command.changes_state() && self.cluster.rules.count_key_changes();
-        self.access_keys.revision += u64::from(counts);
+        let raises_revision = command.changes_state() && self.cluster.rules.count_key_changes();
+        self.access_keys.revision += u64::from(raises_revision);
         Ok(outcome)
     }
 
@@ -270,7 +270,7 @@ impl State {
             Command::ReturnDeadLetters { queue, messages } => self.return_dead_letters(queue, messages, context),
             Command::DeleteMessagesById { queue, messages } => self.delete_by_id(queue, messages, context),
             Command::Group(command) => self.apply_to_group(command, context),
-            Command::Deliver(delivery) => Ok(self.take_delivery(delivery, context)),
+            Command::Deliver(delivery) => Ok(self.apply_delivery(delivery, context)),
         }
     }
 
@@ -303,15 +303,15 @@ impl State {
     /// Switches to the rules version `to`, if that is the next step. If the new version evaluates access policies
     /// differently, the existing policies are recorded as [legacy policies](crate::cluster::legacy_policies).
     pub(crate) fn raise_rules(&mut self, to: RulesVersion) -> Outcome<ContentLocation> {
-        let before = self.cluster.rules;
+        let old_rules = self.cluster.rules;
         self.cluster.raise(to);
-        let is_new_feature = |supports: fn(RulesVersion) -> bool| !supports(before) && supports(self.cluster.rules);
-        let existing = || LegacyPolicies::of(&self.catalog, &self.topics, &self.access_keys);
+        let is_new_feature = |supports: fn(RulesVersion) -> bool| !supports(old_rules) && supports(self.cluster.rules);
+        let existing_policies = || LegacyPolicies::of(&self.catalog, &self.topics, &self.access_keys);
         if is_new_feature(RulesVersion::supports_all_condition_keys) {
-            self.legacy_policies = existing();
+            self.legacy_policies = existing_policies();
         }
         if is_new_feature(RulesVersion::supports_partitions) {
-            self.policies_without_partitions = existing();
+            self.policies_without_partitions = existing_policies();
         }
         if is_new_feature(RulesVersion::guard_every_deny) {
             self.guard_stored_denials();
@@ -353,8 +353,8 @@ fn take_logged<'l>(logged: &mut &'l [LoggedMessage], command: &Command) -> &'l [
     taken
 }
 
-/// Whether a retry must get this reply instead of being executed again. An empty receive has handed out nothing, and its
-/// retry may find a message. A publish with outdated filter results is retried with new ones. Channels recognize
+/// Whether a retry must get this reply instead of being executed again. An empty receive has handed out nothing, and
+/// its retry may find a message. A publish with outdated filter results is retried with new results. Channels recognize
 /// repetitions themselves.
 fn is_worth_remembering(command: &Command, reply: &Reply<ContentLocation>) -> bool {
     let found_nothing = matches!(reply, Ok(Outcome::Received(messages)) if messages.is_empty());

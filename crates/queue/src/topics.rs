@@ -42,7 +42,8 @@ use resubscribe::EndedSubscription;
 
 /// The maximum number of topics in one Raft group. It is the limit of AWS for an account.
 const MAX_TOPICS: usize = 100_000;
-/// The maximum number of subscriptions of one topic. A publish reaches all of them in one step, which delays heartbeats.
+/// The maximum number of subscriptions of one topic. A publish reaches all of them in one step, which delays
+/// heartbeats.
 const MAX_SUBSCRIPTIONS: u64 = 1_000;
 /// The maximum number of HTTP endpoints of all topics in one Raft group, since its leader connects to each of them.
 /// Subscribed e-mail addresses count as well.
@@ -149,19 +150,19 @@ impl Topics {
         let called_at = self.called_at.into_iter();
         let orders = self.orders.into_iter().flat_map(|(topic, order)| {
             let (next, accepted) = Arc::unwrap_or_clone(order).into_parts();
-            let of = topic.clone();
+            let topic_key = topic.clone();
             let accepted = accepted.into_parts();
             std::iter::once(TopicsPart::Order(topic, next))
-                .chain(accepted.map(move |it| TopicsPart::Accepted(of.clone(), it)))
+                .chain(accepted.map(move |it| TopicsPart::Accepted(topic_key.clone(), it)))
         });
         topics
             .map(|(key, topic)| TopicsPart::Topic(key, topic))
-            .chain(subscriptions.map(|((of, id), it)| TopicsPart::Subscription(of, id, it)))
-            .chain(dead_letter_queues.map(|((of, id), it)| TopicsPart::DeadLetterQueue(of, id, it)))
-            .chain(http_endpoints.map(|((of, id), it)| TopicsPart::HttpEndpoint(of, id, it)))
+            .chain(subscriptions.map(|((topic_key, id), it)| TopicsPart::Subscription(topic_key, id, it)))
+            .chain(dead_letter_queues.map(|((topic_key, id), it)| TopicsPart::DeadLetterQueue(topic_key, id, it)))
+            .chain(http_endpoints.map(|((topic_key, id), it)| TopicsPart::HttpEndpoint(topic_key, id, it)))
             .chain(orders)
             .chain(self.ended.into_iter().map(|(_, it)| TopicsPart::Ended(it)))
-            .chain(called_at.map(|((of, id), it)| TopicsPart::CalledAt(of, id, it)))
+            .chain(called_at.map(|((topic_key, id), it)| TopicsPart::CalledAt(topic_key, id, it)))
     }
 
     /// Restores the next part. `None` if it is inconsistent.
@@ -170,8 +171,8 @@ impl Topics {
             TopicsPart::Topic(key, topic) => self.by_key.insert(key, topic).is_none(),
             TopicsPart::Subscription(topic, id, subscription) => {
                 self.by_key.get(&topic)?;
-                let known = self.subscriptions.insert((topic, id), subscription);
-                known.is_none()
+                let previous = self.subscriptions.insert((topic, id), subscription);
+                previous.is_none()
             }
             TopicsPart::DeadLetterQueue(topic, id, queue) => {
                 let key = (topic, id);
@@ -230,12 +231,12 @@ impl Topics {
 
     fn create(&mut self, key: &TopicKey, attributes: &TopicAttributes, tags: &Tags) -> Result<(), TopicError> {
         if let Some(topic) = self.by_key.get(key) {
-            let has = |name: &String, value| {
-                let has = topic.attributes.get(name).map(String::as_str);
-                has.or(default_of(name)) == Some(value)
+            let has_attribute = |name: &String, value| {
+                let stored = topic.attributes.get(name).map(String::as_str);
+                stored.or(default_of(name)) == Some(value)
             };
             let mut attributes = attributes.iter();
-            let has_attributes = attributes.all(|(name, value)| has(name, value));
+            let has_attributes = attributes.all(|(name, value)| has_attribute(name, value));
             let mut tags = tags.iter();
             let has_tags = tags.all(|(key, value)| topic.tags.get(key) == Some(value));
             return match (has_attributes, has_tags) {
@@ -258,9 +259,9 @@ impl Topics {
     /// Deletes a topic and its subscriptions. Returns the internal queues of its HTTP subscriptions.
     fn delete(&mut self, key: &TopicKey, garbage: &mut Garbage) -> Vec<QueueKey> {
         let subscriptions: Vec<SubscriptionId> = self.subscriptions_to(key).map(|(id, _)| id).collect();
-        let gone = subscriptions.into_iter();
-        let gone = gone.filter_map(|id| self.forget_subscription(key, id));
-        let outboxes = gone.collect();
+        let removed = subscriptions.into_iter();
+        let removed = removed.filter_map(|id| self.forget_subscription(key, id));
+        let outboxes = removed.collect();
         if let Some(order) = self.orders.remove(key) {
             garbage.forget(Arc::unwrap_or_clone(order).into_parts().1);
         }
@@ -320,12 +321,12 @@ impl Topics {
 
     fn tag(&mut self, key: &TopicKey, tags: &Tags) -> Result<(), TopicError> {
         let topic = self.find_mut(key)?;
-        let mut all = topic.tags.clone();
-        all.extend(tags.clone());
-        if all.len() > TAG_LIMIT {
+        let mut merged = topic.tags.clone();
+        merged.extend(tags.clone());
+        if merged.len() > TAG_LIMIT {
             return Err(TopicError::TooManyTags);
         }
-        topic.tags = all;
+        topic.tags = merged;
         Ok(())
     }
 
@@ -336,10 +337,10 @@ impl Topics {
     }
 
     fn set_contract(&mut self, key: &TopicKey, contract: Option<&str>, rules: RulesVersion) -> Result<(), TopicError> {
-        let before = self.find(key)?.contract().and_then(Contract::parse);
+        let previous = self.find(key)?.contract().and_then(Contract::parse);
         let contract = contract.map(|text| {
             let contract = Contract::parse(text).ok_or_else(|| "it is none".to_owned());
-            contract.and_then(|contract| contract.after(before.as_ref(), rules))
+            contract.and_then(|contract| contract.into_successor_of(previous.as_ref(), rules))
         });
         let contract = contract.transpose();
         let contract = contract.map_err(|why| TopicError::ContractIsInvalid { why })?;
@@ -352,8 +353,8 @@ impl Topics {
         key: &TopicKey,
         permission: access_policy::Permission<'_>,
     ) -> Result<(), CommandError> {
-        let before = self.find(key)?.policy();
-        let policy = access_policy::of_topic_with_statement(before, key, permission)?;
+        let previous = self.find(key)?.policy();
+        let policy = access_policy::topic_policy_with_statement(previous, key, permission)?;
         if policy.len() > POLICY_BYTES {
             return Err(CommandError::TooManyPermissions);
         }
@@ -381,7 +382,7 @@ impl Topic {
         self.attributes.get(POLICY).map(String::as_str)
     }
 
-    /// The tags, which policies may ask for.
+    /// The tags, which conditions of access policies can refer to.
     pub fn tags(&self) -> &Tags {
         &self.tags
     }
@@ -415,14 +416,14 @@ impl Topic {
 
     /// The deduplication settings of a FIFO topic, as attributes of a FIFO queue.
     pub(crate) fn fifo(&self) -> FifoAttributes {
-        let is = |name: &str, value: &str| self.attributes.get(name).is_some_and(|it| it == value);
-        let deduplication_scope = if is("FifoThroughputScope", "MessageGroup") {
+        let has_value = |name: &str, value: &str| self.attributes.get(name).is_some_and(|it| it == value);
+        let deduplication_scope = if has_value("FifoThroughputScope", "MessageGroup") {
             DeduplicationScope::MessageGroup
         } else {
             DeduplicationScope::Queue
         };
         FifoAttributes {
-            content_based_deduplication: is("ContentBasedDeduplication", "true"),
+            content_based_deduplication: has_value("ContentBasedDeduplication", "true"),
             deduplication_scope,
             throughput_limit: FifoThroughputLimit::default(),
         }

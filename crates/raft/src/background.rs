@@ -1,5 +1,5 @@
-//! The threads and rate limits for background work. All groups of a node share them, so several groups take no more from
-//! the clients than one.
+//! The threads and rate limits for background work. All groups of a node share them, so the background work of several
+//! groups slows clients no more than that of one group.
 
 pub(crate) mod background_drop;
 
@@ -57,13 +57,13 @@ pub(crate) struct Worker {
 
 impl Worker {
     fn start(disk: &impl Disk, name: &str) -> io::Result<Worker> {
-        let (tasks, mut new) = mpsc::unbounded_channel();
+        let (tasks, mut submitted) = mpsc::unbounded_channel();
         disk.spawn(name, Urgency::Background, async move {
             let mut running = FuturesUnordered::new();
             loop {
                 tokio::select! {
                     biased;
-                    Some(task) = new.recv() => running.push(task),
+                    Some(task) = submitted.recv() => running.push(task),
                     Some(()) = running.next() => {}
                     else => return,
                 }

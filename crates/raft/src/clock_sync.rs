@@ -5,10 +5,10 @@
 //! stamps, so it subtracts the possible difference. If all nodes were restarted, none of them knows the time: the
 //! leader then takes the median of the wall clocks, once, less the [lag](crate::clock::lag_notes) that they had before.
 //! A lag of more than a minute, as after the pause of a virtual machine, is corrected then if the rules version allows
-//! it. The entry that does so keeps messages from aging by the skipped time.
+//! it. The correcting entry keeps messages from aging by the skipped time.
 //!
-//! Afterwards, a follower asks each new leader for its time. Entries alone would leave it behind, because it cannot tell
-//! how long ago they were stamped.
+//! Afterwards, a follower asks each new leader for its time. Entries alone would leave it behind, because it cannot
+//! tell how long ago they were stamped.
 
 use std::time::Duration;
 
@@ -72,13 +72,14 @@ impl ClockSync {
         self.find_time().await;
         let mut followed = None;
         loop {
-            let now = *self.leadership.borrow_and_update();
-            if let Some(leader) = now.leader.filter(|it| *it != self.membership.me && followed != Some(now)) {
-                followed = self.follow(leader).await.then_some(now);
+            let current = *self.leadership.borrow_and_update();
+            if let Some(leader) = current.leader.filter(|it| *it != self.membership.me && followed != Some(current)) {
+                followed = self.follow(leader).await.then_some(current);
             }
             self.time.note_lag(&self.lag_notes, self.group);
-            let is_due = |leader| leader != self.membership.me && followed != Some(now) && !self.peers.is_lost(leader);
-            let pause = if now.leader.is_some_and(is_due) {
+            let needs_retry =
+                |leader| leader != self.membership.me && followed != Some(current) && !self.peers.is_lost(leader);
+            let pause = if current.leader.is_some_and(needs_retry) {
                 sleep(ASK_NEW_LEADER_PAUSE)
             } else {
                 self.peers.ticks().sleep(LAG_CHECK_INTERVAL)
@@ -119,7 +120,7 @@ impl ClockSync {
                 // The samples include this node's own.
                 let is_majority = samples.len() > others.div_ceil(2);
                 let is_slow = |since: Instant| since.elapsed() > MAJORITY_TIMEOUT;
-                is_majority || (led_since.is_some_and(is_slow) && self.is_followed())
+                is_majority || (led_since.is_some_and(is_slow) && self.is_accepted_by_majority())
             };
             if let Some(time) = earliest_queue_time(&samples) {
                 return self.time.settle(term, time);
@@ -143,15 +144,15 @@ impl ClockSync {
     /// correction of the time becomes known only after its entry is committed. So no later leader can use the corrected
     /// time without having that entry.
     async fn time_after_restart(&self, samples: &[ClockSample]) -> Option<Millis> {
-        let by_walls = median_wall_clock(samples);
+        let wall_time = median_wall_clock(samples);
         let began = Instant::now();
-        let is_far_behind = |time| by_walls.millis_since(time) > millis(MAX_CLOCK_OFFSET);
-        let lagging = with_noted_lag(samples).map_or(by_walls, |it| it.min(by_walls));
+        let is_far_behind = |time| wall_time.millis_since(time) > millis(MAX_CLOCK_OFFSET);
+        let lagging = time_from_stored_lags(samples).map_or(wall_time, |it| it.min(wall_time));
         if !is_far_behind(lagging) {
             return Some(lagging);
         } else if is_injected(Bug::SkippedTimeAges) {
-            return Some(by_walls);
-        } else if !self.is_followed() {
+            return Some(wall_time);
+        } else if !self.is_accepted_by_majority() {
             return None;
         }
         // The stored lags may be older than the last correction, so never go back behind the latest stamp.
@@ -159,8 +160,8 @@ impl ClockSync {
         if !is_far_behind(lagging) {
             return Some(lagging);
         }
-        let skipped = by_walls.millis_since(lagging);
-        let batch = correction(by_walls, skipped);
+        let skipped = wall_time.millis_since(lagging);
+        let batch = correction(wall_time, skipped);
         let entry = entry::encode_batch(batch, || unreachable!("it has no messages"));
         self.raft.client_write(entry).await.ok()?;
         tracing::warn!(
@@ -168,7 +169,7 @@ impl ClockSync {
              but no message expires by that",
             skipped / 1000
         );
-        Some(Millis(by_walls.0 + millis(began.elapsed())))
+        Some(Millis(wall_time.0 + millis(began.elapsed())))
     }
 
     /// Returns the answers of the peers, followed by this node's own.
@@ -209,7 +210,7 @@ impl ClockSync {
     }
 
     /// Whether a majority has accepted an entry of this leader.
-    fn is_followed(&self) -> bool {
+    fn is_accepted_by_majority(&self) -> bool {
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();
         let applied = metrics.last_applied;
@@ -253,14 +254,14 @@ pub(crate) struct TimeDetails {
 pub(crate) fn answer(time: &QueueTime, raft: &Raft, request: &[u8]) -> Vec<u8> {
     let leads_in = {
         let metrics = raft.metrics();
-        let now = metrics.borrow_watched();
-        let has_applied = now.last_applied.is_some_and(|last| last.leader_id.term == now.current_term);
-        (now.state == ServerState::Leader && has_applied).then_some(now.current_term)
+        let current = metrics.borrow_watched();
+        let has_applied = current.last_applied.is_some_and(|last| last.leader_id.term == current.current_term);
+        (current.state == ServerState::Leader && has_applied).then_some(current.current_term)
     };
     let asked_term = codec::decode_start(request).map_or(0, |asked: TimeRequest| asked.term);
     let own = time.reply_to_peer();
     let has_heard = leads_in >= Some(asked_term) || heard_term(time, raft) >= asked_term;
-    let reply = if has_heard { own } else { own.of_an_earlier_leader() };
+    let reply = if has_heard { own } else { own.adjusted_for_missed_leader() };
     let noted_lag = time.noted_lag();
     codec::encode(&(reply, TimeDetails { leads_in, noted_lag }))
 }
@@ -290,23 +291,23 @@ struct ClockSample {
     round_trip: Duration,
 }
 
-/// The queue time, if any node knows it. If they differ, the earliest one counts: a time that is too early is corrected
-/// by the next entry.
+/// The queue time, if any node knows it. If they differ, the earliest time counts: a time that is too early is
+/// corrected by the next entry.
 fn earliest_queue_time(samples: &[ClockSample]) -> Option<Millis> {
-    samples.iter().filter_map(|heard| heard.reply.queues).min()
+    samples.iter().filter_map(|sample| sample.reply.queues).min()
 }
 
 /// The median of the nodes' wall clocks. It is exact only to the round trips of the answers. Within that range, this
 /// node's own clock (the last sample) is used.
 fn median_wall_clock(samples: &[ClockSample]) -> Millis {
-    let earliest = median(samples.iter().map(|heard| heard.reply.wall));
-    let latest = median(samples.iter().map(|heard| heard.reply.after(heard.round_trip).wall));
-    let own = samples.last().map_or(earliest, |heard| heard.reply.wall);
+    let earliest = median(samples.iter().map(|sample| sample.reply.wall));
+    let latest = median(samples.iter().map(|sample| sample.reply.after(sample.round_trip).wall));
+    let own = samples.last().map_or(earliest, |sample| sample.reply.wall);
     own.clamp(earliest, latest)
 }
 
 /// The queue time according to the nodes that have noted their lag in the latest term.
-fn with_noted_lag(samples: &[ClockSample]) -> Option<Millis> {
+fn time_from_stored_lags(samples: &[ClockSample]) -> Option<Millis> {
     let noted = samples.iter().filter_map(|it| Some((it.reply.wall, it.noted_lag?)));
     let latest = noted.clone().map(|(_, lag)| lag.term).max()?;
     let times = noted
@@ -322,12 +323,12 @@ fn with_noted_lag(samples: &[ClockSample]) -> Option<Millis> {
 }
 
 /// The median. Of an even number of values, the earlier one of the two in the middle.
-fn median(walls: impl Iterator<Item = Millis>) -> Millis {
-    let mut walls: Vec<Millis> = walls.collect();
-    walls.sort_unstable();
-    debug_assert!(!walls.is_empty(), "there is at least the sample of this node");
-    let middle = walls.len().saturating_sub(1) / 2;
-    walls.get(middle).copied().unwrap_or_default()
+fn median(times: impl Iterator<Item = Millis>) -> Millis {
+    let mut times: Vec<Millis> = times.collect();
+    times.sort_unstable();
+    debug_assert!(!times.is_empty(), "there is at least the sample of this node");
+    let middle = times.len().saturating_sub(1) / 2;
+    times.get(middle).copied().unwrap_or_default()
 }
 
 #[cfg(test)]
@@ -366,7 +367,7 @@ mod tests {
             for (sample, lag) in samples.iter_mut().zip(lags) {
                 sample.noted_lag = lag.map(|(term, millis)| NotedLag { term, millis });
             }
-            with_noted_lag(&samples).map(|time| time.0)
+            time_from_stored_lags(&samples).map(|time| time.0)
         };
         assert_eq!(time([Some((2, 9_000)), Some((2, 20_000)), Some((2, 21_000))]), Some(80_000));
         assert_eq!(time([Some((1, 0)), Some((2, 20_000)), None]), Some(80_000));

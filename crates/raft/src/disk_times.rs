@@ -36,7 +36,7 @@ pub(crate) type DiskTime = u64;
 struct ReportedTime {
     /// The latest disk time that the peer has confirmed.
     confirmed: DiskTime,
-    /// The latest disk time that the peer may have received. No later one is sent before it is confirmed.
+    /// The latest disk time that the peer may have received. No later disk time is sent until this one is confirmed.
     latest: DiskTime,
 }
 
@@ -118,7 +118,7 @@ struct Shared {
     /// changes.
     affected: Mutex<BTreeMap<GroupId, bool>>,
     /// Notifies of changes of `forgotten` and `affected`.
-    news: watch::Sender<()>,
+    changed: watch::Sender<()>,
     /// The peers with which this process has compared notes.
     met: watch::Sender<BTreeSet<NodeId>>,
     /// The peers that know a disk time of this process.
@@ -143,7 +143,8 @@ impl DiskTimes {
         self.0.notes.lock()
     }
 
-    /// Adds a group that starts now. A rollback from which the node has not recovered yet counts for it.
+    /// Adds a group that starts now. If the node has not yet recovered from a rollback, that rollback affects the new
+    /// group too.
     pub(crate) fn add_group(&self, group: GroupId) {
         let mut affected = self.0.affected.lock();
         affected.entry(group).or_insert(self.is_rolled_back());
@@ -173,7 +174,7 @@ impl DiskTimes {
                 affected.values_mut().for_each(|is_affected| *is_affected = true);
             }
             drop(affected);
-            self.0.news.send_replace(());
+            self.0.changed.send_replace(());
         }
         self.0.met.send_if_modified(|met| met.insert(peer));
     }
@@ -200,13 +201,13 @@ impl DiskTimes {
         self.is_rolled_back() && self.0.affected.lock().get(&group) != Some(&false)
     }
 
-    /// Waits until a rollback of this group is detected and `is_news` is true. `is_news` is checked again at each
-    /// change of a rollback.
-    pub(crate) async fn until_rolled_back(&self, group: GroupId, is_news: impl Fn() -> bool) {
-        let mut news = self.0.news.subscribe();
-        while !(self.is_rolled_back_for(group) && is_news()) {
+    /// Waits until a rollback of this group is detected and `is_unhandled` is true. `is_unhandled` is checked again at
+    /// each change of a rollback.
+    pub(crate) async fn until_rolled_back(&self, group: GroupId, is_unhandled: impl Fn() -> bool) {
+        let mut changes = self.0.changed.subscribe();
+        while !(self.is_rolled_back_for(group) && is_unhandled()) {
             // The sender lives as long as `self`.
-            let _ = news.changed().await;
+            let _ = changes.changed().await;
         }
     }
 
@@ -222,11 +223,11 @@ impl DiskTimes {
 
     /// Stores a peer's disk time durably.
     pub(crate) async fn hear(&self, peer: NodeId, time: DiskTime) -> Result<(), WalFailed> {
-        let later = |notes: &mut Notes, _| {
+        let keep_latest = |notes: &mut Notes, _| {
             let heard = notes.heard.entry(peer).or_default();
             *heard = time.max(*heard);
         };
-        self.write(Vec::new(), later).await
+        self.write(Vec::new(), keep_latest).await
     }
 
     /// Ends the rollback of a group: `records` say which entries it has lost. With the last group, earlier reports no
@@ -240,8 +241,8 @@ impl DiskTimes {
         self.write(records, |notes, now| {
             let mut affected = self.0.affected.lock();
             affected.insert(group, !is_latest());
-            // Without a rollback, only the cluster's own group ends earlier reports: a queue group can be empty on a disk
-            // that has lost nothing.
+            // Without a rollback, only the cluster's own group ends earlier reports: a queue group can be empty on a
+            // disk that has lost nothing.
             let is_disk_affected = forgotten > 0 || group == GroupId::CLUSTER;
             is_last = is_disk_affected && affected.values().all(|is_affected| !is_affected);
             if is_last {
@@ -260,13 +261,13 @@ impl DiskTimes {
         if is_last && is_latest() {
             self.0.forgotten.store(0, Ordering::SeqCst);
         }
-        self.0.news.send_if_modified(|()| forgotten > 0);
+        self.0.changed.send_if_modified(|()| forgotten > 0);
         Ok(())
     }
 
     /// Notifies when a rollback is detected, and when a group has recovered from it.
     pub(crate) fn rollbacks(&self) -> watch::Receiver<()> {
-        self.0.news.subscribe()
+        self.0.changed.subscribe()
     }
 
     /// The peers with which this process has compared notes.
@@ -312,8 +313,8 @@ impl DiskTimes {
         let now = (self.0.store.lock().await.as_ref()?.now)();
         let mut notes = self.notes();
         let affected = self.0.affected.lock();
-        let waiting = affected.values().filter(|it| **it).count();
-        (1..affected.len()).contains(&waiting).then(|| {
+        let unrecovered = affected.values().filter(|it| **it).count();
+        (1..affected.len()).contains(&unrecovered).then(|| {
             let forgotten = self.0.forgotten.load(Ordering::SeqCst);
             notes.unstored = notes.next(now).max(forgotten + 1);
             notes.unstored
@@ -356,9 +357,9 @@ impl DiskTimes {
     }
 }
 
-/// Fresh notes for a node that an operator starts on the data of another one. Peers know disk times of both nodes, and
-/// none of those may count as a rollback.
-pub(crate) fn begin_anew<W: World>(world: &W) -> Record {
+/// Fresh notes for a node that an operator starts on the data of another node. Peers know disk times of both nodes, and
+/// none of these times may count as a rollback.
+pub(crate) fn fresh_notes_record<W: World>(world: &W) -> Record {
     let notes = Notes { recovered_at: world.clock().now_millis(), ..Notes::default() };
     NodeNote::DiskTimes.record(&notes)
 }

@@ -183,10 +183,10 @@ impl Group {
             refusals: Arc::default(),
         };
         let applied = store.applied;
-        let of_node = host.heartbeats.clone();
+        let node_heartbeats = host.heartbeats.clone();
         let leader = elections.clone();
         let follower = elections.clone();
-        tasks.spawn(leader.send_heartbeats(leadership.clone(), of_node));
+        tasks.spawn(leader.send_heartbeats(leadership.clone(), node_heartbeats));
         tasks.spawn(follower.campaign(leadership.clone(), world.random().clone()));
         let read_rounds = ReadRounds::default();
         let read_index = ReadIndex::new(raft.clone(), peers.clone(), config.group, membership.clone());
@@ -379,8 +379,8 @@ impl Group {
         self.consistency_check.hashes.last()
     }
 
-    /// Whether this node is certainly the leader and has applied everything that was committed before this call. Takes a
-    /// round of heartbeats, which concurrent calls share.
+    /// Whether this node is certainly the leader and has applied everything that was committed before this call. Takes
+    /// a round of heartbeats, which concurrent calls share.
     pub async fn confirm_leadership(&self) -> bool {
         self.confirm_leadership_within(Duration::ZERO).await
     }
@@ -406,7 +406,7 @@ impl Group {
         let _ = self.raft.trigger().snapshot().await;
     }
 
-    /// Tells all groups of this node whether space is short. They then keep as little of the log as they can.
+    /// Tells all groups of this node whether space is short. If so, the groups keep as little of the log as they can.
     pub fn note_lack_of_space(&self, is_short: bool) {
         self.host.lacks_space.store(is_short, Relaxed);
     }

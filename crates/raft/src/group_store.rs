@@ -96,13 +96,14 @@ impl GroupStore {
             latest: Mutex::default(),
             begun: watch::Sender::new(0),
         });
-        let loaded = usable(snapshot_store.load(config.progress.clone()).await, &log, knows);
+        let loaded = check_usable(snapshot_store.load(config.progress.clone()).await, &log, knows);
         if group == GroupId::CLUSTER {
             // The cluster id is in the snapshot, which may have to be fetched first. Until then, the node tells its
             // peers that it is empty.
             peers.me.cluster_id.set_empty();
         }
-        let (latest, applied) = loaded_or_fetched(loaded, &recovered, &log, peers, &others, &snapshot_receiver).await?;
+        let (latest, applied) =
+            load_or_fetch_snapshot(loaded, &recovered, &log, peers, &others, &snapshot_receiver).await?;
         if group == GroupId::CLUSTER {
             announce_cluster_id(peers, &applied.state, &log, &guard).await;
         }
@@ -190,7 +191,7 @@ async fn repair_entries<W: World>(
 }
 
 /// The snapshot with which the group starts, if any, and its state.
-async fn loaded_or_fetched(
+async fn load_or_fetch_snapshot(
     loaded: Result<Option<Loaded>, SnapshotError>,
     recovered: &RecoveredGroup,
     log: &LogStore,
@@ -199,7 +200,7 @@ async fn loaded_or_fetched(
     receiver: &SnapshotReceiver,
 ) -> Result<(Option<SnapshotFile>, AppliedState), SnapshotError> {
     let (at_least, contents_through) = match loaded {
-        // Whatever is left of a replica that was given up lacks its message bodies.
+        // A snapshot that is left over from a removed replica lacks its message bodies.
         _ if Note::ReplicaRemoved.is_in(recovered) => (log.purged_index().map(|purged| purged + 1), None),
         Ok(None) => return Ok(Default::default()),
         Ok(Some(loaded)) => return Ok((Some(loaded.snapshot_file), loaded.applied)),
@@ -226,7 +227,7 @@ async fn announce_cluster_id(peers: &Peers, state: &State, log: &LogStore, guard
 }
 
 /// Checks that the log continues from the loaded snapshot.
-fn usable(
+fn check_usable(
     loaded: Result<Option<Loaded>, SnapshotError>,
     log: &LogStore,
     knows: RulesVersion,
@@ -237,12 +238,12 @@ fn usable(
     }
     let last_applied = loaded.as_ref().and_then(|loaded| loaded.applied.last_applied);
     if last_applied.map(|last| last.index) < log.purged_index() {
-        let what = if loaded.is_some() {
+        let reason = if loaded.is_some() {
             "it is too old: the log starts after a later entry"
         } else {
             "it is missing, and the log does not start at the first entry"
         };
-        return Err(SnapshotError::Damaged(what.to_owned()));
+        return Err(SnapshotError::Damaged(reason.to_owned()));
     }
     Ok(loaded)
 }

@@ -52,8 +52,8 @@ impl Host {
     /// Prepares a node whose disk has data of `groups`. The caller must [start](crate::Group::start) each of them, and
     /// may start other groups at any time.
     ///
-    /// Snapshots are due when the log has grown by `snapshot_log_bytes` since the last ones, or by twice their size if
-    /// that is more. Under full load the log may grow to four times as much.
+    /// Snapshots are due when the log has grown by `snapshot_log_bytes` since the last snapshots, or by twice their
+    /// size if that is more. Under full load the log may grow to four times as much.
     pub async fn start<W: World>(
         world: &W,
         wal: Wal,
@@ -62,10 +62,16 @@ impl Host {
         snapshot_log_bytes: u64,
     ) -> Result<Arc<Host>, HostError> {
         peers.me.disk_times.load(world, &wal, groups).await?;
-        let (scheduled, new) = mpsc::unbounded_channel();
+        let (scheduled, new_groups) = mpsc::unbounded_channel();
         let mut tasks = JoinSet::new();
         let lacks_space = Arc::<AtomicBool>::default();
-        tasks.spawn(snapshot_schedule::run(peers.ticks(), wal.clone(), snapshot_log_bytes, lacks_space.clone(), new));
+        tasks.spawn(snapshot_schedule::run(
+            peers.ticks(),
+            wal.clone(),
+            snapshot_log_bytes,
+            lacks_space.clone(),
+            new_groups,
+        ));
         tasks.spawn(disk_time_reports::run(peers.clone(), wal.clone()));
         let heartbeats = NodeHeartbeats::new();
         tasks.spawn(heartbeats.clone().run(peers.clone()));

@@ -17,13 +17,13 @@ pub struct LogThrottle(Mutex<BTreeMap<String, Instant>>);
 
 impl LogThrottle {
     /// Whether this message should be logged now.
-    pub fn admits(&self, sentence: &str) -> bool {
+    pub fn admits(&self, message: &str) -> bool {
         let mut logged = self.0.lock();
         logged.retain(|_, at| at.elapsed() < REPEAT_AFTER);
-        if logged.len() >= MAX_MESSAGES || logged.contains_key(sentence) {
+        if logged.len() >= MAX_MESSAGES || logged.contains_key(message) {
             return false;
         }
-        logged.insert(sentence.to_owned(), Instant::now());
+        logged.insert(message.to_owned(), Instant::now());
         true
     }
 }
@@ -37,7 +37,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn repeated_log_messages_are_throttled_to_one_in_ten_minutes() {
         let throttle = LogThrottle::default();
-        let logged = |throttle: &LogThrottle| ["a", "b", "a"].map(|sentence| throttle.admits(sentence));
+        let logged = |throttle: &LogThrottle| ["a", "b", "a"].map(|message| throttle.admits(message));
         assert_eq!(logged(&throttle), [true, true, false]);
         advance(REPEAT_AFTER / 2).await;
         assert_eq!(logged(&throttle), [false; 3]);

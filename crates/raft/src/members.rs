@@ -14,12 +14,14 @@ pub(crate) fn members_in(stored: &StoredMembership) -> GroupMembers {
     GroupMembers { voters: membership.get_joint_config().clone(), learners: membership.non_write_voter_ids().collect() }
 }
 
-/// The time after which a majority has responded, given the response time of each voter. `None` stands for never.
+/// The time after which a majority has responded, given the response time of each voter. `None` means that a voter, or
+/// the majority, never responds.
 pub fn time_to_majority(members: &GroupMembers, time_of: impl Fn(NodeId) -> Option<Duration>) -> Option<Duration> {
     let voters = members.all_voters().into_iter();
     let times: BTreeMap<_, _> = voters.filter_map(|it| Some((it, time_of(it)?))).collect();
-    let suffices = |limit: &Duration| members.is_majority(|node| times.get(&node).is_some_and(|time| time <= limit));
-    times.values().copied().filter(suffices).min()
+    let reaches_majority =
+        |limit: &Duration| members.is_majority(|node| times.get(&node).is_some_and(|time| time <= limit));
+    times.values().copied().filter(reaches_majority).min()
 }
 
 /// The members of one group as this node knows them. Clones share them.

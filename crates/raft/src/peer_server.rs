@@ -29,11 +29,11 @@ use crate::transport::write_buffer::WriteBuffer;
 use crate::types::NodeId;
 use accepted::{Accepted, Greeted};
 
-/// A connection that is silent for this long is closed. Clients ping while they wait for a reply, so it is unused, or
-/// its other end is gone.
+/// A connection that is silent for this long is closed. Clients ping while they wait for a reply, so a silent
+/// connection is unused, or its other end is gone.
 const SILENCE_LIMIT: Duration = Duration::from_mins(1);
-const WAITING_FRAMES: usize = 1024;
-const WRITE_BYTES: usize = 256 << 10;
+const MAX_QUEUED_FRAMES: usize = 1024;
+const WRITE_BATCH_BYTES: usize = 256 << 10;
 
 /// Serves the peers of this node until it is dropped.
 #[derive(Debug)]
@@ -52,14 +52,14 @@ struct ServerContext {
 
 impl PeerServer {
     /// Serves the groups of `host` on `listener`, with a limit on the number of connections. Forwarded client requests
-    /// are sent to `forwarded`, and requests for views to `inspections`. If there are too many connections, one that
-    /// was replaced or has not sent a greeting is closed, so that peers always get through.
+    /// are sent to `forwarded`, and requests for views to `inspections`. At the limit, the server closes a connection
+    /// that was replaced or has not sent a greeting, so that peers always get through.
     pub fn start<W: World>(
         listener: <W::Network as Network>::Listener,
         host: &Host,
         forwarded: mpsc::Sender<ForwardedRequest>,
         inspections: mpsc::Sender<ForwardedRequest>,
-        most_connections: usize,
+        max_connections: usize,
     ) -> PeerServer {
         let server = Arc::new(ServerContext {
             peers: host.peers.clone(),
@@ -69,12 +69,12 @@ impl PeerServer {
             connections: AtomicU64::default(),
         });
         let mut tasks = JoinSet::new();
-        tasks.spawn(accept(listener, server, most_connections));
+        tasks.spawn(accept(listener, server, max_connections));
         PeerServer { _tasks: tasks }
     }
 }
 
-async fn accept<L>(listener: L, server: Arc<ServerContext>, most_connections: usize)
+async fn accept<L>(listener: L, server: Arc<ServerContext>, max_connections: usize)
 where
     L: Listener,
     L::Stream: AsyncRead + AsyncWrite + Send + Unpin + 'static,
@@ -83,7 +83,7 @@ where
     let mut open = Accepted::default();
     loop {
         tokio::select! {
-            accepted = listener.accept(), if connections.len() <= most_connections => match accepted {
+            accepted = listener.accept(), if connections.len() <= max_connections => match accepted {
                 Ok((stream, address)) => {
                     let server = server.clone();
                     let greeted = Greeted::default();
@@ -94,8 +94,8 @@ where
                         }
                     });
                     open.add(task, has_greeted);
-                    if connections.len() > most_connections {
-                        open.end_one();
+                    if connections.len() > max_connections {
+                        open.close_one();
                     }
                 }
                 Err(error) => {
@@ -123,15 +123,15 @@ where
     if server.peers.nodes().contains(&greeting.from) {
         disk_times.compare(greeting.from, greeting.heard);
     }
-    let (frames, waiting) = mpsc::channel(WAITING_FRAMES);
+    let (frames, queued_frames) = mpsc::channel(MAX_QUEUED_FRAMES);
     let mut answer = greeting.answer();
     answer.incarnation = server.peers.me.incarnation;
     server.peers.me.cluster_id.add_to(&mut answer);
     answer.heard = disk_times.heard(greeting.from);
     answer.known_at = known_at.map_err(io::Error::other)?;
-    let number = server.connections.fetch_add(1, Ordering::Relaxed);
-    answer.connection = Some(number);
-    let leases = Arc::new(Leases::new(number, server.clock.clone()));
+    let connection_id = server.connections.fetch_add(1, Ordering::Relaxed);
+    answer.connection = Some(connection_id);
+    let leases = Arc::new(Leases::new(connection_id, server.clock.clone()));
     let answer = Frame { rpc_id: 0, content: FrameContent::Greeting(answer.encode()) };
     let is_queued = frames.try_send(answer).is_ok();
     debug_assert!(is_queued, "the queue of a new connection is empty");
@@ -141,7 +141,7 @@ where
     let traffic = async {
         tokio::select! {
             result = read(reader, from, frames, server, &leases) => result,
-            result = write(writer, waiting) => result,
+            result = write(writer, queued_frames) => result,
         }
     };
     tokio::select! {
@@ -170,14 +170,14 @@ async fn read(
     loop {
         // On a narrow link, the peer's pings wait behind a large frame, and it would give up the connection.
         let mut since = None;
-        let show_life = || {
+        let send_keepalive = || {
             if since.get_or_insert_with(Instant::now).elapsed() >= PING_INTERVAL {
                 since = Some(Instant::now());
                 let _ = frames.try_send(Frame { rpc_id: 0, content: FrameContent::Pong });
             }
         };
         let Frame { rpc_id, content } =
-            timeout(SILENCE_LIMIT, Frame::read_with_progress(&mut reader, show_life)).await??;
+            timeout(SILENCE_LIMIT, Frame::read_with_progress(&mut reader, send_keepalive)).await??;
         if server.peers.me.security.was_removed(peer) {
             // The peer learns the reason when it connects again.
             return Err(io::Error::other(GreetingError::Removed { from: peer }));
@@ -214,16 +214,16 @@ async fn read(
     }
 }
 
-async fn write(mut writer: impl AsyncWrite + Unpin, mut waiting: mpsc::Receiver<Frame>) -> io::Result<()> {
+async fn write(mut writer: impl AsyncWrite + Unpin, mut queued_frames: mpsc::Receiver<Frame>) -> io::Result<()> {
     let mut outgoing = WriteBuffer::default();
-    while let Some(frame) = waiting.recv().await {
+    while let Some(frame) = queued_frames.recv().await {
         frame.write_to(&mut outgoing);
         if frame.content.is_frequent() {
             // Let other tasks finish their replies first, so that they share one write.
             yield_now().await;
         }
-        while outgoing.remaining() < WRITE_BYTES {
-            let Ok(frame) = waiting.try_recv() else { break };
+        while outgoing.remaining() < WRITE_BATCH_BYTES {
+            let Ok(frame) = queued_frames.try_recv() else { break };
             frame.write_to(&mut outgoing);
         }
         writer.write_all_buf(&mut outgoing).await?;

@@ -23,12 +23,12 @@ use crate::applied::{self, Applied, AppliedBytes};
 use crate::raft::Raft;
 use crate::storage::compaction::Compactor;
 
-const SNAPSHOT_CHECK: Duration = Duration::from_millis(500);
-/// The latest entries of a group are purged once this many full segments follow theirs. openraft would keep them for
-/// followers that are slightly behind, however old they are.
+const CHECK_INTERVAL: Duration = Duration::from_millis(500);
+/// The latest entries of a group are purged once this many full segments follow the segment that holds them. openraft
+/// would keep these entries for followers that are slightly behind, however old they are.
 const KEPT_SEGMENTS: u64 = 4;
 /// The rounds that free the space after a group has left, or many bodies were deleted: one for the snapshots, one to
-/// purge the entries, and one to copy what is live out of sparse segments.
+/// purge the entries, and one to copy the live data out of sparse segments.
 const ROUNDS_TO_FREE_SPACE: u8 = 3;
 
 /// A group in the schedule.
@@ -38,38 +38,38 @@ pub(crate) struct Scheduled {
     applied: Applied,
     applied_bytes: AppliedBytes,
     compactor: Compactor,
-    bytes_at_last: u64,
-    messages_at_last: u64,
+    bytes_at_last_round: u64,
+    messages_at_last_round: u64,
     /// The size of all bodies in the snapshot from which the group has started. Later entries may delete them before
     /// the first check.
     content_bytes_at_start: u64,
     members: MembersSeen,
 }
 
-/// Starts a round when it is due: see [`is_due`]. Groups join through `new`, and leave when they end.
+/// Starts a round when it is due: see [`is_due`]. Groups join through `new_groups`, and leave when they end.
 pub(crate) async fn run(
     ticks: Ticks,
     wal: Wal,
     log_bytes: u64,
     lacks_space: Arc<AtomicBool>,
-    mut new: mpsc::UnboundedReceiver<Scheduled>,
+    mut new_groups: mpsc::UnboundedReceiver<Scheduled>,
 ) {
     let mut groups: Vec<Scheduled> = Vec::new();
-    let mut checks = ticks.every(SNAPSHOT_CHECK);
-    let mut last = Instant::now();
-    let mut rounds_owed = 0;
+    let mut checks = ticks.every(CHECK_INTERVAL);
+    let mut last_round = Instant::now();
+    let mut pending_rounds = 0;
     let mut last_release = Instant::now();
     let mut deleted_bodies = DeletedBodies::default();
     loop {
         checks.tick().await;
-        while let Ok(group) = new.try_recv() {
+        while let Ok(group) = new_groups.try_recv() {
             deleted_bodies.peak_bytes += group.content_bytes_at_start;
             groups.push(group);
         }
-        let before = groups.len();
+        let groups_before = groups.len();
         groups.retain(|group| group.raft.metrics().borrow_watched().running_state.is_ok());
-        if groups.len() < before {
-            rounds_owed = ROUNDS_TO_FREE_SPACE;
+        if groups.len() < groups_before {
+            pending_rounds = ROUNDS_TO_FREE_SPACE;
         }
         // While space is short, purge all entries that the snapshots cover. Otherwise the latest entries of many groups
         // can keep all segments alive, and no segment fills up while sends are refused. Also, a follower that is paused
@@ -80,24 +80,24 @@ pub(crate) async fn run(
                 group.release_log().await;
             }
         }
-        let mut since_last = SinceLast { time: last.elapsed(), ..SinceLast::default() };
-        let mut lacks_members = false;
+        let mut since_last = SinceLastRound { time: last_round.elapsed(), ..SinceLastRound::default() };
+        let mut snapshot_lacks_members = false;
         let mut content_bytes = 0;
         for group in &mut groups {
-            since_last.applied_bytes += group.applied_bytes.now() - group.bytes_at_last;
-            since_last.messages_before += group.messages_at_last;
+            since_last.applied_bytes += group.applied_bytes.now() - group.bytes_at_last_round;
+            since_last.messages_before += group.messages_at_last_round;
             since_last.messages_now += applied::read(&group.applied, State::messages);
             content_bytes += applied::read(&group.applied, State::content_bytes);
-            lacks_members |= group.lacks_members();
+            snapshot_lacks_members |= group.snapshot_lacks_members();
         }
-        let is_owed = rounds_owed > 0 && since_last.time >= ROUND_INTERVAL;
+        let is_pending_round_due = pending_rounds > 0 && since_last.time >= ROUND_INTERVAL;
         let frees_space = deleted_bodies.is_round_due(since_last, content_bytes, log_bytes);
-        if is_due(since_last, log_bytes) || lacks_members || is_owed || frees_space {
+        if is_due(since_last, log_bytes) || snapshot_lacks_members || is_pending_round_due || frees_space {
             deleted_bodies.begin_round(content_bytes);
-            rounds_owed -= u8::from(rounds_owed > 0);
-            last = Instant::now();
+            pending_rounds -= u8::from(pending_rounds > 0);
+            last_round = Instant::now();
             for group in &mut groups {
-                let is_quiet = group.applied_bytes.now() - group.bytes_at_last < log_bytes;
+                let is_quiet = group.applied_bytes.now() - group.bytes_at_last_round < log_bytes;
                 if !(is_injected(Bug::IdleGroupKeepsTheLog) && is_quiet) {
                     group.run_round(&wal).await;
                 }
@@ -115,8 +115,8 @@ impl Scheduled {
         compactor: Compactor,
     ) -> Scheduled {
         Scheduled {
-            bytes_at_last: 0,
-            messages_at_last: applied::read(&applied, State::messages),
+            bytes_at_last_round: 0,
+            messages_at_last_round: applied::read(&applied, State::messages),
             content_bytes_at_start: applied::read(&applied, State::content_bytes),
             members: MembersSeen::begin(applied::read(&applied, revision)),
             group,
@@ -133,7 +133,7 @@ impl Scheduled {
         snapshot.map(|last| last.index)
     }
 
-    fn lacks_members(&mut self) -> bool {
+    fn snapshot_lacks_members(&mut self) -> bool {
         let snapshot = self.snapshot_index();
         let applied = &self.applied;
         let revision = applied::read(applied, revision);
@@ -144,8 +144,8 @@ impl Scheduled {
     /// This group's part of a round: purges old entries, and takes a snapshot or compacts again. Errors mean that Raft
     /// has ended, which is reported elsewhere.
     async fn run_round(&mut self, wal: &Wal) {
-        self.bytes_at_last = self.applied_bytes.now();
-        self.messages_at_last = applied::read(&self.applied, State::messages);
+        self.bytes_at_last_round = self.applied_bytes.now();
+        self.messages_at_last_round = applied::read(&self.applied, State::messages);
         let snapshot = self.snapshot_index();
         if let Some(old) = self.last_old_entry(wal).min(snapshot) {
             let _ = self.raft.trigger().purge_log(old).await;
@@ -163,7 +163,8 @@ impl Scheduled {
         let Some(index) = self.snapshot_index() else {
             return;
         };
-        // A follower with a full disk learns of deletes only from a snapshot, which it gets once its next entry is gone.
+        // A follower with a full disk learns of deletes only from a snapshot, which it gets once its next entry is
+        // gone.
         let _ = self.raft.trigger().purge_log(index).await;
         if let Some(state) = applied::state_at(&self.applied, index) {
             self.compactor.snapshot_taken(state, index);
@@ -233,7 +234,7 @@ const EARLY_ROUND_FACTOR: u64 = 4;
 
 /// The changes of all groups since the last round.
 #[derive(Clone, Copy, Debug, Default)]
-struct SinceLast {
+struct SinceLastRound {
     applied_bytes: u64,
     messages_before: u64,
     messages_now: u64,
@@ -244,10 +245,10 @@ struct SinceLast {
 /// snapshot. So each byte is written about 1.5 times, and a node with a large state starts from a log of about twice
 /// the snapshot's size at most. A snapshot is also due if most messages of the last one are deleted, because their
 /// bodies take space until then.
-fn is_due(since_last: SinceLast, log_bytes: u64) -> bool {
-    let SinceLast { applied_bytes, messages_before, messages_now, time } = since_last;
-    let enough = if time >= ROUND_INTERVAL { log_bytes } else { EARLY_ROUND_FACTOR * log_bytes };
-    let has_grown = applied_bytes >= enough.max(2 * messages_now * SNAPSHOT_MESSAGE_BYTES);
+fn is_due(since_last: SinceLastRound, log_bytes: u64) -> bool {
+    let SinceLastRound { applied_bytes, messages_before, messages_now, time } = since_last;
+    let min_growth = if time >= ROUND_INTERVAL { log_bytes } else { EARLY_ROUND_FACTOR * log_bytes };
+    let has_grown = applied_bytes >= min_growth.max(2 * messages_now * SNAPSHOT_MESSAGE_BYTES);
     let has_drained = messages_before >= MANY_MESSAGES && messages_now < messages_before / 2;
     has_grown || has_drained
 }
@@ -263,22 +264,22 @@ struct DeletedBodies {
     peak_bytes: u64,
     /// The growth of the log since the last round, at the last check.
     applied_bytes: u64,
-    rounds_owed: u8,
+    pending_rounds: u8,
 }
 
 impl DeletedBodies {
     /// Whether a round should begin, given the current size of all bodies. To be called at each check. The freed space
     /// must be worth the snapshots, as in [`is_due`].
-    fn is_round_due(&mut self, since_last: SinceLast, content_bytes: u64, log_bytes: u64) -> bool {
+    fn is_round_due(&mut self, since_last: SinceLastRound, content_bytes: u64, log_bytes: u64) -> bool {
         self.peak_bytes = self.peak_bytes.max(content_bytes);
         let snapshots = u64::from(ROUNDS_TO_FREE_SPACE) * since_last.messages_now * SNAPSHOT_MESSAGE_BYTES;
         if self.peak_bytes - content_bytes >= log_bytes.max(2 * snapshots) {
-            self.rounds_owed = ROUNDS_TO_FREE_SPACE;
+            self.pending_rounds = ROUNDS_TO_FREE_SPACE;
         }
-        let before = std::mem::replace(&mut self.applied_bytes, since_last.applied_bytes);
-        let is_calm = since_last.applied_bytes.saturating_sub(before) <= log_bytes / SLOW_GROWTH_DIVISOR;
-        let is_due = self.rounds_owed > 0 && is_calm && since_last.time >= ROUND_INTERVAL;
-        self.rounds_owed -= u8::from(is_due);
+        let previous_bytes = std::mem::replace(&mut self.applied_bytes, since_last.applied_bytes);
+        let is_calm = since_last.applied_bytes.saturating_sub(previous_bytes) <= log_bytes / SLOW_GROWTH_DIVISOR;
+        let is_due = self.pending_rounds > 0 && is_calm && since_last.time >= ROUND_INTERVAL;
+        self.pending_rounds -= u8::from(is_due);
         is_due
     }
 
@@ -295,7 +296,7 @@ mod tests {
     const LOG: u64 = 64 << 20;
 
     fn after(time: Duration, applied_bytes: u64, messages_before: u64, messages_now: u64) -> bool {
-        let since_last = SinceLast { applied_bytes, messages_before, messages_now, time };
+        let since_last = SinceLastRound { applied_bytes, messages_before, messages_now, time };
         is_due(since_last, LOG)
     }
 
@@ -313,7 +314,7 @@ mod tests {
     fn rounds_after(peak: u64, (messages_now, bytes): (u64, u64), growth: u64) -> usize {
         let mut deleted = DeletedBodies::default();
         deleted.begin_round(peak);
-        let mut since_last = SinceLast { messages_now, time: ROUND_INTERVAL, ..SinceLast::default() };
+        let mut since_last = SinceLastRound { messages_now, time: ROUND_INTERVAL, ..SinceLastRound::default() };
         let is_due = |_: &u32| {
             since_last.applied_bytes += growth;
             let is_due = deleted.is_round_due(since_last, bytes, LOG);

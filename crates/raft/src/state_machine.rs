@@ -136,17 +136,17 @@ impl StateMachine {
         responder: Option<ApplyResponder<TypeConfig>>,
     ) -> io::Result<()> {
         let began = Instant::now();
-        let done = self.apply_entry(entry)?;
+        let result = self.apply_entry(entry)?;
         self.busy += began.elapsed();
         let is_proposed_here = responder.is_some();
         if let Some(responder) = responder {
-            responder.send(done.replies);
+            responder.send(result.replies);
         }
-        if !done.garbage.is_empty() {
-            self.background_drop.free(done.garbage);
+        if !result.garbage.is_empty() {
+            self.background_drop.free(result.garbage);
         }
-        if !done.events.is_empty() {
-            let events = EntryEvents { events: done.events, is_proposed_here };
+        if !result.events.is_empty() {
+            let events = EntryEvents { events: result.events, is_proposed_here };
             // The receiver is closed only when the node stops.
             let _ = self.watchers.events.send(events).await;
         }
@@ -170,18 +170,18 @@ impl StateMachine {
             }
         };
         let mut applied = self.applied.write();
-        let done = decoded.map(|(mut batch, logged)| {
+        let result = decoded.map(|(mut batch, logged)| {
             if is_injected(Bug::ClockOfTheReplica) {
                 // The clocks of two machines always differ slightly.
                 batch.stamp.0 += self.replica.node * 100;
             }
             if is_injected(Bug::RuleWithoutGate) {
-                go_by_own_rules(&mut applied.state, self.replica.knows, batch.stamp);
+                raise_to_own_rules(&mut applied.state, self.replica.knows, batch.stamp);
             }
-            let done = applied.state.apply(&batch, &logged);
+            let result = applied.state.apply(&batch, &logged);
             let term = entry.log_id.leader_id.term;
             self.watchers.time.applied(term, batch.stamp);
-            done
+            result
         });
         if let EntryPayload::Membership(membership) = entry.payload {
             applied.membership = StoredMembership::new(Some(entry.log_id), membership);
@@ -189,7 +189,7 @@ impl StateMachine {
         applied.last_applied = Some(entry.log_id);
         let consistency_check = &self.watchers.consistency_check;
         consistency_check.applied(entry.log_id.index, &applied.state);
-        Ok(done.unwrap_or(command::Applied { replies: Vec::new(), events: Vec::new(), garbage: Garbage::default() }))
+        Ok(result.unwrap_or(command::Applied { replies: Vec::new(), events: Vec::new(), garbage: Garbage::default() }))
     }
 }
 
@@ -244,14 +244,14 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         // its own.
         let term = meta.last_log_id.map_or(0, |last| last.leader_id.term);
         self.watchers.time.applied(term, installed.state.latest_stamp());
-        let kept = installed.state.clone();
+        let state = installed.state.clone();
         let mut applied = self.applied.write();
         let replaced = std::mem::replace(&mut *applied, installed);
         drop(applied);
         self.background_drop.free(replaced);
         // Transfers that were broken off may have left bodies that no message needs.
         let through = meta.last_log_id.map_or(0, |last| last.index);
-        self.watchers.compactor.snapshot_taken(kept, through);
+        self.watchers.compactor.snapshot_taken(state, through);
         Ok(())
     }
 
@@ -264,7 +264,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
 }
 
 /// The injected bug of a node that applies entries by the rules of its own build.
-fn go_by_own_rules(state: &mut State, knows: RulesVersion, stamp: Millis) {
+fn raise_to_own_rules(state: &mut State, knows: RulesVersion, stamp: Millis) {
     let to = state.cluster().rules.next();
     if to <= knows {
         let request = Request {

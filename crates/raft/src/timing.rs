@@ -32,7 +32,7 @@ impl Scaled {
 /// How often a leader sends heartbeats.
 pub const HEARTBEAT_INTERVAL: Scaled = Scaled(80);
 
-/// A group that leaves heartbeats to its node still sends one in this many itself.
+/// A group that delegates its heartbeats to its node still sends every n-th heartbeat itself. This constant is n.
 pub(crate) const OWN_HEARTBEAT_ONE_IN: u64 = 9;
 
 /// A group without new entries for this long is idle: its node sends no heartbeats between the group's own.
@@ -41,12 +41,12 @@ pub(crate) const IDLE_AFTER: Duration = Duration::from_secs(5);
 /// The time of the heartbeats that an idle group leaves out. Its followers wait this much longer.
 pub(crate) const IDLE_PAUSE: Scaled = Scaled((OWN_HEARTBEAT_ONE_IN - 1) * HEARTBEAT_INTERVAL.0);
 
-/// How long a node votes for no other node after it has heard its leader, unless that transfers its leadership, or its
-/// process has ended.
+/// How long a node votes for no other node after it has heard its leader, unless that leader transfers its leadership,
+/// or its process has ended.
 pub const LEADER_LEASE: Scaled = Scaled(200);
 
 /// A follower that has heard nothing from its leader for this long starts an election. It waits longer in an idle group
-/// or on a busy machine, and less long if the leader's connection is closed.
+/// or on a busy machine, and for a shorter time if the leader's connection is closed.
 pub const ELECTION_TIMEOUT: Scaled = Scaled(320);
 
 /// The pause between the candidates for one election: long enough for the first one to win.
@@ -104,7 +104,7 @@ pub(crate) fn extra_timeout(scheduling_delay: Duration) -> Duration {
 
 /// How long a candidate waits for votes in a round; the first one is 0. A vote is durable before it is sent, so on slow
 /// disks or distant links only a later round is long enough.
-pub(crate) fn round_lasts(round: u32) -> Duration {
+pub(crate) fn round_duration(round: u32) -> Duration {
     FIRST_ROUND.get() * (1 << round.min(MAX_DOUBLINGS))
 }
 
@@ -114,7 +114,7 @@ pub(crate) fn pause_before(round: u32, random: u64) -> Duration {
     if round == 0 {
         return Duration::ZERO;
     }
-    let longest = round_lasts(round).min(MAX_PAUSE.get());
+    let longest = round_duration(round).min(MAX_PAUSE.get());
     Duration::from_millis(random % millis(longest))
 }
 

@@ -13,7 +13,7 @@ use zonemq_queue::message::ContentLocation;
 pub type NodeId = u64;
 /// The author of the snapshot from which a group continues after a recovery. No node has this id.
 pub(crate) const NO_NODE: NodeId = 0;
-/// The number of terms that a recovery skips, because lost nodes may have used more than the remaining ones know.
+/// The number of terms that a recovery skips, because lost nodes may have used more than the remaining nodes know.
 pub(crate) const SKIPPED_TERMS: u64 = 1_000;
 
 /// The payload of a log entry: an encoded [`zonemq_queue::command::Batch`], see `storage/entry.rs`.
@@ -60,7 +60,8 @@ pub(crate) type RaftVoteRequest = openraft::raft::VoteRequest<TypeConfig>;
 pub(crate) type VoteResponse = openraft::raft::VoteResponse<TypeConfig>;
 pub(crate) type RaftRpcError = openraft::errors::RPCError<TypeConfig>;
 
-/// A request for a vote or a pre-vote, as it is sent. The encoding of a [`RaftVoteRequest`] belongs to openraft, and may change.
+/// A request for a vote or a pre-vote, as it is sent. The encoding of a [`RaftVoteRequest`] belongs to openraft, and
+/// may change.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct VoteRequest {
     pub(crate) vote: Vote,

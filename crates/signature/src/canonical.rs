@@ -9,7 +9,7 @@ use http::{HeaderMap, HeaderValue, Request};
 
 use crate::forwarded::ClientUrl;
 
-/// A canonical request without its path, which has two forms.
+/// The parts of a canonical request. The path is kept as it was sent, because clients sign it in two different forms.
 pub(crate) struct Canonical<'r> {
     method: &'r str,
     path: &'r str,
@@ -33,10 +33,10 @@ impl<'r> Canonical<'r> {
     }
 
     /// The same request with another host and path.
-    pub(crate) fn called(&self, request: &Request<Bytes>, called: &'r ClientUrl) -> Canonical<'r> {
-        let host = Some(called.host.as_str());
+    pub(crate) fn with_url(&self, request: &Request<Bytes>, url: &'r ClientUrl) -> Canonical<'r> {
+        let host = Some(url.host.as_str());
         Canonical {
-            path: &called.path,
+            path: &url.path,
             headers: headers(request.headers(), self.signed_headers, host),
             query: self.query.clone(),
             ..*self
@@ -46,9 +46,9 @@ impl<'r> Canonical<'r> {
     /// The canonical request with a normalized path, as SQS clients sign it, and with the original path if it
     /// differs, as some other clients do.
     pub(crate) fn requests(&self) -> impl Iterator<Item = String> {
-        let simple = without_dots(self.path);
-        let as_sent = (simple != self.path).then_some(Cow::Borrowed(self.path));
-        let paths = [Some(simple), as_sent].into_iter().flatten();
+        let normalized = normalize_path(self.path);
+        let as_sent = (normalized != self.path).then_some(Cow::Borrowed(self.path));
+        let paths = [Some(normalized), as_sent].into_iter().flatten();
         paths.map(|path| {
             let mut encoded = String::new();
             encode(path.as_bytes(), b"/", &mut encoded);
@@ -58,11 +58,11 @@ impl<'r> Canonical<'r> {
 }
 
 /// Normalizes a path: `/a/./b/../c//d` becomes `/a/c/d`.
-fn without_dots(path: &str) -> Cow<'_, str> {
-    let is_simple = |part: &str| !matches!(part, "" | "." | "..");
+fn normalize_path(path: &str) -> Cow<'_, str> {
+    let is_normal_segment = |part: &str| !matches!(part, "" | "." | "..");
     let inner = path.trim_prefix('/');
     let inner = inner.trim_suffix('/');
-    if inner.is_empty() && path.len() <= 1 || inner.split('/').all(is_simple) {
+    if inner.is_empty() && path.len() <= 1 || inner.split('/').all(is_normal_segment) {
         return Cow::Borrowed(path);
     }
     let mut kept: Vec<&str> = Vec::new();

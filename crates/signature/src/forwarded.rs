@@ -16,16 +16,18 @@ pub(crate) struct ClientUrl {
     pub(crate) path: String,
 }
 
-/// All combinations of hosts and paths, except those of the request itself.
-pub(crate) fn called<B>(request: &Request<B>, public_url: Option<&str>) -> Vec<ClientUrl> {
+/// All combinations of hosts and paths, except for the combination with which the request has arrived.
+pub(crate) fn candidate_urls<B>(request: &Request<B>, public_url: Option<&str>) -> Vec<ClientUrl> {
     let public_url = public_url.and_then(|url| url.parse::<Uri>().ok());
-    let arrived =
-        ClientUrl { host: text(request.headers(), HOST.as_str()).to_owned(), path: request.uri().path().to_owned() };
+    let received_url = ClientUrl {
+        host: header_text(request.headers(), HOST.as_str()).to_owned(),
+        path: request.uri().path().to_owned(),
+    };
     let hosts = hosts(request.headers(), public_url.as_ref());
     let paths = paths(request, public_url.as_ref());
     let combined =
         paths.iter().flat_map(|path| hosts.iter().map(|host| ClientUrl { host: host.clone(), path: path.clone() }));
-    let others = combined.filter(|called| *called != arrived);
+    let others = combined.filter(|url| *url != received_url);
     others.take(MAX_COMBINATIONS).collect()
 }
 
@@ -33,17 +35,20 @@ pub(crate) fn called<B>(request: &Request<B>, public_url: Option<&str>) -> Vec<C
 fn hosts(headers: &HeaderMap, public_url: Option<&Uri>) -> Vec<String> {
     let public = public_url.and_then(Uri::authority);
     let scheme = public_url.and_then(Uri::scheme_str);
-    let is_tls = scheme == Some("https") || first(headers, "x-forwarded-proto") == "https";
+    let is_tls = scheme == Some("https") || first_value(headers, "x-forwarded-proto") == "https";
     let default_port = if is_tls { "443" } else { "80" };
-    let ports = [first(headers, "x-forwarded-port"), default_port];
-    let named =
-        [first(headers, "x-forwarded-host"), text(headers, HOST.as_str()), public.map_or("", |public| public.as_str())];
+    let ports = [first_value(headers, "x-forwarded-port"), default_port];
+    let host_names = [
+        first_value(headers, "x-forwarded-host"),
+        header_text(headers, HOST.as_str()),
+        public.map_or("", |public| public.as_str()),
+    ];
     let mut hosts = Vec::new();
-    for name in named.into_iter().filter(|name| !name.is_empty()) {
-        let bare = without_port(name);
+    for name in host_names.into_iter().filter(|name| !name.is_empty()) {
+        let bare_host = without_port(name);
         let with_ports = ports.iter().filter(|port| !port.is_empty());
-        let with_ports = with_ports.map(|port| format!("{bare}:{port}"));
-        let all = [name.to_owned(), bare.to_owned()].into_iter();
+        let with_ports = with_ports.map(|port| format!("{bare_host}:{port}"));
+        let all = [name.to_owned(), bare_host.to_owned()].into_iter();
         for host in all.chain(with_ports) {
             if !hosts.contains(&host) {
                 hosts.push(host);
@@ -61,7 +66,7 @@ fn paths<B>(request: &Request<B>, public_url: Option<&Uri>) -> Vec<String> {
     if path != "/" && path.matches('/').count() < 2 {
         return paths;
     }
-    let forwarded_prefix = first(request.headers(), "x-forwarded-prefix");
+    let forwarded_prefix = first_value(request.headers(), "x-forwarded-prefix");
     for prefix in [forwarded_prefix, public_url.map_or("", Uri::path)] {
         let prefix = prefix.trim_end_matches('/');
         if !prefix.starts_with('/') {
@@ -78,13 +83,13 @@ fn paths<B>(request: &Request<B>, public_url: Option<&Uri>) -> Vec<String> {
     paths
 }
 
-/// The value that the first proxy has set.
-fn first<'h>(headers: &'h HeaderMap, name: &str) -> &'h str {
-    let all = text(headers, name);
+/// The first value of a comma-separated header, which the proxy nearest to the client has set.
+fn first_value<'h>(headers: &'h HeaderMap, name: &str) -> &'h str {
+    let all = header_text(headers, name);
     all.split(',').next().unwrap_or_default().trim()
 }
 
-fn text<'h>(headers: &'h HeaderMap, name: &str) -> &'h str {
+fn header_text<'h>(headers: &'h HeaderMap, name: &str) -> &'h str {
     let value = headers.get(name).and_then(|value| value.to_str().ok());
     value.unwrap_or_default()
 }
@@ -104,8 +109,8 @@ mod tests {
     fn called_at(path: &str, headers: &[(&str, &str)], public_url: Option<&str>) -> Vec<(String, String)> {
         let request = headers.iter().fold(Request::post(path), |request, it| request.header(it.0, it.1));
         let request = request.body(()).expect("a request");
-        let called = called(&request, public_url).into_iter();
-        called.map(|it| (it.host, it.path)).collect()
+        let candidate_urls = candidate_urls(&request, public_url).into_iter();
+        candidate_urls.map(|it| (it.host, it.path)).collect()
     }
 
     #[test]
@@ -125,8 +130,8 @@ mod tests {
 
     #[test]
     fn ipv6_addresses_in_forwarded_hosts_are_parsed_correctly() {
-        for (host, bare) in [("[::1]", "[::1]"), ("[::1]:80", "[::1]"), ("a:80", "a"), ("a", "a")] {
-            assert_eq!(without_port(host), bare);
+        for (host, bare_host) in [("[::1]", "[::1]"), ("[::1]:80", "[::1]"), ("a:80", "a"), ("a", "a")] {
+            assert_eq!(without_port(host), bare_host);
         }
     }
 

@@ -25,9 +25,14 @@ impl Signature<'_> {
         self.add_with(&mut None, request, now);
     }
 
-    /// Like [`add_to`](Self::add_to), for a client with many requests. `last` caches the signing key, because deriving
-    /// a key takes longer than signing.
-    pub fn add_with(&self, last: &mut Option<(Scope, SigningKey)>, request: &mut Request<Bytes>, now: UnixSeconds) {
+    /// Like [`add_to`](Self::add_to), for a client with many requests. `cached_key` keeps the signing key between
+    /// calls, because deriving a key takes longer than signing.
+    pub fn add_with(
+        &self,
+        cached_key: &mut Option<(Scope, SigningKey)>,
+        request: &mut Request<Bytes>,
+        now: UnixSeconds,
+    ) {
         let date = now.to_string();
         let day = date.split('T').next().unwrap_or_default().to_owned();
         if let Ok(date) = HeaderValue::from_str(&date) {
@@ -47,8 +52,8 @@ impl Signature<'_> {
             signed_at: now,
         };
         let scope = claim.scope();
-        last.take_if(|(of, _)| *of != scope);
-        let (_, key) = last.get_or_insert_with(|| (scope, claim.signing_key(self.key.secret.expose())));
+        cached_key.take_if(|(cached_scope, _)| *cached_scope != scope);
+        let (_, key) = cached_key.get_or_insert_with(|| (scope, claim.signing_key(self.key.secret.expose())));
         // An access key with characters that headers do not allow is not sent. The server then rejects the request.
         if let Ok(authorization) = HeaderValue::from_str(&claim.authorize(key, request)) {
             request.headers_mut().insert(AUTHORIZATION, authorization);

@@ -8,7 +8,7 @@ use http::{HeaderMap, HeaderName, Request};
 use ring::{digest, hmac};
 
 use crate::canonical::{Canonical, decode};
-use crate::forwarded::called;
+use crate::forwarded::candidate_urls;
 use crate::refusal::Refusal;
 use crate::time::UnixSeconds;
 
@@ -160,9 +160,9 @@ impl Claim {
                 refusal.get_or_insert(mismatch);
                 false
             }
-        }) || called(request, public_url)
+        }) || candidate_urls(request, public_url)
             .iter()
-            .any(|called| canonical.called(request, called).requests().any(|it| check(it).is_ok()));
+            .any(|url| canonical.with_url(request, url).requests().any(|it| check(it).is_ok()));
         if is_valid {
             return Ok(Signer { access_key: self.access_key, region: self.region });
         }

@@ -19,9 +19,9 @@ pub(crate) fn topic(arn: Option<&str>, parameter: &str, region: &str) -> Result<
         )));
     }
     let topic = TopicKey { region: parts[3].to_owned(), account: parts[4].to_owned(), name: parts[5].to_owned() };
-    let is_ours = matches!(parts[..], ["arn", partition, "sns", named, _, _]
-        if named == region && is_partition_of(partition, region));
-    is_ours.then_some(topic).ok_or_else(|| Error::invalid(parameter))
+    let is_valid = matches!(parts[..], ["arn", partition, "sns", arn_region, _, _]
+        if arn_region == region && is_partition_of(partition, region));
+    is_valid.then_some(topic).ok_or_else(|| Error::invalid(parameter))
 }
 
 /// The subscription whose ARN is in this parameter, and its topic.
@@ -35,8 +35,8 @@ pub(crate) fn subscription(arn: Option<&str>, region: &str) -> Result<(TopicKey,
         topic(Some(arn), "SubscriptionArn", region)?;
         return Err(Error::invalid("SubscriptionId"));
     };
-    let of_topic = arn.strip_suffix(id).and_then(|rest| rest.strip_suffix(':'));
-    let topic = topic(of_topic, "SubscriptionArn", region)?;
+    let topic_arn = arn.strip_suffix(id).and_then(|rest| rest.strip_suffix(':'));
+    let topic = topic(topic_arn, "SubscriptionArn", region)?;
     let digits = id.replace('-', "");
     let id = (digits.len() == 32).then(|| u128::from_str_radix(&digits, 16).ok()).flatten();
     let id = id.ok_or_else(|| Error::invalid("SubscriptionId"))?;

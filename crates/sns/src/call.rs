@@ -24,17 +24,17 @@ const REQUEST_ID: HeaderName = HeaderName::from_static("x-amzn-requestid");
 /// Whether a request is for SNS. The service in its signature decides, or the API version. Links in messages have
 /// neither, but use actions that only SNS has.
 pub fn is_asked(request: &Request<Bytes>) -> bool {
-    let signed = request.headers().get(AUTHORIZATION);
-    if let Some(signed) = signed.and_then(|signed| signed.to_str().ok()) {
-        return signed.contains("/sns/aws4_request");
+    let authorization = request.headers().get(AUTHORIZATION);
+    if let Some(authorization) = authorization.and_then(|authorization| authorization.to_str().ok()) {
+        return authorization.contains("/sns/aws4_request");
     }
     if request.headers().contains_key("x-amz-target") {
         return false;
     }
     let version = format!("Version={VERSION}");
-    let written = [request.uri().query().unwrap_or_default().as_bytes(), request.body()];
-    let mut written = written.into_iter().flat_map(|text| text.split(|byte| *byte == b'&'));
-    written.any(|pair| pair == version.as_bytes() || is_sns_only_action(pair))
+    let parameters = [request.uri().query().unwrap_or_default().as_bytes(), request.body()];
+    let mut parameters = parameters.into_iter().flat_map(|text| text.split(|byte| *byte == b'&'));
+    parameters.any(|pair| pair == version.as_bytes() || is_sns_only_action(pair))
 }
 
 /// Whether a request is for a part of SNS that needs no topic, such as text messages or mobile push.
@@ -91,7 +91,7 @@ pub fn decode(request: &Request<Bytes>, defaults: &Defaults, identity: &Identity
         Operation::SetSubscriptionAttributes => subscriptions::set,
         Operation::Subscribe => subscriptions::subscribe,
         Operation::Unsubscribe => subscriptions::unsubscribe,
-        Operation::Publish => publish::one,
+        Operation::Publish => publish::single,
         Operation::PublishBatch => publish::batch,
     };
     let (command, answer) = plan(&input, &caller).map_err(failed(Some(operation)))?;
@@ -134,8 +134,8 @@ impl Call {
         self.operation
     }
 
-    /// Keeps a subscription of an HTTP endpoint from storing the address that was called. This is for requests that the
-    /// server makes itself. The endpoint then gets links to the node that delivers.
+    /// Keeps a subscription of an HTTP endpoint from storing the URL at which the request reached the service. This is
+    /// for requests that the server makes itself. The endpoint then gets links to the node that delivers.
     pub fn forget_called_address(&mut self) {
         if let Some(Command::Topic(command)) = &mut self.command
             && let TopicCommand::SubscribeHttpEndpoint { topic, subscriber, .. } = &**command
@@ -160,10 +160,10 @@ impl Call {
     pub fn answer(self, reply: Reply, request_id: &str) -> Response<Bytes> {
         let outcome = reply.map_err(|error| refused(error, self.operation));
         match outcome.and_then(|outcome| self.answer.encode(outcome)) {
-            Ok(answered) => {
+            Ok(result_xml) => {
                 let operation = self.operation;
                 let mut xml = format!("<{operation}Response xmlns=\"{NAMESPACE}\">");
-                if let Some(result) = answered.0 {
+                if let Some(result) = result_xml.0 {
                     let _ = write!(xml, "<{operation}Result>{result}</{operation}Result>");
                 }
                 xml.push_str("<ResponseMetadata>");
@@ -178,15 +178,15 @@ impl Call {
                     && self.operation != Operation::Unsubscribe =>
             {
                 let why = "Request is missing Authentication Token";
-                refuse(&Error::new(Kind::MissingAuthenticationToken, why), request_id)
+                error_response(&Error::new(Kind::MissingAuthenticationToken, why), request_id)
             }
-            Err(error) => refuse(&error, request_id),
+            Err(error) => error_response(&error, request_id),
         }
     }
 
     /// The response if the command was not executed, or if its outcome is unknown.
     pub fn unavailable(self, reason: &str, request_id: &str) -> Response<Bytes> {
-        refuse(&Error::new(Kind::ServiceUnavailable, reason), request_id)
+        error_response(&Error::new(Kind::ServiceUnavailable, reason), request_id)
     }
 }
 
@@ -215,11 +215,11 @@ impl Failure {
 
     /// The HTTP response with this error.
     pub fn into_response(self, request_id: &str) -> Response<Bytes> {
-        refuse(&self.error, request_id)
+        error_response(&self.error, request_id)
     }
 }
 
-fn refuse(error: &Error, request_id: &str) -> Response<Bytes> {
+fn error_response(error: &Error, request_id: &str) -> Response<Bytes> {
     let status = error.status();
     let fault = if status.is_server_error() { "Receiver" } else { "Sender" };
     let mut xml = format!("<ErrorResponse xmlns=\"{NAMESPACE}\"><Error>");

@@ -81,8 +81,8 @@ pub struct ContractViolation {
 impl Contracts {
     /// The violations of a contract in these messages, at most one for each message.
     pub fn breaches(&self, contract: &str, publications: &[Publication]) -> Vec<ContractViolation> {
-        let ready = self.ready(contract);
-        let Some(schema) = &ready.schema else {
+        let compiled = self.compiled(contract);
+        let Some(schema) = &compiled.schema else {
             return Vec::new();
         };
         // Texts that only HTTP endpoints receive are not validated.
@@ -100,28 +100,28 @@ impl Contracts {
             let why = schema.violation(&body)?;
             Some(why.chars().take(REASON_CHARACTERS).collect())
         });
-        let breaches = reasons.map(|why| ContractViolation { version: ready.version, mode: ready.mode, why });
-        breaches.collect()
+        let violations = reasons.map(|why| ContractViolation { version: compiled.version, mode: compiled.mode, why });
+        violations.collect()
     }
 
-    fn ready(&self, contract: &str) -> Arc<CompiledContract> {
+    fn compiled(&self, contract: &str) -> Arc<CompiledContract> {
         // The map is consistent even if a thread panicked while it held the lock.
         let locked = || self.0.lock();
-        if let Some(ready) = locked().get(contract) {
-            return ready.clone();
+        if let Some(compiled) = locked().get(contract) {
+            return compiled.clone();
         }
         let parsed = Contract::parse(contract);
-        let ready = Arc::new(CompiledContract {
+        let compiled = Arc::new(CompiledContract {
             version: parsed.as_ref().map_or(0, |it| it.version),
             mode: parsed.as_ref().map_or(Mode::Observe, |it| it.mode),
             schema: parsed.and_then(|contract| Schema::compile(&contract.schema).ok()),
         });
-        let mut all = locked();
-        if all.len() >= MAX_CACHED {
-            all.clear();
+        let mut cache = locked();
+        if cache.len() >= MAX_CACHED {
+            cache.clear();
         }
-        all.insert(contract.to_owned(), ready.clone());
-        ready
+        cache.insert(contract.to_owned(), compiled.clone());
+        compiled
     }
 }
 

@@ -9,9 +9,9 @@ use serde_json::Value;
 
 /// SNS's limit on retries.
 const MAX_RETRIES: u32 = 100;
-const LONGEST_DELAY_SECONDS: u64 = 3_600;
+const MAX_DELAY_SECONDS: u64 = 3_600;
 /// The maximum total time of all retries.
-const LONGEST: Duration = Duration::from_hours(1);
+const MAX_TOTAL_DELAY: Duration = Duration::from_hours(1);
 
 /// AWS's default delivery policy.
 const DEFAULT: &str = r#"{"http":{"defaultHealthyRetryPolicy":{"minDelayTarget":20,"maxDelayTarget":20,"numRetries":3,"numMaxDelayRetries":0,"numNoDelayRetries":0,"numMinDelayRetries":0,"backoffFunction":"linear"},"disableSubscriptionOverrides":false,"defaultRequestPolicy":{"headerContentType":"text/plain; charset=UTF-8"}}}"#;
@@ -19,14 +19,14 @@ const DEFAULT: &str = r#"{"http":{"defaultHealthyRetryPolicy":{"minDelayTarget":
 /// Retries, rate limit and content type for deliveries.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DeliveryPolicy {
-    at_once: u32,
-    at_least: u32,
-    at_most: u32,
+    no_delay_retries: u32,
+    min_delay_retries: u32,
+    max_delay_retries: u32,
     retries: u32,
     /// Whether further retries follow, each after the longest delay.
     is_endless: bool,
-    shortest: Duration,
-    longest: Duration,
+    min_delay: Duration,
+    max_delay: Duration,
     backoff: Backoff,
     /// Maximum number of messages per second. Unlimited if absent.
     rate: Option<NonZeroU32>,
@@ -44,7 +44,7 @@ enum Backoff {
 }
 
 impl Backoff {
-    fn named(name: &str) -> Option<Backoff> {
+    fn from_name(name: &str) -> Option<Backoff> {
         match name.to_ascii_lowercase().as_str() {
             "linear" => Some(Backoff::Linear),
             "arithmetic" => Some(Backoff::Arithmetic),
@@ -74,13 +74,13 @@ impl Default for DeliveryPolicy {
     /// Three retries, 20 seconds apart.
     fn default() -> DeliveryPolicy {
         DeliveryPolicy {
-            at_once: 0,
-            at_least: 0,
-            at_most: 0,
+            no_delay_retries: 0,
+            min_delay_retries: 0,
+            max_delay_retries: 0,
             retries: 3,
             is_endless: false,
-            shortest: Duration::from_secs(20),
-            longest: Duration::from_secs(20),
+            min_delay: Duration::from_secs(20),
+            max_delay: Duration::from_secs(20),
             backoff: Backoff::Linear,
             rate: None,
             content_type: "text/plain; charset=UTF-8".to_owned(),
@@ -90,32 +90,32 @@ impl Default for DeliveryPolicy {
 
 impl DeliveryPolicy {
     /// The policy for a Lambda function, which subscribers cannot choose: delays that grow to 20 seconds, until the
-    /// retention of the message ends. A delivery fails only while the server of the functions is away.
+    /// retention of the message ends. A delivery fails only while the server of the functions is unreachable.
     pub fn of_function() -> DeliveryPolicy {
         DeliveryPolicy {
             retries: 10,
             is_endless: true,
-            shortest: Duration::from_secs(1),
+            min_delay: Duration::from_secs(1),
             backoff: Backoff::Exponential,
             ..DeliveryPolicy::default()
         }
     }
 
-    /// Merges the policies of a topic and a subscription, which takes precedence. Missing values are replaced by
-    /// defaults, as are invalid ones, which earlier releases stored.
+    /// Merges the policies of a topic and a subscription, which takes precedence. Defaults replace missing values, and
+    /// also the invalid values that earlier releases stored.
     pub fn of(topic: Option<&str>, subscription: Option<&str>) -> DeliveryPolicy {
         let parsed =
             |text: Option<&str>| -> Value { text.and_then(|text| serde_json::from_str(text).ok()).unwrap_or_default() };
         let topic = &parsed(topic)["http"];
         let subscription = parsed(subscription);
         let mut policy = DeliveryPolicy::default();
-        policy.take(
+        policy.override_with(
             &topic["defaultHealthyRetryPolicy"],
             &topic["defaultThrottlePolicy"],
             &topic["defaultRequestPolicy"],
         );
         if topic["disableSubscriptionOverrides"] != Value::Bool(true) {
-            policy.take(
+            policy.override_with(
                 &subscription["healthyRetryPolicy"],
                 &subscription["throttlePolicy"],
                 &subscription["requestPolicy"],
@@ -124,24 +124,24 @@ impl DeliveryPolicy {
         policy
     }
 
-    fn take(&mut self, retries: &Value, throttle: &Value, request: &Value) {
+    fn override_with(&mut self, retries: &Value, throttle: &Value, request: &Value) {
         let number = |name: &str| retries[name].as_u64();
         let count = |name: &str| {
             let count = number(name).map(|count| u32::try_from(count).unwrap_or(u32::MAX));
             count.map(|count| count.min(MAX_RETRIES))
         };
         let delay = |name: &str| {
-            let delay = number(name).map(|delay| delay.min(LONGEST_DELAY_SECONDS));
+            let delay = number(name).map(|delay| delay.min(MAX_DELAY_SECONDS));
             delay.map(Duration::from_secs)
         };
         self.retries = count("numRetries").unwrap_or(self.retries);
-        self.at_once = count("numNoDelayRetries").unwrap_or(self.at_once);
-        self.at_least = count("numMinDelayRetries").unwrap_or(self.at_least);
-        self.at_most = count("numMaxDelayRetries").unwrap_or(self.at_most);
-        self.shortest = delay("minDelayTarget").unwrap_or(self.shortest);
-        self.longest = delay("maxDelayTarget").unwrap_or(self.longest);
-        self.longest = self.longest.max(self.shortest);
-        let backoff = retries["backoffFunction"].as_str().and_then(Backoff::named);
+        self.no_delay_retries = count("numNoDelayRetries").unwrap_or(self.no_delay_retries);
+        self.min_delay_retries = count("numMinDelayRetries").unwrap_or(self.min_delay_retries);
+        self.max_delay_retries = count("numMaxDelayRetries").unwrap_or(self.max_delay_retries);
+        self.min_delay = delay("minDelayTarget").unwrap_or(self.min_delay);
+        self.max_delay = delay("maxDelayTarget").unwrap_or(self.max_delay);
+        self.max_delay = self.max_delay.max(self.min_delay);
+        let backoff = retries["backoffFunction"].as_str().and_then(Backoff::from_name);
         self.backoff = backoff.unwrap_or(self.backoff);
         if let Some(rate) = throttle["maxReceivesPerSecond"].as_u64() {
             self.rate = NonZeroU32::new(u32::try_from(rate).unwrap_or(u32::MAX));
@@ -171,29 +171,29 @@ impl DeliveryPolicy {
 
     /// The delay after this many attempts, including the first one. Returns nothing after the last attempt, or if all
     /// attempts together would take longer than an hour.
-    pub fn delay_after(&self, tries: u32) -> Option<Duration> {
-        if self.is_endless && tries > self.retries {
-            return Some(self.longest);
+    pub fn delay_after(&self, attempts: u32) -> Option<Duration> {
+        if self.is_endless && attempts > self.retries {
+            return Some(self.max_delay);
         }
-        let retry = tries.checked_sub(1).filter(|retry| *retry < self.retries)?;
-        let so_far: Duration = (0..=retry).map(|retry| self.delay_before(retry)).sum();
-        (so_far <= LONGEST).then(|| self.delay_before(retry))
+        let retry = attempts.checked_sub(1).filter(|retry| *retry < self.retries)?;
+        let total_delay: Duration = (0..=retry).map(|retry| self.delay_before(retry)).sum();
+        (total_delay <= MAX_TOTAL_DELAY).then(|| self.delay_before(retry))
     }
 
     fn delay_before(&self, retry: u32) -> Duration {
-        if retry < self.at_once {
+        if retry < self.no_delay_retries {
             return Duration::ZERO;
         }
-        let grows_from = self.at_once + self.at_least;
-        let grows_until = self.retries.saturating_sub(self.at_most).max(grows_from);
+        let grows_from = self.no_delay_retries + self.min_delay_retries;
+        let grows_until = self.retries.saturating_sub(self.max_delay_retries).max(grows_from);
         match retry {
-            _ if retry < grows_from => self.shortest,
-            _ if retry >= grows_until => self.longest,
+            _ if retry < grows_from => self.min_delay,
+            _ if retry >= grows_until => self.max_delay,
             _ => {
                 let step = retry - grows_from;
                 let steps = grows_until - grows_from;
-                let span = self.longest.saturating_sub(self.shortest);
-                self.shortest + self.backoff.growth(span, step, (steps - 1).max(1))
+                let span = self.max_delay.saturating_sub(self.min_delay);
+                self.min_delay + self.backoff.growth(span, step, (steps - 1).max(1))
             }
         }
     }
@@ -227,7 +227,7 @@ mod tests {
     use super::*;
 
     fn delays(policy: &DeliveryPolicy) -> Vec<u64> {
-        let delays = (1..).map_while(|tries| policy.delay_after(tries));
+        let delays = (1..).map_while(|attempts| policy.delay_after(attempts));
         delays.map(|delay| delay.as_secs()).collect()
     }
 
@@ -277,9 +277,9 @@ mod tests {
     fn delivery_policy_throttle_limits_messages_per_second() {
         let topic = r#"{"http":{"defaultThrottlePolicy":{"maxReceivesPerSecond":4}}}"#;
         let own = r#"{"throttlePolicy":{"maxReceivesPerSecond":20}}"#;
-        for (own, at_once, pause_after_ten) in [(None, 4, 2_500), (Some(own), 20, 500)] {
+        for (own, no_delay_retries, pause_after_ten) in [(None, 4, 2_500), (Some(own), 20, 500)] {
             let policy = DeliveryPolicy::of(Some(topic), own);
-            assert_eq!(policy.most_at_once(), at_once);
+            assert_eq!(policy.most_at_once(), no_delay_retries);
             let pause = Duration::from_millis(pause_after_ten);
             assert_eq!(policy.pause_after(10), pause);
         }
@@ -297,7 +297,7 @@ mod tests {
 
     #[test]
     fn delivery_to_a_function_is_never_given_up() {
-        let delay = |tries| DeliveryPolicy::of_function().delay_after(tries);
+        let delay = |attempts| DeliveryPolicy::of_function().delay_after(attempts);
         let seconds = [1, 10, 11, 200, u32::MAX].map(|it| delay(it).map(|it| it.as_secs()));
         assert_eq!(seconds, [1, 20, 20, 20, 20].map(Some));
     }

@@ -13,13 +13,13 @@ const EMAIL_ADDRESS_BYTES: usize = 254;
 const FUNCTION_ARN_BYTES: usize = 512;
 
 pub(crate) fn endpoint(input: &Parameters, topic: &TopicKey, caller: &RequestCaller) -> Result<Endpoint, Error> {
-    let wanted = input.text("Endpoint").unwrap_or_default();
+    let endpoint_text = input.text("Endpoint").unwrap_or_default();
     let refuse = |why: String| Err(Error::invalid(why));
     match input.text("Protocol").unwrap_or_default() {
         "sqs" => {
             let by_url = || {
-                let name = name_in_emulator_url(wanted)?;
-                let is_url = caller.is_for_tests && wanted.starts_with("http");
+                let name = name_in_emulator_url(endpoint_text)?;
+                let is_url = caller.is_for_tests && endpoint_text.starts_with("http");
                 is_url.then(|| QueueKey {
                     account: topic.account.clone(),
                     region: topic.region.clone(),
@@ -27,8 +27,9 @@ pub(crate) fn endpoint(input: &Parameters, topic: &TopicKey, caller: &RequestCal
                 })
             };
             // LocalStack ignores the service in an ARN, so many init scripts have this mistake.
-            let misnamed = || queue_of_arn(&wanted.replacen(":sns:", ":sqs:", 1)).filter(|_| caller.is_for_tests);
-            let queue = queue_of_arn(wanted).or_else(by_url).or_else(misnamed);
+            let by_sns_arn =
+                || queue_of_arn(&endpoint_text.replacen(":sns:", ":sqs:", 1)).filter(|_| caller.is_for_tests);
+            let queue = queue_of_arn(endpoint_text).or_else(by_url).or_else(by_sns_arn);
             let queue = queue.ok_or_else(|| Error::invalid("SQS endpoint ARN"))?;
             if queue.is_fifo() && !topic.is_fifo() {
                 return refuse(
@@ -39,15 +40,15 @@ pub(crate) fn endpoint(input: &Parameters, topic: &TopicKey, caller: &RequestCal
             }
             Ok(Endpoint::Queue(queue))
         }
-        "http" | "https" if topic.is_fifo() => Err(only_queues()),
+        "http" | "https" if topic.is_fifo() => Err(fifo_needs_queue_error()),
         protocol @ ("http" | "https") => {
-            let url = EndpointUrl::parse(wanted).filter(|url| url.scheme.as_str() == protocol);
+            let url = EndpointUrl::parse(endpoint_text).filter(|url| url.scheme.as_str() == protocol);
             let no_url = || Error::invalid("Endpoint must match the specified protocol");
-            url.ok_or_else(no_url).map(|_| Endpoint::Http(wanted.to_owned()))
+            url.ok_or_else(no_url).map(|_| Endpoint::Http(endpoint_text.to_owned()))
         }
-        "lambda" if caller.has_functions => function(wanted, topic),
-        "email" if caller.is_for_tests => email(EmailProtocol::Text, wanted, topic),
-        "email-json" if caller.is_for_tests => email(EmailProtocol::Json, wanted, topic),
+        "lambda" if caller.has_functions => function(endpoint_text, topic),
+        "email" if caller.is_for_tests => email(EmailProtocol::Text, endpoint_text, topic),
+        "email-json" if caller.is_for_tests => email(EmailProtocol::Json, endpoint_text, topic),
         known @ ("email" | "email-json" | "sms" | "application" | "lambda" | "firehose") => {
             let advice = match known {
                 "lambda" => {
@@ -64,7 +65,7 @@ pub(crate) fn endpoint(input: &Parameters, topic: &TopicKey, caller: &RequestCal
     }
 }
 
-fn only_queues() -> Error {
+fn fifo_needs_queue_error() -> Error {
     Error::invalid("Protocol Reason: FIFO topics only deliver to queues")
 }
 
@@ -72,7 +73,7 @@ fn only_queues() -> Error {
 fn function(arn: &str, topic: &TopicKey) -> Result<Endpoint, Error> {
     let is_allowed = |it: u8| it.is_ascii_alphanumeric() || b":-_.$".contains(&it);
     match arn.split(':').collect::<Vec<_>>()[..] {
-        _ if topic.is_fifo() => Err(only_queues()),
+        _ if topic.is_fifo() => Err(fifo_needs_queue_error()),
         ["arn", _, "lambda", _, _, "function", _, ..]
             if arn.len() <= FUNCTION_ARN_BYTES && arn.bytes().all(is_allowed) =>
         {
@@ -82,10 +83,10 @@ fn function(arn: &str, topic: &TopicKey) -> Result<Endpoint, Error> {
     }
 }
 
-/// Reads an e-mail address. Only its outline is checked, since nothing is sent to it.
+/// Reads an e-mail address. Only its basic form is checked, since nothing is sent to it.
 fn email(protocol: EmailProtocol, address: &str, topic: &TopicKey) -> Result<Endpoint, Error> {
     if topic.is_fifo() {
-        return Err(only_queues());
+        return Err(fifo_needs_queue_error());
     }
     let is_allowed = |it: char| !it.is_whitespace() && !it.is_control() && !"@:,;<>".contains(it);
     let is_part = |part: &str| !part.is_empty() && part.chars().all(is_allowed);

@@ -62,8 +62,8 @@ impl Error {
         Error::new(Kind::InvalidParameter, format!("Invalid parameter: {what}"))
     }
 
-    fn other_attributes(of: &str) -> Error {
-        let why = format!("Attributes Reason: {of} already exists with different attributes");
+    fn other_attributes(resource: &str) -> Error {
+        let why = format!("Attributes Reason: {resource} already exists with different attributes");
         Error { kind: Kind::HasOtherAttributes, ..Error::invalid(why) }
     }
 
@@ -128,7 +128,7 @@ impl Error {
 /// Translates an error of the replicated state for this operation.
 pub(crate) fn refused(error: CommandError, operation: Operation) -> Error {
     match error {
-        CommandError::Topic(error) => refused_by_topics(*error, operation),
+        CommandError::Topic(error) => from_topic_error(*error, operation),
         CommandError::PermissionExists => Error::invalid("Statement already exists"),
         CommandError::TooManyPermissions => Error::invalid("Policy Reason: too many statements"),
         CommandError::StorageFull => Error::new(
@@ -160,13 +160,13 @@ pub(crate) fn refused(error: CommandError, operation: Operation) -> Error {
     }
 }
 
-fn refused_by_topics(error: TopicError, operation: Operation) -> Error {
-    let of_attribute = match operation {
+fn from_topic_error(error: TopicError, operation: Operation) -> Error {
+    let reason_prefix = match operation {
         Operation::Subscribe => "Attributes Reason: ",
         _ => "",
     };
     match error {
-        TopicError::DoesNotExist if operation.is_about_tags() => {
+        TopicError::DoesNotExist if operation.is_tag_operation() => {
             Error::new(Kind::ResourceNotFound, "Resource does not exist")
         }
         TopicError::DoesNotExist => Error::new(Kind::NotFound, "Topic does not exist"),
@@ -199,10 +199,10 @@ fn refused_by_topics(error: TopicError, operation: Operation) -> Error {
             Error::invalid("DeliveryPolicy: only subscriptions of HTTP endpoints can have this attribute")
         }
         TopicError::DeadLetterQueueOfOtherType => Error::invalid(format!(
-            "{of_attribute}RedrivePolicy: must use a FIFO queue as DLQ for a FIFO Subscription to a FIFO Topic."
+            "{reason_prefix}RedrivePolicy: must use a FIFO queue as DLQ for a FIFO Subscription to a FIFO Topic."
         )),
         TopicError::NoRawDelivery(protocol) => Error::invalid(format!(
-            "{of_attribute}Delivery protocol [{}] does not support raw message delivery.",
+            "{reason_prefix}Delivery protocol [{}] does not support raw message delivery.",
             protocol.as_str()
         )),
     }

@@ -148,17 +148,17 @@ pub fn notification(
 fn post<const N: usize>(body: Bytes, content_type: &str, headers: [(&'static str, String); N]) -> Request<Bytes> {
     let mut request = Request::new(body);
     *request.method_mut() = Method::POST;
-    let all = request.headers_mut();
+    let header_map = request.headers_mut();
     let plain = HeaderValue::from_static("text/plain; charset=UTF-8");
-    all.insert(CONTENT_TYPE, HeaderValue::from_str(content_type).unwrap_or(plain));
-    all.insert(USER_AGENT, HeaderValue::from_static(AGENT));
-    all.insert(CONNECTION, HeaderValue::from_static("Keep-Alive"));
+    header_map.insert(CONTENT_TYPE, HeaderValue::from_str(content_type).unwrap_or(plain));
+    header_map.insert(USER_AGENT, HeaderValue::from_static(AGENT));
+    header_map.insert(CONNECTION, HeaderValue::from_static("Keep-Alive"));
     let encodings = HeaderValue::from_static("gzip,deflate");
-    all.insert(ACCEPT_ENCODING, encodings);
+    header_map.insert(ACCEPT_ENCODING, encodings);
     for (name, value) in headers {
         // Never fails: topic names and ids only contain characters that headers allow.
         if let Ok(value) = HeaderValue::from_str(&value) {
-            all.insert(name, value);
+            header_map.insert(name, value);
         }
     }
     request

@@ -32,9 +32,9 @@ pub(crate) fn publications(
 ) -> Result<Vec<Publication>, Error> {
     let message = input.given("Message").ok_or_else(|| Error::invalid("Empty message"))?;
     let subject = input.text("Subject").map(checked_subject).transpose()?;
-    let (body, others) = match input.given("MessageStructure") {
+    let (body, alternatives) = match input.given("MessageStructure") {
         None => (message.to_owned(), Vec::new()),
-        Some("json") => texts(message, caller.has_functions)?,
+        Some("json") => texts_by_protocol(message, caller.has_functions)?,
         Some(other) => {
             return Err(Error::invalid(format!("Invalid MessageStructure: {other}")));
         }
@@ -67,7 +67,7 @@ pub(crate) fn publications(
     let mut publications =
         vec![Publication { message: message.clone(), part: subject.map_or(Part::Message, Part::WithSubject) }];
     if !topic.is_fifo() {
-        publications.extend(others.into_iter().map(|(scheme, text)| {
+        publications.extend(alternatives.into_iter().map(|(scheme, text)| {
             let mut message = message.clone();
             message.content.body = Bytes::from(text);
             let part = Part::TextFor(scheme);
@@ -80,8 +80,8 @@ pub(crate) fn publications(
 /// Checks a message group id or a deduplication id, with the rules of SQS.
 fn id(input: &Parameters, name: &str) -> Result<Option<String>, Error> {
     let id = input.given(name);
-    let is_possible = |id: &str| id.len() <= ID_CHARACTERS && id.bytes().all(|it| it.is_ascii_graphic());
-    if id.is_some_and(|id| !is_possible(id)) {
+    let is_valid = |id: &str| id.len() <= ID_CHARACTERS && id.bytes().all(|it| it.is_ascii_graphic());
+    if id.is_some_and(|id| !is_valid(id)) {
         return Err(Error::invalid(format!(
             "{name} Reason: must consist of 1 to {ID_CHARACTERS} ASCII letters, digits and punctuation marks"
         )));
@@ -96,29 +96,29 @@ fn checked_subject(subject: &str) -> Result<String, Error> {
     subject.ok_or_else(|| Error::invalid("Subject"))
 }
 
-/// Reads a message with a text for each protocol. Returns the text for queues, and those for HTTP endpoints that differ
-/// from it, in the order of [`Part::TextFor`].
-fn texts(message: &str, has_functions: bool) -> Result<(String, Vec<(Scheme, String)>), Error> {
-    let texts: BTreeMap<String, Value> = json_size::parse(message.as_bytes())
+/// Reads a message with a text for each protocol. Returns the text for queues, and the texts for HTTP endpoints that
+/// differ from it, in the order of [`Part::TextFor`].
+fn texts_by_protocol(message: &str, has_functions: bool) -> Result<(String, Vec<(Scheme, String)>), Error> {
+    let texts_by_protocol: BTreeMap<String, Value> = json_size::parse(message.as_bytes())
         .ok_or_else(|| Error::invalid("Message Structure - JSON message body failed to parse"))?;
-    let text = |protocol| texts.get(protocol).and_then(Value::as_str);
+    let text = |protocol| texts_by_protocol.get(protocol).and_then(Value::as_str);
     let default =
         text("default").ok_or_else(|| Error::invalid("Message Structure - No default entry in JSON message body"))?;
     let for_queues = text("sqs").unwrap_or(default);
     let [http, https, lambda] = ["http", "https", "lambda"].map(|it| text(it).unwrap_or(default));
-    let has_own_text = has_functions && lambda != http;
-    let others = [
-        (Scheme::Http, http, http != for_queues || has_own_text),
+    let has_lambda_text = has_functions && lambda != http;
+    let alternatives = [
+        (Scheme::Http, http, http != for_queues || has_lambda_text),
         (Scheme::Https, https, https != for_queues),
-        (Scheme::Http, lambda, has_own_text),
+        (Scheme::Http, lambda, has_lambda_text),
     ];
-    let others = others.into_iter().filter(|(.., is_needed)| *is_needed);
-    let others = others.map(|(scheme, text, _)| (scheme, text.to_owned()));
-    Ok((for_queues.to_owned(), others.collect()))
+    let alternatives = alternatives.into_iter().filter(|(.., is_needed)| *is_needed);
+    let alternatives = alternatives.map(|(scheme, text, _)| (scheme, text.to_owned()));
+    Ok((for_queues.to_owned(), alternatives.collect()))
 }
 
 fn attribute(entry: &Parameters, prefix: &str) -> Result<(String, AttributeValue), Error> {
-    let wrong = |message: String| Err(Error::new(Kind::ParameterValueInvalid, message));
+    let invalid = |message: String| Err(Error::new(Kind::ParameterValueInvalid, message));
     let name = entry.text("Name").unwrap_or_default();
     check_name(name)?;
     let Some(data_type) = entry.given("Value.DataType") else {
@@ -127,7 +127,7 @@ fn attribute(entry: &Parameters, prefix: &str) -> Result<(String, AttributeValue
     };
     let (base, label) = data_type.split_once('.').unwrap_or((data_type, "none"));
     if !matches!(base, "String" | "Number" | "Binary") || label.is_empty() {
-        return wrong(format!(
+        return invalid(format!(
             "The message attribute '{name}' has an invalid message attribute type, the set of supported type \
              prefixes is Binary, Number, and String."
         ));
@@ -139,10 +139,12 @@ fn attribute(entry: &Parameters, prefix: &str) -> Result<(String, AttributeValue
     let value = match (entry.given(wanted), entry.given(other)) {
         (Some(value), _) => value,
         (None, Some(_)) => {
-            return wrong(format!("The message attribute '{name}' with type '{data_type}' must use field '{field}'."));
+            return invalid(format!(
+                "The message attribute '{name}' with type '{data_type}' must use field '{field}'."
+            ));
         }
         (None, None) => {
-            return wrong(format!(
+            return invalid(format!(
                 "The message attribute '{name}' must contain non-empty message attribute value for message \
                  attribute type '{data_type}'."
             ));
@@ -151,10 +153,10 @@ fn attribute(entry: &Parameters, prefix: &str) -> Result<(String, AttributeValue
     let value = match base {
         "Binary" => match BASE64.decode(value) {
             Ok(bytes) => AttributeContent::Binary(bytes.into()),
-            Err(error) => return wrong(format!("The attribute '{name}' is not base64: {error}")),
+            Err(error) => return invalid(format!("The attribute '{name}' is not base64: {error}")),
         },
         "Number" if !is_number(value) => {
-            return wrong(format!("Could not cast message attribute '{name}' value to number."));
+            return invalid(format!("Could not cast message attribute '{name}' value to number."));
         }
         _ => AttributeContent::Text(value.to_owned()),
     };
@@ -164,7 +166,7 @@ fn attribute(entry: &Parameters, prefix: &str) -> Result<(String, AttributeValue
 
 fn check_name(name: &str) -> Result<(), Error> {
     let is_allowed = |letter: &char| letter.is_ascii_alphanumeric() || "_-.".contains(*letter);
-    let complaint = if name.len() >= ATTRIBUTE_NAME_BYTES {
+    let reason = if name.len() >= ATTRIBUTE_NAME_BYTES {
         "Length of message attribute name must be less than 256 bytes.".to_owned()
     } else if let Some(other) = name.chars().find(|letter| !is_allowed(letter)) {
         format!(
@@ -181,5 +183,5 @@ fn check_name(name: &str) -> Result<(), Error> {
     } else {
         return Ok(());
     };
-    Err(Error::new(Kind::ParameterValueInvalid, complaint))
+    Err(Error::new(Kind::ParameterValueInvalid, reason))
 }

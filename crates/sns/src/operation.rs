@@ -53,8 +53,8 @@ impl Operation {
         all.find(|operation| operation.as_str() == name)
     }
 
-    /// Whether this is an operation on tags. Those have their own error code for missing topics.
-    pub(crate) fn is_about_tags(self) -> bool {
+    /// Whether this is an operation on tags. These operations have their own error code for missing topics.
+    pub(crate) fn is_tag_operation(self) -> bool {
         matches!(self, Operation::ListTagsForResource | Operation::TagResource | Operation::UntagResource)
     }
 }

@@ -8,7 +8,7 @@ use zonemq_sqs::shared::RequestCaller;
 use crate::answer::ResponseEncoder;
 use crate::error::Error;
 use crate::parameters::Parameters;
-use crate::topics::{asked, the_topic};
+use crate::topics::{topic_command, topic_parameter};
 
 /// The actions that a topic's policy can refer to.
 const ACTIONS: [&str; 10] = [
@@ -57,13 +57,13 @@ pub(crate) fn add(input: &Parameters, caller: &RequestCaller) -> Result<(Command
         return Err(Error::invalid("AWSAccountId, ActionName"));
     }
     let command =
-        TopicCommand::AddPermission { topic: the_topic(input, caller)?, label: label(input)?, accounts, actions };
-    Ok((asked(command), ResponseEncoder::done()))
+        TopicCommand::AddPermission { topic: topic_parameter(input, caller)?, label: label(input)?, accounts, actions };
+    Ok((topic_command(command), ResponseEncoder::done()))
 }
 
 pub(crate) fn remove(input: &Parameters, caller: &RequestCaller) -> Result<(Command, ResponseEncoder), Error> {
-    let command = TopicCommand::RemovePermission { topic: the_topic(input, caller)?, label: label(input)? };
-    Ok((asked(command), ResponseEncoder::done()))
+    let command = TopicCommand::RemovePermission { topic: topic_parameter(input, caller)?, label: label(input)? };
+    Ok((topic_command(command), ResponseEncoder::done()))
 }
 
 #[cfg(test)]

@@ -49,16 +49,16 @@ fn command(topic: TopicKey, messages: Vec<Publication>) -> Command {
     Command::Publish { topic, messages }
 }
 
-/// Adds the members for a published message.
-fn sent(answered: ResultXml, sent: &SentMessage) -> ResultXml {
-    let answered = answered.text("MessageId", &sent.id.to_string());
+/// Adds the message id of a published message to a result, and its sequence number if it has one.
+fn with_message_id(result_xml: ResultXml, sent: &SentMessage) -> ResultXml {
+    let result_xml = result_xml.text("MessageId", &sent.id.to_string());
     match sent.sequence_number {
-        Some(number) => answered.text("SequenceNumber", &number.to_string()),
-        None => answered,
+        Some(number) => result_xml.text("SequenceNumber", &number.to_string()),
+        None => result_xml,
     }
 }
 
-pub(crate) fn one(input: &Parameters, caller: &RequestCaller) -> Result<(Command, ResponseEncoder), Error> {
+pub(crate) fn single(input: &Parameters, caller: &RequestCaller) -> Result<(Command, ResponseEncoder), Error> {
     let targets = ["PhoneNumber", "TargetArn", "TopicArn"];
     if targets.iter().all(|name| input.text(name).is_none()) {
         return Err(Error::invalid("TopicArn or TargetArn Reason: no value for required parameter"));
@@ -67,7 +67,7 @@ pub(crate) fn one(input: &Parameters, caller: &RequestCaller) -> Result<(Command
     let publications = publications(input, "", &topic, caller)?;
     let answer = ResponseEncoder::of(|outcome| match outcome {
         Outcome::Sent(results) => match results.into_iter().next() {
-            Some(Ok(accepted)) => Ok(sent(ResultXml::new(), &accepted)),
+            Some(Ok(accepted)) => Ok(with_message_id(ResultXml::new(), &accepted)),
             _ => Err(Error::unexpected_reply()),
         },
         _ => Err(Error::unexpected_reply()),
@@ -107,7 +107,7 @@ pub(crate) fn batch(input: &Parameters, caller: &RequestCaller) -> Result<(Comma
         for (id, result) in ids.iter().zip(results) {
             let entry = ResultXml::new().text("Id", id);
             match result.map_err(|error| refused(error, Operation::PublishBatch)) {
-                Ok(accepted) => successful.push(sent(entry, &accepted)),
+                Ok(accepted) => successful.push(with_message_id(entry, &accepted)),
                 Err(error) => {
                     let entry = entry.text("Code", error.code()).text("Message", &error.message);
                     failed.push(entry.text("SenderFault", &error.status().is_client_error().to_string()));
@@ -121,13 +121,13 @@ pub(crate) fn batch(input: &Parameters, caller: &RequestCaller) -> Result<(Comma
 
 fn check_id(id: &str) -> Result<(), Error> {
     let is_allowed = |letter: char| letter.is_ascii_alphanumeric() || "_-".contains(letter);
-    let wrong = if id.is_empty() || !id.chars().all(is_allowed) {
+    let problem = if id.is_empty() || !id.chars().all(is_allowed) {
         "contains an impermissible character"
     } else if id.len() > ID_CHARACTERS {
         "is too long"
     } else {
         return Ok(());
     };
-    let message = format!("The Id of a batch entry in the batch request {wrong}: {id}");
+    let message = format!("The Id of a batch entry in the batch request {problem}: {id}");
     Err(Error::new(Kind::InvalidBatchEntryId, message))
 }

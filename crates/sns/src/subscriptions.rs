@@ -20,7 +20,7 @@ use crate::endpoint::endpoint;
 use crate::endpoint_url::{URL_BYTES, without_password};
 use crate::error::{Error, filter_policy};
 use crate::parameters::Parameters;
-use crate::topics::{PAGE, after, asked, encode};
+use crate::topics::{PAGE_SIZE, decode_next_token, encode, topic_command};
 
 const DELIVERY_POLICY_BYTES: usize = 4 << 10;
 /// The maximum size of a filter policy. It limits the size of snapshots, which contain all filter policies.
@@ -30,15 +30,15 @@ pub(crate) fn subscribe(input: &Parameters, caller: &RequestCaller) -> Result<(C
     let topic = arn::topic(input.text("TopicArn"), "TopicArn", &caller.region)?;
     let endpoint = endpoint(input, &topic, caller)?;
     let subscriber = subscriber(endpoint, &input.map("Attributes"));
-    let subscriber = subscriber.map_err(|wrong| Error::invalid(format!("Attributes Reason: {wrong}")))?;
-    let of = topic.clone();
+    let subscriber = subscriber.map_err(|reason| Error::invalid(format!("Attributes Reason: {reason}")))?;
+    let topic_key = topic.clone();
     let called_at = caller.endpoint.clone();
     let is_http_endpoint = matches!(subscriber.endpoint, Endpoint::Http(_));
     let subscriber = Box::new(subscriber);
     let command = if is_http_endpoint && called_at.len() <= URL_BYTES {
-        TopicCommand::SubscribeHttpEndpoint { topic: of, subscriber, called_at }
+        TopicCommand::SubscribeHttpEndpoint { topic: topic_key, subscriber, called_at }
     } else {
-        TopicCommand::SubscribeWith { topic: of, subscriber }
+        TopicCommand::SubscribeWith { topic: topic_key, subscriber }
     };
     let wants_arn = input.text("ReturnSubscriptionArn") == Some("true");
     let answer = encode(move |outcome| {
@@ -49,7 +49,7 @@ pub(crate) fn subscribe(input: &Parameters, caller: &RequestCaller) -> Result<(C
         };
         Some(ResultXml::new().text("SubscriptionArn", &arn))
     });
-    Ok((asked(command), answer))
+    Ok((topic_command(command), answer))
 }
 
 /// Builds a subscriber from its attributes.
@@ -109,13 +109,13 @@ fn change(name: &str, value: &str, unknown: &str) -> Result<SubscriptionChange, 
         "FilterPolicyScope" => filter_scope(value).map(SubscriptionChange::Scope),
         "FilterPolicy" if value.len() > FILTER_POLICY_BYTES => Err(filter_policy("Filter policy is too complex")),
         "FilterPolicy" => {
-            let is_none = value.is_empty() || value == "{}";
-            if !is_none {
+            let is_empty = value.is_empty() || value == "{}";
+            if !is_empty {
                 // Reports errors that do not depend on the scope.
                 let filter = Filter::parse(value, FilterScope::MessageBody);
                 filter.map_err(|error| filter_policy(&error.to_string()))?;
             }
-            Ok(SubscriptionChange::Filter((!is_none).then(|| value.to_owned())))
+            Ok(SubscriptionChange::Filter((!is_empty).then(|| value.to_owned())))
         }
         "RedrivePolicy" => redrive_policy(value).map(SubscriptionChange::DeadLetterQueue),
         "DeliveryPolicy" if value.is_empty() => Ok(SubscriptionChange::DeliveryPolicy(None)),
@@ -147,8 +147,8 @@ pub(crate) fn confirm(input: &Parameters, caller: &RequestCaller) -> Result<(Com
     let topic = topic.map_err(|_| Error::invalid("Topic"))?;
     let token = Token::parse(input.text("Token").unwrap_or_default());
     let token = token.ok_or_else(|| Error::invalid("Token"))?;
-    let only_signed = input.text("AuthenticateOnUnsubscribe");
-    let only_signed = only_signed.is_some_and(|it| it.eq_ignore_ascii_case("true"));
+    let authenticates_unsubscribe = input.text("AuthenticateOnUnsubscribe");
+    let authenticates_unsubscribe = authenticates_unsubscribe.is_some_and(|it| it.eq_ignore_ascii_case("true"));
     let answer = encode(|outcome| match outcome {
         TopicOutcome::Confirmed(topic, id) => {
             let arn = arn::arn_of_subscription(&topic, id);
@@ -156,23 +156,26 @@ pub(crate) fn confirm(input: &Parameters, caller: &RequestCaller) -> Result<(Com
         }
         _ => None,
     });
-    let command =
-        TopicCommand::ConfirmWith { topic, token, authenticated_by: only_signed.then(|| caller.account.clone()) };
-    Ok((asked(command), answer))
+    let command = TopicCommand::ConfirmWith {
+        topic,
+        token,
+        authenticated_by: authenticates_unsubscribe.then(|| caller.account.clone()),
+    };
+    Ok((topic_command(command), answer))
 }
 
-fn the_subscription(input: &Parameters, caller: &RequestCaller) -> Result<(TopicKey, SubscriptionId), Error> {
+fn subscription_parameter(input: &Parameters, caller: &RequestCaller) -> Result<(TopicKey, SubscriptionId), Error> {
     arn::subscription(input.given("SubscriptionArn"), &caller.region)
 }
 
 pub(crate) fn unsubscribe(input: &Parameters, caller: &RequestCaller) -> Result<(Command, ResponseEncoder), Error> {
-    let (topic, subscription) = the_subscription(input, caller)?;
+    let (topic, subscription) = subscription_parameter(input, caller)?;
     let command = TopicCommand::Unsubscribe { topic, subscription };
-    Ok((asked(command), ResponseEncoder::done()))
+    Ok((topic_command(command), ResponseEncoder::done()))
 }
 
 pub(crate) fn set(input: &Parameters, caller: &RequestCaller) -> Result<(Command, ResponseEncoder), Error> {
-    let (topic, subscription) = the_subscription(input, caller)?;
+    let (topic, subscription) = subscription_parameter(input, caller)?;
     let name = input.text("AttributeName").unwrap_or_default();
     let value = input.text("AttributeValue").unwrap_or_default();
     let command = TopicCommand::SetSubscription {
@@ -180,11 +183,11 @@ pub(crate) fn set(input: &Parameters, caller: &RequestCaller) -> Result<(Command
         subscription,
         change: change(name, value, "AttributeName").map_err(Error::invalid)?,
     };
-    Ok((asked(command), ResponseEncoder::done()))
+    Ok((topic_command(command), ResponseEncoder::done()))
 }
 
 pub(crate) fn describe(input: &Parameters, caller: &RequestCaller) -> Result<(Command, ResponseEncoder), Error> {
-    let (topic, id) = the_subscription(input, caller)?;
+    let (topic, id) = subscription_parameter(input, caller)?;
     let command = TopicCommand::DescribeSubscription { topic: topic.clone(), subscription: id };
     let answer = encode(move |outcome| match outcome {
         TopicOutcome::Subscription(subscriber) => {
@@ -194,7 +197,7 @@ pub(crate) fn describe(input: &Parameters, caller: &RequestCaller) -> Result<(Co
         }
         _ => None,
     });
-    Ok((asked(command), answer))
+    Ok((topic_command(command), answer))
 }
 
 /// The protocol and the endpoint of a subscriber.
@@ -252,11 +255,11 @@ pub(crate) fn list_by_topic(input: &Parameters, caller: &RequestCaller) -> Resul
 
 fn page(of: SubscriptionsOf, input: &Parameters, caller: &RequestCaller) -> Result<(Command, ResponseEncoder), Error> {
     let after = input.given("NextToken").map(|token| {
-        let last = after(token)?;
+        let last = decode_next_token(token)?;
         let last = arn::subscription(Some(&last), &caller.region);
         last.map_err(|_| Error::invalid("NextToken"))
     });
-    let command = TopicCommand::ListSubscriptions { of, after: after.transpose()?, limit: PAGE };
+    let command = TopicCommand::ListSubscriptions { of, after: after.transpose()?, limit: PAGE_SIZE };
     let answer = encode(|outcome| match outcome {
         TopicOutcome::Subscriptions { found, more } => {
             let arn = |it: &Subscriber| arn::arn_of_subscription(&it.topic, it.id);
@@ -280,5 +283,5 @@ fn page(of: SubscriptionsOf, input: &Parameters, caller: &RequestCaller) -> Resu
         }
         _ => None,
     });
-    Ok((asked(command), answer))
+    Ok((topic_command(command), answer))
 }

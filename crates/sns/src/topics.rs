@@ -26,7 +26,7 @@ pub(crate) const ATTRIBUTE_BYTES: usize = 30_720;
 const TAG_KEY_CHARACTERS: usize = 128;
 /// Maximum length of the value of a tag.
 const TAG_VALUE_CHARACTERS: usize = 256;
-pub(crate) const PAGE: u16 = 100;
+pub(crate) const PAGE_SIZE: u16 = 100;
 /// Attributes that can be set. They are stored and returned as they are.
 const ATTRIBUTES: [&str; 7] = [
     "DeliveryPolicy",
@@ -39,7 +39,7 @@ const ATTRIBUTES: [&str; 7] = [
 ];
 /// Further attributes that only FIFO topics have.
 const FIFO_ATTRIBUTES: [&str; 3] = ["ArchivePolicy", "ContentBasedDeduplication", "FifoThroughputScope"];
-pub(crate) fn asked(command: TopicCommand) -> Command {
+pub(crate) fn topic_command(command: TopicCommand) -> Command {
     Command::Topic(Box::new(command))
 }
 
@@ -53,7 +53,7 @@ pub(crate) fn encode(
     })
 }
 
-pub(crate) fn the_topic(input: &Parameters, caller: &RequestCaller) -> Result<TopicKey, Error> {
+pub(crate) fn topic_parameter(input: &Parameters, caller: &RequestCaller) -> Result<TopicKey, Error> {
     arn::topic(input.text("TopicArn"), "TopicArn", &caller.region)
 }
 
@@ -101,7 +101,7 @@ pub(crate) fn create(input: &Parameters, caller: &RequestCaller) -> Result<(Comm
         Outcome::Exists => Ok(ResultXml::new().text("TopicArn", &arn)),
         _ => Err(Error::unexpected_reply()),
     });
-    Ok((asked(command), answer))
+    Ok((topic_command(command), answer))
 }
 
 /// Normalizes an attribute for storage. Some clients write `True`, and `{}` removes an archive policy.
@@ -122,11 +122,11 @@ fn check_attribute(
 ) -> Result<(), Error> {
     let is_known = ATTRIBUTES.contains(&name)
         || topic.is_fifo() && FIFO_ATTRIBUTES.contains(&name)
-        || is_about_delivery_logs(name);
+        || is_delivery_log_attribute(name);
     if !is_known {
         return Err(Error::invalid(unknown));
     }
-    let complaint = match name {
+    let reason = match name {
         _ if value.len() > ATTRIBUTE_BYTES => "the value is too long",
         "ArchivePolicy" if !value.is_empty() && !caller.is_for_development => {
             "not supported, because topics do not archive messages"
@@ -143,7 +143,7 @@ fn check_attribute(
         "MaximumMessageSize" if !is_message_size(value) => "must be a number from 1024 to 1048576",
         _ => return Ok(()),
     };
-    Err(Error::invalid(format!("{name} Reason: {complaint}")))
+    Err(Error::invalid(format!("{name} Reason: {reason}")))
 }
 
 /// Checks the members of a delivery policy, if the attribute is one. `path` begins the error message.
@@ -157,7 +157,7 @@ fn check_delivery_policy(name: &str, value: &str, path: &str) -> Result<(), Erro
 }
 
 /// Whether the attribute configures delivery logs, such as `SQSSuccessFeedbackRoleArn`.
-fn is_about_delivery_logs(name: &str) -> bool {
+fn is_delivery_log_attribute(name: &str) -> bool {
     let protocols = ["Application", "Firehose", "HTTP", "Lambda", "SQS"];
     let mut protocols = protocols.into_iter();
     let suffix = protocols.find_map(|protocol| name.strip_prefix(protocol));
@@ -203,8 +203,8 @@ fn tags(input: &Parameters) -> Result<BTreeMap<String, String>, Error> {
 }
 
 pub(crate) fn delete(input: &Parameters, caller: &RequestCaller) -> Result<(Command, ResponseEncoder), Error> {
-    let topic = the_topic(input, caller)?;
-    Ok((asked(TopicCommand::Delete { topic }), ResponseEncoder::done()))
+    let topic = topic_parameter(input, caller)?;
+    Ok((topic_command(TopicCommand::Delete { topic }), ResponseEncoder::done()))
 }
 
 pub(crate) fn list(input: &Parameters, caller: &RequestCaller) -> Result<(Command, ResponseEncoder), Error> {
@@ -213,8 +213,8 @@ pub(crate) fn list(input: &Parameters, caller: &RequestCaller) -> Result<(Comman
     let command = TopicCommand::List {
         account: account.clone(),
         region: region.clone(),
-        after: input.given("NextToken").map(after).transpose()?,
-        limit: PAGE,
+        after: input.given("NextToken").map(decode_next_token).transpose()?,
+        limit: PAGE_SIZE,
     };
     let answer = encode(move |outcome| match outcome {
         TopicOutcome::Topics { names, more } => {
@@ -233,27 +233,27 @@ pub(crate) fn list(input: &Parameters, caller: &RequestCaller) -> Result<(Comman
         }
         _ => None,
     });
-    Ok((asked(command), answer))
+    Ok((topic_command(command), answer))
 }
 
 /// Decodes a `NextToken`: the last element of the previous page.
-pub(crate) fn after(token: &str) -> Result<String, Error> {
+pub(crate) fn decode_next_token(token: &str) -> Result<String, Error> {
     let text = BASE64.decode(token).ok().and_then(|it| String::from_utf8(it).ok());
     text.ok_or_else(|| Error::invalid("NextToken"))
 }
 
 pub(crate) fn describe(input: &Parameters, caller: &RequestCaller) -> Result<(Command, ResponseEncoder), Error> {
-    let topic = the_topic(input, caller)?;
+    let topic = topic_parameter(input, caller)?;
     let command = TopicCommand::Describe { topic: topic.clone() };
     let answer = encode(move |outcome| match outcome {
         TopicOutcome::Described { attributes, subscriptions, pending, unsubscribed } => {
-            let all = with_defaults(&topic, attributes, (subscriptions, pending, unsubscribed));
-            let all = all.iter().map(|(name, value)| (name.as_str(), value.as_str()));
-            Some(ResultXml::new().map("Attributes", all))
+            let attributes = with_defaults(&topic, attributes, (subscriptions, pending, unsubscribed));
+            let attributes = attributes.iter().map(|(name, value)| (name.as_str(), value.as_str()));
+            Some(ResultXml::new().map("Attributes", attributes))
         }
         _ => None,
     });
-    Ok((asked(command), answer))
+    Ok((topic_command(command), answer))
 }
 
 fn with_defaults(
@@ -283,14 +283,14 @@ fn with_defaults(
 }
 
 pub(crate) fn set(input: &Parameters, caller: &RequestCaller) -> Result<(Command, ResponseEncoder), Error> {
-    let topic = the_topic(input, caller)?;
+    let topic = topic_parameter(input, caller)?;
     let name = input.text("AttributeName").unwrap_or_default();
     let value = &normalized(name, input.text("AttributeValue").unwrap_or_default());
     if name == "Contract" {
         let contract = (!value.is_empty()).then(|| contract::checked(value));
         let contract = contract.transpose()?.map(|it| it.to_text());
         let command = TopicCommand::SetContract { topic, contract };
-        return Ok((asked(command), ResponseEncoder::done()));
+        return Ok((topic_command(command), ResponseEncoder::done()));
     }
     check_attribute(&topic, name, value, "AttributeName", caller)?;
     check_delivery_policy(name, value, "")?;
@@ -299,10 +299,10 @@ pub(crate) fn set(input: &Parameters, caller: &RequestCaller) -> Result<(Command
         name: name.to_owned(),
         value: Some(value.to_owned()).filter(|value| !value.is_empty()),
     };
-    Ok((asked(command), ResponseEncoder::done()))
+    Ok((topic_command(command), ResponseEncoder::done()))
 }
 
-fn the_resource(input: &Parameters, caller: &RequestCaller) -> Result<TopicKey, Error> {
+fn resource_parameter(input: &Parameters, caller: &RequestCaller) -> Result<TopicKey, Error> {
     arn::topic(input.text("ResourceArn"), "ResourceArn", &caller.region)
 }
 
@@ -310,20 +310,20 @@ pub(crate) fn tag(input: &Parameters, caller: &RequestCaller) -> Result<(Command
     if !input.has_list("Tags") {
         return Err(Error::missing("tags"));
     }
-    let command = TopicCommand::Tag { topic: the_resource(input, caller)?, tags: tags(input)? };
-    Ok((asked(command), ResponseEncoder::empty()))
+    let command = TopicCommand::Tag { topic: resource_parameter(input, caller)?, tags: tags(input)? };
+    Ok((topic_command(command), ResponseEncoder::empty()))
 }
 
 pub(crate) fn untag(input: &Parameters, caller: &RequestCaller) -> Result<(Command, ResponseEncoder), Error> {
     if !input.has_list("TagKeys") {
         return Err(Error::missing("tagKeys"));
     }
-    let command = TopicCommand::Untag { topic: the_resource(input, caller)?, keys: input.texts("TagKeys") };
-    Ok((asked(command), ResponseEncoder::empty()))
+    let command = TopicCommand::Untag { topic: resource_parameter(input, caller)?, keys: input.texts("TagKeys") };
+    Ok((topic_command(command), ResponseEncoder::empty()))
 }
 
 pub(crate) fn list_tags(input: &Parameters, caller: &RequestCaller) -> Result<(Command, ResponseEncoder), Error> {
-    let topic = the_resource(input, caller)?;
+    let topic = resource_parameter(input, caller)?;
     let answer = ResponseEncoder::of(|outcome| match outcome {
         Outcome::Tags(tags) => {
             let tags = tags.iter().map(|(key, value)| ResultXml::new().text("Key", key).text("Value", value));
@@ -331,5 +331,5 @@ pub(crate) fn list_tags(input: &Parameters, caller: &RequestCaller) -> Result<(C
         }
         _ => Err(Error::unexpected_reply()),
     });
-    Ok((asked(TopicCommand::ListTags { topic }), answer))
+    Ok((topic_command(TopicCommand::ListTags { topic }), answer))
 }

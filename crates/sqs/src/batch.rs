@@ -38,7 +38,7 @@ pub(crate) trait Entry {
     fn id(&self) -> Option<&Text<'_>>;
 }
 
-/// Checks the rules for the batch as a whole. Breaking one rejects the whole batch.
+/// Checks the rules for the batch as a whole. If a rule is broken, the whole batch is rejected.
 pub(crate) fn check<E: Entry>(entries: Option<Vec<Structure<E>>>) -> Result<Vec<E>, Error> {
     let entries = entries.ok_or_else(|| Error::missing("Entries"))?;
     if entries.is_empty() {
@@ -85,8 +85,8 @@ impl<T> BatchEntries<T> {
         BatchEntries(Vec::new())
     }
 
-    pub(crate) fn add(&mut self, id: String, verdict: Result<T, Error>) {
-        self.0.push((id, verdict));
+    pub(crate) fn add(&mut self, id: String, validated: Result<T, Error>) {
+        self.0.push((id, validated));
     }
 
     /// Builds the response. `results` holds the results of the entries that are part of the command, in order.
@@ -94,18 +94,18 @@ impl<T> BatchEntries<T> {
         self,
         results: Vec<Result<R, CommandError>>,
         subject: impl Fn(&T) -> Subject,
-        succeed: impl Fn(String, T, R) -> S,
+        to_success: impl Fn(String, T, R) -> S,
     ) -> BatchOutput<S> {
         let mut results = results.into_iter();
         let mut output = BatchOutput { successful: Vec::new(), failed: Vec::new() };
-        for (id, verdict) in self.0 {
-            let outcome = verdict.and_then(|entry| match results.next() {
+        for (id, validated) in self.0 {
+            let outcome = validated.and_then(|entry| match results.next() {
                 Some(Ok(result)) => Ok((entry, result)),
                 Some(Err(error)) => Err(refused_entry(error, &subject(&entry))),
                 None => Err(Error::unexpected_reply()),
             });
             match outcome {
-                Ok((entry, result)) => output.successful.push(succeed(id, entry, result)),
+                Ok((entry, result)) => output.successful.push(to_success(id, entry, result)),
                 Err(error) => output.failed.push(FailedEntry {
                     id,
                     sender_fault: error.code.is_senders_fault(),

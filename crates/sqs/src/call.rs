@@ -38,35 +38,35 @@ pub fn leaves_region_open(request: &Request<Bytes>, defaults: &Defaults) -> bool
     let operation = protocol.operation(request, &input);
     let caller = Caller::of(request, false, defaults, &Identity::Unverified);
     let addressed: Result<QueueInput<'_>, Error> = protocol.read(&input);
-    operation.is_ok_and(OperationName::is_about_a_queue_url)
+    operation.is_ok_and(OperationName::takes_queue_url)
         && addressed.is_ok_and(|input| is_region_open(input.queue_url.as_ref(), &caller))
 }
 
-/// Like [`decode`], but `meant` takes the place of the queue that the request names.
+/// Like [`decode`], but `resolved_queue` takes the place of the queue that the request names.
 pub fn decode_for(
     request: &Request<Bytes>,
     defaults: &Defaults,
     identity: &Identity,
-    meant: Option<&QueueKey>,
+    resolved_queue: Option<&QueueKey>,
 ) -> Result<Call, Failure> {
     let protocol = Protocol::of(request);
     let input = protocol.input(request);
     let operation = protocol.operation(request, &input).map_err(|refusal| Failure { operation: None, refusal })?;
     let sends_empty_ids = protocol != Protocol::Json;
     let mut caller = Caller::of(request, sends_empty_ids, defaults, identity);
-    caller.meant = meant;
+    caller.resolved_queue = resolved_queue;
     let planned = plan(operation, protocol, &input, &caller)
         .or_else(|error| plan_refusal(operation, protocol, &input, &caller, error));
     let Plan { command, completion } =
         planned.map_err(|error| Failure { operation: Some(operation), refusal: protocol.refusal(error) })?;
-    let asks_for_a_change = command.as_ref().is_some_and(Command::changes_queues);
+    let is_management_command = command.as_ref().is_some_and(Command::changes_queues);
     let is_unsigned = *identity == Identity::Anonymous;
     Ok(Call {
         protocol,
         operation,
         names_region: caller.names_region,
         unsigned_url: is_unsigned.then(|| format!("{}{}", caller.endpoint(), caller.path)),
-        requester: asks_for_a_change.then(|| caller.requester()),
+        requester: is_management_command.then(|| caller.requester()),
         command,
         completion,
     })
@@ -113,8 +113,8 @@ impl Call {
         matches!(&self.completion, Completion::Refused(error) if error.code == ErrorCode::BatchEntryIdsNotDistinct)
     }
 
-    /// Whether this is a `CreateQueue` with the properties of a CloudFormation queue. A server for tests has dropped its
-    /// attribute `QueueName`, which AWS refuses.
+    /// Whether this is a `CreateQueue` with the properties of a CloudFormation queue. A server for tests has dropped
+    /// its attribute `QueueName`, which AWS refuses.
     pub fn is_from_template(&self) -> bool {
         matches!(self.completion, Completion::QueueUrl { ignored, .. } if ignored != Ignored::Nothing)
     }
@@ -124,8 +124,8 @@ impl Call {
         matches!(self.completion, Completion::QueueUrl { ignored, .. } if ignored == Ignored::Properties)
     }
 
-    /// The approximate size of the response to a receive, if escaping makes it more than twice as large as its messages. A
-    /// quote takes six bytes in XML, and one more in the envelope of a topic.
+    /// The approximate size of the response to a receive, if escaping makes it more than twice as large as its
+    /// messages. A quote takes six bytes in XML, and one more in the envelope of a topic.
     pub fn escaped_bytes(&self, outcome: &Outcome) -> Option<u64> {
         let is_xml = self.protocol == Protocol::Query(Format::Xml);
         let growth = match (is_xml, matches!(outcome, Outcome::Notified(_))) {

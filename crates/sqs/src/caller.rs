@@ -45,9 +45,9 @@ pub(crate) struct Caller<'r> {
     pub(crate) region: &'r str,
     /// Whether the request names its region. If not, the queue URL may.
     pub(crate) names_region: bool,
-    /// The queue that the request means, if the server has found that out.
-    pub(crate) meant: Option<&'r QueueKey>,
-    /// Whether the server also accepts what emulators accept.
+    /// The queue to which the server has resolved the request, if any. It replaces the queue that the request names.
+    pub(crate) resolved_queue: Option<&'r QueueKey>,
+    /// Whether the server also accepts requests that AWS rejects but local emulators accept.
     pub(crate) is_for_tests: bool,
     pub(crate) path: &'r str,
     /// Whether access policies apply. They do if the server requires signatures.
@@ -84,7 +84,7 @@ impl<'r> Caller<'r> {
             account,
             region: region.unwrap_or(&defaults.region),
             names_region: region.is_some(),
-            meant: None,
+            resolved_queue: None,
             is_for_tests: defaults.is_for_tests,
             path: request.uri().path(),
             policies_apply: *identity != Identity::Unverified,
@@ -99,14 +99,14 @@ impl<'r> Caller<'r> {
 
     /// The queue with this account, region and name, unless the server has found that the request means another one.
     pub(crate) fn queue(&self, account: &str, region: &str, name: &str) -> QueueKey {
-        self.meant.cloned().unwrap_or_else(|| QueueKey {
+        self.resolved_queue.cloned().unwrap_or_else(|| QueueKey {
             account: account.to_owned(),
             region: region.to_owned(),
             name: name.to_owned(),
         })
     }
 
-    /// Whether the region and the account of this queue do not matter. The server then finds out which one is meant.
+    /// Whether the server looks this queue up by its name alone, ignoring the region and the account.
     fn finds_by_name(&self, queue: &QueueKey) -> bool {
         !self.policies_apply && self.defaults.found_by_name.contains(&queue.name)
     }
@@ -132,16 +132,16 @@ impl<'r> Caller<'r> {
 
     /// The caller's identity, for the audit trail of changes.
     pub(crate) fn requester(&self) -> Requester {
-        let is_possible = |key: &&str| key.len() <= limits::ACCESS_KEY_BYTES;
+        let has_valid_length = |key: &&str| key.len() <= limits::ACCESS_KEY_BYTES;
         Requester {
             account: self.account.to_owned(),
-            principal: self.access_key.filter(is_possible).map(str::to_owned),
+            principal: self.access_key.filter(has_valid_length).map(str::to_owned),
             transport: transport(self.request),
             ..Requester::default()
         }
     }
 
-    /// The host of the certificate in the envelopes that this caller receives, unless it is that of AWS.
+    /// The host of the certificate in the envelopes that this caller receives, unless it is AWS's own host.
     pub(crate) fn certificate_host(&self) -> Option<&str> {
         self.defaults.certificate_host.as_deref()
     }

@@ -28,9 +28,10 @@ impl CallerIdentity {
     /// Whether a request calls this operation.
     pub fn is_asked(request: &Request<Bytes>) -> bool {
         let query = request.uri().query().unwrap_or_default().as_bytes();
-        let mut written = [query, request.body()].into_iter();
+        let mut parameters = [query, request.body()].into_iter();
         let is_action = |pair: &[u8]| pair.strip_prefix(b"Action=") == Some(Self::OPERATION.as_bytes());
-        !request.headers().contains_key(TARGET) && written.any(|text| text.split(|byte| *byte == b'&').any(is_action))
+        !request.headers().contains_key(TARGET)
+            && parameters.any(|text| text.split(|byte| *byte == b'&').any(is_action))
     }
 
     /// The caller of a request; `None` if the server requires signatures, and there is none.

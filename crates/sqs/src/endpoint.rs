@@ -24,7 +24,7 @@ pub(crate) enum Endpoint {
         scheme: &'static str,
         host: String,
         /// The address of the service, unless a proxy has named the host.
-        own: Option<SocketAddr>,
+        listen_address: Option<SocketAddr>,
     },
 }
 
@@ -33,17 +33,17 @@ impl Endpoint {
         if let Some(url) = &defaults.public_url {
             return Endpoint::Configured(url.clone());
         }
-        let scheme = match forwarded(request, FORWARDED_PROTO) {
+        let scheme = match first_forwarded_value(request, FORWARDED_PROTO) {
             Some("https") => "https",
             None if transport(request) == Transport::Tls => "https",
             _ => "http",
         };
-        let (host, own) = match forwarded(request, FORWARDED_HOST) {
+        let (host, listen_address) = match first_forwarded_value(request, FORWARDED_HOST) {
             Some(host) => (host, None),
-            None => (host(request), own_address(request, defaults)),
+            None => (host(request), service_address(request, defaults)),
         };
         let host = host.to_owned();
-        Endpoint::Requested { scheme, host, own }
+        Endpoint::Requested { scheme, host, listen_address }
     }
 }
 
@@ -51,10 +51,12 @@ impl fmt::Display for Endpoint {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Endpoint::Configured(url) => f.write_str(url),
-            Endpoint::Requested { scheme, host, own } => match own.filter(|own| is_own_without_port(host, *own)) {
-                Some(own) => write!(f, "{scheme}://{host}:{}", own.port()),
-                None => write!(f, "{scheme}://{host}"),
-            },
+            Endpoint::Requested { scheme, host, listen_address } => {
+                match listen_address.filter(|listen_address| is_service_host_without_port(host, *listen_address)) {
+                    Some(listen_address) => write!(f, "{scheme}://{host}:{}", listen_address.port()),
+                    None => write!(f, "{scheme}://{host}"),
+                }
+            }
         }
     }
 }
@@ -63,7 +65,7 @@ impl fmt::Display for Endpoint {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RouterPort(pub u16);
 
-fn own_address(request: &Request<Bytes>, defaults: &Defaults) -> Option<SocketAddr> {
+fn service_address(request: &Request<Bytes>, defaults: &Defaults) -> Option<SocketAddr> {
     let mut address = defaults.address?;
     if let Some(RouterPort(port)) = request.extensions().get() {
         address.set_port(*port);
@@ -78,17 +80,17 @@ pub fn transport<B>(request: &Request<B>) -> Transport {
 }
 
 /// The value that the first proxy on the way received.
-fn forwarded(request: &Request<Bytes>, name: HeaderName) -> Option<&str> {
-    let all = request.headers().get(name)?.to_str().ok()?;
-    let first = all.split(',').next()?.trim();
+fn first_forwarded_value(request: &Request<Bytes>, name: HeaderName) -> Option<&str> {
+    let values = request.headers().get(name)?.to_str().ok()?;
+    let first = values.split(',').next()?.trim();
     (!first.is_empty()).then_some(first)
 }
 
 /// Whether `host` is the address of the service without its port, not a proxy with a port of its own.
-fn is_own_without_port(host: &str, own: SocketAddr) -> bool {
+fn is_service_host_without_port(host: &str, listen_address: SocketAddr) -> bool {
     let address = host.trim_start_matches('[').trim_end_matches(']');
     let address = address.parse::<IpAddr>();
-    host == "localhost" || address.is_ok_and(|it| it.is_loopback() || it == own.ip())
+    host == "localhost" || address.is_ok_and(|it| it.is_loopback() || it == listen_address.ip())
 }
 
 fn host(request: &Request<Bytes>) -> &str {

@@ -7,7 +7,7 @@ use zonemq_queue::time::Seconds;
 
 use crate::limits;
 
-/// An error as AWS words it.
+/// An error with AWS's code and message.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Error {
     pub(crate) code: ErrorCode,
@@ -165,8 +165,8 @@ impl Error {
     /// Like [`queue_does_not_exist`](Self::queue_does_not_exist), but lists the first few regions and accounts that
     /// have a queue of that name.
     pub(crate) fn queue_is_elsewhere(others: &[zonemq_queue::ids::QueueKey]) -> Error {
-        const NAMED: usize = 3;
-        let locations = others.iter().take(NAMED);
+        const MAX_LISTED: usize = 3;
+        let locations = others.iter().take(MAX_LISTED);
         let locations = locations.map(|it| format!("region {} of account {}", it.region, it.account));
         let locations = locations.collect::<Vec<_>>().join(", and in ");
         let mut error = Error::queue_does_not_exist();
@@ -221,7 +221,7 @@ pub(crate) enum Subject {
     Queue(String),
     /// A redrive policy as received, and in the short form that AWS repeats if the dead-letter queue does not permit
     /// it.
-    RedrivePolicy { text: String, in_short: String },
+    RedrivePolicy { text: String, short_form: String },
     /// The label of a permission.
     Label(String),
 }
@@ -236,9 +236,9 @@ impl Subject {
         }
     }
 
-    fn redrive_policy_in_short(&self) -> &str {
+    fn redrive_policy_short_form(&self) -> &str {
         match self {
-            Subject::RedrivePolicy { in_short, .. } => in_short,
+            Subject::RedrivePolicy { short_form, .. } => short_form,
             _ => "",
         }
     }
@@ -257,8 +257,8 @@ impl Subject {
 }
 
 fn queue_name_exists(attribute: &str) -> Error {
-    let sentence = format!("A queue already exists with the same name and a different value for attribute {attribute}");
-    Error::new(ErrorCode::QueueNameExists, sentence)
+    let message = format!("A queue already exists with the same name and a different value for attribute {attribute}");
+    Error::new(ErrorCode::QueueNameExists, message)
 }
 
 /// Translates errors of the replicated state into those of SQS.
@@ -266,7 +266,7 @@ fn queue_name_exists(attribute: &str) -> Error {
 pub(crate) fn refused(error: CommandError, subject: &Subject) -> Error {
     let invalid_handle = |reason: &str| Error::invalid_value(subject.value(), "ReceiptHandle", reason);
     let invalid_redrive_policy = |reason: &str| Error::invalid_value(subject.value(), "RedrivePolicy", reason);
-    let invalid = |sentence: &str| Error::invalid_parameter(sentence);
+    let invalid = |message: &str| Error::invalid_parameter(message);
     let invalid_label = |reason: &str| Error::invalid_value(subject.value(), "Label", reason);
     match error {
         CommandError::QueueDoesNotExist => Error::queue_does_not_exist(),
@@ -287,7 +287,7 @@ pub(crate) fn refused(error: CommandError, subject: &Subject) -> Error {
             invalid_redrive_policy("Dead-letter queue must be same type of queue as the source..")
         }
         CommandError::DeadLetterQueueNotAllowed => Error::invalid_value(
-            subject.redrive_policy_in_short(),
+            subject.redrive_policy_short_form(),
             "RedrivePolicy",
             "The value for the dead-letter queue's RedriveAllowPolicy attribute prevents you from \
              completing this request.",
@@ -372,7 +372,7 @@ pub(crate) fn refused(error: CommandError, subject: &Subject) -> Error {
 /// Like [`refused`], for an entry of a batch. There AWS uses shorter messages, and a single code for
 /// invalid receipt handles.
 pub(crate) fn refused_entry(error: CommandError, subject: &Subject) -> Error {
-    let sentence = match error {
+    let message = match error {
         CommandError::ReceiptHandleHasExpired => "The receipt handle has expired".to_owned(),
         CommandError::MessageDoesNotExist => {
             "Message does not exist or is not available for visibility timeout change".to_owned()
@@ -382,7 +382,7 @@ pub(crate) fn refused_entry(error: CommandError, subject: &Subject) -> Error {
         }
         other => return refused(other, subject),
     };
-    Error::new(ErrorCode::ReceiptHandleIsInvalid, sentence)
+    Error::new(ErrorCode::ReceiptHandleIsInvalid, message)
 }
 
 /// KMS's own error, which SQS passes on.
@@ -407,9 +407,9 @@ fn purge_in_progress(queue_name: &str) -> Error {
 
 /// A message exceeds the limit of its queue or of SQS.
 pub(crate) fn message_too_long(limit_bytes: usize, subject: &Subject) -> Error {
-    let verdict = if *subject == Subject::BatchEntry { "cannot be validated" } else { "are invalid" };
+    let complaint = if *subject == Subject::BatchEntry { "cannot be validated" } else { "are invalid" };
     Error::invalid_parameter(format!(
-        "One or more parameters {verdict}. Reason: Message must be shorter than {limit_bytes} \
+        "One or more parameters {complaint}. Reason: Message must be shorter than {limit_bytes} \
          bytes."
     ))
 }

@@ -1,5 +1,5 @@
-//! Limits the JSON that clients can have parsed. A parsed value takes up to a hundred times the memory of its text: the 7
-//! bytes of `{"":0},` become a node of a B-tree. So the values are counted first, which takes no memory.
+//! Limits the number of values in JSON from clients. A parsed value takes up to a hundred times the memory of its text:
+//! the 7 bytes of `{"":0},` become a node of a B-tree. So the values are counted before parsing, which needs no memory.
 
 use serde::Deserialize;
 

@@ -68,7 +68,7 @@ fn update_with_length(sum: &mut Md5, part: &[u8]) {
 
 impl Md5Sum {
     fn digits(self) -> [u8; 32] {
-        let digit = |half: u8| half + if half < 10 { b'0' } else { b'a' - 10 };
+        let digit = |nibble: u8| nibble + if nibble < 10 { b'0' } else { b'a' - 10 };
         let mut digits = [0; 32];
         for (pair, byte) in digits.as_chunks_mut().0.iter_mut().zip(self.0) {
             *pair = [digit(byte >> 4), digit(byte & 0xf)];

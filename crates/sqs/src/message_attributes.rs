@@ -107,7 +107,7 @@ pub(crate) fn trace_header(mut system_attributes: MessageAttributes) -> Option<S
 }
 
 fn check_name(name: &str) -> Result<(), Error> {
-    let complaint = if name.is_empty() {
+    let message = if name.is_empty() {
         "The request must contain non-empty message (user) attribute names."
     } else if name.len() > limits::ATTRIBUTE_NAME_BYTES {
         "Message (user) attribute name must be shorter than 256 bytes."
@@ -126,7 +126,7 @@ fn check_name(name: &str) -> Result<(), Error> {
     } else {
         return Ok(());
     };
-    Err(Error::invalid_parameter(complaint))
+    Err(Error::invalid_parameter(message))
 }
 
 fn has_prefix_in_any_case(name: &str, prefix: &str) -> bool {
@@ -179,7 +179,7 @@ impl AttributeInput<'_> {
                  following supported type prefixes: Binary, Number, String."
             ))
         })?;
-        if is_filled(self.string_list_values.as_ref()) || is_filled(self.binary_list_values.as_ref()) {
+        if is_non_empty(self.string_list_values.as_ref()) || is_non_empty(self.binary_list_values.as_ref()) {
             return Err(Error::new(
                 ErrorCode::UnsupportedOperation,
                 "Message attribute list values in SendMessage operation are not supported.",
@@ -220,7 +220,7 @@ impl AttributeInput<'_> {
     }
 }
 
-fn is_filled(list: Option<&Vec<IgnoredAny>>) -> bool {
+fn is_non_empty(list: Option<&Vec<IgnoredAny>>) -> bool {
     list.is_some_and(|list| !list.is_empty())
 }
 

@@ -1,4 +1,5 @@
-//! Reads the name of a request's operation without decoding the request, for those who only pass it on or count it.
+//! Reads the name of a request's operation without decoding the request, for callers that only forward or count
+//! requests.
 
 use std::borrow::Cow;
 
@@ -10,8 +11,9 @@ use crate::shared::signed_service;
 
 const TARGET_OF_SQS: &str = "AmazonSQS.";
 
-/// The operation that a request names: the last part of `X-Amz-Target`, or else the parameter `Action` in its URL or form.
-/// Returns `None` if it names none, or several different ones. The name need not be that of a known operation.
+/// The operation that a request names: the last part of `X-Amz-Target`, or else the parameter `Action` in its URL or
+/// form. Returns `None` if the request names no operation, or several different operations. The operation may be
+/// unknown.
 pub fn named_operation(request: &Request<Bytes>) -> Option<Cow<'_, str>> {
     if let Some(target) = request.headers().get(TARGET) {
         return target.to_str().ok()?.rsplit('.').next().map(Cow::Borrowed);

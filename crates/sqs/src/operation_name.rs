@@ -59,7 +59,7 @@ operations!(
 
 impl OperationName {
     /// Whether the operation's input has a `QueueUrl`.
-    pub(crate) fn is_about_a_queue_url(self) -> bool {
+    pub(crate) fn takes_queue_url(self) -> bool {
         match self {
             OperationName::CancelMessageMoveTask
             | OperationName::CreateQueue

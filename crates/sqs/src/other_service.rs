@@ -10,7 +10,7 @@ use crate::protocol::json::TARGET;
 use crate::protocol::query::write_text;
 use crate::protocol::{OutcomeCode, REQUEST_ID, content_type};
 
-const SENTENCE: &str = "This server is zonemq, which has only SQS, SNS and GetCallerIdentity of STS: set another \
+const REFUSAL: &str = "This server is zonemq, which has only SQS, SNS and GetCallerIdentity of STS: set another \
                         endpoint for other services, for example with AWS_ENDPOINT_URL_S3, or start zonemq \
                         with --other-services ministack, or --other-services URL. In the image \
                         zonemq-localstack, add the service to the variable SERVICES.";
@@ -31,14 +31,14 @@ enum ErrorForm {
 }
 
 impl OtherService {
-    /// Recognizes a request whose signature or target names another service. Call this only for requests that are no
+    /// Recognizes a request whose signature or target names another service. Call this only for requests that call no
     /// operation of this server.
     pub fn of(request: &Request<Bytes>) -> Option<OtherService> {
         ErrorForm::of(request).map(OtherService)
     }
 
-    /// Whether the headers of a request prove that it is for another service. This is never so for STS and CloudWatch,
-    /// since zonemq implements some of their operations.
+    /// Whether the headers of a request prove that it is for another service. The result is always `false` for STS and
+    /// CloudWatch, since zonemq implements some of their operations.
     pub fn is_certain(head: &Request<Bytes>) -> bool {
         let query = head.uri().query().unwrap_or_default();
         let has_action = query.split('&').any(|it| it.starts_with("Action="));
@@ -46,10 +46,10 @@ impl OtherService {
             Some("sqs" | "sns" | "zonemq" | "sts" | "monitoring") => false,
             Some(_) => true,
             None if head.headers().contains_key(TARGET) => ErrorForm::of(head).is_some(),
-            None if has_old_signature_of_s3(head) => true,
+            None if has_s3_signature_v2(head) => true,
             // S3 without a signature.
             None => match *head.method() {
-                Method::OPTIONS => !has_action && !may_be_our_preflight(head),
+                Method::OPTIONS => !has_action && !may_be_sqs_or_sns_preflight(head),
                 Method::PUT | Method::DELETE => true,
                 Method::GET | Method::HEAD => !has_action && head.uri().path() != "/",
                 Method::POST => content_type(head).is_some_and(|it| it.starts_with("multipart/form-data")),
@@ -60,10 +60,10 @@ impl OtherService {
 
     /// Whether a request has a signature that shows its service.
     pub fn is_signed(head: &Request<Bytes>) -> bool {
-        signed_service(head).is_some() || has_old_signature_of_s3(head)
+        signed_service(head).is_some() || has_s3_signature_v2(head)
     }
 
-    /// Whether a request is for STS. Those that assume a role with a web identity have no signature.
+    /// Whether a request is for STS. Requests that assume a role with a web identity have no signature.
     pub fn is_sts(request: &Request<Bytes>) -> bool {
         let mut parameters = request.body().split(|byte| *byte == b'&');
         signed_service(request)
@@ -73,7 +73,7 @@ impl OtherService {
     /// The response that refuses the request.
     pub fn into_response(self, request_id: &str) -> Response<Bytes> {
         let OtherService(form) = self;
-        let mut response = form.response(StatusCode::BAD_REQUEST, form.code(), SENTENCE);
+        let mut response = form.response(StatusCode::BAD_REQUEST, form.code(), REFUSAL);
         if let Ok(request_id) = HeaderValue::from_str(request_id) {
             response.headers_mut().insert(REQUEST_ID, request_id);
         }
@@ -93,33 +93,38 @@ fn header<'r>(head: &'r Request<Bytes>, name: &str) -> &'r str {
 
 /// Whether a request has an S3 signature of version 2, with which boto3 presigns URLs by default. A version 2 signature
 /// for SQS differs in having the parameter `SignatureVersion`.
-fn has_old_signature_of_s3(head: &Request<Bytes>) -> bool {
-    let has = |name| head.uri().query().unwrap_or_default().split('&').any(|it| it.starts_with(name));
-    (has("AWSAccessKeyId=") && has("Expires=") && !has("SignatureVersion=") && !has("Action="))
-        || (header(head, "authorization").starts_with("AWS ") && head.method() != Method::POST && !has("Action="))
+fn has_s3_signature_v2(head: &Request<Bytes>) -> bool {
+    let has_parameter = |name| head.uri().query().unwrap_or_default().split('&').any(|it| it.starts_with(name));
+    (has_parameter("AWSAccessKeyId=")
+        && has_parameter("Expires=")
+        && !has_parameter("SignatureVersion=")
+        && !has_parameter("Action="))
+        || (header(head, "authorization").starts_with("AWS ")
+            && head.method() != Method::POST
+            && !has_parameter("Action="))
 }
 
 /// Whether a CORS preflight may be for SQS or SNS, whose requests go to the root or to the URL of a queue.
-fn may_be_our_preflight(head: &Request<Bytes>) -> bool {
+fn may_be_sqs_or_sns_preflight(head: &Request<Bytes>) -> bool {
     let first = head.uri().path().split('/').nth(1).unwrap_or_default();
-    let is_ours = first == "queue"
+    let is_sqs_or_sns = first == "queue"
         || first.bytes().all(|it| it.is_ascii_digit())
         || header(head, "access-control-request-headers").contains("x-amz-target");
-    is_ours && ["GET", "POST"].contains(&header(head, "access-control-request-method"))
+    is_sqs_or_sns && ["GET", "POST"].contains(&header(head, "access-control-request-method"))
 }
 
 impl ErrorForm {
     fn of(request: &Request<Bytes>) -> Option<ErrorForm> {
         let target = request.headers().get(TARGET).map(HeaderValue::as_bytes);
         let is_foreign = |target: &[u8]| {
-            let is_ours = target.starts_with(b"AmazonSQS") || target.starts_with(b"AmazonSNS");
-            target.contains(&b'.') && !is_ours
+            let is_sqs_or_sns = target.starts_with(b"AmazonSQS") || target.starts_with(b"AmazonSNS");
+            target.contains(&b'.') && !is_sqs_or_sns
         };
         let media_type = content_type(request).unwrap_or_default();
         Some(match signed_service(request) {
             Some("sqs" | "sns") => return None,
             None if !target.is_some_and(is_foreign) => return None,
-            // The content type is that of the user's object.
+            // The content type describes the user's object, not the protocol.
             Some("s3" | "s3express") => ErrorForm::S3,
             Some("ec2") => ErrorForm::Ec2,
             Some("route53" | "cloudfront") => ErrorForm::Query,

@@ -15,15 +15,15 @@ pub(crate) struct Page<T> {
     /// Only elements after this one.
     pub(crate) after: Option<T>,
     /// Whether the request sets a page size. Only then does the response contain a `NextToken`.
-    pub(crate) size_is_named: bool,
+    pub(crate) has_page_size: bool,
 }
 
 impl<T> Page<T> {
-    /// `element` parses the text from which [`token`] was made, and returns nothing if it is invalid.
+    /// `parse_position` parses the text from which [`token`] was made, and returns nothing if it is invalid.
     pub(crate) fn of(
         max_results: Option<Integer>,
         next_token: Option<&Text<'_>>,
-        element: impl FnOnce(&str) -> Option<T>,
+        parse_position: impl FnOnce(&str) -> Option<T>,
     ) -> Result<Page<T>, Error> {
         let limit = match max_results {
             Some(max_results) => {
@@ -35,11 +35,11 @@ impl<T> Page<T> {
             .map(|token| {
                 let text = BASE64.decode(token).ok();
                 text.and_then(|bytes| String::from_utf8(bytes).ok())
-                    .and_then(|text| element(&text))
+                    .and_then(|text| parse_position(&text))
                     .ok_or_else(|| Error::invalid_value(token, "NextToken", "The token does not belong to this list."))
             })
             .transpose()?;
-        Ok(Page { limit: u16::try_from(limit).unwrap_or(u16::MAX), after, size_is_named: max_results.is_some() })
+        Ok(Page { limit: u16::try_from(limit).unwrap_or(u16::MAX), after, has_page_size: max_results.is_some() })
     }
 }
 

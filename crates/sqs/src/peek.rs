@@ -58,17 +58,17 @@ impl Peek {
         let input: QueueInput<'_> = Protocol::Json.read(&as_json).map_err(failed)?;
         let queue_url = input.queue_url.as_ref();
         let mut caller = Caller::of(request, true, defaults, &Identity::Unverified);
-        // The path is that of this operation, not of a queue.
+        // The path names this operation, not a queue.
         caller.path = "";
-        let is_on = |name| {
+        let is_enabled = |name| {
             let value = parameters.get(name);
             value.is_some_and(|it| it == "1" || it.eq_ignore_ascii_case("true"))
         };
         Ok(Peek {
             is_region_open: in_path.is_none() && is_region_open(queue_url, &caller),
             queue: in_path.map_or_else(|| queue_of(queue_url, &caller).map_err(failed), Ok)?,
-            shows_in_flight: is_on("ShowInvisible"),
-            shows_delayed: is_on("ShowDelayed"),
+            shows_in_flight: is_enabled("ShowInvisible"),
+            shows_delayed: is_enabled("ShowDelayed"),
             protocol,
             selection: Selection::all(&caller),
         })
@@ -92,12 +92,12 @@ impl Peek {
         self.document(&output, request_id).map(|document| {
             let document = String::from_utf8_lossy(&document);
             let element = self.element(&placeholder);
-            let mut around: Vec<String> = document.split(&element).map(str::to_owned).collect();
-            let end = around.pop();
+            let mut separators: Vec<String> = document.split(&element).map(str::to_owned).collect();
+            let end = separators.pop();
             let numbered = messages.into_iter().zip(states).enumerate();
             let written = numbered.map(move |(number, (message, state))| {
                 let message = self.message(message, state);
-                around[number.min(1)].clone() + &self.element(&message)
+                separators[number.min(1)].clone() + &self.element(&message)
             });
             written.chain(end).map(Bytes::from)
         })

@@ -76,17 +76,19 @@ struct Address<'u> {
 
 impl<'u> Address<'u> {
     fn of(queue_url: Option<&'u str>, caller: &Caller<'u>) -> Result<Address<'u>, Error> {
-        let own = |name| Address { region: None, account: caller.account, name };
-        let of_emulator = |url| {
+        let in_own_account = |name| Address { region: None, account: caller.account, name };
+        let from_emulator_url = |url| {
             let name = name_in_emulator_url(url).filter(|_| caller.is_for_tests);
-            name.map(own)
+            name.map(in_own_account)
         };
         match queue_url {
-            Some(name) if is_queue_name(name) => Ok(own(name)),
-            // A URL that cannot belong to a queue counts as that of a missing queue.
-            Some(url) => Address::in_url(url).or_else(|| of_emulator(url)).ok_or_else(Error::queue_does_not_exist),
+            Some(name) if is_queue_name(name) => Ok(in_own_account(name)),
+            // A URL that cannot belong to a queue is reported as a missing queue.
+            Some(url) => {
+                Address::in_url(url).or_else(|| from_emulator_url(url)).ok_or_else(Error::queue_does_not_exist)
+            }
             None => Address::in_path(caller.path)
-                .or_else(|| of_emulator(caller.path))
+                .or_else(|| from_emulator_url(caller.path))
                 .ok_or_else(|| Error::missing("QueueUrl")),
         }
     }

@@ -26,7 +26,7 @@ impl Text<'_> {
     }
 
     /// The text as a slice of the body if it was borrowed from there, otherwise as a copy.
-    pub(crate) fn into_part_of(self, body: &Bytes) -> Bytes {
+    pub(crate) fn into_slice_of(self, body: &Bytes) -> Bytes {
         match self.0 {
             Cow::Borrowed(text) if body.as_ptr_range().contains(&text.as_ptr()) => body.slice_ref(text.as_bytes()),
             text => Bytes::from(text.into_owned()),
@@ -62,18 +62,18 @@ pub(crate) fn split_last_segment(text: &str) -> Option<(&str, &str)> {
 pub(crate) struct Integer(pub(crate) i64);
 
 impl Integer {
-    /// The number, if it is between `least` and `most`.
-    pub(crate) fn within(self, least: u32, most: u32, parameter: &str, reason: &str) -> Result<u32, Error> {
+    /// The number, if it is between `min` and `max`.
+    pub(crate) fn within(self, min: u32, max: u32, parameter: &str, reason: &str) -> Result<u32, Error> {
         u32::try_from(self.0)
             .ok()
-            .filter(|number| (least..=most).contains(number))
+            .filter(|number| (min..=max).contains(number))
             .ok_or_else(|| Error::invalid_value(self.0, parameter, reason))
     }
 
-    /// Like [`within`](Self::within), with `sentence` as the error message.
-    pub(crate) fn within_or(self, least: u32, most: u32, sentence: &str) -> Result<u32, Error> {
-        let within = self.within(least, most, "", "");
-        within.map_err(|_| Error::invalid_parameter(sentence))
+    /// Like [`within`](Self::within), with `message` as the error message.
+    pub(crate) fn within_or_message(self, min: u32, max: u32, message: &str) -> Result<u32, Error> {
+        let within = self.within(min, max, "", "");
+        within.map_err(|_| Error::invalid_parameter(message))
     }
 }
 

@@ -24,11 +24,11 @@ impl Channels {
 }
 
 impl State {
-    /// For each channel that has items, the number of the last one plus one.
+    /// For each channel that has items, the number of its last item plus one.
     pub fn channel_ends(&self) -> BTreeMap<GroupId, u64> {
         let channels = self.channels.outgoing.iter();
-        let used = channels.filter(|(_, it)| it.first() < it.next);
-        used.map(|(to, it)| (*to, it.next)).collect()
+        let non_empty = channels.filter(|(_, it)| it.first() < it.next);
+        non_empty.map(|(to, it)| (*to, it.next)).collect()
     }
 
     /// Like [`channel_ends`](Self::channel_ends), but only for the channels that have messages for these message groups

@@ -54,11 +54,11 @@ impl<'s> InChannel<'s> {
 
     /// The queues that the message is for.
     pub fn destinations(self) -> impl Iterator<Item = &'s QueueKey> {
-        let (one, many) = match self.message {
+        let (transfer_target, subscribers) = match self.message {
             Message::Transfer(transfer) => (Some(&*transfer.to), &[][..]),
             Message::Published(_, recipients) => (None, recipients),
         };
-        one.into_iter().chain(many.iter().map(|it| &*it.queue))
+        transfer_target.into_iter().chain(subscribers.iter().map(|it| &*it.queue))
     }
 
     /// Whether the message has left this queue, or is for it.
@@ -82,8 +82,8 @@ impl<'s> InChannel<'s> {
 }
 
 impl State {
-    /// The messages in all outgoing channels of this group. A message that has already arrived is among them until it is
-    /// acknowledged.
+    /// The messages in all outgoing channels of this group. A message that has already arrived is among them until it
+    /// is acknowledged.
     pub fn in_channels(&self) -> impl Iterator<Item = InChannel<'_>> {
         self.channels.items().filter_map(InChannel::of)
     }

@@ -82,12 +82,12 @@ impl Item {
 
     /// The queues that the message is for.
     pub(crate) fn destinations(&self) -> impl Iterator<Item = &Arc<QueueKey>> {
-        let (one, many) = match &self.kind {
+        let (transfer_target, subscribers) = match &self.kind {
             Kind::DeadLetter(it) | Kind::Moved(it, _) => (Some(&it.to), &[][..]),
             Kind::Published(_, recipients) => (None, &recipients[..]),
             Kind::Copy(_) => (None, &[][..]),
         };
-        one.into_iter().chain(many.iter().map(|it| &it.queue))
+        transfer_target.into_iter().chain(subscribers.iter().map(|it| &it.queue))
     }
 
     /// The message group of the message, or an empty string if it has none.

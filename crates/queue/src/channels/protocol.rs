@@ -48,8 +48,8 @@ pub enum GroupCommand {
     SetSpreading(Spreading),
     /// Like `SetSpreading`, but ignored if a choice has been made. A node proposes it from its options.
     InitSpreading(Spreading),
-    /// At the home of a queue: spreads the queue, unless it is spread already. Fails if the queue cannot be spread, or if
-    /// a channel has no room for its settings.
+    /// At the home of a queue: spreads the queue, unless it is spread already. Fails if the queue cannot be spread, or
+    /// if a channel has no room for its settings.
     Spread(QueueKey),
     /// Ends the hand-over of a spread FIFO queue. The leader of the queue's home proposes it once the home has had no
     /// messages of other owners for five minutes.
@@ -89,9 +89,11 @@ pub struct Delivery<C = Content> {
     pub to: GroupId,
     /// The rules of the sending group. The receiving group first raises its rules version to this one.
     pub rules: RulesVersion,
-    /// The number of the first item. All earlier ones were taken, or their refusal is in the log of the sending group.
+    /// The number of the first item. All earlier items were accepted, or their refusal is in the log of the sending
+    /// group.
     pub first: u64,
-    /// The items with their contents. A message has no content if no node can read it, and is then refused. Items that change a spread queue have no content.
+    /// The items with their contents. A message has no content if no node can read it, and is then refused. Items that
+    /// change a spread queue have no content.
     pub items: Vec<(Arc<Item>, Option<C>)>,
 }
 
@@ -113,12 +115,12 @@ impl<C> Delivery<C> {
         self.items.iter().map(|(item, _)| item.size_bytes()).sum()
     }
 
-    /// Keeps the first items, up to and including the one with which the delivery reaches `bytes`.
-    pub fn truncate(&mut self, bytes: usize) {
-        let mut before = 0;
+    /// Keeps the first items, up to and including the one with which the delivery reaches `target_bytes`.
+    pub fn truncate(&mut self, target_bytes: usize) {
+        let mut earlier_bytes = 0;
         self.items.retain(|(item, _)| {
-            let is_kept = before < bytes;
-            before += item.size_bytes();
+            let is_kept = earlier_bytes < target_bytes;
+            earlier_bytes += item.size_bytes();
             is_kept
         });
     }
@@ -159,7 +161,7 @@ pub struct Acknowledgement {
     pub refused: Vec<Refusal>,
 }
 
-/// Says that a queue did not take an item.
+/// Reports that a queue did not accept an item.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(from = "(u64, u64)", into = "(u64, u64)")]
 pub struct Refusal {
@@ -184,10 +186,10 @@ pub(super) enum Reason {
 }
 
 impl From<(u64, u64)> for Refusal {
-    fn from((item, both): (u64, u64)) -> Refusal {
-        #[expect(clippy::cast_possible_truncation, reason = "these are its bits")]
-        let recipient = both as u32;
-        let reason = match both >> u32::BITS {
+    fn from((item, reason_and_recipient): (u64, u64)) -> Refusal {
+        #[expect(clippy::cast_possible_truncation, reason = "the low 32 bits are the recipient")]
+        let recipient = reason_and_recipient as u32;
+        let reason = match reason_and_recipient >> u32::BITS {
             1 => Reason::PassedOn,
             2 => Reason::Denied,
             3 => Reason::Duplicate,

@@ -1,8 +1,8 @@
 //! Commands that refer to a second queue: redrive policies, subscriptions and move tasks.
 //!
-//! A group can check only its own queues when it applies a command. So the dispatcher first asks the other groups to check
-//! theirs, without a log entry. Such a queue may be deleted before the command is applied. That does no harm, since it
-//! could just as well be deleted a moment afterwards.
+//! A group can check only its own queues when it applies a command. So the dispatcher first asks the other groups to
+//! check their queues, without a log entry. Such a queue may be deleted before the command is applied. That does no
+//! harm, since it could just as well be deleted a moment afterwards.
 //!
 //! The [glossary](crate#glossary) explains *partition*, *queue group*, *dispatcher*, *spread queue* and *stamp*.
 
@@ -33,8 +33,8 @@ impl Command {
         }
     }
 
-    /// The queues to which the command will let messages go: a dead-letter queue, a subscriber, or the destination of a
-    /// move.
+    /// The queues that the command names as targets for messages: a dead-letter queue, a subscriber, or the destination
+    /// of a move.
     pub fn referenced_queues(&self) -> Vec<&QueueKey> {
         match self {
             Command::CreateQueue { attributes: changes, .. } | Command::SetQueueAttributes { changes, .. } => {
@@ -66,7 +66,8 @@ impl Command {
 }
 
 impl State {
-    /// Checks, without a log entry, what a command requires of this group, wherever it will be applied.
+    /// Checks the preconditions of a command that depend on this group's state, whichever group will apply the command.
+    /// This needs no log entry.
     ///
     /// | command | result |
     /// |---|---|

@@ -27,7 +27,7 @@ impl State {
                 self.channels.group = *group;
                 self.channels.directory = directory.clone();
             }
-            GroupCommand::Acknowledge(answer) => self.acknowledge(answer, context),
+            GroupCommand::Acknowledge(acknowledgement) => self.acknowledge(acknowledgement, context),
             GroupCommand::QueueFound(queue) => self.channels.note_found(queue),
             GroupCommand::RequireKeys { from, to } => {
                 if self.channels.required_keys == *from {
@@ -51,8 +51,8 @@ impl State {
         Ok(Outcome::Done)
     }
 
-    /// Puts the directory into force in the cluster's own group. Existing queues and topics stay in this group. So do the
-    /// names of recently deleted queues, whose cooldown only this group knows.
+    /// Puts the directory into force in the cluster's own group. Existing queues and topics stay in this group. So do
+    /// the names of recently deleted queues, whose cooldown only this group knows.
     fn begin_directory(&mut self) {
         let Some(queue_groups) = self.members.finish_bootstrap() else {
             return;
@@ -90,8 +90,8 @@ impl State {
             && command.queue().is_some_and(|queue| self.is_guest(queue))
     }
 
-    /// Whether this is a ConfirmSubscription whose token this group knows. The token decides, whichever topic the request
-    /// names.
+    /// Whether this is a ConfirmSubscription whose token this group knows. The token decides, whichever topic the
+    /// request names.
     fn confirms_own_subscription(&self, command: &Command) -> bool {
         let token = command.confirmation_token();
         token.is_some_and(|token| self.cluster.rules.confirm_by_region() && self.topics.topic_of_token(token).is_some())
@@ -104,8 +104,8 @@ impl State {
 }
 
 impl Sending<ContentLocation> {
-    /// Wraps the outcome of a client's command in [`Outcome::Sending`] if its `events` show that it has appended items to
-    /// channels.
+    /// Wraps the outcome of a client's command in [`Outcome::Sending`] if its `events` show that it has appended items
+    /// to channels.
     pub(crate) fn wrap(
         outcome: Outcome<ContentLocation>,
         command: &Command,

@@ -1,8 +1,8 @@
 //! Chooses the channel for a message, so that the messages of a FIFO message group stay in order.
 //!
-//! A message begins in its *origin*: the group of its topic, or of the queue that it leaves. Most messages go to the *home*
-//! of their queue, and stay there. Those of a spread FIFO queue must reach the *owner* of their message group, in order.
-//! There are three ways:
+//! A message begins in its *origin*: the group of its topic, or of the queue that it leaves. Most messages go to the
+//! *home* of their queue, and stay there. The messages of a spread FIFO queue must reach the *owner* of their message
+//! group, in order. There are three ways:
 //!
 //! | way | channels | rules |
 //! |---|---|---|
@@ -10,8 +10,8 @@
 //! | passed on | origin to home, which declines it, then origin to owner | since 13 |
 //! | straight | origin to owner, or none if they are the same | since 13 |
 //!
-//! Each channel keeps its order. So a message can overtake an earlier one of its origin only by taking another way. These
-//! are the places where the earlier one can be, and what keeps the later one behind it:
+//! Each channel keeps its order. So a message can overtake an earlier one of its origin only by taking another way.
+//! The table lists where the earlier message can be, and what keeps the later message behind it:
 //!
 //! | case: the earlier message is | the later message |
 //! |---|---|
@@ -21,7 +21,7 @@
 //! | 4. in the channel from the home to the owner | does not go straight until the home has stopped forwarding, and the home forwards it too |
 //!
 //! Case 4 arises only in a cluster that has forwarded messages under rules 12. Under rules 13, an origin goes straight
-//! without waiting until the home has stopped forwarding, so an upgrade from rules 12 skips them if it can.
+//! without waiting until the home has stopped forwarding, so an upgrade from rules 12 skips rules 13 if it can.
 //!
 //! The [glossary](crate#glossary) explains the terms of this crate.
 
@@ -117,11 +117,11 @@ impl State {
         self.channels.is_full(next) || owner.is_some_and(|it| self.channels.is_full(it))
     }
 
-    /// Whether dead letters from `source` must wait, because `target` is a spread FIFO queue, and a full channel already
-    /// has messages for it. A channel that only other queues have filled does not count, so it takes the dead letters of
-    /// one more receive. A guest of `source` is itself the owner of its dead letters, so it waits only if its channel to
-    /// itself is full.
-    pub(crate) fn may_fill_owners(&self, source: &QueueKey, target: &QueueKey) -> bool {
+    /// Whether dead letters from `source` must wait, because `target` is a spread FIFO queue, and a full channel
+    /// already has messages for it. A channel that only other queues have filled does not count, so it takes the dead
+    /// letters of one more receive. A guest of `source` is itself the owner of its dead letters, so it waits only if
+    /// its channel to itself is full.
+    pub(crate) fn must_delay_dead_letters(&self, source: &QueueKey, target: &QueueKey) -> bool {
         let channels = &self.channels;
         let mut full = channels.outgoing.iter().filter(|(_, it)| it.is_full());
         full.any(|(to, _)| has_queue(&channels.ordered, *to, target))
@@ -129,7 +129,8 @@ impl State {
             && (!self.is_guest(source) || channels.is_full(channels.group))
     }
 
-    /// Whether this is a FIFO queue of which this group is not the home, and has no partition: not yet, or not any more.
+    /// Whether this is a FIFO queue of which this group is not the home, and has no partition: not yet, or not any
+    /// more.
     pub fn lacks_partition_of(&self, queue: &QueueKey) -> bool {
         queue.is_fifo() && !self.is_home_of(queue) && self.partitions.find(queue).is_err()
     }

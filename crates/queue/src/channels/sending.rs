@@ -30,11 +30,12 @@ impl State {
         context.events.push(Event::Appended { to, end });
     }
 
-    /// The next delivery to the group `to`, or `None` if no item waits. Items below the number `taken` are left out: the
-    /// leader knows that the receiver took them all, although the acknowledgement is not in this group's log yet.
-    pub fn next_delivery(&self, to: GroupId, taken: u64) -> Option<Delivery<ContentLocation>> {
+    /// The next delivery to the group `to`, or `None` if no item waits. Items below the number `accepted_below` are
+    /// left out: the leader knows that the receiver took them all, although the acknowledgement is not in this group's
+    /// log yet.
+    pub fn next_delivery(&self, to: GroupId, accepted_below: u64) -> Option<Delivery<ContentLocation>> {
         let channel = self.channels.outgoing.get(&to)?;
-        let first = channel.first().max(taken);
+        let first = channel.first().max(accepted_below);
         let mut bytes = 0;
         let mut items = Vec::new();
         // A group without disk space takes a delivery only if it has no messages. So if the first item is a change of a
@@ -77,14 +78,14 @@ impl State {
         missing.map(|queue| (queue, self.catalog.is_dead_letter_queue(queue)))
     }
 
-    /// The dead-letter queues of subscriptions that may get a published message when this acknowledgement is applied, each
-    /// with the topic.
+    /// The dead-letter queues of subscriptions that may get a published message when this acknowledgement is applied,
+    /// each with the topic.
     pub(crate) fn dead_letter_queues_for<'s>(
         &'s self,
-        answer: &'s Acknowledgement,
+        acknowledgement: &'s Acknowledgement,
     ) -> impl Iterator<Item = (&'s TopicKey, &'s QueueKey)> {
-        let channel = self.channels.outgoing.get(&answer.by);
-        answer.refused.iter().filter_map(move |refusal| {
+        let channel = self.channels.outgoing.get(&acknowledgement.by);
+        acknowledgement.refused.iter().filter_map(move |refusal| {
             let Kind::Published(published, recipients) = &channel?.items.get(&refusal.item)?.kind else {
                 return None;
             };
@@ -95,22 +96,22 @@ impl State {
     }
 
     /// Removes the acknowledged items from their channel. A repeated acknowledgement finds none, and so has no effect.
-    pub(super) fn acknowledge(&mut self, answer: &Acknowledgement, context: &mut Context<'_>) {
+    pub(super) fn acknowledge(&mut self, acknowledgement: &Acknowledgement, context: &mut Context<'_>) {
         let mut fan_out = FanOut::after(0);
-        while let Some((number, item)) = self.channels.remove_before(answer.by, answer.end) {
-            let refused = &answer.refused[answer.refused.partition_point(|it| it.item < number)..];
+        while let Some((number, item)) = self.channels.remove_before(acknowledgement.by, acknowledgement.end) {
+            let refused = &acknowledgement.refused[acknowledgement.refused.partition_point(|it| it.item < number)..];
             let refused = &refused[..refused.partition_point(|it| it.item == number)];
-            self.settle(&item, refused, &mut fan_out, context);
+            self.complete_item(&item, refused, &mut fan_out, context);
         }
         if self.channels.len() == 0 {
-            self.channels.purged_below = PagedMap::default();
+            self.channels.first_key_after_purge = PagedMap::default();
         }
     }
 
     /// Completes an acknowledged item. A message that was passed on goes to its owner. A refused message returns to its
     /// queue or, if it was published, goes to the dead-letter queue of its subscription. It is dropped if that is not
     /// possible.
-    fn settle(&mut self, item: &Item, refused: &[Refusal], fan_out: &mut FanOut, context: &mut Context<'_>) {
+    fn complete_item(&mut self, item: &Item, refused: &[Refusal], fan_out: &mut FanOut, context: &mut Context<'_>) {
         let owner = |state: &State| state.directory().owner_of(item.group());
         match &item.kind {
             Kind::Copy(_) => {}
@@ -132,8 +133,8 @@ impl State {
                 }
             }
             Kind::Published(published, recipients) => {
-                let not_taken: BTreeSet<u32> = refused.iter().map(|it| it.recipient).collect();
-                for (_, to) in (0..).zip(recipients).filter(|(at, _)| !not_taken.contains(at)) {
+                let refused_recipients: BTreeSet<u32> = refused.iter().map(|it| it.recipient).collect();
+                for (_, to) in (0..).zip(recipients).filter(|(at, _)| !refused_recipients.contains(at)) {
                     fan_out.note_taken(to);
                 }
                 for refusal in refused {
@@ -167,8 +168,8 @@ impl State {
     /// Returns a refused message to its position, unless its queue was purged or deleted since it left.
     fn put_back(&mut self, transfer: &Transfer, context: &mut Context<'_>) {
         let now = self.clock.now();
-        let purged_below = self.channels.purged_below.get(&transfer.from_id);
-        if purged_below.is_none_or(|first| transfer.message.key() >= *first)
+        let first_key_after_purge = self.channels.first_key_after_purge.get(&transfer.from_id);
+        if first_key_after_purge.is_none_or(|first| transfer.message.key() >= *first)
             && let Ok(partition) = self.maintained_partition(&transfer.from, context)
             && partition.queue == transfer.from_id
         {

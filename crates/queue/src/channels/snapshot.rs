@@ -69,7 +69,7 @@ impl Channels {
             std::iter::once(head).chain(items.map(move |(_, item)| ChannelsPart::Item(to, item)))
         });
         let incoming = self.incoming.into_iter();
-        let purged = self.purged_below.into_iter();
+        let purged = self.first_key_after_purge.into_iter();
         directory
             .into_iter()
             .chain(pinned_names)
@@ -101,7 +101,7 @@ impl Channels {
             ChannelsPart::Incoming(from, channel) => drop(self.incoming.insert(from, channel)),
             ChannelsPart::RequiredKeys(revision) => self.required_keys = revision,
             ChannelsPart::Missing(queue) => drop(self.missing.insert(queue)),
-            ChannelsPart::PurgedBelow(queue, first) => drop(self.purged_below.insert(queue, first)),
+            ChannelsPart::PurgedBelow(queue, first) => drop(self.first_key_after_purge.insert(queue, first)),
         }
         Some(())
     }

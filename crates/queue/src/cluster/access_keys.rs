@@ -1,8 +1,9 @@
 //! Access keys of clients, and secrets of the cluster itself, such as the key that signs notifications.
 //!
-//! The state holds these secrets only in encrypted form. It uses envelope encryption: each secret is encrypted ("sealed")
-//! with one data key, and the data key is stored here encrypted ("wrapped") by the cluster key, which is not in the
-//! state. A new cluster key only adds another wrapped copy of the data key, so the secrets need not be encrypted again.
+//! The state holds these secrets only in encrypted form. It uses envelope encryption: each secret is encrypted
+//! ("sealed") with one data key, and the data key is stored here encrypted ("wrapped") by the cluster key, which is not
+//! in the state. A new cluster key only adds another wrapped copy of the data key, so the secrets need not be encrypted
+//! again.
 //!
 //! The [glossary](crate#glossary) explains *notification*, *queue group*, *queue time* and *rules*.
 
@@ -58,7 +59,7 @@ pub enum AccessKeyCommand {
     Delete { id: String },
     /// Returns an access key.
     Get { id: String },
-    /// Sets the wrapped data key, unless there is one. Returns the one in use.
+    /// Sets the wrapped data key, unless one is set already. Returns the wrapped keys that are in use.
     InitWrappedKey {
         /// The data key, wrapped by the cluster key.
         wrapped_key: Vec<u8>,
@@ -67,7 +68,8 @@ pub enum AccessKeyCommand {
     AddWrappedKey { wrapped_key: Vec<u8> },
     /// Makes nodes require signatures, unless they are configured otherwise.
     RequireSignatures,
-    /// Sets a secret of the cluster, unless there is one of this name. Returns the one in use. Since rules 6.
+    /// Sets a secret of the cluster, unless a secret of this name exists. Returns the secret that is in use. Since
+    /// rules 6.
     InitSecret {
         /// The purpose of the secret.
         name: String,
@@ -174,8 +176,8 @@ impl AccessKeys {
         self.keys.iter().map(|(id, key)| (id.as_str(), key.as_ref()))
     }
 
-    /// The number of successful commands that could change access keys or secrets, counted since rules 11. A queue group
-    /// uses it to tell an outdated copy of the access keys from a current one.
+    /// The number of successful commands that could change access keys or secrets, counted since rules 11. A queue
+    /// group uses it to tell an outdated copy of the access keys from a current one.
     pub fn revision(&self) -> u64 {
         self.revision
     }
@@ -222,14 +224,14 @@ impl AccessKeys {
             }
             // Two nodes can propose a secret at the same time, and the first one wins.
             AccessKeyCommand::InitSecret { name, sealed } => {
-                let in_force = match self.secrets.get(name) {
+                let stored = match self.secrets.get(name) {
                     Some(earlier) => earlier,
                     None if self.secrets.len() >= MAX_SECRETS => {
                         return Err(AccessKeyError::TooManySecrets);
                     }
                     None => self.secrets.entry(name.clone()).or_insert(sealed.clone()),
                 };
-                return Ok(Outcome::Secret(in_force.clone()));
+                return Ok(Outcome::Secret(stored.clone()));
             }
             AccessKeyCommand::AddWrappedKey { wrapped_key } => {
                 if self.wrapped_keys.len() >= MAX_WRAPPED_KEYS {
@@ -268,14 +270,14 @@ impl AccessKeys {
     /// The parts for a snapshot, in order.
     pub(crate) fn into_parts(self) -> impl Iterator<Item = AccessKeysPart> + Send {
         let wrapped_keys = (!self.wrapped_keys.is_empty()).then_some(AccessKeysPart::WrappedKeys(self.wrapped_keys));
-        let requires = self.requires_signatures;
-        let requires = requires.then_some(AccessKeysPart::RequiresSignatures);
+        let signatures_part = self.requires_signatures;
+        let signatures_part = signatures_part.then_some(AccessKeysPart::RequiresSignatures);
         let keys = Arc::unwrap_or_clone(self.keys).into_iter();
         let secrets = self.secrets.into_iter();
         let policies = Arc::unwrap_or_clone(self.policies).into_iter();
         wrapped_keys
             .into_iter()
-            .chain(requires)
+            .chain(signatures_part)
             .chain(secrets.map(|(name, sealed)| AccessKeysPart::Secret(name, sealed)))
             .chain(keys.map(|(id, key)| AccessKeysPart::Key(id, key)))
             .chain(policies.map(|(id, policy)| AccessKeysPart::Policy(id, policy)))
@@ -298,16 +300,16 @@ impl AccessKeys {
                 Some(())
             }
             AccessKeysPart::Secret(name, sealed) => {
-                let before = self.secrets.insert(name, sealed);
-                before.is_none().then_some(())
+                let previous = self.secrets.insert(name, sealed);
+                previous.is_none().then_some(())
             }
             AccessKeysPart::Policy(id, policy) => {
-                let before = Arc::make_mut(&mut self.policies).insert(id, policy);
-                before.is_none().then_some(())
+                let previous = Arc::make_mut(&mut self.policies).insert(id, policy);
+                previous.is_none().then_some(())
             }
             AccessKeysPart::Key(id, key) => {
-                let before = Arc::make_mut(&mut self.keys).insert(id, key);
-                before.is_none().then_some(())
+                let previous = Arc::make_mut(&mut self.keys).insert(id, key);
+                previous.is_none().then_some(())
             }
         }
     }

@@ -77,9 +77,10 @@ pub enum MemberCommand {
         /// New roles by node id. `None` removes the node for good.
         wanted: Vec<(u64, Option<NodeRole>)>,
     },
-    /// Sets the [placement](Members::placement). The first one decides the number of queue groups. Since rules 9.
+    /// Sets the [placement](Members::placement). The first placement decides the number of queue groups. Since rules 9.
     Place {
-        /// The [revision](Members::revision) on which the placement is based. The command fails if there is a newer one.
+        /// The [revision](Members::revision) on which the placement is based. The command fails if there is a newer
+        /// one.
         revision: u64,
         placement: Placement,
     },
@@ -115,7 +116,7 @@ pub enum MemberError {
     /// No voter would be left.
     #[error("no voter would be left")]
     NoVoter,
-    /// The voters of queue groups must stay the same until all of these are bootstrapped.
+    /// The voters of queue groups must stay the same until all queue groups are bootstrapped.
     #[error("the queue groups are being bootstrapped, which needs all nodes: start those that are down, and try again")]
     Bootstrapping,
     /// The placement changes the number of groups, or leaves one without known voters.
@@ -158,7 +159,8 @@ impl MembersPart {
 }
 
 impl Members {
-    /// The members of a restored cluster: its nodes are not recorded yet, but its queue groups exist with this placement.
+    /// The members of a restored cluster: its nodes are not recorded yet, but its queue groups exist with this
+    /// placement.
     pub(crate) fn placing(placement: Placement) -> Members {
         Members { placement, ..Members::default() }
     }
@@ -202,8 +204,8 @@ impl Members {
     /// Up to 1,000 removed nodes, highest ids first. Ids that were skipped by the initial nodes count as removed.
     pub fn removed(&self) -> impl Iterator<Item = u64> {
         let ids = (1..=self.last_id).rev();
-        let gone = ids.filter(|node| !self.nodes.contains_key(node));
-        gone.take(MAX_REMOVED)
+        let removed_ids = ids.filter(|node| !self.nodes.contains_key(node));
+        removed_ids.take(MAX_REMOVED)
     }
 
     pub(crate) fn apply(&mut self, command: &MemberCommand) -> Result<Outcome<ContentLocation>, MemberError> {
@@ -245,8 +247,8 @@ impl Members {
         if !self.are_known() {
             return Err(MemberError::NotBootstrapped);
         }
-        let known = self.nodes.iter().find(|(_, member)| member.disk == Some(disk));
-        if let Some((id, _)) = known {
+        let existing = self.nodes.iter().find(|(_, member)| member.disk == Some(disk));
+        if let Some((id, _)) = existing {
             return Ok(Outcome::Member(*id));
         }
         if self.nodes.len() >= MAX_MEMBERS {
@@ -285,9 +287,9 @@ impl Members {
             0 => (1..=MAX_QUEUE_GROUPS as usize).contains(&placement.len()),
             groups => placement.len() == groups,
         };
-        let are_known =
+        let has_known_voters =
             |voters: &Vec<u64>| !voters.is_empty() && voters.iter().all(|node| self.nodes.contains_key(node));
-        if !has_valid_length || !placement.iter().all(are_known) {
+        if !has_valid_length || !placement.iter().all(has_known_voters) {
             return Err(MemberError::InvalidPlacement);
         }
         self.is_bootstrapping = self.placement.is_empty();
@@ -324,8 +326,8 @@ impl Members {
                 Some(())
             }
             MembersPart::Member(node, member) => {
-                let before = self.nodes.insert(node, member);
-                before.is_none().then_some(())
+                let previous = self.nodes.insert(node, member);
+                previous.is_none().then_some(())
             }
             MembersPart::Placement { placement, is_bootstrapping } => {
                 self.placement = placement;

@@ -1,5 +1,5 @@
-//! The members of a Raft group, and how the group continues after a recovery. Nodes report these types, and the tools of
-//! operators plan with them.
+//! The members of a Raft group, and how the group continues after a recovery. Nodes report these types, and the tools
+//! of operators plan with them.
 //!
 //! The [glossary](crate#glossary) explains *recovery*.
 
@@ -61,9 +61,9 @@ impl GroupMembers {
 
     /// The role of a node.
     pub fn standing(&self, node: u64) -> Option<MemberStanding> {
-        let votes = |voters: &BTreeSet<u64>| voters.contains(&node);
-        let (before, after) = (self.voters.first(), self.voters.last());
-        match (before.is_some_and(votes), after.is_some_and(votes)) {
+        let has_node = |voters: &BTreeSet<u64>| voters.contains(&node);
+        let (old_voters, new_voters) = (self.voters.first(), self.voters.last());
+        match (old_voters.is_some_and(has_node), new_voters.is_some_and(has_node)) {
             (true, true) => Some(MemberStanding::Voter),
             (false, true) => Some(MemberStanding::Incoming),
             (true, false) => Some(MemberStanding::Outgoing),
@@ -73,11 +73,11 @@ impl GroupMembers {
 
     /// Whether the nodes for which `is_counted` is true are a majority of each set of voters.
     pub fn is_majority(&self, is_counted: impl Fn(u64) -> bool) -> bool {
-        let decides = |voters: &BTreeSet<u64>| {
+        let has_majority = |voters: &BTreeSet<u64>| {
             let counted = voters.iter().filter(|node| is_counted(**node));
             counted.count() * 2 > voters.len()
         };
-        self.voters.iter().all(decides)
+        self.voters.iter().all(has_majority)
     }
 }
 

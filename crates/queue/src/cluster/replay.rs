@@ -2,8 +2,8 @@
 //! entries.
 //!
 //! A log cannot be converted when it is opened: a starting node does not know which of its entries are committed, and a
-//! lagging follower gets old entries from its leader long after its start. So the state machine applies each entry under the
-//! rules of its time. `tests/replay` pins the results.
+//! lagging follower gets old entries from its leader long after its start. So the state machine applies each entry
+//! under the rules of its time. `tests/replay` pins the results.
 //!
 //! The [glossary](crate#glossary) explains the terms of this crate.
 
@@ -21,7 +21,7 @@ impl RulesVersion {
     }
 
     /// Whether a new delay of a FIFO queue applies to messages that are already delayed.
-    pub(crate) fn delay_waiting_messages(self) -> bool {
+    pub(crate) fn applies_new_delay_to_delayed_messages(self) -> bool {
         self.0 >= 8
     }
 
@@ -73,7 +73,7 @@ impl RulesVersion {
     }
 
     /// Whether there is room for a session for each long poll.
-    pub(crate) fn supports_whole_long_polls(self) -> bool {
+    pub(crate) fn has_session_per_long_poll(self) -> bool {
         self.0 >= 11
     }
 
@@ -95,7 +95,7 @@ impl RulesVersion {
     }
 
     /// Whether a dead letter in a standard queue records when it arrived there.
-    pub(crate) fn keep_time_of_move(self) -> bool {
+    pub(crate) fn records_dead_letter_arrival(self) -> bool {
         self.0 >= 14
     }
 

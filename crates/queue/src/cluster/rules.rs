@@ -5,7 +5,8 @@
 //! every node supports the next version. Code whose behavior differs between versions asks the methods of
 //! [`RulesVersion`].
 //!
-//! No request is served under rules below [`RulesVersion::OLDEST_SERVED`], so only this crate knows those: see `replay.rs`.
+//! No request is served under rules below [`RulesVersion::OLDEST_SERVED`], so those older versions matter only when
+//! this crate replays old entries: see `replay.rs`.
 //!
 //! | rules | what changes | first release |
 //! |---|---|---|
@@ -66,8 +67,8 @@ impl RulesVersion {
         RulesVersion(self.0.saturating_add(1))
     }
 
-    /// The next version on the way from this one to `goal`. Rules 13 are skipped if possible, because the switch from 12
-    /// to 13 can reorder FIFO messages.
+    /// The next version on the way from this one to `goal`. Rules 13 are skipped if possible, because the switch from
+    /// 12 to 13 can reorder FIFO messages.
     #[must_use]
     pub fn step_towards(self, goal: RulesVersion) -> RulesVersion {
         if self.0 == 12 && goal.0 >= 14 { RulesVersion(14) } else { self.next() }
@@ -128,8 +129,8 @@ pub struct Cluster {
 impl Cluster {
     /// Records the build of a node.
     pub(crate) fn register(&mut self, node: u64, build: &Build, now: Millis) {
-        let known = self.nodes.get(&node);
-        if known.is_none_or(|known| known.build != *build) {
+        let registered = self.nodes.get(&node);
+        if registered.is_none_or(|registered| registered.build != *build) {
             let build = build.clone();
             self.nodes.insert(node, RegisteredBuild { build, since: now });
         }
@@ -143,8 +144,8 @@ impl Cluster {
         }
     }
 
-    /// The next step towards the [oldest rules that are served](RulesVersion::OLDEST_SERVED), if these are not in force.
-    /// This step must not wait for all voters, since no request to remove a dead voter is served before it.
+    /// The next step towards the [oldest rules that are served](RulesVersion::OLDEST_SERVED), if the current rules are
+    /// older. This step must not wait for all voters, since no request to remove a dead voter is served before it.
     pub fn step_to_served_rules(&self) -> Option<RulesVersion> {
         let goal = RulesVersion::OLDEST_SERVED;
         (self.rules < goal).then(|| self.rules.step_towards(goal))
@@ -154,11 +155,11 @@ impl Cluster {
     /// support that version, or has not registered its build.
     pub fn holding_back<'v>(&self, voters: impl IntoIterator<Item = &'v u64>) -> impl Iterator<Item = u64> {
         let next = self.rules.next();
-        let knows = move |node: &u64| {
+        let supports_next = move |node: &u64| {
             let registered = self.nodes.get(node);
             registered.is_some_and(|registered| registered.build.knows >= next)
         };
-        voters.into_iter().copied().filter(move |node| !knows(node))
+        voters.into_iter().copied().filter(move |node| !supports_next(node))
     }
 }
 

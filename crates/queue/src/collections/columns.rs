@@ -1,10 +1,10 @@
 //! An immutable table of integers, compressed by frame-of-reference encoding with bit packing, as in column stores.
 //!
-//! Each column stores its minimum once, as the *base*. Each row then stores only its difference from the base, in as many
-//! bits as the largest difference needs. For example, the values 1000, 1003 and 1005 become the base 1000 and the
-//! differences 0, 3 and 5, in 3 bits each. A constant column takes only its base, and a column of zeros takes no words at
-//! all. All rows of a column have the same width, so any cell can be read without decoding the others, and it is always
-//! exactly the number that was stored.
+//! Each column stores its minimum once, as the *base*. Each row then stores only its difference from the base, in as
+//! many bits as the largest difference needs. For example, the values 1000, 1003 and 1005 become the base 1000 and the
+//! differences 0, 3 and 5, in 3 bits each. A constant column takes only its base, and a column of zeros takes no words
+//! at all. All rows of a column have the same width, so any cell can be read without decoding the others, and it is
+//! always exactly the number that was stored.
 
 use super::memory::allocation_bytes;
 
@@ -34,11 +34,11 @@ fn set_bits(mut bits: u32) -> impl Iterator<Item = usize> {
 impl<const N: usize> Columns<N> {
     pub(crate) fn new(rows: &[[u64; N]]) -> Self {
         const { assert!(N <= 32) };
-        let mut any = [0; N];
+        let mut column_bits = [0; N];
         for row in rows {
-            any.iter_mut().zip(row).for_each(|(any, it)| *any |= it);
+            column_bits.iter_mut().zip(row).for_each(|(bits, it)| *bits |= it);
         }
-        let used = (0..N).fold(0, |used, at| used | u32::from(any[at] != 0) << at);
+        let used = (0..N).fold(0, |used, at| used | u32::from(column_bits[at] != 0) << at);
         let mut bases = [0; N];
         let mut widths = [0; N];
         let mut bits = 0;
@@ -53,22 +53,22 @@ impl<const N: usize> Columns<N> {
         let mut words = Vec::with_capacity(bits.div_ceil(64));
         words.extend(set_bits(used).map(|column| bases[column]));
         let mut word = 0;
-        let mut filled = 0;
+        let mut filled_bits = 0;
         for column in set_bits(used).filter(|column| widths[*column] > 0) {
             let width = u32::from(widths[column]);
             for row in rows {
                 let value = row[column].wrapping_sub(bases[column]);
-                word |= value << filled;
-                filled += width;
-                if filled >= 64 {
+                word |= value << filled_bits;
+                filled_bits += width;
+                if filled_bits >= 64 {
                     words.push(word);
-                    filled -= 64;
+                    filled_bits -= 64;
                     // The high bits of the value that did not fit begin the next word.
-                    word = value.checked_shr(width - filled).unwrap_or(0);
+                    word = value.checked_shr(width - filled_bits).unwrap_or(0);
                 }
             }
         }
-        if filled > 0 {
+        if filled_bits > 0 {
             words.push(word);
         }
         debug_assert_eq!(words.len(), bits.div_ceil(64), "all bits are stored");
@@ -86,9 +86,9 @@ impl<const N: usize> Columns<N> {
             (0, 0)
         } else {
             let base = self.words[(self.used & ((1 << column) - 1)).count_ones() as usize];
-            let before = self.widths[..column].iter().map(|it| usize::from(*it));
-            let before = before.sum::<usize>() * usize::from(self.rows);
-            (base, self.first_bit() + before)
+            let bits_before = self.widths[..column].iter().map(|it| usize::from(*it));
+            let bits_before = bits_before.sum::<usize>() * usize::from(self.rows);
+            (base, self.first_bit() + bits_before)
         };
         let width = self.widths[column];
         move |row| base.wrapping_add(self.read(start, row, width))

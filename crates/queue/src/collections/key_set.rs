@@ -1,5 +1,5 @@
-//! An ordered set of message keys, stored as a sparse bitmap. Messages get consecutive keys, so 64 of them share a word,
-//! and a million consecutive keys take about 250 KB. Only words with a bit set are stored.
+//! An ordered set of message keys, stored as a sparse bitmap. Messages get consecutive keys, so 64 of them share a
+//! word, and a million consecutive keys take about 250 KB. Only words with a bit set are stored.
 //!
 //! The words are grouped in pages of 64 (4,096 keys). For example, key 4,200 is bit 40 of word 1 on page 1. Pages are
 //! copy-on-write: a clone of the set shares them until one of the two changes a page.
@@ -11,14 +11,14 @@ use super::memory::{MemoryCounter, allocation_bytes, arc_bytes, tree_bytes};
 use super::paged_map::unshared;
 use crate::ids::MessageKey;
 
-/// The number of consecutive keys that share a word of a bitmap. A page of messages has as many.
+/// The number of consecutive keys that share a word of a bitmap. A page of messages covers the same number of keys.
 pub(crate) const KEYS_IN_A_WORD: u64 = 64;
 const WORDS_ON_A_PAGE: u64 = 64;
 
 /// An ordered set of message keys.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum KeySet {
-    /// At most one key, without a page: most message groups have no more.
+    /// At most one key, without a page: most message groups have at most one message.
     One(Option<MessageKey>),
     /// At least two keys. Boxed, because each message group has sets of its own.
     Paged(Box<PagedKeys>),
@@ -62,10 +62,10 @@ fn keys_on(number: u64, page: &Page) -> impl Iterator<Item = MessageKey> {
 
 /// The keys of a word, in order.
 pub(crate) fn keys_in(word: u64, bits: u64) -> impl Iterator<Item = MessageKey> {
-    let mut left = bits;
+    let mut remaining_bits = bits;
     std::iter::from_fn(move || {
-        let lowest = (left != 0).then(|| left.trailing_zeros())?;
-        left &= left - 1;
+        let lowest = (remaining_bits != 0).then(|| remaining_bits.trailing_zeros())?;
+        remaining_bits &= remaining_bits - 1;
         Some(MessageKey(word * KEYS_IN_A_WORD + u64::from(lowest)))
     })
 }
@@ -123,11 +123,11 @@ impl KeySet {
             KeySet::One(_) => false,
             KeySet::Paged(keys) => {
                 debug_assert!(keys.len >= 2, "a smaller set has no pages");
-                let was_there = keys.remove(key);
+                let was_present = keys.remove(key);
                 if keys.len == 1 {
                     *self = KeySet::One(keys.first());
                 }
-                was_there
+                was_present
             }
         }
     }

@@ -1,9 +1,9 @@
 //! An ordered map with cheap clones, by copy-on-write pages.
 //!
-//! A snapshot clones the whole state while no commands are applied, so it must not copy millions of entries. Entries are
-//! therefore stored in sorted pages of up to 64, like the leaves of a B+ tree, and a `BTreeMap` finds the page of a key.
-//! A clone copies only that map. The pages are behind `Arc`s, and a shared page is copied before it is changed, so a
-//! change is never visible in a clone. A full page is split in half, except that a key above all others begins a new
+//! A snapshot clones the whole state while no commands are applied, so it must not copy millions of entries. Entries
+//! are therefore stored in sorted pages of up to 64, like the leaves of a B+ tree, and a `BTreeMap` finds the page of a
+//! key. A clone copies only that map. The pages are behind `Arc`s, and a shared page is copied before it is changed, so
+//! a change is never visible in a clone. A full page is split in half, except that a key above all others begins a new
 //! page. An empty page is removed, and pages are never merged.
 
 use std::borrow::Borrow;
@@ -20,8 +20,8 @@ const MAX_PAGE_ENTRIES: usize = 64;
 /// An ordered map.
 #[derive(Clone, Debug)]
 pub(crate) struct PagedMap<K, V> {
-    /// The pages by start key. No key on a page is less than its start, and all keys on earlier pages are. No page is
-    /// empty.
+    /// The pages by start key. The keys on a page are at least its start key, and the keys on earlier pages are less.
+    /// No page is empty.
     pages: PagesByStart<K, V>,
     len: usize,
     /// The heap memory of the entries of all pages, including spare capacity.
@@ -42,8 +42,8 @@ fn find<K: Borrow<Q>, V, Q: Ord + ?Sized>(page: &Page<K, V>, key: &Q) -> Result<
     page.binary_search_by(|(other, _)| other.borrow().cmp(key))
 }
 
-/// Makes a page writable, by copying it if a clone shares it. The copy has the same capacity, so that the memory of a map
-/// does not depend on its clones.
+/// Makes a page writable, by copying it if a clone shares it. The copy has the same capacity, so that the memory of a
+/// map does not depend on its clones.
 pub(super) fn unshared<K: Clone, V: Clone>(page: &mut Arc<Page<K, V>>) -> &mut Page<K, V> {
     if Arc::strong_count(page) > 1 {
         let mut copy = Vec::with_capacity(page.capacity());
@@ -132,7 +132,7 @@ impl<K: Ord + Clone, V: Clone> PagedMap<K, V> {
     }
 
     /// The range of start keys in which the last page is the one that may hold `key`.
-    fn up_to<'q, Q: ?Sized>(&self, key: &'q Q) -> (Bound<&'q Q>, Bound<&'q Q>) {
+    fn search_range<'q, Q: ?Sized>(&self, key: &'q Q) -> (Bound<&'q Q>, Bound<&'q Q>) {
         // Most maps have one page, and names are expensive to compare.
         match self.pages.len() {
             1 => (Bound::Unbounded, Bound::Unbounded),
@@ -145,7 +145,7 @@ impl<K: Ord + Clone, V: Clone> PagedMap<K, V> {
     where
         K: Borrow<Q>,
     {
-        let (_, page) = self.pages.range::<Q, _>(self.up_to(key)).next_back()?;
+        let (_, page) = self.pages.range::<Q, _>(self.search_range(key)).next_back()?;
         let (key, value) = page.get(find(page, key).ok()?)?;
         Some((key, value))
     }
@@ -161,8 +161,8 @@ impl<K: Ord + Clone, V: Clone> PagedMap<K, V> {
     where
         K: Borrow<Q>,
     {
-        let to_here = self.up_to(key);
-        let (_, page) = self.pages.range_mut::<Q, _>(to_here).next_back()?;
+        let range = self.search_range(key);
+        let (_, page) = self.pages.range_mut::<Q, _>(range).next_back()?;
         let at = find(page, key).ok()?;
         let (_, value) = unshared(page).get_mut(at)?;
         Some(value)
@@ -199,8 +199,8 @@ impl<K: Ord + Clone, V: Clone> PagedMap<K, V> {
     where
         K: Borrow<Q>,
     {
-        let to_here = self.up_to(key);
-        let (start, page) = self.pages.range_mut::<Q, _>(to_here).next_back()?;
+        let range = self.search_range(key);
+        let (start, page) = self.pages.range_mut::<Q, _>(range).next_back()?;
         let at = find(page, key).ok()?;
         let page = unshared(page);
         let capacity = page.capacity();

@@ -76,8 +76,8 @@ pub enum Outcome<C = Content> {
     DeletedById(Vec<MessageId>),
 }
 
-/// The result of a client's command that has appended items to channels. The leader can hold the reply back for a while,
-/// until the items have arrived, so that the client usually finds their effect in the other Raft groups.
+/// The result of a client's command that has appended items to channels. The leader can hold the reply back for a
+/// while, until the items have arrived, so that the client usually finds their effect in the other Raft groups.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Sending<C = Content> {
     /// The outcome that the client receives.
@@ -99,8 +99,8 @@ impl<C> Outcome<C> {
     /// The sum of the sizes of the received messages.
     pub fn received_bytes(&self, size: fn(&C) -> usize) -> u64 {
         match self {
-            Outcome::Received(each) => each.iter().map(|it| size(&it.content) as u64).sum(),
-            Outcome::Notified(each) => each.iter().map(|it| size(&it.message.content) as u64).sum(),
+            Outcome::Received(messages) => messages.iter().map(|it| size(&it.content) as u64).sum(),
+            Outcome::Notified(notified) => notified.iter().map(|it| size(&it.message.content) as u64).sum(),
             Outcome::Sending(sending) => sending.outcome.received_bytes(size),
             _ => 0,
         }
@@ -132,7 +132,7 @@ impl Outcome<ContentLocation> {
     pub fn content_locations(&self) -> Vec<ContentLocation> {
         match self {
             Outcome::Received(messages) => messages.iter().map(|message| message.content).collect(),
-            Outcome::Notified(each) => each.iter().map(|it| it.message.content).collect(),
+            Outcome::Notified(notified) => notified.iter().map(|it| it.message.content).collect(),
             Outcome::Sending(sending) => sending.outcome.content_locations(),
             Outcome::Delivered(_)
             | Outcome::Exists
@@ -170,8 +170,9 @@ impl Outcome<ContentLocation> {
                     .filter_map(|(message, content)| Some(message.with_content(content?)))
                     .collect(),
             ),
-            Outcome::Notified(each) => Outcome::Notified(
-                each.into_iter()
+            Outcome::Notified(results) => Outcome::Notified(
+                results
+                    .into_iter()
                     .zip(contents)
                     .filter_map(|(it, content)| {
                         Some(Notified { message: it.message.with_content(content?), notification: it.notification })
@@ -182,7 +183,7 @@ impl Outcome<ContentLocation> {
                 outcome: sending.outcome.with_contents(contents),
                 ends: sending.ends,
             })),
-            Outcome::Delivered(answer) => Outcome::Delivered(answer),
+            Outcome::Delivered(acknowledgement) => Outcome::Delivered(acknowledgement),
             Outcome::Topic(outcome) => Outcome::Topic(outcome),
             Outcome::AccessKey(key) => Outcome::AccessKey(key),
             Outcome::WrappedKeys(keys) => Outcome::WrappedKeys(keys),
@@ -192,8 +193,8 @@ impl Outcome<ContentLocation> {
             Outcome::Done => Outcome::Done,
             Outcome::Queues { names, more } => Outcome::Queues { names, more },
             Outcome::Described(description) => Outcome::Described(description),
-            Outcome::Sent(each) => Outcome::Sent(each),
-            Outcome::Each(each) => Outcome::Each(each),
+            Outcome::Sent(results) => Outcome::Sent(results),
+            Outcome::Each(results) => Outcome::Each(results),
             Outcome::ClockAdvanced(now) => Outcome::ClockAdvanced(now),
             Outcome::Tags(tags) => Outcome::Tags(tags),
             Outcome::DeadLetterSourceQueues { queues, more } => Outcome::DeadLetterSourceQueues { queues, more },

@@ -34,7 +34,7 @@ impl Outcome {
                 Outcome::DeadLetterSourceQueues { queues, more },
                 Outcome::DeadLetterSourceQueues { queues: others, more: has_more },
             ) => *more |= has_more | merge(queues, others, limit, Clone::clone),
-            (Outcome::Topic(own), Outcome::Topic(other)) => match (&mut **own, *other) {
+            (Outcome::Topic(own_page), Outcome::Topic(other)) => match (&mut **own_page, *other) {
                 (TopicOutcome::Topics { names, more }, TopicOutcome::Topics { names: others, more: has_more }) => {
                     *more |= has_more | merge(names, others, limit, Clone::clone);
                 }
@@ -57,7 +57,7 @@ fn merge<T, K: Ord>(page: &mut Vec<T>, others: Vec<T>, limit: u16, key: impl Fn(
     page.sort_by_cached_key(&key);
     // A spread queue is listed by every group that has a partition of it.
     page.dedup_by_key(|it| key(it));
-    let is_longer = page.len() > limit.into();
+    let is_truncated = page.len() > limit.into();
     page.truncate(limit.into());
-    is_longer
+    is_truncated
 }

@@ -1,6 +1,6 @@
 //! ChangeMessageVisibility: hides a received message for longer, or makes it visible again.
 
-use super::delete::Lookup;
+use super::delete::HandleError;
 use super::visibility::Visibility;
 use super::{LONGEST_VISIBILITY, Messages, Order};
 use crate::cluster::rules::RulesVersion;
@@ -20,9 +20,9 @@ impl Messages {
         timeout: Seconds,
         rules: RulesVersion,
     ) -> Result<Option<Millis>, CommandError> {
-        let message = self.find(queue, handle).map_err(|lookup| match lookup {
-            Lookup::Gone => CommandError::MessageDoesNotExist,
-            Lookup::Forged | Lookup::Elsewhere => lookup.refusal(rules),
+        let message = self.find(queue, handle).map_err(|error| match error {
+            HandleError::Gone => CommandError::MessageDoesNotExist,
+            HandleError::Forged | HandleError::OfOtherQueue => error.refusal(rules),
         })?;
         if let Order::Fifo { .. } = self.order
             && !message.is_delivery_in_flight(handle)
@@ -37,7 +37,7 @@ impl Messages {
             return Err(CommandError::VisibilityBeyondLimit);
         }
         if timeout == Seconds(0) {
-            self.show(handle.message, rules);
+            self.make_visible(handle.message, rules);
             return Ok(None);
         }
         self.hide_until(handle.message, until, new_until);

@@ -49,11 +49,11 @@ impl State {
         let partition = self.partitions.find(key).ok()?;
         let policy = partition.attributes.redrive_policy.as_ref()?;
         let target = &policy.dead_letter_queue;
-        let takes_letters = match self.channels.other_group_of(target) {
-            Some(group) => self.channels.takes_dead_letters(group, target),
+        let is_available = match self.channels.other_group_of(target) {
+            Some(group) => self.channels.accepts_dead_letters(group, target),
             None => self.partitions.find(target).is_ok(),
         };
-        (takes_letters && target != key && !self.may_fill_owners(key, target))
+        (is_available && target != key && !self.must_delay_dead_letters(key, target))
             .then(|| (target.clone(), policy.max_receive_count))
     }
 

@@ -34,7 +34,8 @@ struct AcceptedKey {
     id: String,
 }
 
-/// The keys under which a new message may be a duplicate. It is looked up under both, and remembered under `own`.
+/// The keys under which a new message may be a duplicate. The message is looked up under both keys, and remembered
+/// under `own`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct DeduplicationKey {
     own: HashedKey,
@@ -223,8 +224,8 @@ impl Deduplication {
         number: SequenceNumber,
     ) -> SentMessage {
         let sent = SentMessage { id, sequence_number: Some(number) };
-        let known = self.find_key(now, &key.own);
-        assert!(known.is_none(), "a duplicate was accepted");
+        let duplicate = self.find_key(now, &key.own);
+        assert!(duplicate.is_none(), "a duplicate was accepted");
         let is_new = self.insert(now, key.own, id, number);
         assert!(is_new, "a sequence number is used once");
         sent

@@ -30,7 +30,7 @@ pub(super) enum Delay {
 impl Messages {
     /// Whether a change of the queue's delay also applies to messages that are already delayed.
     fn applies_new_delays(&self, rules: RulesVersion) -> bool {
-        matches!(self.order, Order::Fifo { .. }) && rules.delay_waiting_messages()
+        matches!(self.order, Order::Fifo { .. }) && rules.applies_new_delay_to_delayed_messages()
     }
 
     /// How a message that is sent now with this delay is hidden.
@@ -41,8 +41,8 @@ impl Messages {
         if is_injected(Bug::DelayIgnored) {
             Delay::None
         } else if self.applies_new_delays(rules) {
-            let waits = delay > Seconds(0) || is_behind_others();
-            if waits { Delay::OfQueue } else { Delay::None }
+            let is_delayed = delay > Seconds(0) || is_behind_others();
+            if is_delayed { Delay::OfQueue } else { Delay::None }
         } else if delay == Seconds(0) {
             Delay::None
         } else {
@@ -76,7 +76,7 @@ impl Messages {
         {
             message.set_group(shared);
         }
-        self.show(key, rules);
+        self.make_visible(key, rules);
     }
 
     /// Makes messages visible whose delay has ended, as far as the work budget of the batch allows.

@@ -15,21 +15,21 @@ use crate::state::Context;
 use crate::time::{Millis, Seconds};
 
 /// Why a receipt handle does not identify a message.
-pub(super) enum Lookup {
+pub(super) enum HandleError {
     /// The message was deleted or purged, or has expired.
     Gone,
     /// The queue never issued this handle.
     Forged,
     /// The handle belongs to another queue.
-    Elsewhere,
+    OfOtherQueue,
 }
 
-impl Lookup {
+impl HandleError {
     /// The error for a handle that this queue did not issue.
     pub(super) fn refusal(self, rules: RulesVersion) -> CommandError {
         match self {
-            Lookup::Elsewhere if rules.match_sqs_exactly() => CommandError::ReceiptHandleOfAnotherQueue,
-            Lookup::Gone | Lookup::Forged | Lookup::Elsewhere => CommandError::ReceiptHandleIsInvalid,
+            HandleError::OfOtherQueue if rules.match_sqs_exactly() => CommandError::ReceiptHandleOfAnotherQueue,
+            HandleError::Gone | HandleError::Forged | HandleError::OfOtherQueue => CommandError::ReceiptHandleIsInvalid,
         }
     }
 }
@@ -64,8 +64,8 @@ impl Messages {
                 Ok(())
             }
             // Deleting a message twice is not an error.
-            Err(Lookup::Gone) => Ok(()),
-            Err(lookup @ (Lookup::Forged | Lookup::Elsewhere)) => Err(lookup.refusal(rules)),
+            Err(HandleError::Gone) => Ok(()),
+            Err(error @ (HandleError::Forged | HandleError::OfOtherQueue)) => Err(error.refusal(rules)),
         }
     }
 
@@ -84,16 +84,16 @@ impl Messages {
     }
 
     /// The message that a receipt handle identifies.
-    pub(super) fn find(&self, queue: QueueId, handle: &ReceiptHandle) -> Result<Cow<'_, StoredMessage>, Lookup> {
+    pub(super) fn find(&self, queue: QueueId, handle: &ReceiptHandle) -> Result<Cow<'_, StoredMessage>, HandleError> {
         if handle.queue != queue {
-            return Err(Lookup::Elsewhere);
+            return Err(HandleError::OfOtherQueue);
         }
         if handle.message.0 >= self.next {
-            return Err(Lookup::Forged);
+            return Err(HandleError::Forged);
         }
-        let message = self.by_key.get(handle.message).ok_or(Lookup::Gone)?;
+        let message = self.by_key.get(handle.message).ok_or(HandleError::Gone)?;
         let was_issued = (1..=message.receive_count).contains(&handle.receive_count)
             && handle.token == identity::token(message.secret, handle.receive_count);
-        if was_issued { Ok(message) } else { Err(Lookup::Forged) }
+        if was_issued { Ok(message) } else { Err(HandleError::Forged) }
     }
 }

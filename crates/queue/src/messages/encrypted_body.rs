@@ -95,7 +95,7 @@ impl BodyDigests {
     }
 
     fn write(self, bytes: &mut Vec<u8>) {
-        let (which, digests) = match self {
+        let (digest_flags, digests) = match self {
             BodyDigests::V1 { fingerprint } => (fingerprint.is_some().into(), [fingerprint, None]),
             BodyDigests::V2 { sha256, fingerprint } => {
                 let sha256_bit = if sha256.is_some() { HAS_SHA256 } else { 0 };
@@ -103,25 +103,28 @@ impl BodyDigests {
                 (sha256_bit | fingerprint_bit, [sha256, fingerprint])
             }
         };
-        bytes.push(which);
+        bytes.push(digest_flags);
         bytes.extend(digests.into_iter().flatten().flatten());
     }
 
     /// Returns the digests and the remaining bytes.
     fn read(version: u8, bytes: &[u8]) -> Option<(BodyDigests, &[u8])> {
-        let (which, mut rest) = bytes.split_first()?;
-        let mut next = |is_there: bool| {
-            if !is_there {
+        let (digest_flags, mut rest) = bytes.split_first()?;
+        let mut next_digest = |is_present: bool| {
+            if !is_present {
                 return Some(None);
             }
-            let (digest, behind) = rest.split_first_chunk()?;
-            rest = behind;
+            let (digest, after_digest) = rest.split_first_chunk()?;
+            rest = after_digest;
             Some(Some(*digest))
         };
         let digests = if version == 1 {
-            BodyDigests::V1 { fingerprint: next(*which != 0)? }
+            BodyDigests::V1 { fingerprint: next_digest(*digest_flags != 0)? }
         } else {
-            BodyDigests::V2 { sha256: next(which & HAS_SHA256 != 0)?, fingerprint: next(which & HAS_FINGERPRINT != 0)? }
+            BodyDigests::V2 {
+                sha256: next_digest(digest_flags & HAS_SHA256 != 0)?,
+                fingerprint: next_digest(digest_flags & HAS_FINGERPRINT != 0)?,
+            }
         };
         Some((digests, rest))
     }
@@ -131,13 +134,13 @@ impl<'b> BodyHeader<'b> {
     /// Creates a header. The nonce takes as many of the random bits as it has room for.
     pub fn new(master_key: &'b str, data_key: u128, random: u128, digests: BodyDigests) -> BodyHeader<'b> {
         let mut nonce = [0; NONCE_BYTES];
-        let room = digests.nonce_bytes();
-        nonce[..room].copy_from_slice(&random.to_le_bytes()[..room]);
+        let nonce_length = digests.nonce_bytes();
+        nonce[..nonce_length].copy_from_slice(&random.to_le_bytes()[..nonce_length]);
         BodyHeader { master_key, data_key, nonce, digests }
     }
 
-    /// Encodes the header into a buffer with room for `text_bytes` of encrypted text and the tag. The name of the master
-    /// key is cut at 64 KiB, which no valid name reaches.
+    /// Encodes the header into a buffer with room for `text_bytes` of encrypted text and the tag. The name of the
+    /// master key is cut at 64 KiB, which no valid name reaches.
     pub fn write(&self, text_bytes: usize) -> Vec<u8> {
         let name = &self.master_key.as_bytes()[..self.master_key.len().min(u16::MAX.into())];
         let name_length = u16::try_from(name.len()).unwrap_or(u16::MAX);
@@ -165,9 +168,9 @@ impl<'b> EncryptedBody<'b> {
         let (name, rest) = rest.split_at_checked(u16::from_le_bytes(*name_length).into())?;
         let (data_key, rest) = rest.split_first_chunk()?;
         let nonce_bytes = if version == 1 { NONCE_BYTES_OF_VERSION_1 } else { NONCE_BYTES };
-        let (written, rest) = rest.split_at_checked(nonce_bytes)?;
+        let (stored_nonce, rest) = rest.split_at_checked(nonce_bytes)?;
         let mut nonce = [0; NONCE_BYTES];
-        nonce[..nonce_bytes].copy_from_slice(written);
+        nonce[..nonce_bytes].copy_from_slice(stored_nonce);
         let (digests, encrypted) = BodyDigests::read(version, rest)?;
         let header = BodyHeader {
             master_key: std::str::from_utf8(name).ok()?,

@@ -1,7 +1,7 @@
 //! The order in which messages of a standard queue are received, including fair queues.
 //!
-//! This is nearly the order of arrival: a message that becomes visible again returns to its old position, but after three
-//! deliveries it goes to the back.
+//! This is nearly the order of arrival: a message that becomes visible again returns to its old position, but after
+//! three deliveries it goes to the back.
 //!
 //! *Fair queues*, as in SQS, keep one tenant (a message group) from delaying the others. A group becomes *noisy* when a
 //! receive leaves it with visible messages, at least 30 messages in flight, and more than a tenth of all messages in
@@ -60,8 +60,8 @@ struct Group {
 
 impl Group {
     fn first(&self) -> Option<(Position, MessageKey)> {
-        let own = self.visible.first().map(|key| (Position::of(key), key));
-        own.into_iter().chain(self.back.first()).min()
+        let original = self.visible.first().map(|key| (Position::of(key), key));
+        original.into_iter().chain(self.back.first()).min()
     }
 
     /// Adds a visible message. Returns whether it was not in the group before.
@@ -141,9 +141,9 @@ impl FairOrder {
             && until <= now
         {
             self.noisy_until.pop_first();
-            let sent = self.groups.get(&name).map(|group| group.last_sent_at);
-            debug_assert!(sent.is_some(), "a noisy group exists");
-            match sent.map(|sent| sent + QUIET_AFTER) {
+            let last_sent_at = self.groups.get(&name).map(|group| group.last_sent_at);
+            debug_assert!(last_sent_at.is_some(), "a noisy group exists");
+            match last_sent_at.map(|last_sent_at| last_sent_at + QUIET_AFTER) {
                 // A message was sent to the group in the meantime, so it stays noisy for longer.
                 Some(later) if later > now => {
                     self.noisy_until.insert((later, name.clone()));
@@ -244,17 +244,17 @@ impl FairOrder {
         let Some(name) = group else {
             return;
         };
-        let all = self.in_flight;
-        let mut turned_noisy = None;
+        let total_in_flight = self.in_flight;
+        let mut newly_noisy_until = None;
         self.edit(name, |group| {
             group.in_flight += 1;
-            let is_noisy = group.in_flight >= NOISY_IN_FLIGHT && group.in_flight * NOISY_SHARE > all;
+            let is_noisy = group.in_flight >= NOISY_IN_FLIGHT && group.in_flight * NOISY_SHARE > total_in_flight;
             if is_noisy && group.noisy_until.is_none() && group.first().is_some() {
-                turned_noisy = Some(group.last_sent_at + QUIET_AFTER);
-                group.noisy_until = turned_noisy;
+                newly_noisy_until = Some(group.last_sent_at + QUIET_AFTER);
+                group.noisy_until = newly_noisy_until;
             }
         });
-        if let Some(until) = turned_noisy {
+        if let Some(until) = newly_noisy_until {
             self.noisy_until.insert((until, Arc::clone(name)));
         }
     }
@@ -313,7 +313,7 @@ impl FairOrder {
     }
 
     /// The data of each message group that a snapshot must store besides the messages.
-    pub(crate) fn into_memories(self) -> impl Iterator<Item = (Arc<str>, GroupMemory)> + Send {
+    pub(crate) fn into_group_records(self) -> impl Iterator<Item = (Arc<str>, GroupMemory)> + Send {
         self.groups.into_iter().map(|(name, group)| {
             let memory = GroupMemory { last_sent_at: group.last_sent_at, noisy_until: group.noisy_until };
             (name, memory)
@@ -321,7 +321,7 @@ impl FairOrder {
     }
 
     /// Restores a group from a snapshot. Must be called before its messages are restored.
-    pub(crate) fn restore_memory(&mut self, name: Arc<str>, memory: GroupMemory) {
+    pub(crate) fn restore_group(&mut self, name: Arc<str>, memory: GroupMemory) {
         let group = Group { last_sent_at: memory.last_sent_at, noisy_until: memory.noisy_until, ..Group::default() };
         self.groups.insert(name, group);
     }

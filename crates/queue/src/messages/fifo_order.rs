@@ -57,7 +57,7 @@ pub(crate) struct FifoOrder {
     /// Groups whose first message is visible, by the position of that message.
     unlocked: PagedMap<Position, Arc<str>>,
     /// Positions of visible messages that were delivered before. The position of all others follows from their key.
-    returned: PagedMap<MessageKey, Position>,
+    requeued_positions: PagedMap<MessageKey, Position>,
     /// The number of delayed messages of each group.
     delayed: Counts<Arc<str>>,
     visible: u64,
@@ -79,7 +79,7 @@ impl FifoOrder {
         self.memory.bytes()
             + self.groups.memory_bytes()
             + self.unlocked.memory_bytes()
-            + self.returned.memory_bytes()
+            + self.requeued_positions.memory_bytes()
             + self.delayed.memory_bytes()
     }
 
@@ -114,18 +114,18 @@ impl FifoOrder {
 
     /// Updates the count for a message of the group that becomes delayed (`change` is 1), or stops being delayed (-1).
     pub(crate) fn count_delayed(&mut self, group: Arc<str>, change: i64) {
-        let name = arc_bytes(group.len());
-        let groups = self.delayed.len();
+        let name_bytes = arc_bytes(group.len());
+        let groups_before = self.delayed.len();
         self.delayed.change(Some(group), change);
-        self.memory.replace(groups * name, self.delayed.len() * name);
+        self.memory.replace(groups_before * name_bytes, self.delayed.len() * name_bytes);
     }
 
-    /// Makes a message visible: it is new, its delay has ended, or its visibility timeout has. Returns whether this
-    /// made its group available.
+    /// Makes a message visible: it is new, its delay has ended, or its visibility timeout has ended. Returns whether
+    /// this made its group available.
     pub(crate) fn show(&mut self, position: Position, key: MessageKey, group: Arc<str>) -> bool {
         self.visible += 1;
         if position != Position::of(key) {
-            self.returned.insert(key, position);
+            self.requeued_positions.insert(key, position);
         }
         self.edit(group, |members| {
             members.in_flight.remove(key);
@@ -144,7 +144,7 @@ impl FifoOrder {
             }
         });
         // The old position is dropped last, because `edit` needs it to find the group in `unlocked`.
-        self.returned.remove(&key);
+        self.requeued_positions.remove(&key);
     }
 
     /// Removes a message. Returns whether this made its group available.
@@ -155,13 +155,13 @@ impl FifoOrder {
             members.in_flight.remove(key);
         });
         self.visible -= u64::from(was_visible);
-        self.returned.remove(&key);
+        self.requeued_positions.remove(&key);
         unlocked
     }
 
     fn position(&self, key: MessageKey) -> Position {
-        let returned = self.returned.get(&key);
-        returned.copied().unwrap_or(Position::of(key))
+        let requeued_positions = self.requeued_positions.get(&key);
+        requeued_positions.copied().unwrap_or(Position::of(key))
     }
 
     /// Applies `change` to a group, and updates its entry in `unlocked`. Returns whether this made the group available.

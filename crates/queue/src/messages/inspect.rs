@@ -27,8 +27,8 @@ impl Messages {
             Order::Fifo { order, .. } => order.first().next(),
         };
         first.and_then(|key| self.by_key.view(key)).map_or(0, |first| {
-            let each = u64::from(first.content().length).max(self.content_bytes() / self.len());
-            each * self.visible().min(max_messages)
+            let bytes_per_message = u64::from(first.content().length).max(self.content_bytes() / self.len());
+            bytes_per_message * self.visible().min(max_messages)
         })
     }
 
@@ -70,7 +70,7 @@ impl Messages {
             matches!(self.order, Order::Standard(_)) && message.own_deliveries() >= RECEIVES_BEFORE_REQUEUE
         };
         let mut messages = self.by_key.iter().map(|(_, it)| it.read()).enumerate();
-        let (_, message) = messages.find(|(passed, it)| *passed == MAX_POISON_MESSAGES || !is_poison(it))?;
+        let (_, message) = messages.find(|(skipped, it)| *skipped == MAX_POISON_MESSAGES || !is_poison(it))?;
         let moved_at = message.history().and_then(DeadLetterHistory::moved_at);
         Some(moved_at.unwrap_or(message.sent_at))
     }

@@ -39,11 +39,11 @@ impl Messages {
         &self,
         received: Vec<ReceivedMessage<ContentLocation>>,
     ) -> Outcome<ContentLocation> {
-        let notification_of = |message: &ReceivedMessage<ContentLocation>| {
+        let has_notification = |message: &ReceivedMessage<ContentLocation>| {
             let stored = self.by_key.get(message.receipt_handle.message);
             stored.is_some_and(|stored| stored.notification().is_some())
         };
-        if received.iter().any(notification_of) {
+        if received.iter().any(has_notification) {
             Outcome::Notified(self.notified(received))
         } else {
             Outcome::Received(received)

@@ -90,8 +90,8 @@ impl Optional {
         self.details().is_some() && self.fields().is_none() && self.notification().is_none()
     }
 
-    /// Chooses the layout for decoded fields. Equal fields always get the same layout, so that a restored message equals
-    /// its original.
+    /// Chooses the layout for decoded fields. Equal fields always get the same layout, so that a restored message
+    /// equals its original.
     fn of_fields(fields: OptionalFields) -> Self {
         if fields.dead_letter_source.is_none() && fields.dead_letter_id.is_none() {
             return fields.group.map_or_else(Optional::empty, Optional::Group);
@@ -181,7 +181,7 @@ impl Optional {
     }
 
     /// Drops the notification and the history, which are not encoded with the message.
-    pub(super) fn keep_encoded(&mut self) {
+    pub(super) fn drop_unencoded_fields(&mut self) {
         if self.details().is_some() {
             *self = Optional::of_fields(self.fields().cloned().unwrap_or_default());
         }

@@ -28,8 +28,8 @@ pub(crate) struct ReceiveResult {
 
 impl Messages {
     /// Receives up to `max` messages and hides them until `now + timeout`. Their contents together stay within
-    /// `max_bytes`, unless the first one alone is larger. Messages that were already received `max_receive_count` times are
-    /// removed as dead letters instead.
+    /// `max_bytes`, unless the first one alone is larger. Messages that were already received `max_receive_count` times
+    /// are removed as dead letters instead.
     pub(crate) fn receive(
         &mut self,
         queue: QueueId,
@@ -81,10 +81,10 @@ impl Messages {
 
     /// Whether a message has reached the `maxReceiveCount` of the redrive policy, and must become a dead letter.
     fn has_max_receives(&self, key: MessageKey, max_receive_count: Option<u32>) -> bool {
-        let early = u32::from(is_injected(Bug::DeadLetterTooEarly));
-        max_receive_count.is_some_and(|most| {
+        let injected_offset = u32::from(is_injected(Bug::DeadLetterTooEarly));
+        max_receive_count.is_some_and(|max_count| {
             let deliveries = self.by_key.get(key).map_or(0, |it| it.own_deliveries());
-            deliveries >= most.saturating_sub(early)
+            deliveries >= max_count.saturating_sub(injected_offset)
         })
     }
 
@@ -94,13 +94,13 @@ impl Messages {
         match &self.order {
             Order::Standard(order) => order.first().map(|(_, key)| key).into_iter().collect(),
             Order::Fifo { order, .. } => {
-                let mut left = wanted;
+                let mut remaining = wanted;
                 let dead_letters = limit(Limit::DeadLettersInAReceive, DEAD_LETTERS_PER_RECEIVE);
                 let keys = order.first().take(wanted + dead_letters);
                 // Messages that will become dead letters do not count towards `wanted`.
                 let is_wanted = |key: &MessageKey| {
-                    let is_wanted = left > 0;
-                    left -= usize::from(is_wanted && !self.has_max_receives(*key, max_receive_count));
+                    let is_wanted = remaining > 0;
+                    remaining -= usize::from(is_wanted && !self.has_max_receives(*key, max_receive_count));
                     is_wanted
                 };
                 let mut keys: Vec<MessageKey> = keys.take_while(is_wanted).collect();
@@ -157,8 +157,8 @@ impl Messages {
         message.as_received(queue, key, sequence_number)
     }
 
-    /// Returns the messages of an earlier attempt with the same id again, and restarts their visibility timeout. Returns
-    /// nothing if any of them has since been deleted, become visible, or had its timeout changed.
+    /// Returns the messages of an earlier attempt with the same id again, and restarts their visibility timeout.
+    /// Returns nothing if any of them has since been deleted, become visible, or had its timeout changed.
     pub(crate) fn receive_again(
         &mut self,
         queue: QueueId,
@@ -169,23 +169,23 @@ impl Messages {
         let Order::Fifo { attempts, .. } = &self.order else {
             return Vec::new();
         };
-        let Some(given) = attempts.find(attempt_id).map(<[ReceivedBefore]>::to_vec) else {
+        let Some(delivered) = attempts.find(attempt_id).map(<[ReceivedBefore]>::to_vec) else {
             return Vec::new();
         };
-        let is_unchanged = |given: &ReceivedBefore| {
-            self.by_key.get(given.message).is_some_and(|message| {
-                message.receive_count == given.receive_count
-                    && message.visibility() == Visibility::InFlight { until: given.hidden_until }
+        let is_unchanged = |delivered: &ReceivedBefore| {
+            self.by_key.get(delivered.message).is_some_and(|message| {
+                message.receive_count == delivered.receive_count
+                    && message.visibility() == Visibility::InFlight { until: delivered.hidden_until }
             })
         };
-        if !given.iter().all(is_unchanged) {
+        if !delivered.iter().all(is_unchanged) {
             return Vec::new();
         }
         let until = now + timeout;
-        for given in &given {
-            self.hide_until(given.message, given.hidden_until, until);
+        for delivered in &delivered {
+            self.hide_until(delivered.message, delivered.hidden_until, until);
         }
-        let received = given.iter().map(|given| self.delivery(queue, given.message));
+        let received = delivered.iter().map(|delivered| self.delivery(queue, delivered.message));
         let received = received.collect::<Vec<_>>();
         self.remember_attempt(now, until, attempt_id, &received);
         received
@@ -204,12 +204,12 @@ impl Messages {
         received: &[ReceivedMessage<ContentLocation>],
     ) {
         if let Order::Fifo { attempts, .. } = &mut self.order {
-            let given = received.iter().map(|message| ReceivedBefore {
+            let delivered = received.iter().map(|message| ReceivedBefore {
                 message: message.receipt_handle.message,
                 receive_count: message.receive_count,
                 hidden_until,
             });
-            attempts.remember(now, attempt_id, given.collect());
+            attempts.remember(now, attempt_id, delivered.collect());
         }
     }
 }

@@ -93,9 +93,9 @@ impl ReceiveAttempts {
     pub(crate) fn restore(&mut self, id: String, attempt: ReceiveAttempt) {
         let at = attempt.at;
         self.memory.add(attempt.memory_bytes(&id));
-        if let Some(before) = self.by_id.insert(id.clone(), attempt) {
-            self.by_age.remove(&(before.at, id.clone()));
-            self.memory.subtract(before.memory_bytes(&id));
+        if let Some(previous) = self.by_id.insert(id.clone(), attempt) {
+            self.by_age.remove(&(previous.at, id.clone()));
+            self.memory.subtract(previous.memory_bytes(&id));
         }
         self.by_age.insert((at, id));
     }

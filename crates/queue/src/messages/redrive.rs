@@ -4,8 +4,8 @@
 //! [`MoveMessages`](crate::command::Command::MoveMessages) repeatedly. The number of messages that a command moves
 //! follows from the rate of the task and the time since its start, so repeated commands cannot exceed the rate. For
 //! example, a task with 10 messages per second may have moved 26 after 2.5 seconds: 25, and one at the start. Each
-//! message is moved atomically. A message for another Raft group counts against the rate when it enters the channel, and
-//! counts as moved when it is acknowledged.
+//! message is moved atomically. A message for another Raft group counts against the rate when it enters the channel,
+//! and counts as moved when it is acknowledged.
 //!
 //! The [glossary](crate#glossary) explains *channel*, *partition*, *queue group* and *dispatcher*.
 
@@ -46,8 +46,8 @@ impl State {
         if let Some(destination) = destination.filter(|it| self.is_home_of(it)) {
             self.check_move_destination(source, destination)?;
         }
-        // With queue groups, the queues that use this one as their dead-letter queue may be in other groups. The dispatcher
-        // has checked that.
+        // With queue groups, the queues that use this one as their dead-letter queue may be in other groups. The
+        // dispatcher has already checked that such a queue exists.
         if !self.catalog.is_dead_letter_queue(source) && !self.channels.are_used() {
             return Err(CommandError::MoveSourceIsNotDeadLetterQueue);
         }
@@ -103,23 +103,23 @@ impl State {
         if self.partition_without_expired(source, context)?.is_none() {
             return Ok(Outcome::MessagesMoved { count: 0 });
         }
-        let parts = if id.is_of_spread_queue() { self.directory().partitions_of(source).count() } else { 1 };
+        let partitions = if id.is_of_spread_queue() { self.directory().partitions_of(source).count() } else { 1 };
         let mut count = 0;
         let mut arrived = 0;
-        let mut end = None;
+        let mut final_status = None;
         // Move no more messages than there were at the start, since some may return as dead letters in the meantime.
-        for ordinal in 0..messages_due(&task, parts, self.channels.in_transit(id), now) {
+        for ordinal in 0..messages_due(&task, partitions, self.channels.in_transit(id), now) {
             match self.move_first(source, &task, ordinal, context) {
-                Ok(Step::Arrived) => arrived += 1,
-                Ok(Step::InTransit) => {}
-                Ok(Step::ChannelFull) => break,
-                Ok(Step::NothingLeft) => {
-                    let have_arrived = self.channels.in_transit(id) == 0;
-                    end = have_arrived.then_some(MoveTaskStatus::Completed);
+                Ok(MoveResult::Arrived) => arrived += 1,
+                Ok(MoveResult::InTransit) => {}
+                Ok(MoveResult::ChannelFull) => break,
+                Ok(MoveResult::NothingLeft) => {
+                    let have_all_arrived = self.channels.in_transit(id) == 0;
+                    final_status = have_all_arrived.then_some(MoveTaskStatus::Completed);
                     break;
                 }
                 Err(failure) => {
-                    end = Some(MoveTaskStatus::Failed(failure));
+                    final_status = Some(MoveTaskStatus::Failed(failure));
                     break;
                 }
             }
@@ -128,10 +128,10 @@ impl State {
         if let Some(task) = self.move_tasks.find_running(source, id) {
             task.moved += arrived;
             if task.moved == task.to_move {
-                end = Some(MoveTaskStatus::Completed);
+                final_status = Some(MoveTaskStatus::Completed);
             }
         }
-        if let Some(status) = end {
+        if let Some(status) = final_status {
             self.move_tasks.end(source, id, status);
         }
         Ok(Outcome::MessagesMoved { count })
@@ -155,7 +155,7 @@ impl State {
                 found.filter(|message| message.id() == *id).and_then(|message| message.dead_letter_source().cloned());
             let Some(source) = source else { continue };
             let step = self.move_one((queue, *key), source, None, ordinal, context);
-            count += u64::from(matches!(step, Ok(Step::Arrived | Step::InTransit)));
+            count += u64::from(matches!(step, Ok(MoveResult::Arrived | MoveResult::InTransit)));
         }
         Ok(Outcome::MessagesMoved { count })
     }
@@ -167,10 +167,10 @@ impl State {
         task: &MoveTask,
         ordinal: u64,
         context: &mut Context<'_>,
-    ) -> Result<Step, MoveFailure> {
+    ) -> Result<MoveResult, MoveFailure> {
         let partition = self.partitions.find(source).ok();
         let Some((key, first)) = partition.and_then(|partition| partition.messages.first()) else {
-            return Ok(Step::NothingLeft);
+            return Ok(MoveResult::NothingLeft);
         };
         let destination = task.destination.clone().map(Arc::new);
         let destination = destination
@@ -190,13 +190,13 @@ impl State {
         task: Option<MoveTaskId>,
         ordinal: usize,
         context: &mut Context<'_>,
-    ) -> Result<Step, CommandError> {
+    ) -> Result<MoveResult, CommandError> {
         let message = self.partitions.find(from)?.messages.visible_message(key);
         let message_group = message.and_then(|it| it.group().cloned());
         let message_group = message_group.as_deref();
         let group = self.next_group_of(&to, message_group);
         match group {
-            Some(_) if self.needs_full_channel(&to, message_group) => return Ok(Step::ChannelFull),
+            Some(_) if self.needs_full_channel(&to, message_group) => return Ok(MoveResult::ChannelFull),
             Some(_) => {}
             None => drop(self.maintained_partition(&to, context)?),
         }
@@ -204,21 +204,21 @@ impl State {
         let taken =
             if is_injected(Bug::MoveCopies) { partition.messages.copy(key) } else { partition.messages.take(key) };
         if is_injected(Bug::MoveLoses) {
-            return Ok(Step::Arrived);
+            return Ok(MoveResult::Arrived);
         }
         let Some(message) = taken else {
-            return Ok(Step::NothingLeft);
+            return Ok(MoveResult::NothingLeft);
         };
         let from = Arc::new(from.clone());
         let from_id = partition.queue;
         let Some(group) = group else {
             let identity = Identity::derived(context.nonce, context.ordinal, ordinal);
             self.add_moved(&from, &to, message, identity, context)?;
-            return Ok(Step::Arrived);
+            return Ok(MoveResult::Arrived);
         };
         let transfer = Transfer { from, from_id, to, message };
         self.send_item(group, Kind::Moved(transfer, task), context);
-        Ok(Step::InTransit)
+        Ok(MoveResult::InTransit)
     }
 
     /// Adds a message that was taken from another queue, as a new message with a new id. Fails if the queue does not
@@ -247,7 +247,7 @@ impl State {
 }
 
 /// The result of an attempt to move one message.
-enum Step {
+enum MoveResult {
     /// The message is in its destination queue.
     Arrived,
     /// The message is in a channel to another Raft group.
@@ -256,16 +256,17 @@ enum Step {
     NothingLeft,
 }
 
-/// The number of messages that the task may move now. `parts` partitions share its rate equally, and `in_transit` of its
-/// messages are in channels.
-fn messages_due(task: &MoveTask, parts: usize, in_transit: u64, now: Millis) -> u64 {
-    let gone = task.moved + in_transit;
-    let left = (task.to_move - gone).min(MESSAGES_PER_COMMAND);
+/// The number of messages that the task may move now. `partitions` partitions share its rate equally, and `in_transit`
+/// of its messages are in channels.
+fn messages_due(task: &MoveTask, partitions: usize, in_transit: u64, now: Millis) -> u64 {
+    let taken = task.moved + in_transit;
+    let remaining = (task.to_move - taken).min(MESSAGES_PER_COMMAND);
     let Some(rate) = task.max_per_second else {
-        return left;
+        return remaining;
     };
-    let since_start = u128::from(now.millis_since(task.started_at)) * u128::from(rate) / (1000 * parts as u128);
+    let allowed_by_rate =
+        u128::from(now.millis_since(task.started_at)) * u128::from(rate) / (1000 * partitions as u128);
     // One message is due at the start, so that a slow task does not begin with a pause.
-    let due = u64::try_from(since_start).unwrap_or(u64::MAX).saturating_add(1);
-    due.saturating_sub(gone).min(left)
+    let due = u64::try_from(allowed_by_rate).unwrap_or(u64::MAX).saturating_add(1);
+    due.saturating_sub(taken).min(remaining)
 }

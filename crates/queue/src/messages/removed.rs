@@ -71,7 +71,7 @@ impl Messages {
         let notification = message.notification().map(StoredNotification::unpacked);
         // In the next queue, the original send time counts.
         message.sent_at = message.first_sent_at();
-        message.keep_encoded();
+        message.drop_unencoded_fields();
         Some(Removed { key, message, retention_start, history, notification })
     }
 

@@ -26,15 +26,15 @@ impl State {
     }
 
     /// Like [`maintained_partition`](Self::maintained_partition), but returns `None` if more messages have expired than
-    /// one batch could drop. Until all are dropped, no messages are received or moved, since expired ones could be among
-    /// them.
+    /// one batch could drop. Until all are dropped, no messages are received or moved, since expired ones could be
+    /// among them.
     pub(crate) fn partition_without_expired(
         &mut self,
         key: &QueueKey,
         context: &mut Context<'_>,
     ) -> Result<Option<&mut Partition>, CommandError> {
-        let (partition, holds_expired) = self.maintain(key, context)?;
-        Ok((!holds_expired).then_some(partition))
+        let (partition, has_expired_messages) = self.maintain(key, context)?;
+        Ok((!has_expired_messages).then_some(partition))
     }
 
     /// Ends delays and timeouts that are due, and drops expired data. Returns the partition, and whether it still has
@@ -44,10 +44,10 @@ impl State {
         let rules = self.cluster.rules;
         let partition = self.partitions.find_mut(key)?;
         let messages = &mut partition.messages;
-        let holds_expired = messages.advance(now, &partition.attributes, &self.skipped, context.budget, rules);
+        let has_expired_messages = messages.advance(now, &partition.attributes, &self.skipped, context.budget, rules);
         partition.deduplication.advance(now, context.budget);
         context.report_visible(key, partition.messages.take_became_receivable());
-        Ok((partition, holds_expired))
+        Ok((partition, has_expired_messages))
     }
 
     pub(crate) fn send(
@@ -72,8 +72,8 @@ impl State {
         let mut sent = Vec::with_capacity(messages.len());
         debug_assert_eq!(messages.len(), context.logged.len(), "the log has each message");
         for (ordinal, (message, logged)) in messages.iter().zip(context.logged).enumerate() {
-            let accepted = if let Some(Some(is_spread)) = passed_on.next() {
-                Err(is_spread)
+            let accepted = if let Some(Some(error)) = passed_on.next() {
+                Err(error)
             } else if ordinal > 0 && is_injected(Bug::BatchKeepsTheFirst) {
                 let sent = SentMessage { id: logged.identity.id, sequence_number: None };
                 Ok((sent, None))
@@ -110,10 +110,10 @@ impl State {
         };
         let timeout = visibility_timeout.unwrap_or(partition.attributes.visibility_timeout);
         if let Some(attempt_id) = attempt_id {
-            let again = partition.messages.receive_again(partition.queue, now, timeout, attempt_id);
-            if !again.is_empty() {
+            let repeated = partition.messages.receive_again(partition.queue, now, timeout, attempt_id);
+            if !repeated.is_empty() {
                 context.report_visible_at(key, clock.stamp_of(now + timeout));
-                return Ok(partition.messages.with_notifications(again));
+                return Ok(partition.messages.with_notifications(repeated));
             }
         }
         let wait_time = wait_time.unwrap_or(partition.attributes.receive_message_wait_time);
@@ -122,27 +122,27 @@ impl State {
         if is_short_poll && !key.is_fifo() && partition.messages.is_at_in_flight_limit() {
             return Err(CommandError::OverLimit);
         }
-        let max_receive_count = dead_letter_queue.as_ref().map(|(_, most)| *most);
-        let most = (max_messages, context.max_bytes);
-        let receipts = partition.messages.receive(partition.queue, now, most, timeout, max_receive_count);
+        let max_receive_count = dead_letter_queue.as_ref().map(|(_, count)| *count);
+        let limits = (max_messages, context.max_bytes);
+        let result = partition.messages.receive(partition.queue, now, limits, timeout, max_receive_count);
         if let Some(attempt_id) = attempt_id
-            && !receipts.received.is_empty()
+            && !result.received.is_empty()
         {
             let until = now + timeout;
-            partition.messages.remember_attempt(now, until, attempt_id, &receipts.received);
+            partition.messages.remember_attempt(now, until, attempt_id, &result.received);
         }
         context.report_visible(key, partition.messages.take_became_receivable());
-        if !receipts.received.is_empty() {
+        if !result.received.is_empty() {
             context.report_visible_at(key, clock.stamp_of(now + timeout));
         }
-        let outcome = if receipts.has_notifications {
-            Outcome::Notified(partition.messages.notified(receipts.received))
+        let outcome = if result.has_notifications {
+            Outcome::Notified(partition.messages.notified(result.received))
         } else {
-            Outcome::Received(receipts.received)
+            Outcome::Received(result.received)
         };
         if let Some((target, _)) = dead_letter_queue {
             let source = (key, partition.queue);
-            self.move_dead_letters(source, target, receipts.dead_letters, context)?;
+            self.move_dead_letters(source, target, result.dead_letters, context)?;
         }
         Ok(outcome)
     }
@@ -158,13 +158,13 @@ impl State {
         let partition = self.maintained_partition(key, context)?;
         let messages = &mut partition.messages;
         let queue = partition.queue;
-        let could_not_receive = messages.is_at_in_flight_limit();
-        let each = handles.iter().map(|handle| messages.delete(queue, now, handle, rules)).collect();
+        let was_at_limit = messages.is_at_in_flight_limit();
+        let results = handles.iter().map(|handle| messages.delete(queue, now, handle, rules)).collect();
         if is_injected(Bug::DeduplicationForgottenOnDelete) {
             partition.deduplication = Deduplication::default();
         }
-        partition.messages.report_deletes(key, could_not_receive, context);
-        Ok(Outcome::Each(each))
+        partition.messages.report_deletes(key, was_at_limit, context);
+        Ok(Outcome::Each(results))
     }
 
     pub(crate) fn delete_by_id(
@@ -174,10 +174,10 @@ impl State {
         context: &mut Context<'_>,
     ) -> Reply<ContentLocation> {
         let messages = &mut self.maintained_partition(key, context)?.messages;
-        let could_not_receive = messages.is_at_in_flight_limit();
+        let was_at_limit = messages.is_at_in_flight_limit();
         let deleted = chosen.iter().filter(|(key, id)| messages.delete_by_id(*key, *id));
         let deleted = deleted.map(|(_, id)| *id).collect();
-        messages.report_deletes(key, could_not_receive, context);
+        messages.report_deletes(key, was_at_limit, context);
         Ok(Outcome::DeletedById(deleted))
     }
 
@@ -190,16 +190,16 @@ impl State {
         let clock = self.clock;
         let rules = self.cluster.rules;
         let partition = self.maintained_partition(key, context)?;
-        let mut each = Vec::with_capacity(changes.len());
+        let mut results = Vec::with_capacity(changes.len());
         for (handle, timeout) in changes {
             let hidden = partition.messages.change_visibility(partition.queue, clock.now(), handle, *timeout, rules);
             if let Ok(Some(until)) = hidden {
                 context.report_visible_at(key, clock.stamp_of(until));
             }
-            each.push(hidden.map(drop));
+            results.push(hidden.map(drop));
         }
         context.report_visible(key, partition.messages.take_became_receivable());
-        Ok(Outcome::Each(each))
+        Ok(Outcome::Each(results))
     }
 }
 

@@ -1,10 +1,10 @@
 //! The visible messages that went to the back of a standard queue after several deliveries, ordered by their new
 //! positions.
 //!
-//! A map from position to key would need an entry for each message. But messages that go to the back together keep their
-//! order, so many have the same distance from key to position (always 1 for new dead letters). Messages with the same
-//! distance and the same block of 64 positions therefore share one bitmap. For example, the keys 10, 11 and 12 at the
-//! positions 130, 131 and 132 are the bits 2, 3 and 4 of the bitmap for block 2 and distance 120.
+//! A map from position to key would need an entry for each message. But messages that go to the back together keep
+//! their order, so many have the same distance from key to position (always 1 for new dead letters). Messages with the
+//! same distance and the same block of 64 positions therefore share one bitmap. For example, the keys 10, 11 and 12 at
+//! the positions 130, 131 and 132 are the bits 2, 3 and 4 of the bitmap for block 2 and distance 120.
 
 use super::fair_order::Position;
 use crate::collections::key_set::KEYS_IN_A_WORD;
@@ -15,7 +15,7 @@ use crate::ids::MessageKey;
 /// A set of messages with distinct positions.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) enum Requeued {
-    /// At most one message, without an allocation: most message groups have no more.
+    /// At most one message, without an allocation: most message groups have at most one such message.
     One(Option<(Position, MessageKey)>),
     /// At least two messages.
     Many(Box<Bitmaps>),
@@ -64,13 +64,13 @@ impl Bitmaps {
 
     /// The message with the lowest position. This compares the bitmaps of the first block, which are at most 64.
     fn first(&self) -> Option<(Position, MessageKey)> {
-        let (&(first, _), _) = self.words.first()?;
-        let words = self.words.iter().take_while(|((it, _), _)| *it == first);
-        let firsts = words.map(|((_, distance), bits)| {
-            let position = first * KEYS_IN_A_WORD + u64::from(bits.trailing_zeros());
+        let (&(first_block, _), _) = self.words.first()?;
+        let words = self.words.iter().take_while(|((it, _), _)| *it == first_block);
+        let candidates = words.map(|((_, distance), bits)| {
+            let position = first_block * KEYS_IN_A_WORD + u64::from(bits.trailing_zeros());
             (Position(position), MessageKey(position.wrapping_sub(*distance)))
         });
-        firsts.min()
+        candidates.min()
     }
 }
 

@@ -77,7 +77,7 @@ impl Messages {
     }
 
     /// Adds a message to the index by which it expires.
-    pub(super) fn age(&mut self, key: MessageKey, message: &StoredMessage) {
+    pub(super) fn index_by_age(&mut self, key: MessageKey, message: &StoredMessage) {
         if self.keeps_its_age(message) {
             self.dead_letters_by_age.insert(message.sent_at, key);
         } else {

@@ -52,7 +52,7 @@ impl Messages {
     pub(crate) fn into_parts(self) -> impl Iterator<Item = MessagesPart> + Send {
         let numbers = MessagesPart::Numbers { next: self.next, became_receivable: self.became_receivable };
         let (groups, attempts) = match self.order {
-            Order::Standard(order) => (Some(order.into_memories()), None),
+            Order::Standard(order) => (Some(order.into_group_records()), None),
             Order::Fifo { attempts, .. } => (None, Some(attempts.into_iter())),
         };
         let attempts = attempts.into_iter().flatten();
@@ -85,7 +85,7 @@ impl Messages {
                 attempts.restore(id, attempt);
             }
             (MessagesPart::Group(name, memory), Order::Standard(order)) => {
-                order.restore_memory(name, memory);
+                order.restore_group(name, memory);
             }
             (MessagesPart::Page(number, page), _) => {
                 for key in self.by_key.push_page(number, page)? {
@@ -114,7 +114,7 @@ impl Messages {
         }
         let mut message = self.by_key.get(key)?.into_owned();
         self.share_names(&mut message);
-        self.age(key, &message);
+        self.index_by_age(key, &message);
         let group = message.group();
         match message.visibility() {
             Visibility::Visible | Visibility::VisibleAtTheBack(_) => {}

@@ -102,12 +102,12 @@ impl StoredMessage {
     }
 
     /// Drops the notification and the history, which are not encoded with the message.
-    pub(super) fn keep_encoded(&mut self) {
-        self.optional.keep_encoded();
+    pub(super) fn drop_unencoded_fields(&mut self) {
+        self.optional.drop_unencoded_fields();
     }
 
-    /// Whether this is a notification without other optional fields whose envelope data is detached: `keep_encoded` has
-    /// removed that data, or it is not yet added after decoding.
+    /// Whether this is a notification without other optional fields whose envelope data is detached:
+    /// `drop_unencoded_fields` has removed that data, or it is not yet added after decoding.
     pub(super) fn is_detached_notification(&self) -> bool {
         self.optional.is_empty()
     }
@@ -205,8 +205,8 @@ pub(crate) struct DeadLetterHistory {
     /// does not.
     pub(super) receive_count: u32,
     /// One of two times, in one field because the encoding cannot change. Without the bit [`IS_TIME_OF_MOVE`], this is
-    /// when the message was first sent. With the bit, it is when the message became a dead letter, and the message's own
-    /// `sent_at` is still its first send time.
+    /// when the message was first sent. With the bit, it is when the message became a dead letter, and the message's
+    /// own `sent_at` is still its first send time.
     pub(super) sent_at: Millis,
 }
 
@@ -218,7 +218,7 @@ impl DeadLetterHistory {
     /// already be the start of its retention period in the dead-letter queue.
     pub(super) fn new(letter: &StoredMessage, sent_at: Millis, now: Millis, rules: RulesVersion) -> DeadLetterHistory {
         // If the letter itself still has its first send time, the field is free for the time of the move.
-        let is_field_free = letter.sent_at == sent_at && rules.keep_time_of_move();
+        let is_field_free = letter.sent_at == sent_at && rules.records_dead_letter_arrival();
         DeadLetterHistory {
             receive_count: letter.receive_count,
             sent_at: if is_field_free { Millis(now.0 | IS_TIME_OF_MOVE) } else { sent_at },

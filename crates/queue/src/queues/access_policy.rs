@@ -1,5 +1,5 @@
-//! AddPermission and RemovePermission, which add and remove statements of an access policy by label. The other statements
-//! keep their content, but the JSON is formatted anew. Queues have no policy by default, topics have one.
+//! AddPermission and RemovePermission, which add and remove statements of an access policy by label. The other
+//! statements keep their content, but the JSON is formatted anew. Queues have no policy by default, topics have one.
 //!
 //! The [glossary](crate#glossary) explains *partition*.
 
@@ -39,7 +39,7 @@ pub(crate) fn with_statement(
 }
 
 /// Adds a statement to the policy of a topic.
-pub(crate) fn of_topic_with_statement(
+pub(crate) fn topic_policy_with_statement(
     policy: Option<&str>,
     topic: &TopicKey,
     permission: Permission<'_>,

@@ -41,8 +41,8 @@ pub struct FifoAttributes {
     pub content_based_deduplication: bool,
     /// Whether duplicates are detected in the queue or in each message group.
     pub deduplication_scope: DeduplicationScope,
-    /// `FifoThroughputLimit`. zonemq does not limit throughput, but only a queue with the limit per message group can be
-    /// [spread](crate::spread).
+    /// `FifoThroughputLimit`. zonemq does not limit throughput, but only a queue with the limit per message group can
+    /// be [spread](crate::spread).
     pub throughput_limit: FifoThroughputLimit,
 }
 
@@ -80,8 +80,8 @@ impl Encryption {
     /// The [`kms_master_key_id`](Self::kms_master_key_id), or an empty string for the key of SQS. `None` if
     /// encryption is off.
     pub(crate) fn master_key(&self) -> Option<&str> {
-        let of_kms = self.kms_master_key_id.as_deref();
-        of_kms.or(self.sqs_managed.then_some(""))
+        let kms_key = self.kms_master_key_id.as_deref();
+        kms_key.or(self.sqs_managed.then_some(""))
     }
 }
 
@@ -298,7 +298,7 @@ pub struct QueueDescription {
     pub in_flight: u64,
     /// Messages whose delay has not ended.
     pub delayed: u64,
-    /// The number of message groups in a standard queue that have such a large share of the messages in flight that other
-    /// groups go first.
+    /// The number of message groups in a standard queue that have such a large share of the messages in flight that
+    /// other groups go first.
     pub noisy_groups: u64,
 }

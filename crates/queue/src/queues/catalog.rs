@@ -102,8 +102,8 @@ impl Catalog {
     /// Restores an entry. `None` if the queue exists.
     pub(crate) fn restore_entry(&mut self, key: QueueKey, entry: Arc<CatalogEntry>) -> Option<()> {
         self.note_dead_letter_queue(&key, None, &entry.attributes);
-        let before = self.queues.insert(key, entry);
-        before.is_none().then_some(())
+        let previous = self.queues.insert(key, entry);
+        previous.is_none().then_some(())
     }
 
     /// Whether no queue was ever created.
@@ -155,7 +155,7 @@ impl Catalog {
         }
         let mut attributes = QueueAttributes::defaults_for(key);
         changes.apply_to(&mut attributes);
-        self.check(key, &attributes, channels)?;
+        self.check_attributes(key, &attributes, channels)?;
         self.note_dead_letter_queue(key, None, &attributes);
         self.created += 1;
         let entry = CatalogEntry {
@@ -230,7 +230,7 @@ impl Catalog {
         let mut attributes = old.as_ref().clone();
         changes.apply_to(&mut attributes);
         if changes.redrive_policy.is_some() || attributes.fifo != old.fifo {
-            self.check(key, &attributes, channels)?;
+            self.check_attributes(key, &attributes, channels)?;
         }
         self.note_dead_letter_queue(key, Some(&old), &attributes);
         let entry = self.find_mut(key)?;
@@ -239,9 +239,14 @@ impl Catalog {
         Ok(())
     }
 
-    /// Runs the checks that the protocol layer cannot do, because they need all attributes of the queue, or other queues
-    /// of this Raft group.
-    fn check(&self, key: &QueueKey, attributes: &QueueAttributes, channels: &Channels) -> Result<(), CommandError> {
+    /// Runs the checks that the protocol layer cannot do, because they need all attributes of the queue, or other
+    /// queues of this Raft group.
+    fn check_attributes(
+        &self,
+        key: &QueueKey,
+        attributes: &QueueAttributes,
+        channels: &Channels,
+    ) -> Result<(), CommandError> {
         if let Some(fifo) = attributes.fifo
             && fifo.throughput_limit == FifoThroughputLimit::PerMessageGroupId
             && fifo.deduplication_scope != DeduplicationScope::MessageGroup
@@ -361,12 +366,12 @@ impl CatalogEntry {
     }
 
     pub(crate) fn tag(&mut self, tags: &Tags) -> Reply<ContentLocation> {
-        let mut all = self.tags.clone();
-        all.extend(tags.clone());
-        if all.len() > TAG_LIMIT {
+        let mut merged = self.tags.clone();
+        merged.extend(tags.clone());
+        if merged.len() > TAG_LIMIT {
             return Err(CommandError::TooManyTags);
         }
-        self.tags = all;
+        self.tags = merged;
         Ok(Outcome::Done)
     }
 
@@ -382,16 +387,16 @@ impl CatalogEntry {
         key: &QueueKey,
         permission: access_policy::Permission<'_>,
     ) -> Result<(), CommandError> {
-        let before = self.attributes.policy.as_deref();
-        let policy = access_policy::with_statement(before, key, permission)?;
+        let old_policy = self.attributes.policy.as_deref();
+        let policy = access_policy::with_statement(old_policy, key, permission)?;
         Arc::make_mut(&mut self.attributes).policy = Some(policy);
         self.last_modified_at = now;
         Ok(())
     }
 
     pub(crate) fn remove_permission(&mut self, now: Millis, label: &str) -> Result<(), CommandError> {
-        let before = self.attributes.policy.as_deref();
-        let policy = access_policy::without_statement(before, label)?;
+        let old_policy = self.attributes.policy.as_deref();
+        let policy = access_policy::without_statement(old_policy, label)?;
         Arc::make_mut(&mut self.attributes).policy = policy;
         self.last_modified_at = now;
         Ok(())

@@ -1,5 +1,6 @@
-//! Keeps the [withdrawn permissions](super::withdrawn_grants) of queues, and finds the deliveries that the leader must check.
-//!
+//! Keeps the [withdrawn permissions](super::withdrawn_grants) of queues, and finds the deliveries that the leader must
+//! check.
+//! A *guarded* queue is a queue whose access policy can block deliveries from topics.
 //! The [glossary](crate#glossary) explains *partition*.
 
 use std::collections::BTreeSet;
@@ -20,10 +21,10 @@ impl State {
             return;
         }
         let partition = self.partitions.find(queue).ok();
-        let before = partition.and_then(|it| it.attributes.policy.as_deref());
-        let after = self.queue_policy(queue).flatten();
-        let withdrawn = access_policy::withdrawn(before, after);
-        if withdrawn.is_some() || access_policy::has_deny(after) {
+        let old_policy = partition.and_then(|it| it.attributes.policy.as_deref());
+        let new_policy = self.queue_policy(queue).flatten();
+        let withdrawn = access_policy::withdrawn(old_policy, new_policy);
+        if withdrawn.is_some() || access_policy::has_deny(new_policy) {
             let grants = Arc::make_mut(self.guarded_queues.get_or_default(queue));
             if let Some(policy) = withdrawn {
                 grants.add(policy);
@@ -66,12 +67,12 @@ impl State {
             Command::Deliver(delivery) => {
                 let items = delivery.items.iter();
                 let published = items.filter_map(|(item, _)| Some((item.publication()?.0, item)));
-                let all = published.flat_map(|(topic, item)| item.destinations().map(move |it| (topic, &**it)));
-                all.filter(is_guarded).collect()
+                let deliveries = published.flat_map(|(topic, item)| item.destinations().map(move |it| (topic, &**it)));
+                deliveries.filter(is_guarded).collect()
             }
-            Command::Group(command) if let GroupCommand::Acknowledge(answer) = &**command => {
-                let all = self.dead_letter_queues_for(answer);
-                all.filter(is_guarded).collect()
+            Command::Group(command) if let GroupCommand::Acknowledge(acknowledgement) = &**command => {
+                let deliveries = self.dead_letter_queues_for(acknowledgement);
+                deliveries.filter(is_guarded).collect()
             }
             _ => BTreeSet::new(),
         }

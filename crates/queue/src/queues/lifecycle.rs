@@ -24,13 +24,13 @@ impl State {
         cooldown: Cooldown,
     ) -> Reply<ContentLocation> {
         let now = self.clock.now();
-        // A spread queue of this name was deleted, and some groups have not heard of that yet. Their old partitions would
-        // accept messages for the new queue, and lose them.
+        // A spread queue of this name was deleted, and some groups have not heard of that yet. Their old partitions
+        // would accept messages for the new queue, and lose them.
         if self.has_pending_copies(key) && self.catalog.find(key).is_err() && !is_injected(Bug::NameReusedEarly) {
             return Err(CommandError::QueueDeletedRecently);
         }
         self.catalog.create(now, key, attributes, tags, cooldown, &self.channels)?;
-        self.channels.note_changes(attributes);
+        self.channels.note_redrive_policy(attributes);
         if self.partitions.find(key).is_err() {
             self.note_policy_change(key);
             let entry = self.catalog.find(key)?;
@@ -55,19 +55,19 @@ impl State {
         let rules = self.cluster.rules;
         self.maintained_partition(key, context)?;
         self.catalog.set_attributes(clock.now(), key, changes, &self.channels)?;
-        self.channels.note_changes(changes);
+        self.channels.note_redrive_policy(changes);
         if changes.policy.is_some() {
             self.note_policy_change(key);
         }
         self.update_partition_attributes(key)?;
-        if rules.delay_waiting_messages() && changes.delay.is_some() {
+        if rules.applies_new_delay_to_delayed_messages() && changes.delay.is_some() {
             self.report_end_of_delay(key, context);
         }
         Ok(Outcome::Done)
     }
 
-    /// Reports when the next delayed message of a FIFO queue becomes visible. A new delay of the queue changes that time
-    /// for the messages that are already delayed.
+    /// Reports when the next delayed message of a FIFO queue becomes visible. A new delay of the queue changes that
+    /// time for the messages that are already delayed.
     pub(crate) fn report_end_of_delay(&mut self, key: &QueueKey, context: &mut Context<'_>) {
         let clock = self.clock;
         if key.is_fifo()

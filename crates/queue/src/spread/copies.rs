@@ -149,7 +149,7 @@ impl State {
 
     /// Applies a copy from the home: creates, updates or removes the partition in this group, or starts its part of a
     /// move task. The cluster's own group holds no partition, and only records that the queue is spread.
-    pub(crate) fn take_copy(&mut self, queue: &QueueKey, copy: &QueueCopy, context: &mut Context<'_>) {
+    pub(crate) fn apply_copy(&mut self, queue: &QueueKey, copy: &QueueCopy, context: &mut Context<'_>) {
         match copy {
             QueueCopy::Settings(settings) => {
                 self.spread.by_queue.insert(queue.clone(), settings.spread);
@@ -157,9 +157,9 @@ impl State {
                 if group == GroupId::CLUSTER {
                     return;
                 }
-                let first =
+                let first_key =
                     if is_injected(Bug::PartitionStartsAtZero) { MessageKey(0) } else { MessageKey::first_in(group) };
-                self.take_settings(queue, settings, first, context);
+                self.apply_settings(queue, settings, first_key, context);
             }
             QueueCopy::WithdrawnGrants(_) if self.channels.group() == GroupId::CLUSTER => {}
             QueueCopy::WithdrawnGrants(grants) => {
@@ -181,9 +181,15 @@ impl State {
         }
     }
 
-    /// Updates the queue in this group, or creates it with `first` as its first message key. Existing messages stay, even
-    /// if a recovery has given the queue another id.
-    fn take_settings(&mut self, queue: &QueueKey, settings: &Settings, first: MessageKey, context: &mut Context<'_>) {
+    /// Updates the queue in this group, or creates it with `first_key` as its first message key. Existing messages
+    /// stay, even if a recovery has given the queue another id.
+    fn apply_settings(
+        &mut self,
+        queue: &QueueKey,
+        settings: &Settings,
+        first_key: MessageKey,
+        context: &mut Context<'_>,
+    ) {
         let id = settings.entry.id;
         let attributes = &settings.entry.attributes;
         let changes_policy = self.queue_policy(queue) != Some(attributes.policy.as_deref());
@@ -199,7 +205,7 @@ impl State {
             partition.attributes = Arc::clone(attributes);
         } else {
             let mut partition = Partition::new(queue, id, Arc::clone(attributes));
-            partition.messages.begin_at(first);
+            partition.messages.begin_at(first_key);
             self.partitions.insert(queue.clone(), partition);
         }
         if let Some(policy) = &attributes.redrive_policy {
@@ -215,12 +221,12 @@ impl State {
         self.policies_without_partitions.mark_queue(queue, marks[1]);
     }
 
-    /// Whether this group is the home of a queue, and has an older revision of it than `known`, which another group has
-    /// reported. This happens only after a recovery has set the home back.
-    pub fn is_behind(&self, queue: &QueueKey, known: Spread) -> bool {
+    /// Whether this group is the home of a queue, and has an older revision of it than `reported`, which another group
+    /// has reported. This happens only after a recovery has set the home back.
+    pub fn is_behind(&self, queue: &QueueKey, reported: Spread) -> bool {
         let revision = self.spread_of(queue).map_or(0, |it| it.revision);
-        let knows_less = match self.catalog.find(queue) {
-            Ok(own) => (own.id, revision) < (known.id, known.revision),
+        let is_older = match self.catalog.find(queue) {
+            Ok(entry) => (entry.id, revision) < (reported.id, reported.revision),
             // The other group may not have heard of a deletion yet.
             Err(_) => {
                 self.is_home_of(queue)
@@ -228,13 +234,14 @@ impl State {
                     && self.channel_ends_of_copies(queue).is_empty()
             }
         };
-        knows_less && self.is_home_of(queue) && !is_injected(Bug::RecoveredHomePrevails)
+        is_older && self.is_home_of(queue) && !is_injected(Bug::RecoveredHomePrevails)
     }
 
-    /// Lets a home that was set back continue from the newer settings of a partition. The messages at home stay.
+    /// Lets a home that a recovery has set back continue from the newer settings of a partition. The messages at home
+    /// stay.
     fn catch_up_with(&mut self, queue: &QueueKey, newer: &Settings, context: &mut Context<'_>) {
         self.catalog.reserve(newer.entry.id, &self.channels);
-        self.take_settings(queue, newer, MessageKey(0), context);
+        self.apply_settings(queue, newer, MessageKey(0), context);
         let spread =
             Spread { is_handing_over: newer.spread.is_handing_over || self.needs_hand_over(queue), ..newer.spread };
         self.announce(queue, spread, context);
@@ -243,26 +250,26 @@ impl State {
     /// Creates this group's missing partition directly from the settings, unless the queue was just deleted. Since
     /// rules 13. A copy from the home might never arrive, because it could be in the channel behind messages that wait
     /// for this partition.
-    fn restore_partition(&mut self, queue: &QueueKey, known: Option<&Settings>, context: &mut Context<'_>) {
-        if let Some(known) = known
+    fn restore_partition(&mut self, queue: &QueueKey, reported: Option<&Settings>, context: &mut Context<'_>) {
+        if let Some(reported) = reported
             && self.cluster.rules.deliver_to_owners()
             && self.spread_of(queue).is_none()
             && !self.catalog.was_just_deleted(self.clock.now(), queue)
         {
-            self.take_copy(queue, &QueueCopy::Settings(known.clone()), context);
+            self.apply_copy(queue, &QueueCopy::Settings(reported.clone()), context);
         }
     }
 
-    /// Makes all groups agree on a queue again, after a recovery has set back one of them. `known` has the settings of a
-    /// partition, if any exists. They restore a queue or a change that the home has forgotten. The home does nothing
-    /// while copies for the queue are unacknowledged, or a channel has no room for more.
-    pub(crate) fn restore_spread(&mut self, queue: &QueueKey, known: Option<&Settings>, context: &mut Context<'_>) {
+    /// Makes all groups agree on a queue again, after a recovery has set back one of them. `reported` has the settings
+    /// of a partition, if any exists. These settings restore a queue or a change that the home has forgotten. The home
+    /// does nothing while copies for the queue are unacknowledged, or a channel has no room for more.
+    pub(crate) fn restore_spread(&mut self, queue: &QueueKey, reported: Option<&Settings>, context: &mut Context<'_>) {
         if !self.is_home_of(queue) {
-            return self.restore_partition(queue, known, context);
+            return self.restore_partition(queue, reported, context);
         } else if self.has_pending_copies(queue) || self.channels.lack_room_for_copies(self.cluster.rules) {
             return;
         }
-        if let Some(newer) = known.filter(|it| self.is_behind(queue, it.spread))
+        if let Some(newer) = reported.filter(|it| self.is_behind(queue, it.spread))
             && self.cluster.rules.restore_newest_settings()
         {
             return self.catch_up_with(queue, newer, context);
@@ -271,12 +278,12 @@ impl State {
         }
         // The partition may have been read just before the deletion reached it.
         let is_deleted = self.catalog.was_just_deleted(self.clock.now(), queue);
-        let Some(known) = known.filter(|_| !is_deleted) else {
+        let Some(reported) = reported.filter(|_| !is_deleted) else {
             return self.send_copy(queue, QueueCopy::Deleted, context);
         };
         if self.catalog.find(queue).is_err() {
-            self.catalog.reserve(known.entry.id, &self.channels);
-            self.take_settings(queue, known, MessageKey(0), context);
+            self.catalog.reserve(reported.entry.id, &self.channels);
+            self.apply_settings(queue, reported, MessageKey(0), context);
         }
         if let Ok(id) = self.catalog.find(queue).map(|entry| entry.id) {
             self.begin_spread(queue, id, self.needs_hand_over(queue), context);

@@ -1,15 +1,15 @@
 //! The hand-over: how a FIFO queue is spread without reordering or duplicating messages.
 //!
 //! Each message group of a spread FIFO queue has an *owner* among the queue groups. Messages that are at the home when
-//! the queue is spread stay there, and so does their message group until it is empty. During the hand-over, new messages
-//! therefore go to the home first, which decides:
+//! the queue is spread stay there, and so does their message group until it is empty. During the hand-over, new
+//! messages therefore go to the home first, which decides:
 //!
 //! 1. If the home knows the deduplication id, the message is a duplicate.
 //! 2. If the home is the owner, or still has a message of that message group, it accepts the message.
 //! 3. Otherwise it *passes the message on*: it declines, and the dispatcher or the sending group sends it to the owner.
 //!
-//! A message group of another owner that is empty at the home therefore stays empty. So it has messages in one partition
-//! at a time, and the third case needs no log entry.
+//! A message group of another owner that is empty at the home therefore stays empty. So it has messages in one
+//! partition at a time, and the third case needs no log entry.
 //!
 //! The [glossary](crate#glossary) explains the terms of this crate.
 
@@ -39,10 +39,10 @@ impl State {
         let group = group.unwrap_or_default();
         let partition = self.partitions.find(queue).ok()?;
         let owner = self.directory().owner_of(group);
-        let stays = owner == self.channels.group()
+        let stays_at_home = owner == self.channels.group()
             || partition.messages.has_group(group)
             || self.channels.is_leaving(partition.queue, group);
-        (!stays).then_some(owner)
+        (!stays_at_home).then_some(owner)
     }
 
     /// For each message of a send, the error with which the home passes it on, or `None` if this partition handles it.
@@ -61,9 +61,9 @@ impl State {
 
     /// The reply to a send that needs no log entry, because all its messages are passed on.
     pub fn reply_without_entry(&self, queue: &QueueKey, messages: &[NewMessage]) -> Option<Reply> {
-        let each = self.passed_on(queue, messages).into_iter();
-        let each: Vec<_> = each.map(|it| it.map(Err)).collect::<Option<_>>()?;
-        (!each.is_empty()).then_some(Ok(Outcome::Sent(each)))
+        let results = self.passed_on(queue, messages).into_iter();
+        let results: Vec<_> = results.map(|it| it.map(Err)).collect::<Option<_>>()?;
+        (!results.is_empty()).then_some(Ok(Outcome::Sent(results)))
     }
 
     /// For each message of a send: the reply to its original if this partition knows it as a duplicate, or else
@@ -74,11 +74,11 @@ impl State {
         if !self.partitions.find(queue)?.has_deduplication_ids(messages) {
             return Err(CommandError::DeduplicationIdMissing);
         }
-        let each = messages.iter().map(|message| {
+        let results = messages.iter().map(|message| {
             let original = self.original_of(queue, message);
             original.ok_or_else(|| CommandError::IsSpread(Box::new(spread)))
         });
-        Ok(Outcome::Sent(each.collect()))
+        Ok(Outcome::Sent(results.collect()))
     }
 
     fn original_of(&self, queue: &QueueKey, message: &NewMessage) -> Option<SentMessage> {
@@ -92,16 +92,16 @@ impl State {
     /// Whether the home of a queue still has messages of message groups that other partitions own. Scans its message
     /// groups.
     pub fn holds_groups_of_others(&self, queue: &QueueKey) -> bool {
-        let is_of_other = |group: &str| self.directory().owner_of(group) != self.channels.group();
+        let has_other_owner = |group: &str| self.directory().owner_of(group) != self.channels.group();
         self.partitions.find(queue).is_ok_and(|partition| {
             let leaving = self.channels.leaving_groups(partition.queue);
-            partition.messages.groups().chain(leaving).any(is_of_other)
+            partition.messages.groups().chain(leaving).any(has_other_owner)
         }) && !is_injected(Bug::HandOverEndsWithMessages)
     }
 
-    /// Ends the hand-over, so that dispatchers and origins send to the owners directly. Also announces that the home has
-    /// [stopped forwarding](super::Spread::has_stopped_forwarding), if that is the case. Does nothing if the queue has
-    /// another id than `id`.
+    /// Ends the hand-over, so that dispatchers and origins send to the owners directly. Also announces that the home
+    /// has [stopped forwarding](super::Spread::has_stopped_forwarding), if that is the case. Does nothing if the queue
+    /// has another id than `id`.
     pub(crate) fn end_hand_over(&mut self, queue: &QueueKey, id: QueueId, context: &mut Context<'_>) {
         let stops_forwarding = self.can_stop_forwarding(queue);
         if let Some(spread) = self.spread.by_queue.get_mut(queue)

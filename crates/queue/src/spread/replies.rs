@@ -7,17 +7,17 @@ use crate::command::{CommandError, Outcome, Reply};
 use crate::messages::redrive::move_task::{MoveTask, MoveTaskStatus};
 
 impl Spread {
-    /// The facts about a spread queue that an [`IsSpread`](CommandError::IsSpread) error in this reply carries. A dispatcher
-    /// learns from them that the queue is spread, or that its own facts are outdated.
+    /// The facts about a spread queue that an [`IsSpread`](CommandError::IsSpread) error in this reply carries. A
+    /// dispatcher learns from them that the queue is spread, or that its own facts are outdated.
     pub fn from_reply(reply: &Reply) -> Option<Spread> {
-        let of_error = |error: &CommandError| match error {
+        let spread_in = |error: &CommandError| match error {
             CommandError::IsSpread(spread) => Some(**spread),
             _ => None,
         };
         match reply {
-            Ok(Outcome::Sent(each)) => each.iter().find_map(|it| of_error(it.as_ref().err()?)),
+            Ok(Outcome::Sent(results)) => results.iter().find_map(|it| spread_in(it.as_ref().err()?)),
             Ok(_) => None,
-            Err(error) => of_error(error),
+            Err(error) => spread_in(error),
         }
     }
 }
@@ -26,12 +26,12 @@ impl Outcome {
     /// Adds the outcome of another partition to that of the home.
     pub fn merge_partition(&mut self, other: Outcome) {
         match (self, other) {
-            (Outcome::Described(all), Outcome::Described(part)) => {
-                all.visible += part.visible;
-                all.in_flight += part.in_flight;
-                all.delayed += part.delayed;
+            (Outcome::Described(total), Outcome::Described(part)) => {
+                total.visible += part.visible;
+                total.in_flight += part.in_flight;
+                total.delayed += part.delayed;
                 // A message group can be noisy in several partitions.
-                all.noisy_groups = all.noisy_groups.max(part.noisy_groups);
+                total.noisy_groups = total.noisy_groups.max(part.noisy_groups);
             }
             (Outcome::MoveTasks(tasks), Outcome::MoveTasks(parts)) => {
                 for part in parts {
@@ -43,7 +43,7 @@ impl Outcome {
             (Outcome::MessagesMoved { count }, Outcome::MessagesMoved { count: more }) => {
                 *count += more;
             }
-            (Outcome::DeletedById(all), Outcome::DeletedById(more)) => all.extend(more),
+            (Outcome::DeletedById(total), Outcome::DeletedById(more)) => total.extend(more),
             _ => {}
         }
     }
@@ -60,12 +60,12 @@ impl MoveTask {
     fn add_part(&mut self, part: &MoveTask) {
         self.moved += part.moved;
         self.to_move += part.to_move;
-        let weight = |status: &MoveTaskStatus| match status {
+        let precedence = |status: &MoveTaskStatus| match status {
             MoveTaskStatus::Completed => 0,
             MoveTaskStatus::Cancelled => 1,
             MoveTaskStatus::Failed(_) => 2,
             MoveTaskStatus::Running => 3,
         };
-        self.status = std::cmp::max_by_key(part.status, self.status, weight);
+        self.status = std::cmp::max_by_key(part.status, self.status, precedence);
     }
 }

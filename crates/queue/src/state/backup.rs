@@ -1,5 +1,5 @@
-//! Support for backups: checks that the states of all Raft groups are consistent with each other, and prepares a restored
-//! state for a new cluster.
+//! Support for backups: checks that the states of all Raft groups are consistent with each other, and prepares a
+//! restored state for a new cluster.
 //!
 //! The [glossary](crate#glossary) explains *channel*, *partition*, *queue group* and *rules*.
 
@@ -14,16 +14,16 @@ use crate::ids::MessageKey;
 const SKIPPED_NUMBERS: u64 = 1 << 38;
 
 impl State {
-    /// A hash of everything that this Raft group has learned from other groups through channels. It also covers the data
-    /// that queue groups learn from the cluster's own group: the rules version and the access keys.
+    /// A hash of everything that this Raft group has learned from other groups through channels. It also covers the
+    /// data that queue groups learn from the cluster's own group: the rules version and the access keys.
     ///
-    /// If each group has the same hash at two times, and all first times precede all second ones, the states at the
-    /// second times are consistent: none of them has the effect of an event that another one lacks. So each message that
-    /// moves between groups is in exactly one of them.
+    /// A backup reads this hash of all groups in two rounds, one after the other. If no group's hash has changed, the
+    /// states of the second round are consistent: no state has the effect of an event that another state lacks. So each
+    /// message that moves between groups is in exactly one of these states.
     pub fn hash_of_exchanges(&self) -> u64 {
         let keys = &self.access_keys;
-        let of_cluster = (self.cluster.rules, keys.revision(), keys.wrapped_keys());
-        stable_hash(&(self.channels.hash_of_exchanges(), of_cluster))
+        let cluster_data = (self.cluster.rules, keys.revision(), keys.wrapped_keys());
+        stable_hash(&(self.channels.hash_of_exchanges(), cluster_data))
     }
 
     /// The URLs of all HTTP endpoints that are subscribed.

@@ -64,7 +64,7 @@ impl MessageState {
     }
 }
 
-/// The dead-letter queue of a queue, and the queues that use it as theirs.
+/// The dead-letter queue of a queue, and the queues that use the queue as their dead-letter queue.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DeadLetterLinks {
     /// The dead-letter queue of the queue.
@@ -121,8 +121,8 @@ impl QueueStatistics {
         self.in_flight += other.in_flight;
         self.delayed += other.delayed;
         self.noisy_groups += other.noisy_groups;
-        let both = [self.oldest_sent_at, other.oldest_sent_at];
-        self.oldest_sent_at = both.into_iter().flatten().min();
+        let send_times = [self.oldest_sent_at, other.oldest_sent_at];
+        self.oldest_sent_at = send_times.into_iter().flatten().min();
     }
 }
 
@@ -130,8 +130,8 @@ impl State {
     /// The counts of up to `limit` queues whose keys follow `after`, in order, as of the last command on each.
     pub fn queue_statistics(&self, after: Option<&QueueKey>, limit: usize) -> Vec<(QueueKey, QueueStatistics)> {
         let partitions = self.partitions.after(after).take(limit);
-        let figures = partitions.map(|(key, it)| (key.clone(), QueueStatistics::of(it)));
-        figures.collect()
+        let statistics = partitions.map(|(key, it)| (key.clone(), QueueStatistics::of(it)));
+        statistics.collect()
     }
 
     /// The counts of one queue. `None` if it does not exist.
@@ -190,17 +190,17 @@ impl State {
     /// The queues of this name whose home is this group, in all accounts and regions, without outboxes. The cost grows
     /// with the number of accounts and regions, and not with the number of queues.
     pub fn queues_named(&self, name: &str) -> Vec<QueueKey> {
-        let next = |after: Option<&QueueKey>| Some(self.partitions.after(after).next()?.0.clone());
+        let next_queue = |after: Option<&QueueKey>| Some(self.partitions.after(after).next()?.0.clone());
         let mut found = Vec::new();
-        let mut first = next(None);
-        while let Some(mut queue) = first {
+        let mut candidate = next_queue(None);
+        while let Some(mut queue) = candidate {
             name.clone_into(&mut queue.name);
             if !queue.is_outbox() && self.partitions.find(&queue).is_ok() && self.is_home_of(&queue) {
                 found.push(queue.clone());
             }
             // Skips the other queues of this account and region.
             queue.name = char::MAX.to_string();
-            first = next(Some(&queue));
+            candidate = next_queue(Some(&queue));
         }
         found
     }
@@ -247,8 +247,8 @@ impl State {
         let mut partitions = self.partitions.iter();
         partitions.find_map(|(key, partition)| {
             let delay = partition.attributes.delay;
-            let seen = partition.messages.inspect_by_id(id, delay)?;
-            Some((key.clone(), seen))
+            let message = partition.messages.inspect_by_id(id, delay)?;
+            Some((key.clone(), message))
         })
     }
 }

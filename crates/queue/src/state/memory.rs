@@ -1,8 +1,8 @@
 //! An estimate of the memory of the state. It adds up counters, so its cost grows with the number of queues and topics,
 //! and not with the number of messages.
 //!
-//! Replicas can differ a little, because loading a snapshot changes the spare capacity and which messages are packed. So
-//! no command may depend on the estimate.
+//! Replicas can differ a little, because loading a snapshot changes the spare capacity and which messages are packed.
+//! So no command may depend on the estimate.
 //!
 //! The [glossary](crate#glossary) explains *outbox*, *rules* and *stamp*.
 
@@ -31,8 +31,8 @@ impl State {
     /// The extra memory that the state needs if all messages in queues with a redrive policy become dead letters.
     pub fn reserved_bytes(&self) -> u64 {
         let partitions = self.partitions.iter();
-        let each = partitions.map(|(_, it)| it.reserved_bytes());
-        each.sum()
+        let per_queue = partitions.map(|(_, it)| it.reserved_bytes());
+        per_queue.sum()
     }
 
     /// The approximate memory of the messages, deduplication ids and receive attempts of each queue, including the
@@ -51,8 +51,8 @@ impl State {
         })
     }
 
-    /// The FIFO topics with deduplication ids that expired at least 30 seconds before `stamp`. A publish without messages
-    /// drops those ids.
+    /// The FIFO topics with deduplication ids that expired at least 30 seconds before `stamp`. A publish without
+    /// messages drops those ids.
     pub fn topics_with_expired_ids(&self, stamp: Millis) -> impl Iterator<Item = &TopicKey> {
         self.topics.with_expired_ids(self.start_of_grace(stamp))
     }

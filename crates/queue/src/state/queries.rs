@@ -26,8 +26,8 @@ pub enum Readiness {
 }
 
 impl State {
-    /// Whether a receive proposed with this time stamp may return a message. It can still find none, for example because
-    /// the messages expire or become dead letters.
+    /// Whether a receive proposed with this time stamp may return a message. It can still find none, for example
+    /// because the messages expire or become dead letters.
     pub fn readiness(&self, queue: &QueueKey, stamp: Millis) -> Readiness {
         let Ok(partition) = self.partitions.find(queue) else {
             return Readiness::NoQueue;
@@ -103,11 +103,11 @@ impl State {
         let now = self.clock.at(stamp);
         let rules = self.cluster.rules;
         let partitions = self.partitions.iter();
-        let behind = partitions.filter(move |(_, partition)| {
+        let due = partitions.filter(move |(_, partition)| {
             let attributes = &partition.attributes;
             partition.messages.is_behind(now, attributes, &self.skipped, rules)
         });
-        behind.map(|(key, _)| key)
+        due.map(|(key, _)| key)
     }
 
     /// The total by which the clock was advanced, in milliseconds.
@@ -145,8 +145,8 @@ impl State {
         self.sessions.reply(id).is_some_and(|reply| !reply.as_ref().is_ok_and(|it| it.has_messages() || it.is_fence()))
     }
 
-    /// The queues that are subscribed to a topic, whatever their filters and groups. For any other endpoint, this has the
-    /// key of its outbox, which may not exist.
+    /// The queues that are subscribed to a topic, whatever their filters and groups. For any other endpoint, this has
+    /// the key of its outbox, which may not exist.
     pub fn subscribed_queues(&self, topic: &TopicKey) -> impl Iterator<Item = &QueueKey> {
         self.topics.subscriptions_to(topic).map(|(_, it)| &*it.queue)
     }
@@ -164,7 +164,8 @@ impl State {
     }
 
     /// The `KmsMasterKeyId` with which new messages of a queue are encrypted, or an empty string for the default key.
-    /// `None` if messages are not encrypted. A send to a queue that does not exist is logged too, so it gets the default key.
+    /// `None` if messages are not encrypted. A send to a queue that does not exist is logged too, so it gets the
+    /// default key.
     pub fn master_key_of_queue(&self, queue: &QueueKey) -> Option<String> {
         match self.catalog.find(queue) {
             Ok(entry) => entry.attributes.encryption.master_key().map(str::to_owned),
@@ -205,8 +206,8 @@ impl State {
         if self.is_policy_without_partitions(policy) { AWS_PARTITION } else { partition_of(region) }
     }
 
-    /// The size of the contents of all messages in queues and channels. Shared contents count for each message, and items
-    /// in channels count with their metadata.
+    /// The size of the contents of all messages in queues and channels. Shared contents count for each message, and
+    /// items in channels count with their metadata.
     pub fn content_bytes(&self) -> u64 {
         let partitions = self.partitions.iter();
         let queued = partitions.map(|(_, partition)| partition.messages.content_bytes());

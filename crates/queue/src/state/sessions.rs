@@ -1,11 +1,11 @@
 //! Idempotent retries: a retried request gets the reply of the first attempt and is not executed again. Requests that
 //! are safe to repeat are the exception: reads, receives that found nothing, and the commands between Raft groups.
 //!
-//! As in section 6.3 of the Raft dissertation, each dispatcher is a client session that numbers its requests. Each request
-//! also carries `finished_below`: the dispatcher no longer waits for any lower number. The state keeps the replies from
-//! that number on, and rejects requests below it, so no request takes effect twice while its session lasts. A session
-//! expires after ten minutes without a request, or earlier if there are too many. That time is measured by the stamps
-//! in the log, so all replicas drop it at the same entry.
+//! As in section 6.3 of the Raft dissertation, each dispatcher is a client session that numbers its requests. Each
+//! request also carries `finished_below`: the dispatcher no longer waits for any lower number. The state keeps the
+//! replies from that number on, and rejects requests below it, so no request takes effect twice while its session
+//! lasts. A session expires after ten minutes without a request, or earlier if there are too many. That time is
+//! measured by the stamps in the log, so all replicas drop it at the same entry.
 //!
 //! The [glossary](crate#glossary) explains *queue time*, *dispatcher*, *rules* and *stamp*.
 
@@ -24,8 +24,8 @@ use crate::topics::subscription::Notification;
 
 /// Sessions without requests are dropped after this time, which is far longer than any retry takes.
 const IDLE_LIMIT_MILLIS: u64 = 600_000;
-/// The maximum number of sessions before rules 11. A node starts a session at each restart, and this is far more than the
-/// restarts within the idle limit.
+/// The maximum number of sessions before rules 11. A node starts a session at each restart, and this is far more than
+/// the restarts within the idle limit.
 const SESSION_LIMIT: usize = 10_000;
 /// The maximum number of sessions since rules 11, under which each long poll has its own session. The limit is far
 /// above the number of receivers that get messages from one Raft group.
@@ -33,8 +33,8 @@ const SESSION_LIMIT_WITH_LONG_POLLS: usize = 250_000;
 /// The capacity, in replies, to which the list of a session shrinks after it has grown large.
 const KEPT_CAPACITY: usize = 4_096;
 
-/// All sessions. Their times are stamps and not the queue time: advancing the clock must not expire sessions, or retries
-/// would be executed twice.
+/// All sessions. Their times are stamps and not the queue time: advancing the clock must not expire sessions, or
+/// retries would be executed twice.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct Sessions {
     by_id: BTreeMap<SessionId, Session>,
@@ -85,7 +85,8 @@ impl Session {
             freed += memory_bytes(reply);
             self.replies.pop_front();
         }
-        // A single slow request makes the session keep the replies to all later ones. That capacity is freed afterwards.
+        // A single slow request makes the session keep the replies to all later ones. That capacity is freed
+        // afterwards.
         if self.replies.capacity() > KEPT_CAPACITY.max(4 * self.replies.len()) {
             self.replies.shrink_to(KEPT_CAPACITY);
         }
@@ -113,7 +114,7 @@ impl SessionsPart {
 fn encoded_bytes(outcome: &Outcome<ContentLocation>) -> usize {
     match outcome {
         Outcome::Received(messages) => 64 + messages.len() * 512,
-        Outcome::Notified(each) => 64 + each.len() * 1024,
+        Outcome::Notified(items) => 64 + items.len() * 1024,
         Outcome::Sent(results) => 64 + results.len() * 64,
         Outcome::Sending(it) => it.ends.len() * 16 + encoded_bytes(&it.outcome),
         _ => 512,
@@ -127,18 +128,18 @@ fn memory_bytes(reply: &Reply<ContentLocation>) -> usize {
 
 fn allocated_bytes(outcome: &Outcome<ContentLocation>) -> usize {
     match outcome {
-        Outcome::Received(each) => size_of_val(each.as_slice()),
-        Outcome::Notified(each) => size_of_val(each.as_slice()) + each.len() * arc_bytes(size_of::<Notification>()),
-        Outcome::Sent(each) => size_of_val(each.as_slice()),
-        Outcome::Each(each) => size_of_val(each.as_slice()),
+        Outcome::Received(items) => size_of_val(items.as_slice()),
+        Outcome::Notified(items) => size_of_val(items.as_slice()) + items.len() * arc_bytes(size_of::<Notification>()),
+        Outcome::Sent(items) => size_of_val(items.as_slice()),
+        Outcome::Each(items) => size_of_val(items.as_slice()),
         Outcome::Sending(it) => size_of_val(&**it) + allocated_bytes(&it.outcome),
         _ => 0,
     }
 }
 
 impl Sessions {
-    /// Updates the request's session, and returns a reply if the request must not be executed: the stored reply if it was
-    /// executed before, or an error if its dispatcher has given up on it.
+    /// Updates the request's session, and returns a reply if the request must not be executed: the stored reply if it
+    /// was executed before, or an error if its dispatcher has given up on it.
     pub(crate) fn reply_without_executing(
         &mut self,
         wall: Millis,
@@ -191,10 +192,10 @@ impl Sessions {
         session
     }
 
-    /// Drops the sessions that have been idle for [`IDLE_LIMIT_MILLIS`], and the least recently used ones while there are
-    /// too many.
+    /// Drops the sessions that have been idle for [`IDLE_LIMIT_MILLIS`], and the least recently used ones while there
+    /// are too many.
     pub(crate) fn expire(&mut self, wall: Millis, rules: RulesVersion) {
-        let limit = if rules.supports_whole_long_polls() { SESSION_LIMIT_WITH_LONG_POLLS } else { SESSION_LIMIT };
+        let limit = if rules.has_session_per_long_poll() { SESSION_LIMIT_WITH_LONG_POLLS } else { SESSION_LIMIT };
         debug_assert_eq!(self.by_id.len(), self.by_last_use.len(), "both indexes have all sessions");
         while let Some(&(last_used, id)) = self.by_last_use.first()
             && (wall.millis_since(last_used) >= IDLE_LIMIT_MILLIS || self.by_id.len() > limit)

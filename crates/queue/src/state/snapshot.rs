@@ -34,7 +34,7 @@ use crate::topics::subscription::Heading;
 use crate::topics::{Topics, TopicsPart};
 
 /// The estimated size at which a chunk is full.
-const FULL_BYTES: usize = 240 * 1024;
+const CHUNK_BYTES: usize = 240 * 1024;
 
 /// A chunk of a snapshot. [`SnapshotAssembly`] restores the state from all chunks in order.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -52,8 +52,8 @@ enum ChunkPosition {
 }
 
 /// A part of a snapshot. The metadata comes first, then the cluster (unless it has the first rules and no registered
-/// nodes), then the other parts in the order of `State::into_parts`, and last each queue with its messages. New variants
-/// go at the end.
+/// nodes), then the other parts in the order of `State::into_parts`, and last each queue with its messages. New
+/// variants go at the end.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 enum Part {
     SnapshotMetadata(Box<SnapshotMetadata>),
@@ -129,7 +129,7 @@ impl Part {
         match self {
             // These parts get a chunk of their own, so that a node that does not support the rules can stop reading
             // there.
-            Part::SnapshotMetadata(_) | Part::Cluster(_) => FULL_BYTES,
+            Part::SnapshotMetadata(_) | Part::Cluster(_) => CHUNK_BYTES,
             Part::Sessions(part) => part.size_bytes(),
             Part::Queue(_, entry) => entry.size_bytes(),
             Part::Accepted(accepted) => accepted.size_bytes(),
@@ -169,7 +169,7 @@ impl State {
             let mut size_bytes = first.size_bytes();
             let mut chunk = SnapshotChunk { number, position: ChunkPosition::Last, parts: vec![first] };
             number += 1;
-            while let Some(part) = parts.next_if(|part| size_bytes + part.size_bytes() <= FULL_BYTES) {
+            while let Some(part) = parts.next_if(|part| size_bytes + part.size_bytes() <= CHUNK_BYTES) {
                 size_bytes += part.size_bytes();
                 chunk.parts.push(part);
             }
@@ -288,7 +288,7 @@ impl SnapshotAssembly {
         }
         self.chunks += 1;
         let mut parts = chunk.parts.into_iter();
-        parts.try_for_each(|part| self.take(part)).ok_or(AssemblyError::DoesNotFit { number })?;
+        parts.try_for_each(|part| self.restore_part(part)).ok_or(AssemblyError::DoesNotFit { number })?;
         self.is_complete = chunk.position == ChunkPosition::Last;
         Ok(())
     }
@@ -298,13 +298,13 @@ impl SnapshotAssembly {
         self.cluster.rules
     }
 
-    fn take(&mut self, part: Part) -> Option<()> {
+    fn restore_part(&mut self, part: Part) -> Option<()> {
         match part {
             Part::SnapshotMetadata(metadata) => {
                 let SnapshotMetadata { clock, move_tasks, catalog } = *metadata;
                 let catalog = Catalog::restore(catalog);
-                let before = self.metadata.replace((clock, move_tasks, catalog));
-                before.is_none().then_some(())
+                let previous = self.metadata.replace((clock, move_tasks, catalog));
+                previous.is_none().then_some(())
             }
             Part::Cluster(cluster) => {
                 self.cluster = *cluster;
@@ -332,8 +332,8 @@ impl SnapshotAssembly {
                 move_tasks.restore_tasks(queue, tasks)
             }
             Part::GuardedQueue(queue, grants) => {
-                let before = self.guarded_queues.insert(queue, grants);
-                before.is_none().then_some(())
+                let previous = self.guarded_queues.insert(queue, grants);
+                previous.is_none().then_some(())
             }
             Part::Queue(key, entry) => {
                 self.finish_partition()?;
@@ -366,9 +366,9 @@ impl SnapshotAssembly {
         if !self.is_complete {
             return Err(AssemblyError::Incomplete { chunks: self.chunks });
         }
-        let last = AssemblyError::DoesNotFit { number: self.chunks - 1 };
-        self.finish_partition().ok_or(last)?;
-        let (clock, move_tasks, catalog) = self.metadata.ok_or(last)?;
+        let inconsistent = AssemblyError::DoesNotFit { number: self.chunks - 1 };
+        self.finish_partition().ok_or(inconsistent)?;
+        let (clock, move_tasks, catalog) = self.metadata.ok_or(inconsistent)?;
         Ok(State {
             clock,
             skipped: self.skipped,

@@ -54,14 +54,14 @@ impl Contract {
 
     /// Gives this contract its version as the successor of `before`. Fails with the path and reason of an incompatible
     /// change.
-    pub(crate) fn after(self, before: Option<&Contract>, rules: RulesVersion) -> Result<Contract, String> {
+    pub(crate) fn into_successor_of(self, before: Option<&Contract>, rules: RulesVersion) -> Result<Contract, String> {
         let version = match before {
             None => 1,
             Some(before) if before.schema == self.schema => before.version,
             Some(before) => {
-                let definitions_grow = rules.extend_definitions() && !negates_a_reference(&before.schema, false);
-                let growth = AllowedChanges { definitions_grow };
-                growth.check(&before.schema, &self.schema, "")?;
+                let may_extend_definitions = rules.extend_definitions() && !negates_a_reference(&before.schema, false);
+                let allowed = AllowedChanges { may_extend_definitions };
+                allowed.check(&before.schema, &self.schema, "")?;
                 before.version + 1
             }
         };
@@ -86,7 +86,7 @@ fn negates_a_reference(schema: &Value, is_negated: bool) -> bool {
 #[derive(Clone, Copy)]
 struct AllowedChanges {
     /// Whether definitions may be added, and may get new optional properties.
-    definitions_grow: bool,
+    may_extend_definitions: bool,
 }
 
 impl AllowedChanges {
@@ -94,14 +94,14 @@ impl AllowedChanges {
     fn check(self, before: &Value, after: &Value, path: &str) -> Result<(), String> {
         let (Value::Object(before), Value::Object(after)) = (before, after) else {
             let is_same = before == after;
-            return is_same.then_some(()).ok_or_else(|| changed(path));
+            return is_same.then_some(()).ok_or_else(|| change_error(path));
         };
         let keys: BTreeSet<&String> = before.keys().chain(after.keys()).collect();
         for key in keys {
             let path = format!("{path}/{key}");
             let (old, new) = (before.get(key), after.get(key));
             match key.as_str() {
-                note if ANNOTATIONS.contains(&note) => {}
+                annotation if ANNOTATIONS.contains(&annotation) => {}
                 "properties" => {
                     let (old, new) = (members(old), members(new));
                     let is_closed = before.get("additionalProperties") == Some(&Value::Bool(false));
@@ -112,7 +112,7 @@ impl AllowedChanges {
                     self.check_each(&old, &new, &path)?;
                 }
                 // New definitions have no effect until they are referenced.
-                "$defs" | "definitions" if self.definitions_grow => {
+                "$defs" | "definitions" if self.may_extend_definitions => {
                     self.check_each(&members(old), &members(new), &path)?;
                 }
                 "required" => {
@@ -121,7 +121,7 @@ impl AllowedChanges {
                         names.filter_map(Value::as_str).map(str::to_owned).collect()
                     };
                     if names(old) != names(new) {
-                        return Err(changed(&path));
+                        return Err(change_error(&path));
                     }
                 }
                 "items" if old.is_some() && new.is_some() => {
@@ -129,7 +129,7 @@ impl AllowedChanges {
                     self.check(old, new, &path)?;
                 }
                 _ if old == new => {}
-                _ => return Err(changed(&path)),
+                _ => return Err(change_error(&path)),
             }
         }
         Ok(())
@@ -139,7 +139,7 @@ impl AllowedChanges {
     fn check_each(self, before: &Map<String, Value>, after: &Map<String, Value>, path: &str) -> Result<(), String> {
         for (name, old) in before {
             let path = format!("{path}/{name}");
-            let new = after.get(name).ok_or_else(|| changed(&path))?;
+            let new = after.get(name).ok_or_else(|| change_error(&path))?;
             self.check(old, new, &path)?;
         }
         Ok(())
@@ -151,7 +151,7 @@ fn members(value: Option<&Value>) -> Map<String, Value> {
     members.cloned().unwrap_or_default()
 }
 
-fn changed(path: &str) -> String {
+fn change_error(path: &str) -> String {
     format!("{path} is not as it was: a new version may only add properties that are not required")
 }
 
@@ -166,7 +166,7 @@ mod tests {
     }
 
     fn after(schema: Value, before: Option<&Contract>) -> Result<Contract, String> {
-        contract(schema).after(before, RulesVersion::NEWEST)
+        contract(schema).into_successor_of(before, RulesVersion::NEWEST)
     }
 
     #[test]
@@ -177,7 +177,7 @@ mod tests {
         let first = after(schema(item.clone(), lines.clone()), None).expect("the first");
         let wider = schema(more.clone(), lines.clone());
         let version = |schema: &Value, rules| {
-            let next = contract(schema.clone()).after(Some(&first), rules);
+            let next = contract(schema.clone()).into_successor_of(Some(&first), rules);
             next.map(|it| it.version)
         };
         assert_eq!(version(&wider, RulesVersion::NEWEST), Ok(2));

@@ -1,6 +1,6 @@
 //! Endpoints of subscriptions: queues and HTTP servers. Messages for an HTTP server wait in an internal queue, so
-//! that pending deliveries are part of the state. An e-mail address is stored as an HTTP server that can never confirm, and a
-//! Lambda function as one with a [reserved host](function_in).
+//! that pending deliveries are part of the state. An e-mail address is stored as an HTTP server that can never confirm,
+//! and a Lambda function as one with a [reserved host](function_in).
 //!
 //! The [glossary](crate#glossary) explains *rules*.
 
@@ -25,16 +25,16 @@ pub enum Endpoint {
 
 /// The prefix of the URL of a Lambda function. It has no port, because the port of the server that runs functions can
 /// change. No real host is in the domain `invalid` (RFC 2606).
-const FUNCTIONS: &str = "http://lambda.zonemq.invalid/";
+const FUNCTION_URL_PREFIX: &str = "http://lambda.zonemq.invalid/";
 
 /// The URL under which the Lambda function with this ARN is subscribed.
 pub fn url_of_function(arn: &str) -> String {
-    format!("{FUNCTIONS}{arn}")
+    format!("{FUNCTION_URL_PREFIX}{arn}")
 }
 
 /// The ARN in the URL of a Lambda function.
 pub fn function_in(url: &str) -> Option<&str> {
-    url.strip_prefix(FUNCTIONS)
+    url.strip_prefix(FUNCTION_URL_PREFIX)
 }
 
 /// The SNS protocols for e-mail.

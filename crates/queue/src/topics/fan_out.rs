@@ -44,8 +44,8 @@ pub(crate) enum Offered {
 pub(crate) struct FanOut {
     /// The ordinal for the ids of the next copy.
     copies: usize,
-    /// The current message's copies for other groups, by group and content. A message with alternative texts has several
-    /// contents.
+    /// The current message's copies for other groups, by group and content. A message with alternative texts has
+    /// several contents.
     remote: BTreeMap<(GroupId, ContentLocation), (Published, Vec<Recipient>)>,
     /// The results of the current message's copies so far.
     results: Vec<(SubscriptionId, CopyResult)>,
@@ -69,20 +69,20 @@ impl FanOut {
         self.results.push((subscription, result));
     }
 
-    /// Notes that a queue has taken its copy. A copy in an outbox gets no result yet, since its HTTP endpoint is still to
-    /// be called.
-    pub(crate) fn note_taken(&mut self, by: &Recipient) {
-        if by.is_last_resort {
-            self.note(by.subscription, CopyResult::DeadLettered);
-        } else if !by.queue.is_outbox() {
-            self.note(by.subscription, CopyResult::Delivered);
+    /// Notes that a queue has taken its copy. A copy in an outbox gets no result yet, since its HTTP endpoint is still
+    /// to be called.
+    pub(crate) fn note_taken(&mut self, recipient: &Recipient) {
+        if recipient.is_last_resort {
+            self.note(recipient.subscription, CopyResult::DeadLettered);
+        } else if !recipient.queue.is_outbox() {
+            self.note(recipient.subscription, CopyResult::Delivered);
         }
     }
 
     /// Notes that a FIFO queue has dropped its copy as a duplicate.
-    pub(crate) fn note_duplicate(&mut self, by: &Recipient) {
-        let result = CopyResult::Duplicate(Arc::clone(&by.queue));
-        self.note(by.subscription, result);
+    pub(crate) fn note_duplicate(&mut self, recipient: &Recipient) {
+        let result = CopyResult::Duplicate(Arc::clone(&recipient.queue));
+        self.note(recipient.subscription, result);
     }
 
     /// Reports the results of the current message.
@@ -211,7 +211,7 @@ impl State {
             return None;
         }
         if let Some(owner) = owner {
-            let is_duplicate = partition.has_seen(published)?;
+            let is_duplicate = partition.is_duplicate(published)?;
             return Some(if is_duplicate { Offered::Duplicate } else { Offered::PassedOn(owner) });
         }
         let copy = LoggedMessage {
@@ -219,7 +219,7 @@ impl State {
             content: published.content,
         };
         let envelope_of = to.has_envelope.then_some(to.subscription);
-        if !partition.take_copy(now, published, copy, envelope_of, rules)? {
+        if !partition.accept_copy(now, published, copy, envelope_of, rules)? {
             return Some(Offered::Duplicate);
         }
         let visible = partition.messages.take_became_receivable();
@@ -234,16 +234,16 @@ impl State {
 
 impl Partition {
     /// Whether the message is a duplicate in this FIFO queue. `None` if the queue rejects it.
-    fn has_seen(&self, published: &Published) -> Option<bool> {
+    fn is_duplicate(&self, published: &Published) -> Option<bool> {
         let fifo = self.attributes.fifo?;
         let group = published.message_group.as_deref();
         let key = DeduplicationKey::of(fifo, group, published.deduplication.clone()?);
-        let seen = &self.deduplication;
-        Some(seen.find(published.at, &key).is_some() && !seen.is_used_again(published.at, &key))
+        let deduplication = &self.deduplication;
+        Some(deduplication.find(published.at, &key).is_some() && !deduplication.is_used_again(published.at, &key))
     }
 
     /// Adds the message, or returns `false` if it is a duplicate in a FIFO queue. `None` if the queue rejects it.
-    fn take_copy(
+    fn accept_copy(
         &mut self,
         now: Millis,
         published: &Published,
@@ -266,8 +266,8 @@ impl Partition {
         let by_publish_time = rules.deduplicate_by_publish_time() && !is_injected(Bug::DeduplicatedByArrival);
         let at = if by_publish_time { published.at } else { now };
         if self.deduplication.is_used_again(at, &key) {
-            // This copy is so late that a message published five minutes after it has already used the same id. The copy
-            // is no duplicate, and must not replace that message in the deduplication memory.
+            // This copy is so late that a message published five minutes after it has already used the same id. The
+            // copy is no duplicate, and must not replace that message in the deduplication memory.
             messages.notify(now, delay, copy, group, notification, rules);
         } else if self.deduplication.find(at, &key).is_none() {
             let number = messages.notify(now, delay, copy, group, notification, rules);

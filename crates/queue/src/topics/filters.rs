@@ -31,7 +31,7 @@ pub struct TopicFilters {
 /// Which filter policies match the messages of a publish.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FilterResults {
-    /// The [digest](TopicFilters::digest) of the policies that were tried.
+    /// The [digest](TopicFilters::digest) of the policies that were evaluated.
     tried: u128,
     /// For each message, the subscriptions whose policies match.
     matched: Vec<BTreeSet<SubscriptionId>>,
@@ -67,7 +67,7 @@ impl TopicFilters {
         publications: &[Publication],
         is_cancelled: impl Fn() -> bool,
     ) -> Option<(FilterResults, Vec<Omissions>)> {
-        let of_message = |publication: &Publication| {
+        let evaluate_message = |publication: &Publication| {
             let view = FilterView::of(&publication.message.content, self.rules);
             let mut matched = BTreeSet::new();
             let mut omissions = Omissions::new();
@@ -83,27 +83,27 @@ impl TopicFilters {
             Some((matched, omissions))
         };
         let messages = publications.iter().filter(|it| it.is_message());
-        let (matched, omissions) = messages.map(of_message).collect::<Option<_>>()?;
+        let (matched, omissions) = messages.map(evaluate_message).collect::<Option<_>>()?;
         let tried = self.digest();
         Some((FilterResults { tried, matched }, omissions))
     }
 
     /// Whether these are the policies from which the results were made.
-    pub(super) fn were_tried_for(&self, results: &FilterResults) -> bool {
+    pub(super) fn were_evaluated_for(&self, results: &FilterResults) -> bool {
         self.digest() == results.tried
     }
 
     /// The first half of the SHA-256 of all subscription ids and policies. Subscribers choose their policies, so a hash
     /// that is not cryptographic could be made to collide.
     fn digest(&self) -> u128 {
-        let mut sum = Context::new(&SHA256);
+        let mut hasher = Context::new(&SHA256);
         for (id, filter) in self.iter() {
-            sum.update(&id.0.to_le_bytes());
-            sum.update(&[u8::from(filter.scope() == FilterScope::MessageBody)]);
-            sum.update(filter.digest());
+            hasher.update(&id.0.to_le_bytes());
+            hasher.update(&[u8::from(filter.scope() == FilterScope::MessageBody)]);
+            hasher.update(filter.digest());
         }
         let mut half = [0; 16];
-        half.copy_from_slice(&sum.finish().as_ref()[..16]);
+        half.copy_from_slice(&hasher.finish().as_ref()[..16]);
         u128::from_le_bytes(half)
     }
 }

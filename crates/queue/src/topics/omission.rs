@@ -48,14 +48,14 @@ impl fmt::Display for Omission {
                     FilterScope::MessageAttributes => "attribute",
                     FilterScope::MessageBody => "field",
                 };
-                let each = keys.iter().map(|Mismatch { key, is_missing, wrong_type }| {
+                let reasons = keys.iter().map(|Mismatch { key, is_missing, wrong_type }| {
                     if let Some(WrongType { found, needed }) = wrong_type {
                         return format!("the {part} {key} is a {found}, and the filter needs a {needed}");
                     }
-                    let fails = if *is_missing { "is missing" } else { "does not match the filter policy" };
-                    format!("the {part} {key} {fails}")
+                    let failure = if *is_missing { "is missing" } else { "does not match the filter policy" };
+                    format!("the {part} {key} {failure}")
                 });
-                f.write_str(&each.collect::<Vec<_>>().join(", and "))
+                f.write_str(&reasons.collect::<Vec<_>>().join(", and "))
             }
         }
     }

@@ -98,14 +98,14 @@ impl State {
                     has_envelope: subscription.form == DeliveryFormat::Envelope || queue.is_outbox(),
                     is_last_resort: false,
                 };
-                let text = self.text_for(key, *id, texts);
+                let text_index = self.text_for(key, *id, texts);
                 let ordinal = fan_out.next_ordinal();
-                let attributes = texts[text].0.message.content.attributes.len();
+                let attributes = texts[text_index].0.message.content.attributes.len();
                 if to.has_envelope || attributes <= MAX_ATTRIBUTES {
-                    self.offer_copy(&versions[text], to, ordinal, &mut fan_out, context);
+                    self.offer_copy(&versions[text_index], to, ordinal, &mut fan_out, context);
                 } else {
                     let why = Rejection::TooManyAttributes;
-                    self.redirect_copy(&versions[text], &to, why, ordinal, &mut fan_out, context);
+                    self.redirect_copy(&versions[text_index], &to, why, ordinal, &mut fan_out, context);
                 }
             }
             let publish = Publish {
@@ -125,8 +125,8 @@ impl State {
         TopicFilters::among(self.topics.subscriptions_to(topic), self.cluster.rules)
     }
 
-    /// The results of the topic's filter policies, or `None` if no policy applies to any message. Fails if the leader has
-    /// tried other policies than the topic has now.
+    /// The results of the topic's filter policies, or `None` if no policy applies to any message. Fails if the leader
+    /// has evaluated other policies than the topic has now.
     fn filter_results<'d>(
         &self,
         topic: &TopicKey,
@@ -141,7 +141,7 @@ impl State {
             return Ok(evaluated.map(|(results, _)| Cow::Owned(results)));
         }
         match decisions.and_then(|it| it.filters.as_ref()) {
-            Some(results) if filters.were_tried_for(results) => Ok(Some(Cow::Borrowed(results))),
+            Some(results) if filters.were_evaluated_for(results) => Ok(Some(Cow::Borrowed(results))),
             _ => Err(CommandError::FiltersChanged),
         }
     }
@@ -178,12 +178,16 @@ impl State {
     /// default.
     fn text_for(&self, topic: &TopicKey, id: SubscriptionId, texts: &[(&Publication, &LoggedMessage)]) -> usize {
         let endpoint = || self.topics.http_endpoint(topic, id);
-        let own = (texts.len() > 1).then(endpoint).flatten().and_then(|it| {
+        let position = (texts.len() > 1).then(endpoint).flatten().and_then(|it| {
             let part = Part::TextFor(it.scheme());
-            let is_own = |(text, _): &(&Publication, _)| text.part == part;
-            if it.is_function() { texts.iter().rposition(is_own) } else { texts.iter().position(is_own) }
+            let is_for_protocol = |(text, _): &(&Publication, _)| text.part == part;
+            if it.is_function() {
+                texts.iter().rposition(is_for_protocol)
+            } else {
+                texts.iter().position(is_for_protocol)
+            }
         });
-        own.unwrap_or(0)
+        position.unwrap_or(0)
     }
 
     /// The confirmed subscriptions whose filters match a message. `None` if the topic does not exist.
@@ -206,7 +210,7 @@ impl State {
         let messages = publications.iter().filter(|it| it.is_message()).count();
         let results = decisions.and_then(|it| it.filters.as_ref());
         let all = self.topics.subscriptions_to(topic);
-        all.filter(move |(_, it)| !decisions.is_some_and(|by| by.denies(topic, &it.queue))).filter_map(
+        all.filter(move |(_, it)| !decisions.is_some_and(|decided| decided.denies(topic, &it.queue))).filter_map(
             move |(id, it)| {
                 let count = (0..messages).filter(|at| it.wants(id, *at, results)).count();
                 (count > 0).then_some((&it.queue, count))
@@ -214,8 +218,8 @@ impl State {
         )
     }
 
-    /// The subscriptions of a topic that would not be offered a message, each with the reason. Whether their queues exist
-    /// and accept its size is not checked.
+    /// The subscriptions of a topic that would not be offered a message, each with the reason. Whether their queues
+    /// exist and accept its size is not checked.
     pub fn omissions_of(&self, topic: &TopicKey, content: &Content) -> Vec<(SubscriptionId, Omission)> {
         let view = FilterView::of(content, self.cluster.rules);
         let omission = |id, it: &Subscription| {

@@ -14,7 +14,8 @@ use crate::time::Seconds;
 use crate::topics::command::{TopicCommand, TopicError, TopicOutcome};
 use crate::topics::endpoint::{Confirmation, Endpoint, NewSubscriber, Token, function_in};
 
-/// The retention period of an outbox: 14 days, the maximum of SQS. The delivery policy of the endpoint gives up earlier.
+/// The retention period of an outbox: 14 days, the maximum of SQS. The delivery policy of the endpoint gives up
+/// earlier.
 const OUTBOX_RETENTION: Seconds = Seconds(1_209_600);
 
 impl State {
@@ -50,11 +51,11 @@ impl State {
                 return self.confirm(None, *token, Confirmation::Given);
             }
             TopicCommand::ConfirmWith { topic, token, authenticated_by } => {
-                let given = match authenticated_by.clone() {
+                let confirmation = match authenticated_by.clone() {
                     Some(account) => Confirmation::GivenBy { account },
                     None => Confirmation::Given,
                 };
-                return self.confirm(Some(topic), *token, given);
+                return self.confirm(Some(topic), *token, confirmation);
             }
             TopicCommand::Unsubscribe { topic, subscription } => {
                 return self.unsubscribe(topic, *subscription, context);
@@ -147,21 +148,26 @@ impl State {
             outcome = TopicOutcome::Subscribed(id);
         }
         if let (Some(called_at), TopicOutcome::Pending(id) | TopicOutcome::Subscribed(id)) = (called_at, &outcome) {
-            self.topics.remember_call(topic, *id, called_at);
+            self.topics.store_service_url(topic, *id, called_at);
         }
         Ok(Outcome::Topic(Box::new(outcome)))
     }
 
     /// Confirms a subscription and creates its internal queue.
-    fn confirm(&mut self, of: Option<&TopicKey>, token: Token, given: Confirmation) -> Reply<ContentLocation> {
+    fn confirm(
+        &mut self,
+        named_topic: Option<&TopicKey>,
+        token: Token,
+        confirmation: Confirmation,
+    ) -> Reply<ContentLocation> {
         let now = self.clock.now();
         // Since rules 10, the request may name any topic in the same region as the token's topic.
-        let actual = self
-            .topics
-            .topic_of_token(token)
-            .filter(|actual| self.cluster.rules.confirm_by_region() && of.is_some_and(|of| of.region == actual.region));
-        let of = actual.or(of).cloned();
-        let (topic, id) = self.topics.confirm(of.as_ref(), token, given, now)?;
+        let actual = self.topics.topic_of_token(token).filter(|actual| {
+            self.cluster.rules.confirm_by_region()
+                && named_topic.is_some_and(|named_topic| named_topic.region == actual.region)
+        });
+        let named_topic = actual.or(named_topic).cloned();
+        let (topic, id) = self.topics.confirm(named_topic.as_ref(), token, confirmation, now)?;
         let attributes =
             AttributeChanges { message_retention_period: Some(OUTBOX_RETENTION), ..AttributeChanges::default() };
         let outbox = QueueKey::outbox(&topic, id);

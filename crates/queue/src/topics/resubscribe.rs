@@ -44,11 +44,11 @@ impl Topics {
         }
     }
 
-    /// Drops the ended subscriptions for which `stay` is false.
-    pub(super) fn forget_ended(&mut self, stay: impl Fn(&EndedSubscription) -> bool) {
-        let gone = self.ended.iter().filter(|(_, ended)| !stay(ended));
-        let gone: Vec<_> = gone.map(|(key, _)| key.clone()).collect();
-        for key in gone {
+    /// Drops the ended subscriptions for which `should_keep` is false.
+    pub(super) fn forget_ended(&mut self, should_keep: impl Fn(&EndedSubscription) -> bool) {
+        let dropped = self.ended.iter().filter(|(_, ended)| !should_keep(ended));
+        let dropped: Vec<_> = dropped.map(|(key, _)| key.clone()).collect();
+        for key in dropped {
             self.ended.remove(&key);
             self.called_at.remove(&key);
         }
@@ -60,13 +60,13 @@ impl Topics {
         Some(ended.subscriber.clone())
     }
 
-    /// Restores the ended subscription whose endpoint was sent this token. `of` is the topic that the request names, if
-    /// any.
+    /// Restores the ended subscription whose endpoint was sent this token. `named_topic` is the topic that the request
+    /// names, if any.
     pub(super) fn resubscribe(
         &mut self,
-        of: Option<&TopicKey>,
+        named_topic: Option<&TopicKey>,
         token: Token,
-        given: Confirmation,
+        confirmed: Confirmation,
         now: Millis,
     ) -> Result<(TopicKey, SubscriptionId), TopicError> {
         self.forget_ended(|ended| ended.at + TOKEN_LIFETIME > now);
@@ -74,9 +74,9 @@ impl Topics {
         let all = || self.ended.iter();
         let found = all().find(|(_, ended)| ended.subscriber.http_endpoint.as_deref().is_some_and(has_token));
         let found = found.map(|(key, ended)| (key.clone(), ended.subscriber.clone()));
-        let (key, before) = found.ok_or(TopicError::TokenIsUnknown)?;
-        check_topic(of, &key.0)?;
-        let mut endpoint = before.http_endpoint.ok_or(TopicError::TokenIsUnknown)?;
+        let (key, restored) = found.ok_or(TopicError::TokenIsUnknown)?;
+        check_topic(named_topic, &key.0)?;
+        let mut endpoint = restored.http_endpoint.ok_or(TopicError::TokenIsUnknown)?;
         let others = || self.subscribers_of(&key.0);
         let has_same_url = |it: Subscriber| it.http_endpoint.is_some_and(|it| it.url == endpoint.url);
         if others().any(has_same_url) {
@@ -88,10 +88,10 @@ impl Topics {
         }
         self.find_mut(&key.0)?.subscriptions += 1;
         self.ended.remove(&key);
-        Arc::make_mut(&mut endpoint).confirmation.give(given);
+        Arc::make_mut(&mut endpoint).confirmation.give(confirmed);
         self.http_endpoints.insert(key.clone(), endpoint);
-        self.subscriptions.insert(key.clone(), before.subscription);
-        if let Some(queue) = before.dead_letter_queue {
+        self.subscriptions.insert(key.clone(), restored.subscription);
+        if let Some(queue) = restored.dead_letter_queue {
             self.dead_letter_queues.insert(key.clone(), queue);
         }
         Ok(key)

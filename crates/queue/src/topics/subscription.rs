@@ -40,12 +40,12 @@ pub struct SubscriptionOptions {
 
 impl SubscriptionOptions {
     /// Whether an existing subscription has these options.
-    pub(crate) fn is_met_by(&self, known: &Subscription) -> bool {
-        self.form.is_none_or(|form| form == known.form)
-            && self.scope.is_none_or(|scope| scope == known.scope)
+    pub(crate) fn is_met_by(&self, existing: &Subscription) -> bool {
+        self.form.is_none_or(|form| form == existing.form)
+            && self.scope.is_none_or(|scope| scope == existing.scope)
             && self.filter.as_ref().is_none_or(|filter| {
-                let known = known.filter.as_ref();
-                known.is_some_and(|known| filter.means_the_same(known))
+                let existing = existing.filter.as_ref();
+                existing.is_some_and(|existing| filter.is_equivalent_to(existing))
             })
     }
 
@@ -147,7 +147,7 @@ impl Filter {
     }
 
     /// Whether both policies are equal, regardless of formatting.
-    fn means_the_same(&self, other: &Filter) -> bool {
+    fn is_equivalent_to(&self, other: &Filter) -> bool {
         let value = |filter: &Filter| -> Option<Value> { serde_json::from_str(&filter.text).ok() };
         self == other || self.scope == other.scope && value(self) == value(other)
     }
@@ -196,8 +196,8 @@ pub struct Notification {
     pub published_at: Millis,
 }
 
-/// The optional subject and sequence number of a notification. New variants go at the end. The first two are encoded like
-/// an `Option` of a subject, which is what earlier snapshots contain.
+/// The optional subject and sequence number of a notification. New variants go at the end. The first two are encoded
+/// like an `Option` of a subject, which is what earlier snapshots contain.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Heading {
     /// No optional fields.

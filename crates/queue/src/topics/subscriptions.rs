@@ -14,8 +14,8 @@ impl Topics {
     /// The subscriptions of a topic, whether they are confirmed or not.
     pub fn subscriptions_to(&self, topic: &TopicKey) -> impl Iterator<Item = (SubscriptionId, &Arc<Subscription>)> {
         let first = Bound::Included((topic.clone(), SubscriptionId(0)));
-        let from_there = self.subscriptions.range_from(first);
-        let of_topic = from_there.take_while(move |((of, _), _)| of == topic);
+        let from_first = self.subscriptions.range_from(first);
+        let of_topic = from_first.take_while(move |((key, _), _)| key == topic);
         of_topic.map(|((_, id), subscription)| (*id, subscription))
     }
 
@@ -46,7 +46,7 @@ impl Topics {
         let endpoints = endpoints.filter(|(_, it)| it.email_protocol().is_none());
         endpoints.filter_map(|(key, _)| {
             let subscription = self.subscriptions.get(key)?;
-            Some(self.described(key, subscription))
+            Some(self.to_subscriber(key, subscription))
         })
     }
 
@@ -54,15 +54,15 @@ impl Topics {
     pub fn subscriber(&self, topic: &TopicKey, id: SubscriptionId) -> Option<Subscriber> {
         let key = (topic.clone(), id);
         let subscription = self.subscriptions.get(&key)?;
-        Some(self.described(&key, subscription))
+        Some(self.to_subscriber(&key, subscription))
     }
 
     pub(super) fn subscribers_of(&self, topic: &TopicKey) -> impl Iterator<Item = Subscriber> {
         let subscriptions = self.subscriptions_to(topic);
-        subscriptions.map(|(id, subscription)| self.described(&(topic.clone(), id), subscription))
+        subscriptions.map(|(id, subscription)| self.to_subscriber(&(topic.clone(), id), subscription))
     }
 
-    fn described(&self, key: &(TopicKey, SubscriptionId), subscription: &Arc<Subscription>) -> Subscriber {
+    fn to_subscriber(&self, key: &(TopicKey, SubscriptionId), subscription: &Arc<Subscription>) -> Subscriber {
         Subscriber {
             topic: key.0.clone(),
             id: key.1,
@@ -89,18 +89,18 @@ impl Topics {
             Endpoint::Queue(_) | Endpoint::Http(_) => None,
         };
         check_format(email, new.wanted.form.unwrap_or_default())?;
-        let known = self.subscriptions_to(topic).find(|(id, known)| {
+        let existing = self.subscriptions_to(topic).find(|(id, existing)| {
             let endpoint = || self.http_endpoints.get(&(topic.clone(), *id));
             match &new.endpoint {
-                Endpoint::Queue(queue) => *known.queue == *queue,
+                Endpoint::Queue(queue) => *existing.queue == *queue,
                 Endpoint::Http(url) | Endpoint::Email(_, url) => {
                     let is_same_endpoint = |it: &Arc<HttpEndpoint>| it.url == *url && it.email_protocol() == email;
-                    known.queue.is_outbox() && endpoint().is_some_and(is_same_endpoint)
+                    existing.queue.is_outbox() && endpoint().is_some_and(is_same_endpoint)
                 }
             }
         });
-        if let Some((id, known)) = known {
-            let is_matching = new.wanted.is_met_by(known);
+        if let Some((id, existing)) = existing {
+            let is_matching = new.wanted.is_met_by(existing);
             return self.subscribe_again(topic, id, new, is_matching);
         }
         if count >= MAX_SUBSCRIPTIONS {
@@ -199,11 +199,11 @@ impl Topics {
         found.map(|((topic, _), _)| topic)
     }
 
-    /// Confirms a subscription, or restores an ended one. Confirming twice is not an error. `of` is the topic that the
-    /// request names, if any.
+    /// Confirms a subscription, or restores an ended one. Confirming twice is not an error. `named_topic` is the topic
+    /// that the request names, if any.
     pub(super) fn confirm(
         &mut self,
-        of: Option<&TopicKey>,
+        named_topic: Option<&TopicKey>,
         token: Token,
         given: Confirmation,
         now: Millis,
@@ -212,9 +212,9 @@ impl Topics {
         let endpoints = || self.http_endpoints.iter();
         let found = endpoints().find(|(_, endpoint)| endpoint.accepts(token));
         let Some(key) = found.map(|(key, _)| key.clone()) else {
-            return self.resubscribe(of, token, given, now);
+            return self.resubscribe(named_topic, token, given, now);
         };
-        check_topic(of, &key.0)?;
+        check_topic(named_topic, &key.0)?;
         if let Some(endpoint) = self.http_endpoints.get_mut(&key) {
             Arc::make_mut(endpoint).confirmation.give(given);
         }
@@ -246,7 +246,7 @@ impl Topics {
     }
 
     /// Stores the URL at which the client reached the service when it subscribed an HTTP endpoint.
-    pub(super) fn remember_call(&mut self, topic: &TopicKey, id: SubscriptionId, called_at: &str) {
+    pub(super) fn store_service_url(&mut self, topic: &TopicKey, id: SubscriptionId, called_at: &str) {
         let key = (topic.clone(), id);
         if self.http_endpoints.get(&key).is_some() {
             self.called_at.insert(key, called_at.into());
@@ -319,14 +319,14 @@ impl Topics {
             Some(after) => Bound::Excluded(after.clone()),
             None => Bound::Included((first, SubscriptionId(0))),
         };
-        let is_asked_for = |topic: &TopicKey| match of {
+        let is_in_scope = |topic: &TopicKey| match of {
             SubscriptionsOf::Topic(asked) => topic == asked,
             SubscriptionsOf::Account { account, region } => topic.account == *account && topic.region == *region,
         };
         let found = self.subscriptions.range_from(from);
-        let mut found = found.take_while(|((topic, _), _)| is_asked_for(topic));
+        let mut found = found.take_while(|((topic, _), _)| is_in_scope(topic));
         let page = found.by_ref().take(limit.into());
-        let page = page.map(|(key, subscription)| self.described(key, subscription));
+        let page = page.map(|(key, subscription)| self.to_subscriber(key, subscription));
         Ok(TopicOutcome::Subscriptions { found: page.collect(), more: found.next().is_some() })
     }
 }

@@ -207,7 +207,7 @@ impl BackupReader {
                 (Record::Header(header), None) => self.header = Some(header),
                 (Record::Part(part), Some(groups)) if group < groups => {
                     let part = codec::decode(&part).map_err(|error| self.damaged(&error))?;
-                    self.count(&part)?;
+                    self.count_part(&part)?;
                     return Ok(Some((group, part)));
                 }
                 (Record::End, Some(groups)) if group == groups => self.has_ended = true,
@@ -217,7 +217,7 @@ impl BackupReader {
         Ok(None)
     }
 
-    fn count(&mut self, part: &SnapshotMessage) -> Result<(), BackupError> {
+    fn count_part(&mut self, part: &SnapshotMessage) -> Result<(), BackupError> {
         match part {
             SnapshotMessage::Frame(_) => {}
             SnapshotMessage::Contents(entries) => {

@@ -1,4 +1,5 @@
-//! Turns a backup file into the data of the only voter of a new cluster. Further nodes start empty, and copy it.
+//! Turns a backup file into the data of the only voter of a new cluster. Further nodes start empty, and copy the data
+//! from that voter.
 //!
 //! The file is read twice: first to check it and to assemble the states, then to copy the message bodies into the log.
 
@@ -18,7 +19,7 @@ use crate::clock::wall_clock::MAX_CLOCK_OFFSET;
 use crate::clock_sync::correction;
 use crate::codec;
 use crate::snapshots::file::{self, Assembly};
-use crate::snapshots::parts::{EntryContents, SnapshotMessage, retained};
+use crate::snapshots::parts::{EntryContents, SnapshotMessage, into_log_parts};
 use crate::snapshots::store::path_of;
 use crate::storage::location_list::LocationList;
 use crate::transport::cluster_id;
@@ -26,8 +27,8 @@ use crate::types::{LogId, Membership, NodeId, StoredMembership, Vote};
 
 /// The id of the node that has the restored data.
 pub const RESTORED_NODE: NodeId = 1;
-/// The term in which a restored cluster begins. It may reuse the log ids of its original, since no node takes entries
-/// from both.
+/// The term in which a restored cluster begins. It may reuse the log ids of its original, since no node accepts entries
+/// from both clusters.
 const FIRST_TERM: u64 = 1;
 const READ_BYTES: u64 = 1 << 20;
 
@@ -122,8 +123,8 @@ impl<F: DiskFile> CheckedBackup<F> {
         self.groups.iter().map(|applied| &applied.state)
     }
 
-    /// Writes a log and snapshots, which must not exist. The new cluster does not call the URLs in `paused_webhooks` until
-    /// an operator says so. After an error, the caller must delete both folders.
+    /// Writes a log and snapshots, which must not exist. The new cluster does not call the URLs in `paused_webhooks`
+    /// until an operator says so. After an error, the caller must delete both folders.
     pub async fn restore<W: World>(
         self,
         world: &W,
@@ -144,9 +145,9 @@ impl<F: DiskFile> CheckedBackup<F> {
                 applied.state.forget_nodes();
                 applied.state.skip_sequence_numbers();
                 if group == GroupId::CLUSTER {
-                    let kept = applied.state.access_keys().cluster_id();
-                    let kept = kept.filter(|_| is_injected(Bug::RestoreKeepsClusterId));
-                    let id = kept.unwrap_or(cluster_id::for_restored(world.random().next_u128()));
+                    let original_id = applied.state.access_keys().cluster_id();
+                    let original_id = original_id.filter(|_| is_injected(Bug::RestoreKeepsClusterId));
+                    let id = original_id.unwrap_or(cluster_id::for_restored(world.random().next_u128()));
                     applied.state.begin_cluster(id, RESTORED_NODE, paused_webhooks);
                 }
                 begin_group(world, &wal, group, applied, snapshots).await?;
@@ -167,7 +168,7 @@ impl<F: DiskFile> CheckedBackup<F> {
                     return Err(std::io::Error::from(std::io::ErrorKind::StorageFull).into());
                 }
                 let group = GroupId(group);
-                let records = retained(entries).into_iter();
+                let records = into_log_parts(entries).into_iter();
                 let records = records.map(|(index, parts)| Record::Retained { group, index, parts });
                 wal.append_durably(records.collect()).await?;
             }

@@ -50,7 +50,7 @@ pub enum SourceError {
 }
 
 /// One group on one node, from which a backup reads. It must not be used after a call has failed or was cancelled: the
-/// reply would be taken for that of the next call.
+/// late reply would be mistaken for the reply to the next call.
 pub struct BackupSource {
     node: NodeId,
     location: Location,
@@ -83,24 +83,24 @@ impl BackupSource {
     /// Captures a state with everything that was committed before this call, and holds the channels of the group for
     /// some seconds. It replaces any state that this source has captured before. Fails unless the node leads the group.
     pub async fn capture(&mut self) -> Result<Captured, SourceError> {
-        Ok(codec::decode(&self.order(Order::Capture).await?)?)
+        Ok(codec::decode(&self.send_order(Order::Capture).await?)?)
     }
 
     /// Ends the pause of the group's channels that [`capture`](Self::capture) began.
     pub async fn release_channels(&mut self) -> Result<(), SourceError> {
-        self.order(Order::ReleaseChannels).await?;
+        self.send_order(Order::ReleaseChannels).await?;
         Ok(())
     }
 
     /// The next part of the captured state, for [`BackupWriter::part`](super::BackupWriter::part); `None` at the end.
     pub async fn next_part(&mut self) -> Result<Option<Bytes>, SourceError> {
-        Ok(Some(self.order(Order::NextPart).await?).filter(|part| !part.is_empty()))
+        Ok(Some(self.send_order(Order::NextPart).await?).filter(|part| !part.is_empty()))
     }
 
-    async fn order(&mut self, order: Order) -> Result<Bytes, RpcError> {
+    async fn send_order(&mut self, order: Order) -> Result<Bytes, RpcError> {
         match &mut self.location {
             Location::Here(capture) => {
-                let reply = capture.carry_out(order).await;
+                let reply = capture.execute(order).await;
                 reply.map(Bytes::from).map_err(|why| RpcError::Refused(self.node, why))
             }
             Location::Peer(sender, receiver) => {

@@ -7,8 +7,9 @@
 //! 1,000 bytes of work waiting, their tags are 1,000, 2,000 and 3,000. A request of 1,500 for queue B gets the tag
 //! 1,500, and passes two of them.
 //!
-//! The first request of a flow is placed near its start time instead, as in start-time fair queuing. By its finish time,
-//! a send of 1 MB would wait for 1 MB of every other flow, and a quiet queue would be refused beside flooded ones.
+//! The first request of a flow is placed near its start time instead, as in start-time fair queuing. By its finish
+//! time, a send of 1 MB would wait for 1 MB of every other flow, and a quiet queue would be refused beside flooded
+//! ones.
 //!
 //! Admission control uses the measured [`Throughput`]. A send or publish is refused if the work ahead of it would not
 //! commit in time, because a send that times out may be stored anyway, and its retry adds to the load. The limit is 0.4
@@ -35,17 +36,17 @@ use super::size::Size;
 
 /// A send whose flow already has waiting requests is admitted if it is expected to commit within this many tenths of
 /// the request timeout.
-const TENTHS_TO_JOIN: u32 = 4;
+const ADMISSION_LIMIT_TENTHS: u32 = 4;
 /// The limit, in tenths of the request timeout, for the first send of a flow and for sends that are already waiting.
 /// The rest of the timeout is a margin for wrong estimates.
-const TENTHS_TO_STAY: u32 = 6;
+const WAITING_LIMIT_TENTHS: u32 = 6;
 /// A waiting send is refused if its own commit might end after this many tenths of the request timeout.
-const TENTHS_TO_COMMIT: u32 = 9;
+const COMMIT_DEADLINE_TENTHS: u32 = 9;
 /// All requests that add no messages share one flow, which has the weight of this many queues.
-const WEIGHT_OF_OTHERS: u64 = 32;
+const OTHER_FLOW_WEIGHT: u64 = 32;
 /// The first request of a flow is placed as if it had at most this much work. It is not zero, so that small requests
 /// still pass large ones, and the virtual time advances when all flows have only one request.
-const WORK_OF_FIRST: u64 = 4 << 10;
+const MAX_FIRST_REQUEST_COST: u64 = 4 << 10;
 /// The request timeout divided by this number is the shortest period over which the throughput is measured.
 const PERIODS_PER_TIMEOUT: u32 = 25;
 /// When an entry commits while no request waits, the measured rate is dropped if it is older than the request timeout
@@ -81,7 +82,7 @@ struct Queued {
     flow: Flow,
     /// The virtual time at which the next request of the flow starts.
     finish: u64,
-    since: Instant,
+    queued_at: Instant,
     may_be_refused: bool,
 }
 
@@ -100,11 +101,11 @@ pub(crate) struct Backlog {
     throughput: Throughput,
     commit_time: Duration,
     /// When [`Backlog::review`] last ran.
-    reviewed: Instant,
+    reviewed_at: Instant,
     /// When [`Backlog::review`] last ran after a commit. Only such a review refuses sends that have waited too long.
-    checked_waits: Instant,
+    waits_checked_at: Instant,
     /// When a request last left the backlog for a log entry.
-    served: Instant,
+    last_popped_at: Instant,
     request_timeout: Duration,
     max_work: usize,
 }
@@ -120,9 +121,9 @@ impl Backlog {
             size: Size::default(),
             throughput: Throughput::default(),
             commit_time: Duration::ZERO,
-            reviewed: Instant::now(),
-            checked_waits: Instant::now(),
-            served: Instant::now(),
+            reviewed_at: Instant::now(),
+            waits_checked_at: Instant::now(),
+            last_popped_at: Instant::now(),
             request_timeout,
             max_work,
         }
@@ -141,33 +142,33 @@ impl Backlog {
     pub(crate) fn push(&mut self, request: WaitingRequest, was_executed: bool) {
         let now = Instant::now();
         // Forget an old rate. The window has shrunk meanwhile, so the first commits would measure the window again.
-        if self.is_empty() && now - self.served > WINDOW_REFRESH {
+        if self.is_empty() && now - self.last_popped_at > WINDOW_REFRESH {
             self.throughput = Throughput::default();
         }
         // Commits trigger reviews too. But while nothing commits, only this review removes abandoned requests.
-        if now - self.reviewed >= self.period() {
+        if now - self.reviewed_at >= self.period() {
             self.review(now, Duration::MAX);
         }
         let flow = Flow::of(&request.request.command);
         let cost = match flow {
-            Flow::Other => request.size.work() as u64 / WEIGHT_OF_OTHERS,
+            Flow::Other => request.size.work() as u64 / OTHER_FLOW_WEIGHT,
             _ => request.size.work() as u64,
         };
         let previous = self.flows.get(&flow).copied();
         let finish = previous.unwrap_or(0).max(self.virtual_time) + cost;
         let tag = match previous {
             Some(_) => finish,
-            None => self.virtual_time + cost.min(WORK_OF_FIRST),
+            None => self.virtual_time + cost.min(MAX_FIRST_REQUEST_COST),
         };
         let may_be_refused = matches!(flow, Flow::Queue(_) | Flow::Topic(_)) && !was_executed;
-        if may_be_refused && !self.is_in_time(tag, previous.is_none()) {
+        if may_be_refused && !self.would_commit_in_time(tag, previous.is_none()) {
             return refuse(request);
         }
         debug_assert!(previous.is_none_or(|it| it <= tag), "the requests of a flow keep their order");
         self.flows.insert(flow.clone(), finish);
         self.size += request.size;
         self.arrivals += 1;
-        let queued = Queued { request, flow, finish, since: now, may_be_refused };
+        let queued = Queued { request, flow, finish, queued_at: now, may_be_refused };
         self.queued.insert((tag, self.arrivals), queued);
     }
 
@@ -176,7 +177,7 @@ impl Backlog {
         let ((tag, _), queued) = self.queued.pop_first()?;
         self.virtual_time = self.virtual_time.max(tag);
         self.size -= queued.request.size;
-        self.served = Instant::now();
+        self.last_popped_at = Instant::now();
         if self.flows.get(&queued.flow) == Some(&queued.finish) {
             self.flows.remove(&queued.flow);
         }
@@ -214,21 +215,21 @@ impl Backlog {
             Some(work) => {
                 let now = Instant::now();
                 let has_new_rate = self.throughput.committed(now, work, self.period());
-                if has_new_rate || now - self.checked_waits >= self.period() {
-                    self.checked_waits = now;
+                if has_new_rate || now - self.waits_checked_at >= self.period() {
+                    self.waits_checked_at = now;
                     self.review(now, self.longest_wait(usual_commit));
                 }
             }
         }
     }
 
-    /// How long a send may have waited if its commit is still to end in time. That commit can take twice as long as usual.
-    /// Half of the timeout is always allowed, or the slowest disks would get no send from the backlog.
+    /// How long a send may have waited if its commit is still to end in time. That commit can take twice as long as
+    /// usual. Half of the timeout is always allowed, or the slowest disks would get no send from the backlog.
     fn longest_wait(&self, usual_commit: Duration) -> Duration {
         if is_injected(Bug::OverloadNotRefused) {
             return Duration::MAX;
         }
-        let latest_end = self.request_timeout / 10 * TENTHS_TO_COMMIT;
+        let latest_end = self.request_timeout / 10 * COMMIT_DEADLINE_TENTHS;
         let longest = latest_end.saturating_sub(usual_commit * 2);
         longest.max(self.request_timeout / 2)
     }
@@ -243,7 +244,7 @@ impl Backlog {
         if is_injected(Bug::OverloadNotRefused) {
             return usize::MAX;
         }
-        debug_assert!(tenths <= TENTHS_TO_STAY, "a part of the timeout is left as a margin");
+        debug_assert!(tenths <= WAITING_LIMIT_TENTHS, "a part of the timeout is left as a margin");
         let tenth = self.request_timeout / 10;
         let left = (tenth * tenths).saturating_sub(self.commit_time + waited);
         // Always allow a tenth of the timeout: if a stall has used up the time, a short backlog is no reason to
@@ -252,48 +253,48 @@ impl Backlog {
         work.unwrap_or(usize::MAX).min(self.max_work)
     }
 
-    fn is_in_time(&self, tag: u64, is_first: bool) -> bool {
-        let tenths = if is_first { TENTHS_TO_STAY } else { TENTHS_TO_JOIN };
+    fn would_commit_in_time(&self, tag: u64, is_first: bool) -> bool {
+        let tenths = if is_first { WAITING_LIMIT_TENTHS } else { ADMISSION_LIMIT_TENTHS };
         let allowed = self.allowed_ahead(tenths, Duration::ZERO);
-        let all = self.size.work();
-        let place = (tag, u64::MAX);
+        let total_work = self.size.work();
+        let position = (tag, u64::MAX);
         let work = |(_, it): (_, &Queued)| it.request.size.work();
         // Sum from the nearer end: the first send of a flow is usually near the front, and any other near the back.
-        let ahead = || {
+        let work_ahead = || {
             if is_first {
-                self.queued.range(..place).map(work).sum()
+                self.queued.range(..position).map(work).sum()
             } else {
-                all - self.queued.range(place..).map(work).sum::<usize>()
+                total_work - self.queued.range(position..).map(work).sum::<usize>()
             }
         };
-        all <= allowed || ahead() <= allowed
+        total_work <= allowed || work_ahead() <= allowed
     }
 
     /// Whether a send that has `waited` is within a tenth of the timeout of its limit. New requests may not overtake
     /// such a send, because they could otherwise delay it for ever.
     fn is_near_limit(&self, waited: Duration) -> bool {
         let tenth = self.request_timeout / 10;
-        self.commit_time + waited >= tenth * (TENTHS_TO_STAY - 1) && self.throughput.work_in(tenth).is_some()
+        self.commit_time + waited >= tenth * (WAITING_LIMIT_TENTHS - 1) && self.throughput.work_in(tenth).is_some()
     }
 
     /// Removes the requests whose callers have gone, and refuses those that would be late by the latest measurement, or
     /// have exceeded the `longest_wait`.
     fn review(&mut self, now: Instant, longest_wait: Duration) {
-        self.reviewed = now;
+        self.reviewed_at = now;
         self.size = Size::default();
         self.flows.clear();
-        for (place, queued) in std::mem::take(&mut self.queued) {
-            let waited = now - queued.since;
-            let allowed = self.allowed_ahead(TENTHS_TO_STAY, waited);
+        for (position, queued) in std::mem::take(&mut self.queued) {
+            let waited = now - queued.queued_at;
+            let allowed = self.allowed_ahead(WAITING_LIMIT_TENTHS, waited);
             if queued.may_be_refused && (self.size.work() > allowed || waited > longest_wait) {
                 refuse(queued.request);
             } else if !queued.request.is_abandoned() {
                 if queued.may_be_refused && self.is_near_limit(waited) {
-                    self.virtual_time = self.virtual_time.max(place.0);
+                    self.virtual_time = self.virtual_time.max(position.0);
                 }
                 self.size += queued.request.size;
                 self.flows.insert(queued.flow.clone(), queued.finish);
-                self.queued.insert(place, queued);
+                self.queued.insert(position, queued);
             }
         }
     }
@@ -387,8 +388,8 @@ mod tests {
         let next = push(&mut backlog, send_to("quiet", 201, 100));
         assert_eq!(refused(&mut [large]), 0);
         assert_eq!(backlog.pop().unwrap().request.id.sequence, 200);
-        let served = backlog.pop().map(|it| it.request.id.sequence);
-        assert_ne!(served, Some(201), "its flow has had its share");
+        let last_popped_at = backlog.pop().map(|it| it.request.id.sequence);
+        assert_ne!(last_popped_at, Some(201), "its flow has had its share");
         drop(next);
     }
 
@@ -396,13 +397,13 @@ mod tests {
     async fn send_that_has_waited_for_five_seconds_is_no_longer_passed() {
         let mut backlog = backlog();
         let _send = crowd(&mut backlog, 1);
-        let mut served = Vec::new();
+        let mut last_popped_at = Vec::new();
         for id in [201, 202] {
             measure(&mut backlog, 10).await;
             let _delete = push(&mut backlog, delete(id));
-            served.push(backlog.pop().unwrap().request.id.sequence);
+            last_popped_at.push(backlog.pop().unwrap().request.id.sequence);
         }
-        assert_eq!(served, [201, 0]);
+        assert_eq!(last_popped_at, [201, 0]);
     }
 
     #[tokio::test(start_paused = true)]

@@ -2,11 +2,11 @@
 //!
 //! This is group commit with pipelining. Every entry has a fixed cost, so requests that arrive while entries are in
 //! flight (proposed, but not yet committed) wait for the next entry and share it. With nothing in flight, a request is
-//! proposed at once. Otherwise, up to four entries are in flight, and the next one is proposed when it is full, or has
-//! 1.5 times as many requests as all entries in flight: behind 10 requests, it waits for 15. If commits mostly wait for
-//! the network, more entries may be in flight, and requests do not wait for a full one. In either case, no entry is
-//! proposed while the work in flight fills the [`Window`]. While a small window is being probed, only one entry is in
-//! flight.
+//! proposed at once. Otherwise, up to four entries are in flight, and the next entry is proposed when it is full, or
+//! has 1.5 times as many requests as all entries in flight: behind 10 requests, it waits for 15. If commits mostly wait
+//! for the network, more entries may be in flight, and requests do not wait until an entry is full. In either case, no
+//! entry is proposed while the work in flight fills the [`Window`]. While a small window is being probed, only one
+//! entry is in flight.
 //!
 //! Sends to a long queue can be postponed by one entry, so that receives and deletes go first.
 
@@ -89,8 +89,8 @@ pub(crate) struct WaitingRequest {
 
 impl WaitingRequest {
     pub(super) fn new(request: Box<Request>, size: Size) -> (WaitingRequest, PendingReply) {
-        let (reply, replied) = oneshot::channel();
-        (WaitingRequest { request, size, reply, lease: Lease::current() }, PendingReply(replied))
+        let (reply, receiver) = oneshot::channel();
+        (WaitingRequest { request, size, reply, lease: Lease::current() }, PendingReply(receiver))
     }
 
     /// Whether the caller has stopped waiting, or may have because the request's lease has expired.
@@ -160,8 +160,8 @@ impl PendingBatch {
     /// Drops abandoned requests. Returns the remaining requests, the senders for their replies in the same order, and
     /// their size without the attached receives.
     pub(crate) fn into_entry(mut self) -> (Vec<Request>, Vec<ReplySender>, Size) {
-        for gone in self.requests.extract_if(.., |it| it.is_abandoned()) {
-            self.size -= gone.size;
+        for abandoned in self.requests.extract_if(.., |it| it.is_abandoned()) {
+            self.size -= abandoned.size;
         }
         self.attached.retain(|it| !it.0.is_abandoned());
         let attached = self.attached.into_iter().map(|it| it.0);
@@ -178,16 +178,16 @@ impl PendingBatch {
             self.postponed <= self.requests.len(),
             "postponed requests stay in the batch until its next entry"
         );
-        let all = std::mem::take(self);
-        let consumers = all.requests.iter().filter(|it| consumes(&it.request));
-        if 2 * consumers.count() < all.requests.len() - all.postponed {
-            return all;
+        let pending = std::mem::take(self);
+        let consumers = pending.requests.iter().filter(|it| consumes(&it.request));
+        if 2 * consumers.count() < pending.requests.len() - pending.postponed {
+            return pending;
         }
-        let mut next_entry = PendingBatch { attached: all.attached, ..PendingBatch::default() };
-        for (index, waiting) in all.requests.into_iter().enumerate() {
+        let mut next_entry = PendingBatch { attached: pending.attached, ..PendingBatch::default() };
+        for (index, waiting) in pending.requests.into_iter().enumerate() {
             let is_postponed = match &waiting.request.command {
                 Command::SendMessages { queue, .. } => {
-                    index >= all.postponed && visible_messages(queue) >= LONG_QUEUE_MESSAGES
+                    index >= pending.postponed && visible_messages(queue) >= LONG_QUEUE_MESSAGES
                 }
                 _ => false,
             };
@@ -209,7 +209,7 @@ fn consumes(request: &Request) -> bool {
 }
 
 /// An entry that is no longer in flight.
-struct Ended {
+struct FinishedEntry {
     size: Size,
     /// The size of all entries in flight when this entry was proposed, including itself.
     total_in_flight: Size,
@@ -220,7 +220,7 @@ struct Ended {
 
 /// Entries that were proposed and are not committed yet.
 pub(crate) struct InFlight {
-    entries: JoinSet<Ended>,
+    entries: JoinSet<FinishedEntry>,
     /// The total size of `entries`.
     size: Size,
     /// The moving average of the time that entries are in flight.
@@ -249,7 +249,7 @@ impl InFlight {
 
     /// Whether only one entry may be in flight at a time. An entry behind another waits for two syncs, so its commit
     /// time would say little about the capacity.
-    fn is_in_lockstep(&self) -> bool {
+    fn allows_only_one_entry(&self) -> bool {
         self.window.is_probing && self.window.work() < *FULL_BYTES.end()
     }
 
@@ -260,7 +260,7 @@ impl InFlight {
         } else {
             self.size.bytes.clamp(*FULL_BYTES.start(), *FULL_BYTES.end())
         };
-        let entries = if self.is_in_lockstep() { 1 } else { ENTRIES_IN_FLIGHT };
+        let entries = if self.allows_only_one_entry() { 1 } else { ENTRIES_IN_FLIGHT };
         next.bytes >= bytes
             || next.copies >= FULL_COPIES
             || next.work() >= self.window.work() / entries
@@ -280,19 +280,19 @@ impl InFlight {
             && self.size.bytes < PIPELINE_BYTES
             && (entries < PIPELINE_ENTRIES || requests * PIPELINE_ENTRIES >= self.size.requests);
         requests > 0
-            && (entries == 0 || !self.is_in_lockstep())
+            && (entries == 0 || !self.allows_only_one_entry())
             && self.size.work() < self.window.work()
             && (is_worth_an_entry || fits_pipeline)
     }
 
-    /// Adds an entry, which is in flight until `answered` says whether it was committed.
-    pub(crate) fn add(&mut self, size: Size, answered: impl Future<Output = bool> + Send + 'static) {
+    /// Adds an entry, which is in flight until `committed` says whether it was committed.
+    pub(crate) fn add(&mut self, size: Size, committed: impl Future<Output = bool> + Send + 'static) {
         let proposed = Instant::now();
         self.size += size;
         let total_in_flight = self.size;
         self.entries.spawn(async move {
-            let is_committed = answered.await;
-            Ended { size, total_in_flight, proposed, at: Instant::now(), is_committed }
+            let is_committed = committed.await;
+            FinishedEntry { size, total_in_flight, proposed, at: Instant::now(), is_committed }
         });
     }
 
@@ -316,7 +316,7 @@ impl InFlight {
                 }
                 Some(Completed(entry.is_committed.then(|| entry.size.work())))
             }
-            Err(broken) => match broken.try_into_panic() {
+            Err(join_error) => match join_error.try_into_panic() {
                 Ok(panic) => std::panic::resume_unwind(panic),
                 Err(_cancelled) => None,
             },

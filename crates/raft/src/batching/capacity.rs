@@ -37,15 +37,15 @@ const TARGET_SLOWDOWN: u32 = 3;
 /// The fixed part of the target commit time. Without it, the jitter of fast disks would keep the window small.
 const TARGET_ALLOWANCE: Duration = Duration::from_millis(250);
 /// The usual cap of the target, as a share of the request timeout. A request can need several commits.
-const USUAL_CAP: Ratio = Ratio { times: 1, per: 8 };
+const USUAL_CAP: Ratio = Ratio { numerator: 1, denominator: 8 };
 /// The cap of the target if all commits are slow, as a share of the request timeout.
-const HIGHEST_CAP: Ratio = Ratio { times: 1, per: 4 };
+const HIGHEST_CAP: Ratio = Ratio { numerator: 1, denominator: 4 };
 /// While probing, the cap rises to this multiple of the commit time without load. An entry that has to wait for a
 /// running sync takes twice as long as the quickest.
-const PROBING_CAP_FACTOR: Ratio = Ratio { times: 5, per: 2 };
+const PROBING_CAP_FACTOR: Ratio = Ratio { numerator: 5, denominator: 2 };
 /// While not probing, the cap rises to this multiple of the quickest recent commit. With a larger factor, groups that
 /// share a disk would keep raising each other's targets.
-const STEADY_CAP_FACTOR: Ratio = Ratio { times: 4, per: 3 };
+const STEADY_CAP_FACTOR: Ratio = Ratio { numerator: 4, denominator: 3 };
 /// While probing, a commit with up to this much work in flight counts as one without load. An entry that fills the
 /// smallest window exceeds it by a part of a request.
 const PROBING_UNLOADED_WORK: usize = 2 * MIN_WINDOW;
@@ -60,20 +60,20 @@ const WINDOW_TTL: Duration = Duration::from_secs(2);
 /// The number of periods over which the throughput is averaged. One period is not enough, because it may contain a
 /// stall.
 const PERIODS: std::ops::RangeInclusive<usize> = 2..=4;
-/// After this time without a confirmation, the next commit may shrink the window even if it meets the target. It is half
-/// of [`WINDOW_TTL`], so that a window in use is confirmed before it expires.
+/// After this time without a confirmation, the next commit may shrink the window even if it meets the target. It is
+/// half of [`WINDOW_TTL`], so that a window in use is confirmed before it expires.
 pub(super) const WINDOW_REFRESH: Duration = Duration::from_secs(1);
 
-/// A factor that is a fraction: `times / per`.
+/// A factor that is a fraction: `numerator / denominator`.
 #[derive(Clone, Copy)]
 struct Ratio {
-    times: u32,
-    per: u32,
+    numerator: u32,
+    denominator: u32,
 }
 
 impl Ratio {
     fn of(self, time: Duration) -> Duration {
-        time * self.times / self.per
+        time * self.numerator / self.denominator
     }
 }
 
@@ -103,15 +103,15 @@ fn extrapolate(work: usize, took: Duration, time: Duration) -> usize {
 pub(crate) struct Window {
     work: usize,
     /// When a commit last set or confirmed `work`.
-    confirmed: Instant,
+    confirmed_at: Instant,
     /// The time of the last commit, or the last time at which nothing was in flight.
-    progressed: Instant,
+    progressed_at: Instant,
     /// The estimated duration of a commit without load.
     base_time: Duration,
     request_timeout: Duration,
     /// The durations of the latest commits, newest first.
-    recent: [Duration; RECENT_COMMITS],
-    last_alone: Option<LoneCommit>,
+    recent_commit_times: [Duration; RECENT_COMMITS],
+    last_lone_commit: Option<LoneCommit>,
     /// How much of the window was in use when the last committed entry was proposed. 0 if that commit missed the
     /// target, because then the cluster was the limit, and not the window.
     used: usize,
@@ -123,12 +123,12 @@ impl Window {
     pub(crate) fn new(request_timeout: Duration) -> Window {
         Window {
             work: MIN_WINDOW,
-            confirmed: Instant::now(),
-            progressed: Instant::now(),
+            confirmed_at: Instant::now(),
+            progressed_at: Instant::now(),
             base_time: Duration::ZERO,
             request_timeout,
-            recent: [Duration::ZERO; RECENT_COMMITS],
-            last_alone: None,
+            recent_commit_times: [Duration::ZERO; RECENT_COMMITS],
+            last_lone_commit: None,
             used: 0,
             is_probing: false,
         }
@@ -139,47 +139,48 @@ impl Window {
     }
 
     /// Adjusts the window after a commit that `took` this long. `work` was in flight when the entry was proposed,
-    /// including its own. `is_single` means that all this work was one request.
-    pub(crate) fn committed(&mut self, now: Instant, took: Duration, work: usize, is_single: bool) {
+    /// including its own. `is_single_request` means that all this work was one request.
+    pub(crate) fn committed(&mut self, now: Instant, took: Duration, work: usize, is_single_request: bool) {
         // A commit counts as one without load if little was in flight.
-        let unloaded = if self.is_probing { PROBING_UNLOADED_WORK } else { MIN_WINDOW };
-        if is_single || work <= unloaded || took < self.base_time {
+        let max_unloaded_work = if self.is_probing { PROBING_UNLOADED_WORK } else { MIN_WINDOW };
+        if is_single_request || work <= max_unloaded_work || took < self.base_time {
             self.base_time = took;
         }
         if self.is_probing {
             self.expire(now, false);
         }
-        self.progressed = now;
-        self.recent.rotate_right(1);
-        self.recent[0] = took;
+        self.progressed_at = now;
+        self.recent_commit_times.rotate_right(1);
+        self.recent_commit_times[0] = took;
         debug_assert!(self.work >= MIN_WINDOW, "the window never closes");
         let target = self.target();
         self.used = if took > target { 0 } else { work.min(self.work) };
         let window_for = |took| extrapolate(work, took, target).min(work * MAX_GROWTH).max(MIN_WINDOW);
-        let by_slowest = window_for(self.recent.into_iter().fold(took, Duration::max));
-        if by_slowest >= self.work {
-            self.work = by_slowest;
-            self.confirmed = now;
-        } else if took > target || (!self.is_probing && now - self.confirmed > WINDOW_REFRESH) {
+        let window_for_slowest = window_for(self.recent_commit_times.into_iter().fold(took, Duration::max));
+        if window_for_slowest >= self.work {
+            self.work = window_for_slowest;
+            self.confirmed_at = now;
+        } else if took > target || (!self.is_probing && now - self.confirmed_at > WINDOW_REFRESH) {
             self.work = window_for(took).min(self.work);
-            self.confirmed = now;
+            self.confirmed_at = now;
         }
     }
 
     /// While probing, grows the window after the commit of an entry that had no other ahead of it. Two such entries of
     /// different sizes show which part of their time is fixed latency, which more work does not increase.
     pub(crate) fn committed_alone(&mut self, took: Duration, work: usize) {
-        let smaller = self.last_alone.replace(LoneCommit { work, took }).filter(|it| it.is_much_smaller_than(work));
+        let smaller =
+            self.last_lone_commit.replace(LoneCommit { work, took }).filter(|it| it.is_much_smaller_than(work));
         if self.is_probing
-            && let Some(left) = self.target().checked_sub(took)
+            && let Some(time_left) = self.target().checked_sub(took)
         {
             let smaller = smaller.unwrap_or_default();
             // Extrapolate how much more work fits into the time that is left. If the smaller entry was the slower one,
             // other groups use the disks, and the difference is the uncertainty of the times.
-            let more =
-                extrapolate(work - smaller.work, took.abs_diff(smaller.took), left).max(extrapolate(work, took, left));
-            self.work = self.work.max(work.saturating_add(more).min(work * MAX_GROWTH));
-            self.confirmed = self.progressed;
+            let extra_work = extrapolate(work - smaller.work, took.abs_diff(smaller.took), time_left)
+                .max(extrapolate(work, took, time_left));
+            self.work = self.work.max(work.saturating_add(extra_work).min(work * MAX_GROWTH));
+            self.confirmed_at = self.progressed_at;
         }
     }
 
@@ -191,7 +192,7 @@ impl Window {
             // The recent commits are not used, because they may be from before the disks became slow.
             PROBING_CAP_FACTOR.of(self.base_time)
         } else {
-            STEADY_CAP_FACTOR.of(self.recent.into_iter().fold(self.base_time, Duration::min))
+            STEADY_CAP_FACTOR.of(self.recent_commit_times.into_iter().fold(self.base_time, Duration::min))
         };
         let cap = allowed.clamp(USUAL_CAP.of(self.request_timeout), HIGHEST_CAP.of(self.request_timeout));
         (self.base_time * TARGET_SLOWDOWN + TARGET_ALLOWANCE).min(cap)
@@ -201,11 +202,11 @@ impl Window {
     /// window is older than [`WINDOW_TTL`], or entries are in flight and none has committed within the target time.
     pub(crate) fn expire(&mut self, now: Instant, is_idle: bool) {
         if is_idle {
-            self.progressed = now;
+            self.progressed_at = now;
         }
-        if now - self.progressed > self.target() || (is_idle && now - self.confirmed > WINDOW_TTL) {
+        if now - self.progressed_at > self.target() || (is_idle && now - self.confirmed_at > WINDOW_TTL) {
             self.work = MIN_WINDOW;
-            self.last_alone = None;
+            self.last_lone_commit = None;
         }
     }
 }
@@ -219,7 +220,7 @@ pub(crate) struct Throughput {
     /// The committed work and the length of each of the latest periods, oldest first.
     periods: VecDeque<(usize, Duration)>,
     /// When the latest period ended.
-    measured: Option<Instant>,
+    measured_at: Option<Instant>,
     /// The work that was in flight when the measurement began.
     in_flight: usize,
 }
@@ -244,11 +245,11 @@ impl Throughput {
 
     /// Counts a commit of `work`. Returns whether that ends the current period, which lasts at least `period`.
     pub(crate) fn committed(&mut self, now: Instant, work: usize, period: Duration) -> bool {
-        let Some((since, done)) = &mut self.current else {
+        let Some((since, period_work)) = &mut self.current else {
             self.current = Some((now, 0));
             return false;
         };
-        *done += work;
+        *period_work += work;
         if now - *since < period {
             return false;
         }
@@ -256,9 +257,9 @@ impl Throughput {
         if self.periods.len() == *PERIODS.end() {
             self.periods.pop_front();
         }
-        self.periods.push_back((*done, now - *since));
+        self.periods.push_back((*period_work, now - *since));
         self.current = Some((now, 0));
-        self.measured = Some(now);
+        self.measured_at = Some(now);
         true
     }
 
@@ -266,7 +267,7 @@ impl Throughput {
     /// refused clients come back.
     pub(crate) fn interrupt(&mut self, valid_for: Duration) {
         self.current = None;
-        if !self.is_known() || self.measured.is_none_or(|at| at.elapsed() > valid_for) {
+        if !self.is_known() || self.measured_at.is_none_or(|at| at.elapsed() > valid_for) {
             *self = Throughput::default();
         }
     }
@@ -274,8 +275,8 @@ impl Throughput {
     /// The work that the group commits in `time`, or `None` while the rate is unknown.
     pub(crate) fn work_in(&self, time: Duration) -> Option<usize> {
         let count = self.periods.len();
-        let each = self.periods.iter().map(|(work, took)| extrapolate(*work, *took, time) / count);
-        self.is_known().then(|| each.sum())
+        let weighted_work = self.periods.iter().map(|(work, took)| extrapolate(*work, *took, time) / count);
+        self.is_known().then(|| weighted_work.sum())
     }
 }
 
@@ -350,7 +351,7 @@ mod tests {
             window.is_probing = true;
             for (millis, work) in [(500, 250_000), (second_millis, 500_000)] {
                 let took = Duration::from_millis(millis);
-                window.committed(window.progressed, took, work, work == 250_000);
+                window.committed(window.progressed_at, took, work, work == 250_000);
                 window.committed_alone(took, work);
             }
             window.work()

@@ -8,8 +8,8 @@ use tokio::time::Instant;
 use crate::members::Membership;
 use crate::transport::peers::Peers;
 
-/// The distance is measured again after this time, if there is something to propose.
-const PAUSE: Duration = Duration::from_millis(100);
+/// The round trip is measured again after this time, if there is something to propose.
+const REFRESH_INTERVAL: Duration = Duration::from_millis(100);
 
 #[derive(Debug)]
 pub(crate) struct Distance {
@@ -24,12 +24,12 @@ impl Distance {
         Distance { peers, membership, valid_until: Instant::now(), round_trip: Duration::ZERO }
     }
 
-    /// The shortest recent round trip to a majority: what the network costs without waiting for any processor. It is zero
-    /// at first, and keeps its value while nothing is measured.
+    /// The shortest recent round trip to a majority: the latency of the network alone, without processing delays. It is
+    /// zero at first, and keeps its value while nothing is measured.
     pub(crate) fn round_trip(&mut self) -> Duration {
         let now = Instant::now();
         if now >= self.valid_until {
-            self.valid_until = now + PAUSE;
+            self.valid_until = now + REFRESH_INTERVAL;
             for voter in self.membership.other_voters() {
                 self.peers.measure_round_trip(voter);
             }

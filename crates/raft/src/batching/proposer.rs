@@ -24,7 +24,7 @@ use crate::storage::entry;
 use crate::types::Payload;
 
 /// The capacity of the channel to the task that proposes. When it is full, callers wait.
-const WAITING_REQUESTS: usize = 8192;
+const CHANNEL_CAPACITY: usize = 8192;
 
 /// A request, and the receives that are attached to the end of its entry.
 type Proposal = (WaitingRequest, Vec<Attached>);
@@ -44,7 +44,7 @@ impl Proposer {
         distance: Distance,
         applied: Applied,
     ) -> Proposer {
-        let (waiting, requests) = mpsc::channel(WAITING_REQUESTS);
+        let (waiting, requests) = mpsc::channel(CHANNEL_CAPACITY);
         let pipeline = Pipeline {
             requests,
             backlog: Backlog::new(config.request_timeout, config.backlog_bytes),
@@ -109,9 +109,9 @@ impl Pipeline {
                     continue;
                 }
                 debug_assert_eq!(requests.len(), replies.len(), "each request has a sender for its reply");
-                let (nonce, draw) = random_parts(&random, &requests);
+                let (nonce, next_identity) = draw_nonce_and_identities(&random, &requests);
                 let batch = Batch { stamp, nonce, requests };
-                let payload = entry::encode_batch(batch, draw);
+                let payload = entry::encode_batch(batch, next_identity);
                 // Proposing in this task keeps the entries in order.
                 let answered = propose(&stamper.raft, &self.applied, payload, replies).await;
                 self.in_flight.add(size, answered);
@@ -164,15 +164,15 @@ impl Pipeline {
 
 /// Draws the nonce of a batch and the identities of all its messages with one system call. Returns the nonce, and a
 /// function that yields one identity for each call.
-fn random_parts<C: Random>(random: &C, requests: &[Request]) -> (u128, impl FnMut() -> Identity + use<C>) {
+fn draw_nonce_and_identities<C: Random>(random: &C, requests: &[Request]) -> (u128, impl FnMut() -> Identity + use<C>) {
     let messages: usize = requests.iter().map(|it| it.command.new_messages()).sum();
     let mut numbers = vec![0; 2 + 3 * messages];
     random.fill(&mut numbers);
     let mut numbers = numbers.into_iter();
     let mut next = move || numbers.next().expect("each message was counted");
-    let joined = |high, low| u128::from(high) << 64 | u128::from(low);
-    let nonce = joined(next(), next());
-    (nonce, move || Identity::drawn(joined(next(), next()), next()))
+    let to_u128 = |high, low| u128::from(high) << 64 | u128::from(low);
+    let nonce = to_u128(next(), next());
+    (nonce, move || Identity::drawn(to_u128(next(), next()), next()))
 }
 
 /// Proposes an encoded batch as one entry. The returned future answers its requests once the entry is committed and
@@ -186,17 +186,17 @@ async fn propose(
     if is_injected(Bug::AnsweredBeforeCommitted)
         && let Ok((batch, logged)) = entry::decode_batch(&payload, 0)
     {
-        let mut guess = applied::read(applied, Clone::clone);
-        let predicted = guess.apply(&batch, &logged).replies;
+        let mut state_copy = applied::read(applied, Clone::clone);
+        let predicted = state_copy.apply(&batch, &logged).replies;
         // Other replies depend on entries that are not applied yet, and would be wrong even without a fault.
         if predicted.iter().all(|reply| matches!(reply, Ok(Outcome::Sent(_)))) {
-            distribute(Ok(predicted), std::mem::take(&mut replies));
+            send_replies(Ok(predicted), std::mem::take(&mut replies));
         }
     }
     let (responder, done) = ProgressResponder::complete_only();
-    let handed_over = raft.client_write_ff(payload, Some(responder)).await;
+    let submitted = raft.client_write_ff(payload, Some(responder)).await;
     async move {
-        let result = match handed_over {
+        let result = match submitted {
             Err(_) => Err(ProposeError::Stopped),
             Ok(()) => match done.await {
                 Ok(Ok(response)) => Ok(response.data),
@@ -207,25 +207,25 @@ async fn propose(
             },
         };
         let is_committed = result.is_ok();
-        distribute(result, replies);
+        send_replies(result, replies);
         is_committed
     }
 }
 
-fn distribute(result: Result<Vec<Reply<ContentLocation>>, ProposeError>, waiting: Vec<ReplySender>) {
+fn send_replies(result: Result<Vec<Reply<ContentLocation>>, ProposeError>, senders: Vec<ReplySender>) {
     // The receiver is gone if the caller has stopped waiting.
     match result {
         Ok(replies) => {
             assert!(
-                replies.len() == waiting.len() || is_injected(Bug::AnsweredBeforeCommitted),
+                replies.len() == senders.len() || is_injected(Bug::AnsweredBeforeCommitted),
                 "there is one reply for each request"
             );
-            for (reply, sender) in replies.into_iter().zip(waiting) {
+            for (reply, sender) in replies.into_iter().zip(senders) {
                 let _ = sender.send(Ok(reply));
             }
         }
         Err(error) => {
-            for sender in waiting {
+            for sender in senders {
                 let _ = sender.send(Err(error));
             }
         }

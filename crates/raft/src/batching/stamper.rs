@@ -38,10 +38,10 @@ impl Stamper {
             if leader != Some(self.me) {
                 return;
             }
-            let is_applied = until_applied(&self.raft, term);
-            let is_known = async { tokio::join!(self.time.known(), is_applied) };
+            let applied = until_applied(&self.raft, term);
+            let time_known = async { tokio::join!(self.time.known(), applied) };
             tokio::select! {
-                _ = is_known => return self.time.lead(term),
+                _ = time_known => return self.time.lead(term),
                 changed = self.leadership.changed() => if changed.is_err() { return },
             }
         }

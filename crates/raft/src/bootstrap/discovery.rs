@@ -34,7 +34,8 @@ const LONGEST_PAUSE: Duration = Duration::from_millis(500);
 /// How long a node waits before it logs what it is waiting for. The interval doubles after each message.
 const LOG_AFTER: Duration = Duration::from_secs(5);
 
-/// How long a lone node waits for a call before it bootstraps. An existing leader would contact it far sooner.
+/// How long a lone node waits for an incoming connection before it bootstraps. An existing leader would contact it far
+/// sooner.
 const LEADER_CONTACT_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The data status of each other node, if it answered.
@@ -42,10 +43,10 @@ type Answers = BTreeMap<NodeId, Option<DataStatus>>;
 
 /// The next step of a search, which follows from the peers' answers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Next {
+enum NextStep {
     /// Get all entries up to this one from the leader. Until then, this node votes only for nodes that have them.
     CatchUp(Option<LogId>),
-    /// No node has data, and this node is the one to bootstrap the cluster.
+    /// No node has data, and this node must bootstrap the cluster.
     Bootstrap,
     Wait,
 }
@@ -73,7 +74,7 @@ impl Discovery {
             bootstrap: config.bootstrap,
             cluster_id: match config.group {
                 GroupId::CLUSTER => world.random().next_u128(),
-                // Only one node ever founds a queue group. With a fixed id, it can continue after losing its disk.
+                // Only one node ever bootstraps a queue group. With a fixed id, it can continue after losing its disk.
                 _ => 0,
             },
             elections: elections.clone(),
@@ -106,7 +107,7 @@ impl Discovery {
         let is_empty = self.elections.guard.completeness() == Completeness::Empty;
         let bootstrap = self.bootstrap && is_empty;
         let is_cluster = self.group == GroupId::CLUSTER;
-        if is_cluster && bootstrap && self.others().next().is_none() && self.can_be_called() {
+        if is_cluster && bootstrap && self.others().next().is_none() && self.is_reachable_remotely() {
             // This node may have lost its disk after other nodes had joined: give them time to call.
             sleep(LEADER_CONTACT_TIMEOUT).await;
         }
@@ -115,19 +116,19 @@ impl Discovery {
         loop {
             let answers = self.ask().await;
             let next = next_step(self.me, bootstrap, cluster_id, &answers);
-            if let (Next::CatchUp(_), Some(source)) = (next, source_among(&answers)) {
+            if let (NextStep::CatchUp(_), Some(source)) = (next, source_among(&answers)) {
                 self.own_cluster_id().adopt(source);
             }
             debug_assert!(
-                !matches!(next, Next::CatchUp(_)) || !answers.is_empty(),
+                !matches!(next, NextStep::CatchUp(_)) || !answers.is_empty(),
                 "a node catches up only with a peer that has answered"
             );
             match next {
-                Next::CatchUp(until) if is_empty && !is_cluster => {
+                NextStep::CatchUp(until) if is_empty && !is_cluster => {
                     tracing::info!(group = self.group.0, "receiving a copy of a queue group");
                     return self.elections.guard.set_missing(until).await;
                 }
-                Next::CatchUp(until) => {
+                NextStep::CatchUp(until) => {
                     tracing::warn!(
                         group = self.group.0,
                         until = until.map(tracing::field::display),
@@ -137,19 +138,19 @@ impl Discovery {
                     );
                     return self.elections.guard.set_missing(until).await;
                 }
-                Next::Bootstrap => {
+                NextStep::Bootstrap => {
                     self.elections.guard.begin_bootstrap(cluster_id).await?;
-                    let own = &self.own_cluster_id();
-                    own.begin(cluster_id);
+                    let own_id = &self.own_cluster_id();
+                    own_id.begin(cluster_id);
                     // If another node has called in the meantime, ask it first.
                     let has_asked_all = !is_cluster || self.peers.nodes().len() == answers.len();
-                    if has_asked_all && self.all_take_part(cluster_id).await {
+                    if has_asked_all && self.all_store_cluster_id(cluster_id).await {
                         self.bootstrap().await;
                         return Ok(());
                     }
-                    own.set_empty();
+                    own_id.set_empty();
                 }
-                Next::Wait => {}
+                NextStep::Wait => {}
             }
             if Instant::now() >= log_at {
                 log_after *= 2;
@@ -175,26 +176,27 @@ impl Discovery {
         others.filter(|node| *node != self.me)
     }
 
-    /// Whether nodes on other machines may know this one.
-    fn can_be_called(&self) -> bool {
+    /// Whether this node has an address that other machines can reach.
+    fn is_reachable_remotely(&self) -> bool {
         let at = self.peers.me.at.as_ref();
         at.is_some_and(|at| !at.is_loopback())
     }
 
-    /// Asks all configured peers, and all that have called: nodes may have joined after this one lost its disk.
+    /// Asks all configured peers, and all nodes that have connected to this node: nodes may have joined after this node
+    /// lost its disk.
     async fn ask(&self) -> Answers {
         let nodes = self.peers.nodes().into_iter();
-        let asked = nodes.map(|node| async move { (node, data_status::ask(&self.peers, node, self.group).await) });
-        let mut answers: Answers = join_all(asked).await.into_iter().collect();
+        let requests = nodes.map(|node| async move { (node, data_status::ask(&self.peers, node, self.group).await) });
+        let mut answers: Answers = join_all(requests).await.into_iter().collect();
         if self.group != GroupId::CLUSTER && self.bootstrap {
             // Nodes without a replica give no answer, and the bootstrapping node needs none.
-            answers.retain(|node, held| held.is_some() || self.voters.contains(node));
+            answers.retain(|node, status| status.is_some() || self.voters.contains(node));
         }
         answers
     }
 
     /// Asks all other nodes to store the cluster id. Returns `false` if one of them does not.
-    async fn all_take_part(&self, cluster_id: ClusterId) -> bool {
+    async fn all_store_cluster_id(&self, cluster_id: ClusterId) -> bool {
         let asked = self.others().map(|node| {
             let asked = self.peers.ask(node, Service::Bootstrap, self.group, &cluster_id);
             timeout(REPLY_TIMEOUT, asked)
@@ -218,7 +220,7 @@ impl Discovery {
 
     /// Logs what this node is waiting for, and what the operator can do.
     fn log_waiting(&self, answers: &Answers, is_empty: bool) {
-        let held = answers.iter().map(|(node, held)| match held {
+        let held = answers.iter().map(|(node, status)| match status {
             None => format!("n{node} does not answer"),
             Some(DataStatus::Empty { .. } | DataStatus::Bootstrapped(_)) => {
                 format!("n{node} has no data")
@@ -230,8 +232,9 @@ impl Discovery {
             Some(DataStatus::LearnerLog(_)) => format!("n{node} has a copy, but no vote"),
         });
         let held = held.collect::<Vec<_>>().join(", ");
-        let is_new =
-            answers.values().all(|held| matches!(held, Some(DataStatus::Empty { .. } | DataStatus::Bootstrapped(_))));
+        let is_new = answers
+            .values()
+            .all(|status| matches!(status, Some(DataStatus::Empty { .. } | DataStatus::Bootstrapped(_))));
         let advice = if self.group != GroupId::CLUSTER {
             "this node waits until the other replicas of this queue group have a leader; if they or their data are \
              lost for good, `zonemq recover` accepts the loss"
@@ -255,31 +258,31 @@ impl Discovery {
     }
 }
 
-/// The node whose log is the one to catch up with.
+/// The node from whose log this node catches up.
 fn source_among(answers: &Answers) -> Option<NodeId> {
-    let leads = |held: &Option<DataStatus>| matches!(held, Some(DataStatus::LeaderLog(_)));
+    let leads = |status: &Option<DataStatus>| matches!(status, Some(DataStatus::LeaderLog(_)));
     // Without a leader, a node catches up only in a cluster of two, so there is only one answer.
-    answers.iter().min_by_key(|(_, held)| !leads(held)).map(|(node, _)| *node)
+    answers.iter().min_by_key(|(_, status)| !leads(status)).map(|(node, _)| *node)
 }
 
-fn next_step(me: NodeId, bootstrap: bool, cluster_id: ClusterId, answers: &Answers) -> Next {
-    let led = answers.values().flatten().find_map(|held| match held {
+fn next_step(me: NodeId, bootstrap: bool, cluster_id: ClusterId, answers: &Answers) -> NextStep {
+    let leader_last = answers.values().flatten().find_map(|status| match status {
         DataStatus::LeaderLog(last) => Some(*last),
         _ => None,
     });
-    if let Some(last) = led {
-        return Next::CatchUp(last);
+    if let Some(last) = leader_last {
+        return NextStep::CatchUp(last);
     }
     let is_one_of_two = answers.len() == 1;
     let mut all = answers.iter();
     // With two nodes, each has all committed entries, and neither can lead without the vote of the other.
     if is_one_of_two && let Some((_, Some(DataStatus::CompleteLog(last)))) = all.next() {
-        return Next::CatchUp(*last);
+        return NextStep::CatchUp(*last);
     }
-    let allows_bootstrap = |(node, held): (&NodeId, &Option<DataStatus>)| match held {
-        // If two nodes were started with `--bootstrap`, the one with the lower id does it.
+    let allows_bootstrap = |(node, status): (&NodeId, &Option<DataStatus>)| match status {
+        // If two nodes were started with `--bootstrap`, the node with the lower id bootstraps.
         Some(DataStatus::Empty { bootstraps }) => !bootstraps || *node > me,
-        Some(DataStatus::Bootstrapped(theirs)) => *theirs == cluster_id,
+        Some(DataStatus::Bootstrapped(peer_cluster_id)) => *peer_cluster_id == cluster_id,
         Some(
             DataStatus::PartialLog(_)
             | DataStatus::CompleteLog(_)
@@ -288,7 +291,7 @@ fn next_step(me: NodeId, bootstrap: bool, cluster_id: ClusterId, answers: &Answe
         )
         | None => false,
     };
-    if bootstrap && answers.iter().all(allows_bootstrap) { Next::Bootstrap } else { Next::Wait }
+    if bootstrap && answers.iter().all(allows_bootstrap) { NextStep::Bootstrap } else { NextStep::Wait }
 }
 
 #[cfg(test)]
@@ -304,51 +307,54 @@ mod tests {
     }
 
     /// What node 2 does if it was started with `--bootstrap`.
-    fn next_of_bootstrap_node<const N: usize>(others: [(NodeId, Option<DataStatus>); N]) -> Next {
+    fn next_of_bootstrap_node<const N: usize>(others: [(NodeId, Option<DataStatus>); N]) -> NextStep {
         next_step(2, true, MINE, &BTreeMap::from(others))
     }
 
     #[test]
     fn a_cluster_is_bootstrapped_if_all_nodes_answer_without_data() {
-        assert_eq!(next_of_bootstrap_node([]), Next::Bootstrap);
-        assert_eq!(next_of_bootstrap_node([(1, NOTHING), (3, NOTHING)]), Next::Bootstrap);
-        assert_eq!(next_of_bootstrap_node([(1, NOTHING), (3, None)]), Next::Wait);
+        assert_eq!(next_of_bootstrap_node([]), NextStep::Bootstrap);
+        assert_eq!(next_of_bootstrap_node([(1, NOTHING), (3, NOTHING)]), NextStep::Bootstrap);
+        assert_eq!(next_of_bootstrap_node([(1, NOTHING), (3, None)]), NextStep::Wait);
         for held in [DataStatus::PartialLog(Some(entry())), DataStatus::CompleteLog(Some(entry()))] {
             let others = [(1, NOTHING), (3, Some(held))];
-            assert_eq!(next_of_bootstrap_node(others), Next::Wait);
+            assert_eq!(next_of_bootstrap_node(others), NextStep::Wait);
         }
         let others = BTreeMap::from([(1, NOTHING), (3, NOTHING)]);
-        assert_eq!(next_step(2, false, MINE, &others), Next::Wait);
+        assert_eq!(next_step(2, false, MINE, &others), NextStep::Wait);
     }
 
     #[test]
     fn interrupted_bootstrap_is_resumed_by_the_node_that_began_it() {
         let bootstrapped = |id| [(1, Some(DataStatus::Bootstrapped(id))), (3, NOTHING)];
-        assert_eq!(next_of_bootstrap_node(bootstrapped(MINE)), Next::Bootstrap);
-        assert_eq!(next_of_bootstrap_node(bootstrapped(8)), Next::Wait);
+        assert_eq!(next_of_bootstrap_node(bootstrapped(MINE)), NextStep::Bootstrap);
+        assert_eq!(next_of_bootstrap_node(bootstrapped(8)), NextStep::Wait);
     }
 
     #[test]
     fn lower_node_id_wins_when_two_nodes_bootstrap_at_once() {
         let others = [(1, ALSO_BOOTSTRAPS), (3, NOTHING)];
-        assert_eq!(next_of_bootstrap_node(others), Next::Wait);
+        assert_eq!(next_of_bootstrap_node(others), NextStep::Wait);
         let others = [(1, NOTHING), (3, ALSO_BOOTSTRAPS)];
-        assert_eq!(next_of_bootstrap_node(others), Next::Bootstrap);
+        assert_eq!(next_of_bootstrap_node(others), NextStep::Bootstrap);
     }
 
     #[test]
     fn node_with_an_empty_disk_must_catch_up_with_a_confirmed_leader() {
         let led = Some(DataStatus::LeaderLog(Some(entry())));
         let others = [(1, NOTHING), (3, led)];
-        assert_eq!(next_of_bootstrap_node(others), Next::CatchUp(Some(entry())));
+        assert_eq!(next_of_bootstrap_node(others), NextStep::CatchUp(Some(entry())));
         let others = [(1, None), (3, led), (4, None), (5, NOTHING)];
-        assert_eq!(next_of_bootstrap_node(others), Next::CatchUp(Some(entry())));
+        assert_eq!(next_of_bootstrap_node(others), NextStep::CatchUp(Some(entry())));
     }
 
     #[test]
     fn empty_node_of_a_two_node_cluster_waits_for_a_peer_with_a_complete_log() {
         let log = |held| [(1, Some(held))];
-        assert_eq!(next_of_bootstrap_node(log(DataStatus::CompleteLog(Some(entry())))), Next::CatchUp(Some(entry())));
-        assert_eq!(next_of_bootstrap_node(log(DataStatus::PartialLog(Some(entry())))), Next::Wait);
+        assert_eq!(
+            next_of_bootstrap_node(log(DataStatus::CompleteLog(Some(entry())))),
+            NextStep::CatchUp(Some(entry()))
+        );
+        assert_eq!(next_of_bootstrap_node(log(DataStatus::PartialLog(Some(entry())))), NextStep::Wait);
     }
 }

@@ -33,7 +33,7 @@ pub(super) struct Estimate {
     pub(super) term: u64,
     /// The stamp of the entry after which the queue time was last compared with the wall clock.
     pub(super) compared: Duration,
-    pub(super) wall_is_far: bool,
+    pub(super) is_wall_clock_far_off: bool,
 }
 
 impl Estimate {
@@ -68,12 +68,13 @@ impl Estimate {
         }
         let elapsed = elapsed();
         let now = self.at(elapsed);
-        let back = if is_next_leader { NEW_LEADER_SETBACK } else { stamp.saturating_sub(self.latest) / SLEW_DIVISOR };
+        let setback =
+            if is_next_leader { NEW_LEADER_SETBACK } else { stamp.saturating_sub(self.latest) / SLEW_DIVISOR };
         // Overwrite `latest` even if it is later: stamps that this node gave in an earlier term may have reached no
         // log.
         self.latest = stamp;
         self.term = self.term.max(term);
-        self.set(now.saturating_sub(back), elapsed);
+        self.set(now.saturating_sub(setback), elapsed);
     }
 
     /// Adopts the time that the leader of `term` has reported. That makes up for entries that were applied late, and
@@ -231,7 +232,7 @@ pub(super) mod tests {
         two.learn(1, EPOCH + seconds(1), || Duration::from_millis(1_700));
         let hidden_at = two.stamp(seconds(2), EPOCH);
         let reported = TimeReply { queues: Some(millis(three.at(seconds(4)))), wall: Millis(0) };
-        let reported = reported.of_an_earlier_leader().queues.expect("it knows");
+        let reported = reported.adjusted_for_missed_leader().queues.expect("it knows");
         let mut one = Estimate::default();
         one.settle(2, Duration::from_millis(reported.0), seconds(4));
         let visible_at = one.stamp(seconds(5), EPOCH);

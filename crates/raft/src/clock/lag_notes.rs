@@ -40,8 +40,8 @@ impl LagNotes {
         self.by_group.lock().get(&group.0).copied()
     }
 
-    /// Stores the lag if its term is new, or it has changed by at least [`PRECISION_MILLIS`]. No caller waits for that:
-    /// an older note is only less exact.
+    /// Stores the lag if its term is new, or it has changed by at least [`PRECISION_MILLIS`]. No caller waits for the
+    /// write: an older note is only less exact.
     pub(crate) fn note(&self, group: GroupId, lag: NotedLag) {
         let mut by_group = self.by_group.lock();
         let is_same = |noted: &NotedLag| noted.term == lag.term && noted.millis.abs_diff(lag.millis) < PRECISION_MILLIS;

@@ -26,7 +26,7 @@ use crate::clock::wall_clock;
 /// estimate back for a new leader.
 const MISSED_HANDOVER: Duration = Duration::from_secs(2);
 /// How often the queue time is compared with the wall clock, in order to warn of a wrong clock.
-const COMPARED_EVERY: Duration = Duration::from_secs(1);
+const WALL_CLOCK_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The queue time as this node knows it. Clones share it.
 #[derive(Clone)]
@@ -75,7 +75,7 @@ impl TimeReply {
 
     /// Moves the reported queue time back by [`MISSED_HANDOVER`], for a node that has not heard of the asking peer's
     /// latest leader.
-    pub(crate) fn of_an_earlier_leader(self) -> TimeReply {
+    pub(crate) fn adjusted_for_missed_leader(self) -> TimeReply {
         let earlier = |time: Millis| millis(Duration::from_millis(time.0).saturating_sub(MISSED_HANDOVER));
         TimeReply { queues: self.queues.map(earlier), wall: self.wall }
     }
@@ -145,13 +145,13 @@ impl QueueTime {
     }
 
     /// Logs when the wall clock of this machine is wrong, and when it is right again.
-    fn compare_wall(&self) {
+    fn check_wall_clock(&self) {
         let Some(ahead) = self.wall_clock_ahead_millis() else {
             return;
         };
         let distance = Duration::from_millis(ahead.unsigned_abs());
         let is_far = distance > wall_clock::MAX_CLOCK_OFFSET;
-        let was_far = std::mem::replace(&mut self.locked().wall_is_far, is_far);
+        let was_far = std::mem::replace(&mut self.locked().is_wall_clock_far_off, is_far);
         if is_far != was_far {
             wall_clock::log_offset(ahead > 0, distance.as_secs(), is_far);
         }
@@ -184,10 +184,10 @@ impl QueueTime {
         let elapsed = || self.0.clocks.elapsed();
         let mut estimate = self.locked();
         estimate.learn(term, stamp, elapsed);
-        if stamp.saturating_sub(estimate.compared) >= COMPARED_EVERY {
+        if stamp.saturating_sub(estimate.compared) >= WALL_CLOCK_CHECK_INTERVAL {
             estimate.compared = stamp;
             drop(estimate);
-            self.compare_wall();
+            self.check_wall_clock();
         }
     }
 
@@ -253,7 +253,7 @@ mod tests {
             time.settle(1, millis(EPOCH));
             assert_eq!(time.wall_clock_ahead_millis(), Some(ahead));
             time.applied(1, millis(EPOCH));
-            assert_eq!(time.locked().wall_is_far, ahead != 0);
+            assert_eq!(time.locked().is_wall_clock_far_off, ahead != 0);
         }
     }
 }

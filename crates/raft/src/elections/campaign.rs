@@ -113,13 +113,13 @@ impl Elections {
                     continue;
                 }
                 Action::CastVote(vote) => cast_vote(&self.raft, &self.log, vote).await,
-                Action::TakeOver(won, limit) => {
+                Action::TakeOver(winning_vote, limit) => {
                     replies.clear();
                     // An error means that Raft has ended, which is reported elsewhere.
                     let _ = self.raft.trigger().elect(false).await;
                     // openraft makes two records durable before it leads: its own vote, and that it has won.
                     let me = Some(self.membership.me);
-                    let decided = self.until(|now| now.current_leader == me || now.vote > won);
+                    let decided = self.until(|metrics| metrics.current_leader == me || metrics.vote > winning_vote);
                     let _ = timeout(limit, decided).await;
                 }
             }
@@ -172,8 +172,8 @@ impl Elections {
     /// Keeps connecting to the leader until the leader's machine refuses a connection.
     async fn until_refused(&self, leader: NodeId) -> Event {
         loop {
-            // Let unread messages of the leader arrive first. If one were read after the refusal, it would renew the
-            // lease.
+            // Let unread messages of the leader arrive first. If such a message were read after the refusal, it would
+            // renew the lease.
             sleep(UNREAD_GRACE).await;
             self.peers.gone(leader, self.guard.group).await;
             if self.peers.refuses_connections(leader) {
@@ -191,7 +191,7 @@ impl Elections {
 
     async fn ask(&self, node: NodeId, service: Service, request: VoteRequest) -> Event {
         let group = self.guard.group;
-        message_summary::about_vote(&self.peers.me.recorder_of(group), node, service, &request);
+        message_summary::record_vote_request(&self.peers.me.recorder_of(group), node, service, &request);
         Event::Reply(node, self.peers.ask(node, service, group, &request).await)
     }
 }

@@ -15,7 +15,7 @@ use crate::types::{LogId, NodeId};
 /// How long to wait for a peer's status. After that, it counts as unknown.
 const REPLY_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// A node's answer to the question which data it has of a group. The codec writes the position of a variant, so add new
+/// How much of a group's data a node has. The codec writes the position of a variant, so add new
 /// ones at the end only.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum DataStatus {

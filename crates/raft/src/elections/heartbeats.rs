@@ -38,20 +38,20 @@ impl Elections {
         let mut last_sent = Instant::now();
         let mut last_entry = None;
         let mut last_entry_since = Instant::now();
-        let mut stalled = pin!(Fuse::terminated());
+        let mut stall_check = pin!(Fuse::terminated());
         loop {
             if leadership.borrow_and_update().leader != Some(self.membership.me) {
                 node_heartbeats.delegate(group, None);
-                stalled.set(Fuse::terminated());
+                stall_check.set(Fuse::terminated());
                 if leadership.changed().await.is_err() {
                     return;
                 }
                 self.machine.update(Machine::begin_leading);
                 continue;
             }
-            let now_last = self.log.last();
-            if now_last != last_entry {
-                last_entry = now_last;
+            let current_last_entry = self.log.last();
+            if current_last_entry != last_entry {
+                last_entry = current_last_entry;
                 last_entry_since = Instant::now();
             }
             let is_idle = last_entry_since.elapsed() >= IDLE_AFTER;
@@ -68,12 +68,12 @@ impl Elections {
             let progress = self.progress();
             let bytes_of = |entries| self.log.latest_bytes(entries);
             if self.decide(|machine, view| machine.steps_down(view, &progress, bytes_of)) {
-                stalled.set(self.have_entries_arrived(progress.committed).fuse());
+                stall_check.set(self.have_entries_arrived(progress.committed).fuse());
             }
             tokio::select! {
                 biased;
                 () = sleep_until(next) => {}
-                have_arrived = &mut stalled => if !have_arrived {
+                have_arrived = &mut stall_check => if !have_arrived {
                     self.step_down().await;
                 },
                 Ok(()) = leadership.changed() => {}
@@ -108,9 +108,9 @@ impl Elections {
     fn progress(&self) -> Progress {
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();
-        let last_of = |node| *metrics.replication.as_ref()?.get(node)?;
+        let matched_log_id = |node| *metrics.replication.as_ref()?.get(node)?;
         let answers = metrics.heartbeat.iter().flatten();
-        let followers = answers.filter_map(|(node, at)| Some((*node, (*at)?.elapsed(), last_of(node))));
+        let followers = answers.filter_map(|(node, at)| Some((*node, (*at)?.elapsed(), matched_log_id(node))));
         Progress {
             last_index: metrics.last_log_index,
             committed: metrics.cluster_committed,
@@ -121,13 +121,13 @@ impl Elections {
     /// Whether a majority has received entries beyond the committed ones. If so, those entries only wait for slow
     /// disks, as they would under any other leader.
     async fn have_entries_arrived(&self, committed: Option<LogId>) -> bool {
-        let asked = self.membership.other_voters().into_iter().map(|node| async move {
+        let queries = self.membership.other_voters().into_iter().map(|node| async move {
             let last = data_status::ask(&self.peers, node, self.guard.group).await?.last_index();
             (last > committed.map(|it| it.index)).then_some(node)
         });
-        let ahead = join_all(asked).await;
+        let nodes_ahead = join_all(queries).await;
         let me = self.membership.me;
-        self.membership.now().is_majority(|node| node == me || ahead.contains(&Some(node)))
+        self.membership.now().is_majority(|node| node == me || nodes_ahead.contains(&Some(node)))
     }
 
     /// Gives up leadership, so that the other voters elect a new leader.

@@ -40,13 +40,13 @@ pub(crate) async fn publish_leadership(
             recorded_role = Some((role, now.term));
             recorder.record(EventKind::Role(role.into(), now.term));
         }
-        sender.send_if_modified(|known| {
-            let changed = *known != now;
+        sender.send_if_modified(|published| {
+            let changed = *published != now;
             if changed && let Some(leader) = now.leader {
                 let group = (group != GroupId::CLUSTER).then_some(group.0);
                 tracing::info!(node = leader, term = now.term, group, "leads");
             }
-            *known = now;
+            *published = now;
             changed
         });
         if metrics.changed().await.is_err() {

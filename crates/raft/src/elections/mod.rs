@@ -5,8 +5,8 @@
 //! has one setting for the election timeout and for the deadline of votes, and the two must not depend on each other.
 //!
 //! These decisions are in `machine`. `campaign`, `heartbeats` and `vote_requests` perform its actions. All times are in
-//! [`timing`]. No vote is requested or given during a leader's *lease*, a fixed time after its last message, unless that
-//! leader transfers its leadership or its process has ended.
+//! [`timing`]. No vote is requested or given during a leader's *lease*, a fixed time after its last message, unless
+//! that leader transfers its leadership or its process has ended.
 
 mod campaign;
 pub(crate) mod data_status;
@@ -61,7 +61,7 @@ impl SharedMachine {
         update(&mut self.locked(), self.origin.elapsed());
     }
 
-    /// How long ago something from a leader last arrived.
+    /// How long ago a message from a leader last arrived.
     pub(crate) fn silence(&self) -> Duration {
         (self.origin + self.locked().last_heard()).elapsed()
     }
@@ -114,21 +114,21 @@ impl Elections {
 }
 
 /// Makes openraft store a vote if Raft's rules allow it, bypassing openraft's own leader lease, which is far longer
-/// than ours. openraft ignores that lease for a transfer from its current vote. If its metrics do not show that vote
-/// yet, its refusal does, and the request is repeated.
+/// than ours. openraft ignores that lease for a transfer from its current vote. If openraft's metrics do not show that
+/// vote yet, the request is refused, and is repeated with the vote that the refusal names.
 async fn store_vote(raft: &Raft, request: &VoteRequest) -> Result<VoteResponse, RaftError<TypeConfig>> {
-    let instead_of = |own| {
+    let vote_replacing = |current_vote| {
         raft.vote(RaftVoteRequest {
-            leadership_transfer_from: Some(own),
+            leadership_transfer_from: Some(current_vote),
             ..RaftVoteRequest::new(request.vote, request.last_log_id)
         })
     };
-    let own = raft.metrics().borrow_watched().vote;
-    let response = instead_of(own).await?;
-    if response.vote_granted || response.vote == own {
+    let current_vote = raft.metrics().borrow_watched().vote;
+    let response = vote_replacing(current_vote).await?;
+    if response.vote_granted || response.vote == current_vote {
         return Ok(response);
     }
-    instead_of(response.vote).await
+    vote_replacing(response.vote).await
 }
 
 /// Stores a vote that no candidate has requested.

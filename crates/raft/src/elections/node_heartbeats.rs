@@ -2,7 +2,8 @@
 //!
 //! A Raft heartbeat passes through several tasks of openraft on both sides, which is most of the cost of an idle group.
 //! So a group whose followers all answer sends only every ninth heartbeat itself, and leaves the others to its node.
-//! For an idle group the node leaves them out, and the group's own heartbeats tell its followers to wait that long.
+//! For an idle group, the node omits these heartbeats, and the group's own heartbeats tell its followers to wait that
+//! long.
 //!
 //! A node's heartbeat only keeps a follower from starting an election. It is never counted as an answer of a majority,
 //! so neither commits nor the leader's lease depend on it.
@@ -60,23 +61,23 @@ impl NodeHeartbeats {
 
     /// Sends heartbeats on behalf of a group, or stops doing so.
     pub(crate) fn delegate(&self, group: GroupId, delegation: Option<Delegation>) {
-        self.delegations.send_if_modified(|all| match delegation {
-            Some(delegation) => all.insert(group, delegation).is_none_or(|it| it.is_idle),
-            None => all.remove(&group).is_some(),
+        self.delegations.send_if_modified(|by_group| match delegation {
+            Some(delegation) => by_group.insert(group, delegation).is_none_or(|it| it.is_idle),
+            None => by_group.remove(&group).is_some(),
         });
     }
 
     /// Whether nothing is sent for a group between its own heartbeats.
     pub(crate) fn is_idle(&self, group: GroupId) -> bool {
-        let all = self.delegations.borrow();
-        all.get(&group).is_some_and(|it| it.is_idle)
+        let by_group = self.delegations.borrow();
+        by_group.get(&group).is_some_and(|it| it.is_idle)
     }
 
     /// Sends the heartbeats. Sleeps while no group needs any.
     pub(crate) async fn run(self, peers: Peers) {
         let mut delegations = self.delegations.subscribe();
         let mut now = self.next(1);
-        let is_needed = |all: &BTreeMap<_, Delegation>| all.values().any(|it| !it.is_idle);
+        let is_needed = |by_group: &BTreeMap<_, Delegation>| by_group.values().any(|it| !it.is_idle);
         loop {
             if !is_needed(&delegations.borrow()) {
                 // The sender lives as long as `self`.

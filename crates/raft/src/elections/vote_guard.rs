@@ -126,7 +126,7 @@ impl VoteGuard {
     /// Waits until the peers were asked, and returns the completeness.
     pub(crate) async fn known_completeness(&self) -> Completeness {
         let mut completeness = self.completeness.subscribe();
-        let known = completeness.wait_for(|now| *now != Completeness::Unknown).await;
+        let known = completeness.wait_for(|current| *current != Completeness::Unknown).await;
         // The sender lives as long as `self`.
         known.map_or(Completeness::Unknown, |known| self.with_rollback(*known))
     }
@@ -135,7 +135,7 @@ impl VoteGuard {
     pub(crate) async fn until_complete(&self) {
         let mut completeness = self.completeness.subscribe();
         // The sender lives as long as `self`.
-        let complete = completeness.wait_for(|now| self.with_rollback(*now) == Completeness::Complete);
+        let complete = completeness.wait_for(|current| self.with_rollback(*current) == Completeness::Complete);
         let _ = complete.await;
     }
 
@@ -144,8 +144,8 @@ impl VoteGuard {
     pub(crate) async fn until_loss_is_known(&self, is_known: bool) {
         let mut completeness = self.completeness.subscribe();
         // The sender lives as long as `self`.
-        let is_lost = |now: &Completeness| matches!(now, Completeness::Empty | Completeness::RolledBack);
-        let _ = completeness.wait_for(|now| is_lost(now) != is_known).await;
+        let is_lost = |current: &Completeness| matches!(current, Completeness::Empty | Completeness::RolledBack);
+        let _ = completeness.wait_for(|current| is_lost(current) != is_known).await;
     }
 
     /// The id of the cluster in which this node has taken part, if it is noted.
@@ -185,7 +185,7 @@ impl VoteGuard {
     /// Notes durably that entries up to `until` are missing, or with `None` that nothing is missing. Does nothing after
     /// [`close`](Self::close).
     pub(crate) async fn set_missing(&self, until: Option<LogId>) -> Result<(), WalFailed> {
-        let _noting = self.cluster_id.lock().await;
+        let _note_lock = self.cluster_id.lock().await;
         if self.is_closed.load(Relaxed) {
             return Ok(());
         }
@@ -193,8 +193,8 @@ impl VoteGuard {
             Some(until) => (Note::MissingUntil(until), Completeness::MissingUntil(until)),
             None => (Note::Complete, Completeness::Complete),
         };
-        let before = *self.completeness.borrow();
-        if matches!(before, Completeness::Empty | Completeness::RolledBack) {
+        let previous = *self.completeness.borrow();
+        if matches!(previous, Completeness::Empty | Completeness::RolledBack) {
             let note = note.record(self.group);
             self.disk_times.recover(self.group, vec![note]).await?;
         } else {
@@ -206,7 +206,7 @@ impl VoteGuard {
 
     /// Writes no further note about missing entries, because the replica is given up.
     pub(crate) async fn close(&self) {
-        let _noting = self.cluster_id.lock().await;
+        let _note_lock = self.cluster_id.lock().await;
         self.is_closed.store(true, Relaxed);
     }
 
@@ -222,17 +222,17 @@ impl VoteGuard {
             // A failure of the log stops the node.
             return;
         }
-        let is_news = || !matches!(*self.completeness.borrow(), Completeness::Empty | Completeness::RolledBack);
+        let is_unhandled = || !matches!(*self.completeness.borrow(), Completeness::Empty | Completeness::RolledBack);
         loop {
             tokio::select! {
                 biased;
-                () = self.disk_times.until_rolled_back(self.group, is_news) => {
+                () = self.disk_times.until_rolled_back(self.group, is_unhandled) => {
                     self.log_rollback();
                     self.completeness.send_replace(Completeness::RolledBack);
                     step_down(&raft, &log, &repair.membership).await;
                 }
                 is_complete = self.restore_missing_entries(&raft, &repair) => if is_complete {
-                    self.disk_times.until_rolled_back(self.group, is_news).await;
+                    self.disk_times.until_rolled_back(self.group, is_unhandled).await;
                 } else {
                     return;
                 }
@@ -242,15 +242,15 @@ impl VoteGuard {
 
     fn log_rollback(&self) {
         let group = self.group.0;
-        let next = "The node waits until the others have a leader, and fetches the lost data from there";
+        let next_step = "The node waits until the others have a leader, and fetches the lost data from there";
         if self.wal.had_unknown_loss() {
-            tracing::error!(group, "the log is damaged, and it is unknown how much of it is lost. {next}");
+            tracing::error!(group, "the log is damaged, and it is unknown how much of it is lost. {next_step}");
         } else {
             tracing::error!(
                 group,
                 lost = ?self.disk_times.rolled_back_by(),
                 "this node's disk was rolled back to an older state: its machine was reset to a snapshot, or its data \
-                 directory was replaced by an old copy. {next}"
+                 directory was replaced by an old copy. {next_step}"
             );
         }
     }
@@ -270,23 +270,23 @@ impl VoteGuard {
     /// Asks the peers for entries that this node has acknowledged and no longer has.
     async fn ask_peers(&self, log: &LogStore, repair: &ContentRepair) -> Result<(), WalFailed> {
         let others = repair.membership.others();
-        let known = acknowledged_index::ask(&repair.peers, &others, self.group).await;
+        let acknowledged = acknowledged_index::ask(&repair.peers, &others, self.group).await;
         // In the meantime a leader may have sent more entries, and received an acknowledgement for them.
         let last = log.last();
-        match known {
-            Some(known) if Some(known) > last => {
+        match acknowledged {
+            Some(acknowledged) if Some(acknowledged) > last => {
                 tracing::error!(
                     group = self.group.0,
                     ?last,
-                    until = %known,
+                    until = %acknowledged,
                     "the log ends before the last entry that this node has acknowledged: its data directory was \
                      replaced by an old copy. Until the entries are restored, this node votes only for nodes that \
                      have them"
                 );
-                self.set_missing(Some(known)).await?;
+                self.set_missing(Some(acknowledged)).await?;
             }
             _ if matches!(*self.completeness.borrow(), Completeness::MissingUntil(_)) => {
-                self.complete_again().await?;
+                self.mark_complete_again().await?;
             }
             _ => drop(self.completeness.send_replace(Completeness::Complete)),
         }
@@ -303,12 +303,12 @@ impl VoteGuard {
             // A snapshot may cover entries that were lost. The message bodies in them must be restored before this node
             // counts as a copy.
             repair.restore_missing(repair.missing()).await;
-            return self.complete_again().await.is_ok();
+            return self.mark_complete_again().await.is_ok();
         }
         true
     }
 
-    async fn complete_again(&self) -> Result<(), WalFailed> {
+    async fn mark_complete_again(&self) -> Result<(), WalFailed> {
         self.set_missing(None).await?;
         let complete = "the log is complete again: this node votes without restrictions";
         // For queue groups, this is not logged as a warning, because every move of a replica ends here.

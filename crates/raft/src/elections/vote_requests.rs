@@ -20,8 +20,8 @@ pub(crate) enum NoVote {
 }
 
 impl Elections {
-    /// Records that something from a leader has arrived. If this node already follows that leader, it counts as
-    /// contact, however long the disk takes to accept it.
+    /// Records that a message from a leader has arrived. If this node already follows that leader, the message counts
+    /// as contact, however long the disk takes to store it.
     pub(crate) fn heard_of(&self, vote: &Vote) {
         if self.follows(vote) {
             self.machine.update(Machine::hear_leader);
@@ -49,7 +49,7 @@ impl Elections {
         Ok(ballot)
     }
 
-    /// Votes for the candidate if nothing is against it. The vote is durable when this returns.
+    /// Votes for the candidate unless the state machine objects. The vote is durable when this returns.
     pub(crate) async fn vote(&self, request: VoteRequest) -> Result<Ballot, NoVote> {
         self.check_log(&request).await?;
         let term = request.vote.leader_id.term;

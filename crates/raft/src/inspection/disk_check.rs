@@ -26,10 +26,10 @@ impl Group {
     /// Reads all entries and message bodies from the disk. Holds them in memory at once, so it is not for a large
     /// store.
     pub async fn check_disk(&self) -> DiskCheck {
-        let mut found = DiskCheck::default();
-        self.check_entries(&mut found).await;
-        self.check_contents(&mut found).await;
-        found
+        let mut report = DiskCheck::default();
+        self.check_entries(&mut report).await;
+        self.check_contents(&mut report).await;
+        report
     }
 
     /// Whether this node votes without restrictions: the peers were asked about its log, and nothing is missing.
@@ -52,30 +52,30 @@ impl Group {
         self.peers().me.disk_times.reported_so_far()
     }
 
-    async fn check_entries(&self, found: &mut DiskCheck) {
+    async fn check_entries(&self, report: &mut DiskCheck) {
         let repair = self.repair();
         let (first, until) = repair.log.durable_range();
         for index in first..until {
             let read = repair.wal.read_entries(self.id(), index, index + 1, 0);
             match read.await {
-                Ok(_) => found.entries += 1,
-                Err(problem) => found.problems.push(format!("entry {index}: {problem}")),
+                Ok(_) => report.entries += 1,
+                Err(problem) => report.problems.push(format!("entry {index}: {problem}")),
             }
         }
     }
 
-    async fn check_contents(&self, found: &mut DiskCheck) {
+    async fn check_contents(&self, report: &mut DiskCheck) {
         let locations = self.read(|state| LocationList::in_log_order(state.content_locations()));
         let locations: Vec<_> = locations.into_iter().collect();
         let read = self.repair().log.contents_on_disk(&locations).await;
         for (location, read) in locations.iter().zip(read) {
             let problem = match entry::intact_content(read) {
                 Ok(bytes) => {
-                    found.contents += 1;
+                    report.contents += 1;
                     let index = location.index.to_le_bytes();
                     let offset = location.offset.to_le_bytes();
                     for part in [&index[..], &offset, &bytes] {
-                        found.contents_hash = crc32c::crc32c_append(found.contents_hash, part);
+                        report.contents_hash = crc32c::crc32c_append(report.contents_hash, part);
                     }
                     continue;
                 }
@@ -83,7 +83,7 @@ impl Group {
             };
             let index = location.index;
             let offset = location.offset;
-            found.problems.push(format!("content at {offset} of entry {index}: {problem}"));
+            report.problems.push(format!("content at {offset} of entry {index}: {problem}"));
         }
     }
 }

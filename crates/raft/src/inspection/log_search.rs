@@ -17,9 +17,9 @@ use crate::types::LogEntry;
 /// A search reads chunks of entries from the end of the log backwards, and begins no further chunk after this many
 /// bytes.
 const MAX_BYTES: usize = 64 << 20;
-const ENTRIES_AT_ONCE: u64 = 500;
+const ENTRIES_PER_CHUNK: u64 = 500;
 
-/// A message that was sent or published, whatever has become of it.
+/// A message that was sent or published, whether or not a queue still holds it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[allow(missing_docs, reason = "plain data")]
 pub struct FoundMessage {
@@ -34,7 +34,7 @@ pub struct FoundMessage {
     /// Whether the message was published in another group, which has delivered it to this one.
     pub is_from_channel: bool,
     request: RequestId,
-    place_in_request: usize,
+    position_in_request: usize,
 }
 
 /// The destination of a message.
@@ -55,12 +55,12 @@ pub struct LogSearch {
 }
 
 impl Group {
-    /// Searches up to `entries` entries at the end of the log, and returns the latest `most` messages for which
+    /// Searches up to `entries` entries at the end of the log, and returns the latest `max_messages` messages for which
     /// `is_wanted` is true. The callback may decrypt the body.
     pub async fn search_sent_messages(
         &self,
         entries: u64,
-        most: usize,
+        max_messages: usize,
         is_wanted: impl Fn(MessageId, &mut Content) -> bool,
     ) -> io::Result<LogSearch> {
         let mut log = self.service().log.clone();
@@ -70,8 +70,8 @@ impl Group {
         let oldest = until.saturating_sub(entries).max(first_kept);
         let mut search = LogSearch::default();
         let mut bytes = 0;
-        while until > oldest && bytes < MAX_BYTES && search.found.len() < most {
-            let start = until.saturating_sub(ENTRIES_AT_ONCE).max(oldest);
+        while until > oldest && bytes < MAX_BYTES && search.found.len() < max_messages {
+            let start = until.saturating_sub(ENTRIES_PER_CHUNK).max(oldest);
             let mut next = start;
             let mut chunk = LogSearch::default();
             while next < until {
@@ -88,9 +88,9 @@ impl Group {
         }
         // A retried request is in the log twice, but was executed once.
         let mut seen = BTreeSet::new();
-        search.found.retain(|sent| seen.insert((sent.request, sent.place_in_request)));
-        let too_many = search.found.len().saturating_sub(most);
-        search.found.drain(..too_many);
+        search.found.retain(|sent| seen.insert((sent.request, sent.position_in_request)));
+        let excess = search.found.len().saturating_sub(max_messages);
+        search.found.drain(..excess);
         Ok(search)
     }
 }
@@ -113,7 +113,7 @@ fn collect_matches(
     for request in batch.requests {
         let is_from_channel = matches!(request.command, Command::Deliver(_));
         let sent = contents_of(request.command).into_iter().enumerate().zip(&mut logged);
-        for ((place_in_request, (to, id, mut content)), logged) in sent {
+        for ((position_in_request, (to, id, mut content)), logged) in sent {
             let id = id.unwrap_or(logged.identity.id);
             if let Some(to) = to
                 && is_wanted(id, &mut content)
@@ -126,7 +126,7 @@ fn collect_matches(
                     content,
                     is_from_channel,
                     request: request.id,
-                    place_in_request,
+                    position_in_request,
                 });
             }
         }
@@ -135,7 +135,7 @@ fn collect_matches(
 }
 
 /// All contents of a command, in the order of the log. Each has a destination if it was sent or published, and an id if
-/// it has one from another group.
+/// it came from another group.
 fn contents_of(command: Command) -> Vec<(Option<Destination>, Option<MessageId>, Content)> {
     match command {
         Command::SendMessages { queue, messages } => {

@@ -45,7 +45,7 @@ pub struct StoredGroup {
 #[allow(missing_docs, reason = "plain data")]
 pub enum StoredProblem {
     /// Entries are missing that this node may have acknowledged.
-    #[error("the log ends with entry {}, although entry {last} had been written", shown(*whole))]
+    #[error("the log ends with entry {}, although entry {last} had been written", format_index(*whole))]
     EntriesLost {
         /// The index of the last entry before the gap.
         whole: Option<u64>,
@@ -85,7 +85,7 @@ pub enum StoredProblem {
     Head(#[from] DecodeError),
 }
 
-fn shown(index: Option<u64>) -> String {
+fn format_index(index: Option<u64>) -> String {
     index.map_or_else(|| "none".to_owned(), |index| index.to_string())
 }
 
@@ -114,11 +114,11 @@ impl StoredGroup {
         stored.snapshot = snapshot.map(|last| last.index);
         let mut applied = applied.unwrap_or_default();
         if applied.last_applied.map(|last| last.index) < purged.map(|purged| purged.index) {
-            let what = match stored.snapshot {
+            let reason = match stored.snapshot {
                 Some(_) => "it is too old: the log starts after a later entry",
                 None => "it is missing, and the log does not start at the first entry",
             };
-            return stored.without_snapshot(what.to_owned());
+            return stored.without_snapshot(reason.to_owned());
         }
         stored.apply_entries(log, group, &mut applied).await;
         let members = applied.state.members().nodes().iter();
@@ -191,11 +191,11 @@ impl StoredGroup {
             for read in entries {
                 next = read.index + 1;
                 let decoded = entry::from_record(read.term, read.index, read.payload);
-                let done = decoded.and_then(|entry| match entry.payload {
+                let result = decoded.and_then(|entry| match entry.payload {
                     EntryPayload::Normal(payload) => apply(applied, read.index, &payload),
                     EntryPayload::Blank | EntryPayload::Membership(_) => Ok(()),
                 });
-                if let Err(error) = done {
+                if let Err(error) = result {
                     return self.unreadable_entry(read.index, &error);
                 }
             }
@@ -218,10 +218,10 @@ impl StoredGroup {
         let bytes = locations.iter().map(|location| u64::from(location.length));
         self.content_bytes = bytes.sum();
         progress.add_total(self.content_bytes);
-        for of_one_entry in locations.into_entries() {
-            let parts: Vec<_> = of_one_entry.iter().copied().map(entry::part_at).collect();
+        for entry_locations in locations.into_entries() {
+            let parts: Vec<_> = entry_locations.iter().copied().map(entry::part_at).collect();
             let read = log.read_parts(group, &parts).await;
-            for (location, read) in of_one_entry.iter().zip(read) {
+            for (location, read) in entry_locations.iter().zip(read) {
                 progress.add_done(location.length.into());
                 if let Err(reason) = entry::intact_content(read) {
                     self.problems.push(StoredProblem::Content {

@@ -80,7 +80,7 @@ impl Group {
         let role = Role::from(metrics.state);
         let last_answer = metrics.last_quorum_acked.map(|at| at.elapsed());
         let members = self.members();
-        let hears = || {
+        let is_majority_heard = || {
             let is_only_voter = members.is_majority(|node| node == self.me());
             let is_refused = !members.is_majority(|node| !self.service().heartbeat_replies.is_refused_by(node));
             !self.has_failed_to_hand_over(metrics.current_term)
@@ -98,7 +98,7 @@ impl Group {
         let committed = metrics.cluster_committed.max(metrics.last_applied);
         GroupStatus {
             role,
-            hears_majority: (role == Role::Leader).then(hears),
+            hears_majority: (role == Role::Leader).then(is_majority_heard),
             hears_leader: follows.then(hears_leader),
             term: metrics.current_term,
             leader,

@@ -1,5 +1,5 @@
 //! Changes the members of a group step by step. Each step leaves a group that works, and the next step follows from the
-//! current membership alone. So a new leader can continue a change that the previous one has begun.
+//! current membership alone. So a new leader can continue a change that the previous leader has begun.
 //!
 //! New nodes are added as learners, all voters are then changed in one step by Raft's joint consensus, and former
 //! members are removed last. [`Step::next`] is the pure decision.
@@ -20,7 +20,7 @@ use crate::members::members_in;
 use crate::types::NodeId;
 
 /// How long a change may take. It commits two entries, so after this time the leader probably reaches no majority.
-const CHANGED_WITHIN: Duration = Duration::from_secs(10);
+const CHANGE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The members that a group should have.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -67,33 +67,33 @@ impl Step {
     /// A node is removed only after it has stopped, because until then it may serve clients.
     pub fn next(
         leader: NodeId,
-        now: &GroupMembers,
+        current: &GroupMembers,
         wanted: &WantedMembers,
         keeps_up: impl Fn(NodeId) -> bool,
         has_stopped: impl Fn(NodeId) -> bool,
     ) -> Step {
-        if let Some(latest) = now.voters.last()
-            && now.is_joint()
+        if let Some(latest) = current.voters.last()
+            && current.is_joint()
         {
             if is_injected(Bug::JointLeftBehind) {
                 return Step::Settled;
             }
             return Step::EndJoint(latest.clone());
         }
-        let known = now.all();
+        let members = current.all();
         let mut all = wanted.voters.union(&wanted.learners);
-        if let Some(new) = all.find(|node| !known.contains(node)) {
+        if let Some(new) = all.find(|node| !members.contains(node)) {
             return Step::AddLearner(*new);
         }
-        let voters = now.all_voters();
+        let voters = current.all_voters();
         if voters != wanted.voters {
             let new = wanted.voters.difference(&voters).copied();
             let behind: BTreeSet<NodeId> = new.filter(|node| !keeps_up(*node)).collect();
-            let stay: BTreeSet<NodeId> = voters.intersection(&wanted.voters).copied().collect();
+            let remaining_voters: BTreeSet<NodeId> = voters.intersection(&wanted.voters).copied().collect();
             return if !behind.is_empty() && !is_injected(Bug::PromotedTooEarly) {
                 Step::WaitFor(behind)
-            } else if !wanted.voters.contains(&leader) && !stay.is_empty() {
-                Step::HandOver(stay)
+            } else if !wanted.voters.contains(&leader) && !remaining_voters.is_empty() {
+                Step::HandOver(remaining_voters)
             } else {
                 Step::ChangeVoters(wanted.voters.clone())
             };
@@ -101,9 +101,9 @@ impl Step {
         if !voters.contains(&leader) {
             return Step::HandOver(voters);
         }
-        let gone = now.learners.difference(&wanted.learners);
+        let leaving = current.learners.difference(&wanted.learners);
         let (stopped, serving): (BTreeSet<NodeId>, BTreeSet<NodeId>) =
-            gone.copied().partition(|node| has_stopped(*node));
+            leaving.copied().partition(|node| has_stopped(*node));
         if !stopped.is_empty() {
             Step::Remove(stopped)
         } else if !serving.is_empty() {
@@ -118,9 +118,9 @@ impl Group {
     /// The members, unless a change of them is not committed yet.
     pub fn committed_members(&self) -> Option<GroupMembers> {
         let metrics = self.raft().server_metrics();
-        let now = metrics.borrow_watched();
-        let is_committed = now.membership_config == now.committed_membership_config;
-        is_committed.then(|| members_in(&now.membership_config))
+        let current = metrics.borrow_watched();
+        let is_committed = current.membership_config == current.committed_membership_config;
+        is_committed.then(|| members_in(&current.membership_config))
     }
 
     /// Executes a step if this node leads.
@@ -149,7 +149,7 @@ impl Group {
         let last_membership_log_id = *latest.borrow_watched().membership_config.log_id();
         let unchanged = Precondition::LastMembershipLogId { last_membership_log_id };
         let changing = self.raft().change_membership_if(change, true, [unchanged]);
-        match timeout(CHANGED_WITHIN, changing).await {
+        match timeout(CHANGE_TIMEOUT, changing).await {
             Ok(Ok(_)) => Ok(()),
             Ok(Err(error)) => Err(ChangeError::Refused(error.to_string())),
             Err(_) => Err(ChangeError::Slow),

@@ -34,14 +34,14 @@ impl Group {
     /// of this node's log. If it has stopped, any other voter that answers takes its place, because openraft cannot
     /// cancel a transfer. After two seconds, the transfer is given up, and the other voters may elect a leader.
     pub async fn hand_over_to(&self, may_lead: impl Fn(NodeId) -> bool) -> bool {
-        let answers = |node| self.peers().answers_within(node, SILENT_AFTER);
-        let successor = self.most_complete(|node| may_lead(node) && answers(node));
-        let Some(successor) = successor.or_else(|| self.most_complete(may_lead)) else {
+        let is_responsive = |node| self.peers().answers_within(node, SILENT_AFTER);
+        let successor = self.voter_with_latest_log(|node| may_lead(node) && is_responsive(node));
+        let Some(successor) = successor.or_else(|| self.voter_with_latest_log(may_lead)) else {
             return false;
         };
         let mut transfer = self.transfer_to(successor).await;
         if transfer == Transfer::SuccessorStopped
-            && let Some(other) = self.most_complete(|node| node != successor && answers(node))
+            && let Some(other) = self.voter_with_latest_log(|node| node != successor && is_responsive(node))
         {
             transfer = self.transfer_to(other).await;
         }
@@ -49,7 +49,7 @@ impl Group {
     }
 
     /// The other voter with the most complete log among the chosen ones. `None` unless this node leads.
-    fn most_complete(&self, is_chosen: impl Fn(NodeId) -> bool) -> Option<NodeId> {
+    fn voter_with_latest_log(&self, is_chosen: impl Fn(NodeId) -> bool) -> Option<NodeId> {
         let replication = self.raft().metrics().borrow_watched().replication.clone()?;
         let members = self.members();
         let others = replication.into_iter().filter(|(node, _)| *node != self.me());
@@ -62,18 +62,18 @@ impl Group {
         let me = self.me();
         let mut leadership = self.leadership();
         let term = self.raft().metrics().borrow_watched().current_term;
-        let began = (term, Instant::now());
+        let attempt = (term, Instant::now());
         // Keep the time of an earlier attempt in this term, which has already stopped the writes.
-        self.transfer.send_modify(|known| {
-            *known = known.filter(|it| it.0 == began.0).or(Some(began));
+        self.transfer.send_modify(|recorded| {
+            *recorded = recorded.filter(|it| it.0 == attempt.0).or(Some(attempt));
         });
-        let asked = self.raft().trigger().transfer_leader(successor).await;
-        if asked.is_err() {
+        let triggered = self.raft().trigger().transfer_leader(successor).await;
+        if triggered.is_err() {
             return Transfer::Failed;
         }
         tokio::select! {
-            now = leadership.wait_for(|now| now.leader.is_some_and(|leader| leader != me)) => {
-                if now.is_err() {
+            changed = leadership.wait_for(|current| current.leader.is_some_and(|leader| leader != me)) => {
+                if changed.is_err() {
                     return Transfer::Failed;
                 }
                 tracing::info!(successor, "transferred leadership");
@@ -93,6 +93,8 @@ impl Group {
     /// Whether this node's transfer of leadership in `term` has timed out. It then accepts no more writes, and since it
     /// sends no heartbeats, it does not learn which followers are left.
     pub(crate) fn has_failed_to_hand_over(&self, term: u64) -> bool {
-        self.transfer.borrow().is_some_and(|(its, since)| its == term && since.elapsed() >= HAND_OVER_TIMEOUT)
+        self.transfer
+            .borrow()
+            .is_some_and(|(transfer_term, since)| transfer_term == term && since.elapsed() >= HAND_OVER_TIMEOUT)
     }
 }

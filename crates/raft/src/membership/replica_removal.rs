@@ -1,7 +1,7 @@
-//! A node gives up its replica of a queue group that has moved to other nodes, and frees its space.
+//! Removes this node's replica of a queue group that has moved to other nodes, and frees the replica's disk space.
 //!
 //! If the group ever returns, the node is treated as if its disk had been emptied: it takes part in nothing until a
-//! leader has sent it what it may have acknowledged (`bootstrap/discovery.rs`). It keeps only its vote.
+//! leader has sent it all entries that it may have acknowledged (`bootstrap/discovery.rs`). It keeps only its vote.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -60,7 +60,7 @@ impl Host {
     /// Releases all sealed log segments for a group that does not run here. The current segment needs another call once
     /// it is sealed.
     pub fn release_segments(&self, group: GroupId) {
-        let nothing = LiveData { through: u64::MAX, before: self.wal.current_segment(), bytes: BTreeMap::new() };
-        self.wal.retire(group, nothing);
+        let no_live_data = LiveData { through: u64::MAX, before: self.wal.current_segment(), bytes: BTreeMap::new() };
+        self.wal.retire(group, no_live_data);
     }
 }

@@ -22,12 +22,12 @@ impl Accepted {
         self.0.push((task, greeted));
     }
 
-    /// Closes the oldest connection of a peer that has more than one for each kind of traffic, or else the oldest one
-    /// without a greeting.
+    /// Closes the oldest connection of a peer that has more connections than there are traffic classes. If there is no
+    /// such peer, closes the oldest connection without a greeting.
     ///
-    /// A peer has too many if it has given some up while the network dropped its packets. They would otherwise keep it
-    /// out until they time out.
-    pub(super) fn end_one(&mut self) {
+    /// A peer has surplus connections if it abandoned some while the network dropped its packets. These would otherwise
+    /// lock the peer out until they time out.
+    pub(super) fn close_one(&mut self) {
         let peers: Vec<Option<NodeId>> = self.0.iter().map(|(_, peer)| peer.get().copied()).collect();
         let mut counts = BTreeMap::<NodeId, usize>::new();
         for peer in peers.iter().flatten() {
@@ -57,7 +57,7 @@ mod tests {
             ids.push(task.id());
             accepted.add(task, Arc::new(peer.map_or_else(OnceLock::new, Into::into)));
         }
-        accepted.end_one();
+        accepted.close_one();
         let id = tasks.join_next().await.unwrap().unwrap_err().id();
         ids.iter().position(|it| *it == id).unwrap()
     }

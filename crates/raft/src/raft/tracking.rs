@@ -14,8 +14,8 @@ use crate::types::{NodeId, StoredMembership};
 /// this node has the entry of that change, no other node can be elected.
 pub(crate) fn may_lead(raft: &Raft) -> bool {
     let metrics = raft.server_metrics();
-    let now = metrics.borrow_watched();
-    votes_in_either(&now.membership_config, &now.committed_membership_config, now.id)
+    let current = metrics.borrow_watched();
+    votes_in_either(&current.membership_config, &current.committed_membership_config, current.id)
 }
 
 fn votes_in_either(latest: &StoredMembership, committed: &StoredMembership, node: NodeId) -> bool {
@@ -39,13 +39,13 @@ pub(crate) async fn follow(raft: Raft, sender: watch::Sender<Arc<GroupMembers>>)
     let mut metrics = raft.server_metrics();
     loop {
         let stored = Arc::clone(&metrics.borrow_and_update().membership_config);
-        let now = members_in(&stored);
+        let current = members_in(&stored);
         // An empty log has no members.
-        if !now.all_voters().is_empty() {
-            sender.send_if_modified(|known| {
-                let has_changed = **known != now;
+        if !current.all_voters().is_empty() {
+            sender.send_if_modified(|published| {
+                let has_changed = **published != current;
                 if has_changed {
-                    *known = Arc::new(now);
+                    *published = Arc::new(current);
                 }
                 has_changed
             });

@@ -1,10 +1,10 @@
 //! Continues a group from one replica after its majority is lost for good, whatever its membership was.
 //!
-//! The replica commits its whole log, and installs the resulting state as a snapshot in which it is the only voter. Term
-//! and index of that snapshot are far above all that the group has used. So no log id is ever used twice, and every
-//! other replica takes the snapshot instead of comparing its entries with those of the new leader.
+//! The replica commits its whole log, and installs the resulting state as a snapshot in which it is the only voter.
+//! Term and index of that snapshot are far above all that the group has used. So no log id is ever used twice, and
+//! every other replica takes the snapshot instead of comparing its entries with those of the new leader.
 //!
-//! To openraft, all this looks like the messages of a leader. That leader has an id that no node has.
+//! To openraft, these steps look like the messages of a leader. That leader has an id that no node has.
 
 use std::collections::BTreeSet;
 
@@ -16,7 +16,7 @@ use crate::group::Group;
 use crate::snapshots::file::Snapshot;
 use crate::types::{AppendRequest, LogId, Membership, NO_NODE, SKIPPED_TERMS, StoredMembership, Vote};
 
-/// The number of indexes that a recovery skips, because lost nodes may have used more than the remaining ones know.
+/// The number of indexes that a recovery skips, because lost nodes may have used more than the remaining nodes know.
 const SKIPPED_INDEXES: u64 = 1_000_000;
 
 /// Why a group does not continue from this replica.
@@ -41,8 +41,8 @@ fn failed(error: impl ToString) -> ContinueError {
 impl Group {
     /// Makes this replica the only voter of its group. Entries that only other replicas have are lost, even if they
     /// were acknowledged. If this is interrupted, it can be repeated.
-    pub async fn continue_alone(&self, how: Continuation) -> Result<(), ContinueError> {
-        let _only_call = self.recovering.try_lock().map_err(|_| ContinueError::Busy)?;
+    pub async fn continue_alone(&self, continuation: Continuation) -> Result<(), ContinueError> {
+        let _recovery_lock = self.recovering.try_lock().map_err(|_| ContinueError::Busy)?;
         let raft = self.raft();
         let service = self.service();
         let status = self.status();
@@ -52,20 +52,20 @@ impl Group {
         }
         service.keep_damaged_files().await.map_err(failed)?;
         let last = service.log.last();
-        let term = how.term.max(status.term) + SKIPPED_TERMS;
-        let index = how.index.max(last.map_or(0, |last| last.index)) + SKIPPED_INDEXES;
+        let term = continuation.term.max(status.term) + SKIPPED_TERMS;
+        let index = continuation.index.max(last.map_or(0, |last| last.index)) + SKIPPED_INDEXES;
         tracing::warn!(
             group = self.id().0,
             ?last,
-            is_empty = how.is_empty,
+            is_empty = continuation.is_empty,
             "an operator accepts the loss of all data that this node does not have: the group continues here"
         );
         let vote = Vote::new_committed(term, NO_NODE);
-        let kept = self.commit_own_log(vote, last).await?;
-        let state = if how.is_empty { State::default() } else { kept };
+        let own_state = self.commit_own_log(vote, last).await?;
+        let state = if continuation.is_empty { State::default() } else { own_state };
 
         let last_applied = Some(LogId::new_term_index(term, index));
-        let members = Membership::new_with_defaults(vec![BTreeSet::from([self.me()])], how.learners);
+        let members = Membership::new_with_defaults(vec![BTreeSet::from([self.me()])], continuation.learners);
         let applied = AppliedState { last_applied, membership: StoredMembership::new(last_applied, members), state };
         let meta = applied.meta();
         let snapshot = service.snapshot_receiver.snapshot_store.save(applied).await.map_err(failed)?;

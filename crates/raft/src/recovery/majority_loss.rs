@@ -13,10 +13,10 @@ use crate::group::Group;
 use crate::repair::log_damage::KeepError;
 use crate::types::{LogId, NodeId};
 
-/// How long to wait for the named node. One that was started a moment ago connects within this time, even on a busy
+/// How long to wait for the named node. A node that was started a moment ago connects within this time, even on a busy
 /// machine.
-const CONNECT_WITHIN: Duration = Duration::from_secs(5);
-const RETRY_AFTER: Duration = Duration::from_millis(100);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Why a loss cannot be accepted.
 #[derive(Debug, thiserror::Error)]
@@ -59,27 +59,27 @@ impl Group {
         if from != self.me() && self.id() == GroupId::CLUSTER {
             let connected = async {
                 while data_status::ask(self.peers(), from, self.id()).await.is_none() {
-                    sleep(RETRY_AFTER).await;
+                    sleep(RETRY_INTERVAL).await;
                 }
             };
             // A node that stays silent is reported below.
-            let _ = timeout(CONNECT_WITHIN, connected).await;
+            let _ = timeout(CONNECT_TIMEOUT, connected).await;
         }
         let others = self.peers().nodes().into_iter();
         let asked = others.map(|node| async move { (node, data_status::ask(self.peers(), node, self.id()).await) });
         let answers = join_all(asked).await;
-        let led = answers.iter().find(|(_, held)| matches!(held, Some(DataStatus::LeaderLog(_))));
-        if let Some((leader, _)) = led {
+        let leader_answer = answers.iter().find(|(_, status)| matches!(status, Some(DataStatus::LeaderLog(_))));
+        if let Some((leader, _)) = leader_answer {
             return Err(RecoveryError::Led(*leader));
         }
-        let from = self.source(from, &answers)?;
+        let from = self.choose_source(from, &answers)?;
         let missing_until = if from == self.me() {
             // This node's own log counts as complete from now on, provided that it has any entry.
             self.service().log.last().ok_or(RecoveryError::Empty(from))?;
             None
         } else {
             let answer = answers.into_iter().find(|(node, _)| *node == from);
-            last_of(from, answer.and_then(|(_, held)| held))?
+            last_entry_of(from, answer.and_then(|(_, status)| status))?
         };
         self.service().keep_damaged_files().await?;
         tracing::warn!(
@@ -94,12 +94,12 @@ impl Group {
 
     /// The node whose data counts. That is the `named` node, unless it has no data of this queue group. Then it is the
     /// node with the most recent log.
-    fn source(&self, named: NodeId, answers: &[(NodeId, Option<DataStatus>)]) -> Result<NodeId, RecoveryError> {
+    fn choose_source(&self, named: NodeId, answers: &[(NodeId, Option<DataStatus>)]) -> Result<NodeId, RecoveryError> {
         if self.id() == GroupId::CLUSTER {
             return Ok(named);
         }
         let others = answers.iter();
-        let others = others.map(|(node, held)| (*node, last_of(*node, *held).ok().flatten()));
+        let others = others.map(|(node, status)| (*node, last_entry_of(*node, *status).ok().flatten()));
         let logs = others.chain([(self.me(), self.service().log.last())]);
         let logs = logs.filter(|(_, last)| last.is_some());
         let best = logs.max_by_key(|(node, last)| (*node == named, *last, *node));
@@ -109,8 +109,8 @@ impl Group {
 }
 
 /// The last entry of the node whose data counts.
-fn last_of(from: NodeId, held: Option<DataStatus>) -> Result<Option<LogId>, RecoveryError> {
-    match held {
+fn last_entry_of(from: NodeId, status: Option<DataStatus>) -> Result<Option<LogId>, RecoveryError> {
+    match status {
         None => Err(RecoveryError::Silent(from)),
         Some(DataStatus::Empty { .. } | DataStatus::Bootstrapped(_)) => Err(RecoveryError::Empty(from)),
         Some(DataStatus::PartialLog(last) | DataStatus::CompleteLog(last) | DataStatus::LeaderLog(last)) => Ok(last),

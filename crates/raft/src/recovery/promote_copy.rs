@@ -49,7 +49,7 @@ pub async fn promote_copy<W: World>(
     let (wal, _) = Wal::open(world, log).await?;
     let group = GroupId::CLUSTER;
     let vote = Record::Vote { group, payload };
-    let written = wal.append_durably(vec![vote, disk_times::begin_anew(world)]);
+    let written = wal.append_durably(vec![vote, disk_times::fresh_notes_record(world)]);
     let written = written.await;
     wal.close().await;
     Ok(written?)

@@ -18,7 +18,7 @@ use crate::types::{LogId, NodeId};
 /// How long a starting node waits for its peers. It is short, because the node does not vote until then.
 const REPLY_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// A node's answer to a peer that asks what it has acknowledged.
+/// A node's answer to a peer that asks for the last entry which that peer has acknowledged.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct AcknowledgedReply {
     /// The last entry that the peer has acknowledged as durable. Only a node that has led knows one.
@@ -34,22 +34,22 @@ pub(crate) struct Acknowledged(Arc<Mutex<BTreeMap<NodeId, LogId>>>);
 impl Acknowledged {
     /// Records an acknowledgement.
     pub(crate) fn note(&self, peer: NodeId, last: LogId) {
-        let mut known = self.0.lock();
-        let most = known.entry(peer).or_insert(last);
-        *most = (*most).max(last);
+        let mut by_peer = self.0.lock();
+        let highest = by_peer.entry(peer).or_insert(last);
+        *highest = (*highest).max(last);
     }
 
     /// The last entry that `peer` has acknowledged to this node.
     pub(crate) fn of(&self, peer: NodeId) -> AcknowledgedReply {
-        let known = self.0.lock();
-        AcknowledgedReply { last: known.get(&peer).copied() }
+        let by_peer = self.0.lock();
+        AcknowledgedReply { last: by_peer.get(&peer).copied() }
     }
 
     /// The peers that have acknowledged more entries than `peer`.
     pub(crate) fn ahead_of(&self, peer: NodeId) -> Vec<NodeId> {
-        let known = self.0.lock();
-        let last = known.get(&peer);
-        let ahead = known.iter().filter(|(_, other)| Some(*other) > last);
+        let by_peer = self.0.lock();
+        let last = by_peer.get(&peer);
+        let ahead = by_peer.iter().filter(|(_, other)| Some(*other) > last);
         ahead.map(|(node, _)| *node).collect()
     }
 }

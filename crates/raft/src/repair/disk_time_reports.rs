@@ -16,10 +16,10 @@ use crate::transport::peers::Peers;
 use crate::types::NodeId;
 
 /// The interval of the reports while the log grows. A rollback by less than this may not be detected.
-const SECONDS_BETWEEN: usize = 10;
+const REPORT_INTERVAL_SECONDS: usize = 10;
 /// A round of reports skips peers that have confirmed a report within this time, unless a rollback lies in between.
 /// That matters because each newly met peer starts a round early.
-const RECENT: Duration = Duration::from_secs(1);
+const MIN_REPORT_INTERVAL: Duration = Duration::from_secs(1);
 /// A peer that does not answer in this time gets another report later.
 const REPLY_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -32,12 +32,12 @@ pub(crate) async fn run(peers: Peers, wal: Wal) {
     loop {
         let entries = wal.stats().written_entries();
         let mut due = met.borrow_and_update().clone();
-        let is_outdated = |it: &LastReport| it.entries != entries && it.at.elapsed() >= RECENT;
+        let is_outdated = |it: &LastReport| it.entries != entries && it.at.elapsed() >= MIN_REPORT_INTERVAL;
         due.retain(|peer| informed.borrow().get(peer).is_none_or(is_outdated));
         // Skip removed nodes, and this node's own id: another process with that id may have connected to check for
         // duplicates.
         due.retain(|peer| *peer != peers.me.node && !peers.me.security.was_removed(*peer));
-        for sent in join_all(due.into_iter().map(|peer| inform(&peers, peer))).await {
+        for sent in join_all(due.into_iter().map(|peer| report_to(&peers, peer))).await {
             match sent {
                 Ok(Some(peer)) => informed.send_modify(|informed| {
                     let at = Instant::now();
@@ -53,13 +53,13 @@ pub(crate) async fn run(peers: Peers, wal: Wal) {
             _ = met.changed() => {}
             // Until the peers have a new disk time, they would not notice a return to the previous disk.
             _ = rollbacks.changed() => informed.send_modify(BTreeMap::clear),
-            () = sleep(pause()) => {}
+            () = sleep(report_interval()) => {}
         }
     }
 }
 
 /// Reports a new disk time to a peer. Returns the peer if it has confirmed the report.
-async fn inform(peers: &Peers, peer: NodeId) -> Result<Option<NodeId>, WalFailed> {
+async fn report_to(peers: &Peers, peer: NodeId) -> Result<Option<NodeId>, WalFailed> {
     let times = &peers.me.disk_times;
     if times.is_rolled_back() {
         let Some(time) = times.next_unstored().await else {
@@ -90,6 +90,6 @@ async fn send_time(peers: &Peers, peer: NodeId, time: DiskTime) -> bool {
 }
 
 /// The interval between two reports.
-fn pause() -> Duration {
-    Duration::from_secs(limit(Limit::SecondsBetweenDiskTimes, SECONDS_BETWEEN) as u64)
+fn report_interval() -> Duration {
+    Duration::from_secs(limit(Limit::SecondsBetweenDiskTimes, REPORT_INTERVAL_SECONDS) as u64)
 }

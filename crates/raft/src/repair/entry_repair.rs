@@ -1,8 +1,8 @@
 //! Closes the gaps in a damaged log before Raft starts, which can use only the entries before the first gap.
 //!
 //! Usually a leader sends the entries from that gap on again. But if most logs are damaged, none of them can lead,
-//! although each entry may have an intact copy. The log knows the term and index of what it lacks, and these identify
-//! an entry on any node.
+//! although each entry may have an intact copy. The log knows the term and index of each missing entry, and these
+//! identify an entry on any node.
 //!
 //! This follows the idea of protocol-aware recovery (Alagappan et al., 2018). The repair is all or nothing: everything
 //! from the first gap on is written again in one append, or the log stays as it is.
@@ -124,7 +124,7 @@ impl EntryRepair<'_> {
             let gap = index..next_intact.map_or(last + 1, |it| it.index);
             let entries = if gap.is_empty() {
                 let own = read(self.wal, group, index..last + 1).await;
-                self.verified(index, own)?
+                self.matching_prefix(index, own)?
             } else {
                 self.ask_all(gap).await?
             };
@@ -143,18 +143,18 @@ impl EntryRepair<'_> {
     /// Asks all peers for the entries of a gap, and returns the first usable reply, which may cover only its beginning.
     async fn ask_all(&self, gap: Range<u64>) -> Option<EntriesReply> {
         let nodes = self.peers.nodes();
-        let earlier = nodes.iter().filter(|node| **node < self.peers.me.node).count();
-        let rank = u32::try_from(earlier + 1).map_or(MAX_RANK, |rank| rank.min(MAX_RANK));
+        let lower_ids = nodes.iter().filter(|node| **node < self.peers.me.node).count();
+        let rank = u32::try_from(lower_ids + 1).map_or(MAX_RANK, |rank| rank.min(MAX_RANK));
         let mut asked: FuturesUnordered<_> = nodes.into_iter().map(|node| self.ask(node, &gap)).collect();
         timeout(WAIT_PER_RANK * rank, asked.next()).await.ok()?
     }
 
-    /// Asks until the peer delivers. It may still be starting.
+    /// Repeats the request until the peer delivers entries, since the peer may still be starting.
     async fn ask(&self, node: NodeId, gap: &Range<u64>) -> EntriesReply {
         let request = EntriesRequest { indexes: gap.clone() };
         loop {
             let reply = self.peers.ask(node, Service::Entries, self.group, &request).await;
-            if let Some(entries) = reply.and_then(|reply| self.verified(gap.start, reply)) {
+            if let Some(entries) = reply.and_then(|reply| self.matching_prefix(gap.start, reply)) {
                 return entries;
             }
             sleep(RETRY_PAUSE).await;
@@ -162,7 +162,7 @@ impl EntryRepair<'_> {
     }
 
     /// Truncates `entries`, which begin at the index `first`, to those whose terms match this log. `None` if none does.
-    fn verified(&self, first: u64, mut entries: EntriesReply) -> Option<EntriesReply> {
+    fn matching_prefix(&self, first: u64, mut entries: EntriesReply) -> Option<EntriesReply> {
         let ids = (first..).zip(&entries).map(|(index, &(term, _))| EntryId { term, index });
         let count = ids.take_while(|id| self.log.should_have(*id)).count();
         entries.truncate(count);

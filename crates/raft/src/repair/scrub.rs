@@ -22,9 +22,9 @@ use crate::storage::location_list::{LocationList, whole_entries};
 use crate::storage::log_store::LogStore;
 use crate::storage::segment_lookup::with_segments;
 
-/// The bytes that are read in one step. With `PAUSE` after each, that is about 8 MiB per second on a node.
+/// The bytes that are read in one step. With `STEP_PAUSE` after each, that is about 8 MiB per second on a node.
 const READ_BYTES: usize = 1 << 20;
-const PAUSE: Duration = Duration::from_millis(125);
+const STEP_PAUSE: Duration = Duration::from_millis(125);
 /// The pause before the first pass if the log was damaged when it was opened. It doubles as long as damage remains, as
 /// when peers are down.
 const PAUSE_AFTER_DAMAGE: Duration = Duration::from_secs(2);
@@ -78,17 +78,17 @@ impl Scrub {
     }
 
     async fn run(self) {
-        let mut early = self.wal.had_damage().then_some(PAUSE_AFTER_DAMAGE);
+        let mut retry_pause = self.wal.had_damage().then_some(PAUSE_AFTER_DAMAGE);
         loop {
-            sleep(early.map_or(self.pause, |early| early.min(self.pause))).await;
-            let damaged = self.stats.damaged();
+            sleep(retry_pause.map_or(self.pause, |retry_pause| retry_pause.min(self.pause))).await;
+            let damaged_before = self.stats.damaged();
             self.read_snapshot().await;
             self.read_entries().await;
             self.find_missing().await;
             self.read_contents().await;
             self.stats.passes.fetch_add(1, Ordering::Relaxed);
-            let has_found_damage = self.stats.damaged() > damaged;
-            early = early.filter(|_| has_found_damage).map(|pause| pause.saturating_mul(2));
+            let has_found_damage = self.stats.damaged() > damaged_before;
+            retry_pause = retry_pause.filter(|_| has_found_damage).map(|pause| pause.saturating_mul(2));
         }
     }
 
@@ -109,7 +109,7 @@ impl Scrub {
         };
         let snapshot_file = snapshot.snapshot;
         let mut offset = FILE_HEADER_BYTES;
-        let mut unpaused = 0;
+        let mut bytes_since_pause = 0;
         let problem = loop {
             let read = match snapshot_file.frame(offset).await {
                 Ok(Some(bytes)) => file::decode_frame(&bytes, offset).map(|_| bytes.len()),
@@ -119,13 +119,13 @@ impl Scrub {
             match read {
                 Ok(bytes) => {
                     offset += bytes as u64;
-                    unpaused += bytes;
+                    bytes_since_pause += bytes;
                 }
                 Err(error) => break error,
             }
-            if unpaused > READ_BYTES {
-                unpaused = 0;
-                self.pace.pause(PAUSE).await;
+            if bytes_since_pause > READ_BYTES {
+                bytes_since_pause = 0;
+                self.pace.pause(STEP_PAUSE).await;
             }
         };
         tracing::error!(%problem, "the snapshot is damaged: taking a new one");
@@ -146,7 +146,7 @@ impl Scrub {
                     return self.replace_by_snapshot().await;
                 }
             }
-            self.pace.pause(PAUSE).await;
+            self.pace.pause(STEP_PAUSE).await;
         }
     }
 
@@ -167,9 +167,9 @@ impl Scrub {
                     // Drop deleted messages from the bodies that are still to be checked: their segment may be gone,
                     // and each failed read would cost a scan.
                     let rest = entries.flatten().collect();
-                    entries = self.repair.wanted_among(rest).into_entries();
+                    entries = self.repair.live_among(rest).into_entries();
                 }
-                self.pace.pause(PAUSE).await;
+                self.pace.pause(STEP_PAUSE).await;
             }
         }
     }
@@ -179,8 +179,10 @@ impl Scrub {
         // A clone is cheap, and does not block the state machine: pages of messages are copied on write.
         let state = applied::read(&self.repair.applied, Clone::clone);
         let locations = with_segments(&self.wal, self.repair.group, state.content_locations());
-        let is_there = |segment: Option<SegmentId>| segment.is_some_and(|segment| segments.contains(&segment));
-        LocationList::in_log_order(locations.filter_map(|(location, segment)| is_there(segment).then_some(location)))
+        let is_in_segments = |segment: Option<SegmentId>| segment.is_some_and(|segment| segments.contains(&segment));
+        LocationList::in_log_order(
+            locations.filter_map(|(location, segment)| is_in_segments(segment).then_some(location)),
+        )
     }
 
     /// Reads these bodies, and restores the damaged ones. Returns whether some are gone because their messages were

@@ -19,14 +19,14 @@ use crate::timing::HEARTBEAT_INTERVAL;
 use crate::transport::rpc_client::{RpcError, StreamReceiver};
 use crate::types::{AppendRequest, AppendResult, NodeId, RaftRpcError, StreamAppendResult, Vote};
 
-/// Tells openraft that an RPC has failed.
-pub(super) fn failed(error: &(impl std::error::Error + 'static)) -> RaftRpcError {
+/// Converts an error into the error by which openraft learns that an RPC has failed.
+pub(super) fn rpc_failed(error: &(impl std::error::Error + 'static)) -> RaftRpcError {
     RaftRpcError::Unreachable(Unreachable::new(error))
 }
 
 /// Decodes the reply of a follower to this leader.
 pub(super) fn decode_reply(reply: &[u8], me: NodeId, follower: NodeId) -> Result<AppendResult, RaftRpcError> {
-    let result: StreamAppendResult = codec::decode(reply).map_err(|error| failed(&error))?;
+    let result: StreamAppendResult = codec::decode(reply).map_err(|error| rpc_failed(&error))?;
     Ok(result.map_err(|error| match error {
         // The follower has voted for this node in a later term, because this node ran again before it knew that it had
         // won. openraft does not notice that a vote for itself deposes it, so report a vote for the follower in the
@@ -38,12 +38,12 @@ pub(super) fn decode_reply(reply: &[u8], me: NodeId, follower: NodeId) -> Result
     }))
 }
 
-/// How long to pause after an append to a follower that is not needed for the majority. It then writes everything that
-/// has arrived in the meantime at once. If the other followers stall, a commit takes this much longer.
+/// How long to pause after an append to a follower that is not needed for the majority. The follower then writes
+/// everything that has arrived in the meantime at once. If the other followers stall, a commit takes this much longer.
 pub(super) const LAG_PAUSE: Duration = Duration::from_millis(5);
 
-/// Whether a follower lacks committed entries even after this append. It has been away and may be needed soon, so it is
-/// not paused.
+/// Whether a follower lacks committed entries even after this append. Such a follower has been away and may be needed
+/// soon, so it is not paused.
 pub(super) fn lacks_committed(request: &AppendRequest) -> bool {
     let last = request.entries.last().map(|entry| entry.log_id);
     last.is_some() && last < request.leader_commit
@@ -101,7 +101,7 @@ impl<'s> Appending<'s> {
             tokio::select! {
                 sent = sending => match sent {
                     Ok(()) => this.requests = None,
-                    Err(error) => return Some((Err(failed(&error)), None)),
+                    Err(error) => return Some((Err(rpc_failed(&error)), None)),
                 },
                 reply = this.receiver.next() => return match reply {
                     Ok(None) => None,
@@ -114,7 +114,7 @@ impl<'s> Appending<'s> {
                         }
                         Err(error) => Some((Err(error), None)),
                     },
-                    Err(error) => Some((Err(failed(&error)), None)),
+                    Err(error) => Some((Err(rpc_failed(&error)), None)),
                 },
             }
         }

@@ -1,7 +1,7 @@
 //! openraft's network interface. Votes and heartbeats use a connection of their own; appends are one ordered, pipelined
 //! stream.
 //!
-//! Much of this works around limits of openraft: the README of this crate lists all of them.
+//! Much of this module works around limits of openraft: the README of this crate lists all of them.
 
 use std::time::Duration;
 
@@ -28,7 +28,9 @@ use crate::members::Membership;
 use crate::raft::message_summary;
 use crate::repair::acknowledged_index::Acknowledged;
 use crate::replication::append_entries;
-use crate::replication::append_stream::{Appending, LAG_PAUSE, decode_reply, failed, lacks_committed, next_to_send};
+use crate::replication::append_stream::{
+    Appending, LAG_PAUSE, decode_reply, lacks_committed, next_to_send, rpc_failed,
+};
 use crate::snapshots::file::Snapshot;
 use crate::snapshots::file::SnapshotFile;
 use crate::snapshots::transfer;
@@ -61,11 +63,11 @@ impl RaftNetworkFactory<TypeConfig> for PeerNetwork {
     type Network = PeerClient;
 
     async fn new_client(&mut self, target: NodeId, _node: &EmptyNode) -> PeerClient {
-        PeerClient { network: self.clone(), target, appends: Service::Append }
+        PeerClient { network: self.clone(), target, append_service: Service::Append }
     }
 
     async fn new_heartbeat_client(&mut self, target: NodeId, node: &EmptyNode) -> PeerClient {
-        PeerClient { appends: Service::Heartbeat, ..self.new_client(target, node).await }
+        PeerClient { append_service: Service::Heartbeat, ..self.new_client(target, node).await }
     }
 }
 
@@ -74,7 +76,7 @@ pub(crate) struct PeerClient {
     network: PeerNetwork,
     target: NodeId,
     /// The service by which this client sends appends: `Append`, or `Heartbeat` for appends without entries.
-    appends: Service,
+    append_service: Service,
 }
 
 impl PeerClient {
@@ -85,22 +87,22 @@ impl PeerClient {
         option: &RPCOption,
     ) -> Result<R, RaftRpcError> {
         let reply = self.ask(service, codec::encode(request).into(), option).await?;
-        codec::decode(&reply).map_err(|error| failed(&error))
+        codec::decode(&reply).map_err(|error| rpc_failed(&error))
     }
 
     async fn ask(&self, service: Service, message: Bytes, option: &RPCOption) -> Result<Bytes, RaftRpcError> {
         let network = &self.network;
         let call = network.peers.call(self.target, service, network.group, message);
         let reply = timeout(option.hard_ttl(), call).await;
-        reply.map_err(|elapsed| failed(&elapsed))?.map_err(|error| failed(&error))
+        reply.map_err(|elapsed| rpc_failed(&elapsed))?.map_err(|error| rpc_failed(&error))
     }
 
     /// Sends one append outside of a stream.
     async fn append(&self, request: AppendRequest, option: &RPCOption) -> Result<AppendResult, RaftRpcError> {
         let network = &self.network;
-        self.describe_append(self.appends, &request);
+        self.describe_append(self.append_service, &request);
         let message = append_entries::encode(request).concat().into();
-        let reply = self.ask(self.appends, message, option).await?;
+        let reply = self.ask(self.append_service, message, option).await?;
         decode_reply(&reply, network.membership.me, self.target)
     }
 
@@ -121,7 +123,7 @@ impl PeerClient {
                 if let Err(RpcError::Refused(..)) = answer {
                     network.heartbeat_replies.note_refusal(self.target);
                 }
-                let answer = answer.map_err(|error| failed(&error))?;
+                let answer = answer.map_err(|error| rpc_failed(&error))?;
                 let result = decode_reply(&answer, network.membership.me, self.target)?;
                 if result.is_ok() {
                     network.heartbeat_replies.note_acceptance(self.target);
@@ -134,7 +136,7 @@ impl PeerClient {
     fn describe_append(&self, service: Service, request: &AppendRequest) {
         let network = &self.network;
         let recorder = &network.peers.me.recorder_of(network.group);
-        message_summary::about_append(recorder, self.target, service, request);
+        message_summary::record_append(recorder, self.target, service, request);
     }
 
     /// Whether the leader and the followers that are ahead of this one form a majority.
@@ -172,10 +174,10 @@ impl RaftNetworkV2<TypeConfig> for PeerClient {
             let Some(mut first) = input.next().await else {
                 return Ok(stream::empty().boxed());
             };
-            if self.appends == Service::Heartbeat {
+            if self.append_service == Service::Heartbeat {
                 // openraft never gives a heartbeat up, and a follower whose disk stalls still answers pings.
                 let answer = timeout(option.hard_ttl(), self.heartbeat(first)).await;
-                let answer = answer.map_err(|elapsed| failed(&elapsed))??;
+                let answer = answer.map_err(|elapsed| rpc_failed(&elapsed))??;
                 return Ok(stream::iter([Ok(answer)]).boxed());
             }
             if network.peers.are_entries_paused(self.target, network.group) {
@@ -184,17 +186,19 @@ impl RaftNetworkV2<TypeConfig> for PeerClient {
                 let answer = self.append(first, &option).await?;
                 if answer.is_ok() {
                     let resumed = network.peers.until_entries_resume(self.target, network.group);
-                    if timeout(PAUSE_CHECK, resumed).await.is_err() {
+                    if timeout(PAUSED_FOLLOWER_CHECK_INTERVAL, resumed).await.is_err() {
                         // Only after an error does openraft decide again whether a snapshot is needed, and purge the
                         // entries that it has meant to send.
-                        let paused = failed(&has_no_space(self.target));
+                        let paused = rpc_failed(&no_space_error(self.target));
                         return Ok(stream::iter([Ok(answer), Err(paused)]).boxed());
                     }
                 }
                 return Ok(stream::iter([Ok(answer)]).boxed());
             }
-            let (sender, receiver) =
-                network.peers.open(self.target, self.appends, network.group).map_err(|error| failed(&error))?;
+            let (sender, receiver) = network
+                .peers
+                .open(self.target, self.append_service, network.group)
+                .map_err(|error| rpc_failed(&error))?;
             let target = self.target;
             let client = &*self;
             let requests = async move {
@@ -202,13 +206,13 @@ impl RaftNetworkV2<TypeConfig> for PeerClient {
                 let window = SendWindow::new();
                 while let Some(request) = next {
                     if network.peers.are_entries_paused(target, network.group) {
-                        return Err(has_no_space(target));
+                        return Err(no_space_error(target));
                     }
-                    client.describe_append(client.appends, &request);
-                    let catches_up = lacks_committed(&request);
+                    client.describe_append(client.append_service, &request);
+                    let is_catching_up = lacks_committed(&request);
                     let pieces = window.admit_if_large(append_entries::encode(request)).await;
                     sender.send_parts(pieces).await?;
-                    if !catches_up && client.may_lag() {
+                    if !is_catching_up && client.may_lag() {
                         sleep(LAG_PAUSE).await;
                     }
                     next = next_to_send(&mut input).await;
@@ -243,7 +247,7 @@ impl RaftNetworkV2<TypeConfig> for PeerClient {
             network.machine.update(|it, now| it.await_transfer(now, took));
         }
         let recorder = &network.peers.me.recorder_of(network.group);
-        message_summary::about_vote(recorder, self.target, Service::Vote, &request);
+        message_summary::record_vote_request(recorder, self.target, Service::Vote, &request);
         self.call(Service::Vote, &request, &option).await
     }
 
@@ -283,9 +287,9 @@ impl RaftNetworkV2<TypeConfig> for PeerClient {
 }
 
 /// How often openraft checks what a paused follower needs.
-const PAUSE_CHECK: Duration = Duration::from_secs(1);
+const PAUSED_FOLLOWER_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The error for a follower whose entries are paused.
-fn has_no_space(target: NodeId) -> RpcError {
+fn no_space_error(target: NodeId) -> RpcError {
     RpcError::Refused(target, "its disk or memory is full".to_owned())
 }

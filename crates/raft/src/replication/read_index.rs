@@ -5,8 +5,8 @@
 //! request had arrived. No lease takes the place of that round trip, because the clock that would end it stands still
 //! while a machine sleeps.
 //!
-//! openraft sends a follower no heartbeat while an earlier one is unanswered, so between distant zones a read would take
-//! two round trips. [`ReadIndex`] therefore sends its own.
+//! openraft sends a follower no heartbeat while an earlier one is unanswered, so between distant zones a read would
+//! take two round trips. [`ReadIndex`] therefore sends its own.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -63,8 +63,8 @@ impl ReadIndex {
     pub(crate) async fn confirm(&self) -> bool {
         let (state, vote) = {
             let metrics = self.raft.server_metrics();
-            let now = metrics.borrow_watched();
-            (now.state, now.vote)
+            let current = metrics.borrow_watched();
+            (current.state, current.vote)
         };
         if state != ServerState::Leader {
             return false;
@@ -120,7 +120,7 @@ impl ReadIndex {
         let peers = self.peers.clone();
         let group = self.group;
         let recorder = peers.me.recorder_of(group);
-        message_summary::about_append(&recorder, follower, Service::Heartbeat, &request);
+        message_summary::record_append(&recorder, follower, Service::Heartbeat, &request);
         let message = append_entries::encode(request).concat().into();
         // A separate task holds the permit until the reply arrives, even if other followers form a majority first.
         let call = tokio::spawn(async move {

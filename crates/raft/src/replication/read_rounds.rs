@@ -1,5 +1,5 @@
-//! Lets reads share the rounds of heartbeats that [confirm a leader](super::read_index), as writes share a sync in a group
-//! commit.
+//! Lets reads share the rounds of heartbeats that [confirm a leader](super::read_index), as writes share a sync in a
+//! group commit.
 //!
 //! A request only ever joins a round that has not begun. A round begins when the previous round has ended, so a busy
 //! leader runs few rounds with many requests each. Between distant zones, that wait would cost up to a second round
@@ -68,13 +68,13 @@ impl ReadRounds {
     async fn run_with<F: Future<Output = bool>>(&self, confirm: impl Fn() -> F) {
         let mut in_flight = FuturesUnordered::new();
         let mut began = Instant::now();
-        let mut took = Duration::ZERO;
+        let mut last_duration = Duration::ZERO;
         loop {
-            let interval = (took / OVERLAPPING_ROUNDS).max(SHORTEST_INTERVAL);
+            let interval = (last_duration / OVERLAPPING_ROUNDS).max(SHORTEST_INTERVAL);
             let not_before = (!in_flight.is_empty()).then_some(began + interval);
             tokio::select! {
                 biased;
-                Some(duration) = in_flight.next() => took = duration,
+                Some(duration) = in_flight.next() => last_duration = duration,
                 round = self.close_next(not_before), if in_flight.len() < MAX_IN_FLIGHT => {
                     began = Instant::now();
                     let confirmed = confirm();
@@ -94,7 +94,7 @@ impl ReadRounds {
         if let Some(time) = not_before {
             sleep_until(time).await;
         }
-        self.gather().await;
+        self.gather_arriving_requests().await;
         let round = self.0.next.lock().take();
         round.expect("a round is due, and only this task takes rounds")
     }
@@ -113,10 +113,17 @@ impl ReadRounds {
     }
 
     /// Lets the requests that are arriving right now join, because a round costs as much CPU time as several reads.
-    async fn gather(&self) {
+    async fn gather_arriving_requests(&self) {
         let requests = || self.0.next.lock().as_ref().map(|it| it.requests);
-        let mut seen = requests();
-        coalesce(|| if std::mem::replace(&mut seen, requests()) < seen { Added::Some } else { Added::Nothing }).await;
+        let mut previous_count = requests();
+        coalesce(|| {
+            if std::mem::replace(&mut previous_count, requests()) < previous_count {
+                Added::Some
+            } else {
+                Added::Nothing
+            }
+        })
+        .await;
     }
 }
 

@@ -80,7 +80,7 @@ impl Capture {
     }
 
     /// Returns the encoded reply, or why there is none.
-    pub(crate) async fn carry_out(&mut self, order: Order) -> Result<Vec<u8>, String> {
+    pub(crate) async fn execute(&mut self, order: Order) -> Result<Vec<u8>, String> {
         match order {
             Order::Capture => Ok(codec::encode(&self.capture().await?)),
             Order::ReleaseChannels => {
@@ -100,8 +100,8 @@ impl Capture {
         }
         let mut applied = applied::cloned(&support.repair.applied);
         if support.time.is_known() {
-            // A restore takes the distance between the latest stamp and the wall clock for a lag of the queue time. An
-            // idle group has an old stamp without any lag.
+            // A restore interprets the gap between the latest time stamp and the wall clock as a lag of the group's
+            // clock. An idle group has an old stamp but no lag, so an empty batch updates the stamp.
             let tick = Batch { stamp: support.time.now(), nonce: 0, requests: Vec::new() };
             applied.state.apply(&tick, &[]);
         }
@@ -112,15 +112,15 @@ impl Capture {
             messages: state.messages(),
             content_bytes: state.content_bytes(),
         };
-        self.parts = Some(Parts::complete(applied, support.repair.clone()));
+        self.parts = Some(Parts::for_backup(applied, support.repair.clone()));
         Ok(captured)
     }
 
     /// Ends this backup's hold of the channels. A later hold belongs to another backup, and stays.
     fn release_channels(&mut self) {
-        let own = self.held_until.take();
+        let own_deadline = self.held_until.take();
         let held_until = &self.support.held_until;
-        held_until.send_if_modified(|until| until.take_if(|until| Some(*until) == own).is_some());
+        held_until.send_if_modified(|until| until.take_if(|until| Some(*until) == own_deadline).is_some());
     }
 
     async fn next_part(&mut self) -> Result<Vec<u8>, String> {

@@ -1,4 +1,4 @@
-//! Answers a peer without data that asks which data this node has of a group.
+//! Reports how much of a group's log this node has, to a peer that has no data.
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use crate::raft::tracking;
 use crate::replication::read_index::confirm_leadership;
 
 /// How long a leader waits for a majority to confirm it. After that, it answers like any other node.
-const CONFIRMED_WITHIN: Duration = Duration::from_millis(500);
+const CONFIRMATION_TIMEOUT: Duration = Duration::from_millis(500);
 
 impl GroupService {
     /// The status of this node's data, for a peer that has none.
@@ -29,21 +29,21 @@ impl GroupService {
             return DataStatus::PartialLog(self.log.last());
         }
 
-        if confirm_leadership(&self.raft, CONFIRMED_WITHIN).await {
+        if confirm_leadership(&self.raft, CONFIRMATION_TIMEOUT).await {
             DataStatus::LeaderLog(self.log.last())
         } else if !tracking::may_lead(&self.raft) {
             // Checked after the leadership: while a group moves, its leader may already have given up its vote.
             DataStatus::LearnerLog(self.log.last())
-        } else if self.voters() > 2 {
+        } else if self.voter_count() > 2 {
             DataStatus::PartialLog(self.log.last())
         } else {
             DataStatus::CompleteLog(self.log.last())
         }
     }
 
-    fn voters(&self) -> usize {
+    fn voter_count(&self) -> usize {
         let metrics = self.raft.server_metrics();
-        let now = metrics.borrow_watched();
-        now.membership_config.voter_ids().count()
+        let current = metrics.borrow_watched();
+        current.membership_config.voter_ids().count()
     }
 }

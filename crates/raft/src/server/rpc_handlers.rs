@@ -71,12 +71,12 @@ impl GroupService {
             Service::PreVote => {
                 let request = codec::decode(&message).map_err(refusal)?;
                 let ballot = self.elections.pre_vote(&request).await.map_err(refusal)?;
-                self.voted(peer, service, &ballot)
+                self.encode_vote_reply(peer, service, &ballot)
             }
             Service::Vote => {
                 let request = codec::decode(&message).map_err(refusal)?;
                 let ballot = self.elections.vote(request).await.map_err(refusal)?;
-                self.voted(peer, service, &ballot)
+                self.encode_vote_reply(peer, service, &ballot)
             }
             Service::TransferLeader if self.guard.known_completeness().await != Completeness::Complete => {
                 return Err(refusal("a part of this node's log is missing, so it cannot lead"));
@@ -100,7 +100,7 @@ impl GroupService {
                 let mut results = pin!(raft.stream_append(stream::iter([request])));
                 let result = results.next().await;
                 let result = result.ok_or_else(|| refusal("this node is shutting down"))?;
-                self.appended(peer, service, result.map_err(refusal)?)
+                self.encode_append_reply(peer, service, result.map_err(refusal)?)
             }
             Service::Contents => {
                 let locations: ContentsRequest = codec::decode(&message).map_err(refusal)?;
@@ -145,9 +145,9 @@ impl GroupService {
     }
 
     /// Encodes the reply to a candidate.
-    fn voted(&self, peer: NodeId, service: Service, ballot: &Ballot) -> Vec<u8> {
+    fn encode_vote_reply(&self, peer: NodeId, service: Service, ballot: &Ballot) -> Vec<u8> {
         let recorder = &self.elections.peers.me.recorder_of(self.guard.group);
-        message_summary::about_reply(recorder, peer, service, ballot.objection);
+        message_summary::record_reply(recorder, peer, service, ballot.objection);
         codec::encode(&ballot.response)
     }
 
@@ -218,11 +218,12 @@ impl GroupService {
         let (_, closed) = mpsc::channel(1);
         let incoming = std::mem::replace(&mut rpc.incoming, closed);
         let this = self.clone();
-        let followed = decoded(incoming).take_while(move |request| ready(this.check_leader(&request.vote).is_ok()));
-        let mut results = pin!(self.raft.stream_append(followed));
+        let accepted =
+            decode_appends(incoming).take_while(move |request| ready(this.check_leader(&request.vote).is_ok()));
+        let mut results = pin!(self.raft.stream_append(accepted));
         while let Some(result) = results.next().await {
             let result = result.map_err(refusal)?;
-            let reply = self.appended(rpc.responder.node, rpc.responder.service, result);
+            let reply = self.encode_append_reply(rpc.responder.node, rpc.responder.service, result);
             rpc.responder.reply(reply).await;
         }
         Ok(())
@@ -230,14 +231,14 @@ impl GroupService {
 
     /// Encodes the reply to an append, and renews the leader's lease unless its term is outdated. A conflict renews it
     /// too, because the leader counts that reply as a sign that it leads.
-    fn appended(&self, peer: NodeId, service: Service, result: AppendResult) -> Vec<u8> {
+    fn encode_append_reply(&self, peer: NodeId, service: Service, result: AppendResult) -> Vec<u8> {
         if let Err(error) = &result {
             let why = match error {
                 AppendError::HigherVote(own) => Objection::LaterTerm { term: own.leader_id.term },
                 AppendError::Conflict { .. } => Objection::LacksPrevious,
             };
             let recorder = &self.elections.peers.me.recorder_of(self.guard.group);
-            message_summary::about_reply(recorder, peer, service, Some(why));
+            message_summary::record_reply(recorder, peer, service, Some(why));
         }
         if !matches!(result, Err(AppendError::HigherVote(_))) {
             self.elections.machine.update(Machine::hear_leader);
@@ -288,7 +289,7 @@ impl GroupService {
         rpc.responder.reply(codec::encode(&snapshot_file.info)).await;
         let resume = first_message(rpc).await?;
         let resume = codec::decode(&resume).map_err(refusal)?;
-        let mut parts = Parts::new(snapshot_file, self.log.clone(), resume);
+        let mut parts = Parts::for_peer(snapshot_file, self.log.clone(), resume);
         let window = SendWindow::new();
         while let Some(part) = parts.next().await.map_err(refusal)? {
             rpc.responder.reply(window.admit(part).await).await;
@@ -296,19 +297,19 @@ impl GroupService {
         Ok(())
     }
 
-    /// Carries out the orders of the node that makes a backup, until that ends the stream.
+    /// Carries out the orders of the node that makes a backup, until that node ends the stream.
     async fn serve_backup(&self, rpc: &mut RequestStream) -> Result<(), Refusal> {
         let mut capture = Capture::new(self.backups.clone());
         while let Some(order) = rpc.incoming.recv().await {
             let order = codec::decode(&order).map_err(refusal)?;
-            rpc.responder.reply(capture.carry_out(order).await?).await;
+            rpc.responder.reply(capture.execute(order).await?).await;
         }
         Ok(())
     }
 }
 
 /// Decodes requests until one cannot be decoded. The peer notices that it gets no reply.
-fn decoded(incoming: mpsc::Receiver<Bytes>) -> impl Stream<Item = AppendRequest> + Send + 'static {
+fn decode_appends(incoming: mpsc::Receiver<Bytes>) -> impl Stream<Item = AppendRequest> + Send + 'static {
     stream::unfold(incoming, |mut incoming| async move {
         let message = incoming.recv().await?;
         match append_entries::decode(&message) {

@@ -24,8 +24,8 @@ use crate::transport::responder::{Refusal, RequestStream, Responder};
 use crate::types::NodeId;
 
 /// How many messages of one stream may wait to be handled. More of them block the connection.
-const WAITING_MESSAGES: usize = 16;
-/// The least number of tracked RPCs at which the finished ones are removed.
+const MAX_QUEUED_MESSAGES: usize = 16;
+/// The least number of tracked RPCs at which the finished RPCs are removed.
 const MIN_SWEEP_THRESHOLD: usize = 64;
 
 /// A request that another node has forwarded: a client request for the leader, or a request for a view of this node.
@@ -66,8 +66,8 @@ impl ReplyTo {
 
 impl Drop for ReplyTo {
     fn drop(&mut self) {
-        let has_gone = matches!(self.gone.try_recv(), Err(TryRecvError::Closed));
-        if let Some(responder) = self.responder.take().filter(|_| !has_gone) {
+        let is_cancelled = matches!(self.gone.try_recv(), Err(TryRecvError::Closed));
+        if let Some(responder) = self.responder.take().filter(|_| !is_cancelled) {
             responder.refuse_at_once("this node is shutting down".to_owned());
         }
     }
@@ -80,10 +80,10 @@ pub(crate) struct ServedGroups(Arc<RwLock<BTreeMap<GroupId, Arc<GroupService>>>>
 impl ServedGroups {
     /// Begins to serve a group, or with `None` stops serving it.
     pub(crate) fn set(&self, group: GroupId, service: Option<GroupService>) {
-        let mut all = self.0.write();
+        let mut groups = self.0.write();
         match service {
-            Some(service) => all.insert(group, Arc::new(service)),
-            None => all.remove(&group),
+            Some(service) => groups.insert(group, Arc::new(service)),
+            None => groups.remove(&group),
         };
     }
 }
@@ -99,7 +99,7 @@ pub(crate) struct Services {
 impl Services {
     /// Passes the heartbeat of a node on to the groups that it lists. Errors are ignored: a group that is missing here,
     /// or follows another leader, says so in its answer to the next heartbeat of Raft.
-    fn hear(&self, message: &[u8]) -> Result<Bytes, Refusal> {
+    fn handle_node_heartbeat(&self, message: &[u8]) -> Result<Bytes, Refusal> {
         let heartbeat: NodeHeartbeat = codec::decode(message).map_err(|error| error.to_string())?;
         for (group, vote) in heartbeat {
             let _ = self.group(GroupId(group)).and_then(|group| group.check_leader(&vote));
@@ -108,8 +108,8 @@ impl Services {
     }
 
     fn group(&self, group: GroupId) -> Result<Arc<GroupService>, Refusal> {
-        let all = self.groups.0.read();
-        let known = all.get(&group).cloned();
+        let groups = self.groups.0.read();
+        let known = groups.get(&group).cloned();
         known.ok_or_else(|| format!("there is no group {} here", group.0))
     }
 }
@@ -133,7 +133,7 @@ enum RunningRpc {
 }
 
 impl RunningRpc {
-    fn is_over(&self) -> bool {
+    fn is_finished(&self) -> bool {
         match self {
             RunningRpc::Call(task) | RunningRpc::Stream { task, .. } => task.is_finished(),
             RunningRpc::Forwarded(caller) => caller.is_closed(),
@@ -150,7 +150,7 @@ pub(crate) struct RunningRpcs {
     recorder: Recorder,
     leases: Arc<Leases>,
     running: JoinSet<()>,
-    by_number: BTreeMap<u64, RunningRpc>,
+    by_id: BTreeMap<u64, RunningRpc>,
     /// The number of tracked RPCs at which the finished ones are removed next.
     sweep_threshold: usize,
 }
@@ -170,19 +170,19 @@ impl RunningRpcs {
             recorder,
             leases,
             running: JoinSet::new(),
-            by_number: BTreeMap::new(),
+            by_id: BTreeMap::new(),
             sweep_threshold: MIN_SWEEP_THRESHOLD,
         }
     }
 
-    fn insert(&mut self, number: u64, rpc: RunningRpc) {
+    fn insert(&mut self, rpc_id: u64, rpc: RunningRpc) {
         while self.running.try_join_next().is_some() {}
-        if self.by_number.len() >= self.sweep_threshold {
-            self.by_number.retain(|_, rpc| !rpc.is_over());
+        if self.by_id.len() >= self.sweep_threshold {
+            self.by_id.retain(|_, rpc| !rpc.is_finished());
             // Doubling the threshold keeps the cost of these sweeps constant for each RPC, on average.
-            self.sweep_threshold = MIN_SWEEP_THRESHOLD + 2 * self.by_number.len();
+            self.sweep_threshold = MIN_SWEEP_THRESHOLD + 2 * self.by_id.len();
         }
-        self.by_number.insert(number, rpc);
+        self.by_id.insert(rpc_id, rpc);
     }
 
     /// Starts a call.
@@ -192,17 +192,17 @@ impl RunningRpcs {
         match service {
             // Waits while many requests are being forwarded, which slows the peer's clients down.
             Service::Forward => {
-                let forwarded = self.pass_on(responder, group, message);
+                let forwarded = self.register_forwarded(responder, group, message);
                 // If this node is stopping, the request is dropped and the peer is notified.
                 let _ = self.services.forwarded.send(forwarded).await;
             }
             // Waits in a task of its own: views may be slow, and client requests must not wait behind them.
             Service::Inspect => {
-                let forwarded = self.pass_on(responder, group, message);
+                let forwarded = self.register_forwarded(responder, group, message);
                 let services = self.services.clone();
                 self.running.spawn(async move { drop(services.inspections.send(forwarded).await) });
             }
-            Service::NodeHeartbeat => responder.answer(self.services.hear(&message)).await,
+            Service::NodeHeartbeat => responder.answer(self.services.handle_node_heartbeat(&message)).await,
             Service::PreVote
             | Service::Vote
             | Service::TransferLeader
@@ -240,7 +240,7 @@ impl RunningRpcs {
         }
     }
 
-    fn pass_on(&mut self, responder: Responder, group: GroupId, request: Bytes) -> ForwardedRequest {
+    fn register_forwarded(&mut self, responder: Responder, group: GroupId, request: Bytes) -> ForwardedRequest {
         let (caller, gone) = oneshot::channel();
         self.insert(responder.rpc_id, RunningRpc::Forwarded(caller));
         let is_request = responder.service == Service::Forward;
@@ -264,7 +264,7 @@ impl RunningRpcs {
 
     /// Starts a stream.
     pub(crate) fn open(&mut self, rpc_id: u64, service: Service, group: GroupId) {
-        let (messages, incoming) = mpsc::channel(WAITING_MESSAGES);
+        let (messages, incoming) = mpsc::channel(MAX_QUEUED_MESSAGES);
         let responder = self.responder(rpc_id, service, group);
         let rpc = RequestStream { responder, incoming };
         let services = self.services.clone();
@@ -281,7 +281,7 @@ impl RunningRpcs {
     /// Passes on a message of a stream. Waits if many messages are not handled yet.
     pub(crate) async fn message(&mut self, rpc_id: u64, message: Bytes) {
         if let Some(RunningRpc::Stream { service, group, messages: Some(messages), received, .. }) =
-            self.by_number.get_mut(&rpc_id)
+            self.by_id.get_mut(&rpc_id)
         {
             let service = *service;
             let group = *group;
@@ -296,14 +296,14 @@ impl RunningRpcs {
 
     /// Records that the peer has ended its side of a stream.
     pub(crate) fn end(&mut self, rpc_id: u64) {
-        if let Some(RunningRpc::Stream { messages, .. }) = self.by_number.get_mut(&rpc_id) {
+        if let Some(RunningRpc::Stream { messages, .. }) = self.by_id.get_mut(&rpc_id) {
             *messages = None;
         }
     }
 
     /// Aborts an RPC that the peer has cancelled.
     pub(crate) fn reset(&mut self, rpc_id: u64) {
-        match self.by_number.remove(&rpc_id) {
+        match self.by_id.remove(&rpc_id) {
             Some(RunningRpc::Call(task) | RunningRpc::Stream { task, .. }) => task.abort(),
             Some(RunningRpc::Forwarded(_)) | None => {}
         }
@@ -406,6 +406,6 @@ mod tests {
             taken.reply.send(Bytes::new()).await;
             written.recv().await.unwrap();
         }
-        assert!(rpcs.by_number.len() <= MIN_SWEEP_THRESHOLD);
+        assert!(rpcs.by_id.len() <= MIN_SWEEP_THRESHOLD);
     }
 }

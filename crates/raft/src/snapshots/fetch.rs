@@ -1,4 +1,4 @@
-//! Fetches a snapshot from a peer when the node's own one is damaged, missing or too old for its log. This happens
+//! Fetches a snapshot from a peer when the node's own snapshot is damaged, missing or too old for its log. This happens
 //! before the node takes part in anything. The loss of a snapshot alone does not restrict its votes afterwards.
 
 use std::time::Duration;
@@ -15,8 +15,8 @@ use crate::transport::peers::Peers;
 use crate::transport::rpc_client::RpcError;
 use crate::types::NodeId;
 
-/// The pause after all peers were asked in vain.
-const PAUSE: Duration = Duration::from_millis(500);
+/// The pause after a round in which no peer has delivered a snapshot.
+const RETRY_PAUSE: Duration = Duration::from_millis(500);
 
 /// Asks a peer for its snapshot.
 #[derive(Serialize, Deserialize)]
@@ -64,7 +64,7 @@ pub(crate) async fn fetch(
                 }
             }
         }
-        sleep(PAUSE).await;
+        sleep(RETRY_PAUSE).await;
     }
 }
 

@@ -52,7 +52,7 @@ pub(crate) struct Parts {
     offset: u64,
     /// The size of the message bodies that the receiver lacks, in the frames that were read so far.
     missing_bytes: u64,
-    step: Step,
+    stage: Stage,
 }
 
 enum Frames {
@@ -61,7 +61,7 @@ enum Frames {
 }
 
 /// The stage of a transfer, with the locations of the message bodies that the receiver lacks.
-enum Step {
+enum Stage {
     /// The locations are collected while the frames are read.
     Frames(Sorter),
     Contents(Entries),
@@ -88,18 +88,19 @@ impl Frames {
 impl Parts {
     /// The parts of a stored snapshot, for a peer. Bodies that cannot be read were deleted since the snapshot, or are
     /// damaged. They are left out, and the peer asks all nodes for them.
-    pub(crate) fn new(snapshot_file: SnapshotFile, log: LogStore, resume: Resume) -> Parts {
-        Parts::of(Frames::OfFile(snapshot_file), log, resume)
+    pub(crate) fn for_peer(snapshot_file: SnapshotFile, log: LogStore, resume: Resume) -> Parts {
+        Parts::from_frames(Frames::OfFile(snapshot_file), log, resume)
     }
 
-    /// The parts of a state in memory, for a backup. It needs every body, so damaged ones are fetched from the peers.
-    pub(crate) fn complete(applied: AppliedState, repair: ContentRepair) -> Parts {
+    /// The parts of a state in memory, for a backup. A backup needs every body, so damaged bodies are fetched from the
+    /// peers.
+    pub(crate) fn for_backup(applied: AppliedState, repair: ContentRepair) -> Parts {
         let frames = Frames::OfState(Box::new(file::frames(0, applied)));
-        let parts = Parts::of(frames, repair.log.clone(), Resume::default());
+        let parts = Parts::from_frames(frames, repair.log.clone(), Resume::default());
         Parts { repair: Some(repair), ..parts }
     }
 
-    fn of(frames: Frames, log: LogStore, resume: Resume) -> Parts {
+    fn from_frames(frames: Frames, log: LogStore, resume: Resume) -> Parts {
         Parts {
             frames,
             log,
@@ -107,25 +108,25 @@ impl Parts {
             resume,
             offset: FILE_HEADER_BYTES,
             missing_bytes: 0,
-            step: Step::Frames(Sorter::default()),
+            stage: Stage::Frames(Sorter::default()),
         }
     }
 
     /// The size of the missing message bodies in the frames that were read so far.
-    pub(crate) fn contents_bytes(&self) -> u64 {
+    pub(crate) fn missing_body_bytes(&self) -> u64 {
         self.missing_bytes
     }
 
     /// Returns the next encoded part; `None` at the end.
     pub(crate) async fn next(&mut self) -> Result<Option<Vec<u8>>, SnapshotError> {
-        while let Step::Frames(locations) = &mut self.step {
+        while let Stage::Frames(locations) = &mut self.stage {
             let offset = self.offset;
             let Some((frame, bytes)) = self.frames.next(offset).await? else {
-                self.step = Step::Contents(std::mem::take(locations).into_entries());
+                self.stage = Stage::Contents(std::mem::take(locations).into_entries());
                 break;
             };
-            let through = self.resume.contents_through;
-            let is_missing = |location: &ContentLocation| Some(location.index) > through;
+            let received_through = self.resume.contents_through;
+            let is_missing = |location: &ContentLocation| Some(location.index) > received_through;
             let missing = frame.content_locations().into_iter().filter(is_missing);
             locations.extend(missing.inspect(|it| self.missing_bytes += u64::from(it.length)));
             self.offset += bytes.len() as u64;
@@ -134,11 +135,11 @@ impl Parts {
                 return Ok(Some(codec::encode(&message)));
             }
         }
-        let Step::Contents(entries) = &mut self.step else {
+        let Stage::Contents(entries) = &mut self.stage else {
             return Ok(None);
         };
         let Some(locations) = whole_entries(entries, MESSAGE_BYTES) else {
-            self.step = Step::End;
+            self.stage = Stage::End;
             return Ok(Some(codec::encode(&SnapshotMessage::End)));
         };
         let contents = read_contents(&self.log, self.repair.as_ref(), &locations).await?;
@@ -172,7 +173,7 @@ async fn read_contents(
 }
 
 /// Converts received bodies into the form in which the log stores them: the parts of each entry, by its index.
-pub(crate) fn retained(entries: Vec<EntryContents>) -> Vec<(u64, Vec<Part>)> {
+pub(crate) fn into_log_parts(entries: Vec<EntryContents>) -> Vec<(u64, Vec<Part>)> {
     let part = |(offset, bytes)| Part { offset, bytes };
     entries.into_iter().map(|entry| (entry.index, entry.parts.into_iter().map(part).collect())).collect()
 }

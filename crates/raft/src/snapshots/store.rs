@@ -1,5 +1,5 @@
-//! Stores the latest snapshot of a group, and one that is being received from a peer. Each is written to a temporary
-//! file, which is renamed once it is durable. A task of its own does the disk work.
+//! Stores the latest snapshot of a group, and a snapshot that is being received from a peer. Each is written to a
+//! temporary file, which is renamed once it is durable. A task of its own does the disk work.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -16,13 +16,13 @@ use crate::background::{Background, Worker};
 use crate::snapshots::file::{self, FILE_HEADER_BYTES, SnapshotError, SnapshotFile, SnapshotInfo, file_header};
 
 /// The pause before another attempt if the disk is full.
-const RETRY: Duration = Duration::from_secs(1);
+const RETRY_PAUSE: Duration = Duration::from_secs(1);
 
 enum Request {
     Save(Box<AppliedState>, oneshot::Sender<io::Result<SnapshotFile>>),
     Load(Progress, oneshot::Sender<Result<Option<Loaded>, SnapshotError>>),
-    Expect(SnapshotInfo, oneshot::Sender<io::Result<u64>>),
-    Take(Bytes, oneshot::Sender<Result<(), SnapshotError>>),
+    BeginReceiving(SnapshotInfo, oneshot::Sender<io::Result<u64>>),
+    AppendFrame(Bytes, oneshot::Sender<Result<(), SnapshotError>>),
     Finish(oneshot::Sender<io::Result<SnapshotFile>>),
     Install(oneshot::Sender<Result<AppliedState, SnapshotError>>),
     Discard(oneshot::Sender<io::Result<()>>),
@@ -51,7 +51,7 @@ impl SnapshotStore {
         background: &Background,
     ) -> SnapshotStore {
         let (requests, waiting) = mpsc::channel(4);
-        let folder = Folder {
+        let folder = SnapshotTask {
             world: world.clone(),
             directory: directory.to_owned(),
             name: name(group),
@@ -80,14 +80,14 @@ impl SnapshotStore {
     /// of the same snapshot has arrived before.
     pub(crate) async fn expect(&self, info: SnapshotInfo) -> io::Result<u64> {
         let (done, result) = oneshot::channel();
-        self.ask(Request::Expect(info, done)).await?;
+        self.ask(Request::BeginReceiving(info, done)).await?;
         result.await.map_err(|_| closed())?
     }
 
     /// Stores the next frame.
     pub(crate) async fn take(&self, frame: Bytes) -> Result<(), SnapshotError> {
         let (done, result) = oneshot::channel();
-        self.ask(Request::Take(frame, done)).await?;
+        self.ask(Request::AppendFrame(frame, done)).await?;
         result.await.map_err(|_| closed())?
     }
 
@@ -98,7 +98,7 @@ impl SnapshotStore {
         result.await.map_err(|_| closed())?
     }
 
-    /// Replaces the latest snapshot by this one, and loads it. Frames that were not received yet are copied.
+    /// Replaces the latest snapshot by `snapshot_file`, and loads it. Frames that were not received yet are copied.
     pub(crate) async fn install(&self, snapshot_file: &SnapshotFile) -> Result<AppliedState, SnapshotError> {
         let mut offset = self.expect(snapshot_file.info.clone()).await?;
         while let Some(frame) = snapshot_file.frame(offset).await? {
@@ -140,7 +140,7 @@ struct Incoming<F> {
     offset: u64,
 }
 
-struct Folder<W: World> {
+struct SnapshotTask<W: World> {
     world: W,
     directory: PathBuf,
     name: String,
@@ -150,17 +150,17 @@ struct Folder<W: World> {
 
 type File<W> = <<W as World>::Disk as Disk>::File;
 
-impl<W: World> Folder<W> {
+impl<W: World> SnapshotTask<W> {
     async fn serve(mut self, mut waiting: mpsc::Receiver<Request>) {
         while let Some(request) = waiting.recv().await {
             // The receiver is gone if the caller has stopped waiting.
             match request {
                 Request::Save(applied, done) => drop(done.send(self.save(*applied).await)),
                 Request::Load(progress, done) => drop(done.send(self.load(&progress).await)),
-                Request::Expect(info, done) => {
+                Request::BeginReceiving(info, done) => {
                     drop(done.send(self.expect(info).await));
                 }
-                Request::Take(frame, done) => drop(done.send(self.take(&frame).await)),
+                Request::AppendFrame(frame, done) => drop(done.send(self.take(&frame).await)),
                 Request::Finish(done) => drop(done.send(self.finish().await)),
                 Request::Install(done) => drop(done.send(self.install().await)),
                 Request::CopyAll(folder, done) => drop(done.send(self.copy_all(&folder).await)),
@@ -204,7 +204,7 @@ impl<W: World> Folder<W> {
             match self.try_to_save(applied.clone()).await {
                 Err(error) if is_lack_of_space(&error) => {
                     tracing::warn!(%error, "the disk is full: waiting for space for a snapshot");
-                    tokio::time::sleep(RETRY).await;
+                    tokio::time::sleep(RETRY_PAUSE).await;
                 }
                 saved => return saved,
             }
@@ -278,7 +278,7 @@ impl<W: World> Folder<W> {
 
     async fn take(&mut self, frame: &[u8]) -> Result<(), SnapshotError> {
         let Some(incoming) = &mut self.incoming else {
-            return Err(SnapshotError::Disk(unexpected()));
+            return Err(SnapshotError::Disk(not_receiving_error()));
         };
         file::decode_frame(frame, incoming.offset)?;
         incoming.file.write_at(incoming.offset, frame).await?;
@@ -288,7 +288,7 @@ impl<W: World> Folder<W> {
 
     async fn finish(&mut self) -> io::Result<SnapshotFile> {
         let Some(incoming) = &self.incoming else {
-            return Err(unexpected());
+            return Err(not_receiving_error());
         };
         if incoming.offset != incoming.info.length {
             return Err(io::Error::other("the snapshot does not have the announced length"));
@@ -299,7 +299,7 @@ impl<W: World> Folder<W> {
 
     async fn install(&mut self) -> Result<AppliedState, SnapshotError> {
         let Some(incoming) = self.incoming.take() else {
-            return Err(SnapshotError::Disk(unexpected()));
+            return Err(SnapshotError::Disk(not_receiving_error()));
         };
         let (_, applied) = file::read(&*incoming.file, &Progress::default()).await?;
         self.put_in_place(&self.incoming_path()).await?;
@@ -334,6 +334,6 @@ pub(crate) async fn peek<W: World>(
     }
 }
 
-fn unexpected() -> io::Error {
+fn not_receiving_error() -> io::Error {
     io::Error::other("no snapshot is being received")
 }

@@ -1,6 +1,6 @@
 //! Transfers a snapshot to a peer: first its frames, then the message bodies that the peer lacks, in the order of the
 //! log. If the connection breaks, the transfer resumes where it stopped. Bodies have the same location on all nodes,
-//! so those that have arrived also count for the snapshot of the next leader.
+//! so the bodies that have arrived also count for the snapshot of the next leader.
 
 use std::io;
 use std::time::Duration;
@@ -15,7 +15,7 @@ use zonemq_wal::{GroupId, Wal};
 use crate::background::Pace;
 use crate::codec;
 use crate::snapshots::file::{Snapshot, SnapshotError, SnapshotFile, SnapshotInfo};
-use crate::snapshots::parts::{Parts, Resume, SnapshotMessage, retained};
+use crate::snapshots::parts::{Parts, Resume, SnapshotMessage, into_log_parts};
 use crate::snapshots::store::SnapshotStore;
 use crate::storage::content_repair::append_retained;
 use crate::storage::log_store::LogStore;
@@ -28,7 +28,7 @@ use crate::types::{LogId, NodeId, TypeConfig, Vote};
 
 /// The most bytes of a snapshot file, and of its message bodies, that are sent to a node with a full disk. From such a
 /// snapshot the node learns which messages were deleted, and can free space.
-const FITS_A_FULL_DISK: u64 = 8 << 20;
+const MAX_BYTES_TO_FULL_DISK: u64 = 8 << 20;
 /// How long a transfer waits for a follower that lacks space for it. After that, the transfer fails, and openraft tries
 /// again.
 const NO_SPACE_PAUSE: Duration = Duration::from_secs(5);
@@ -70,7 +70,7 @@ pub(crate) async fn send(
     let header = SnapshotHeader { vote, info: snapshot_file.info.clone() };
     let out_of_turn = || RpcError::OutOfTurn(target);
     let bytes = snapshot_file.info.length;
-    until_it_fits(peers, target, group, bytes).await?;
+    wait_for_space(peers, target, group, bytes).await?;
     let (sender, mut receiver) = peers.open(target, Service::Snapshot, group)?;
     sender.send(codec::encode(&header).into()).await?;
     let resume = receiver.next().await?.ok_or_else(out_of_turn)?;
@@ -82,16 +82,16 @@ pub(crate) async fn send(
         tracing::info!(target, bytes, ?resume, "sending a snapshot");
     }
     // Only a first copy is slowed down. A node that has some data must catch up, however much the clients write.
-    let is_first = resume.contents_through.is_none();
-    let mut parts = Parts::new(snapshot_file, log.clone(), resume);
+    let is_first_copy = resume.contents_through.is_none();
+    let mut parts = Parts::for_peer(snapshot_file, log.clone(), resume);
     let mut last = log.last();
     let window = SendWindow::new();
     while let Some(part) = parts.next().await? {
-        until_it_fits(peers, target, group, parts.contents_bytes()).await?;
+        wait_for_space(peers, target, group, parts.missing_body_bytes()).await?;
         let bytes = part.len();
         sender.send(window.admit(part).await).await?;
-        let before = std::mem::replace(&mut last, log.last());
-        if is_first && before != last {
+        let previous = std::mem::replace(&mut last, log.last());
+        if is_first_copy && previous != last {
             first_copy_pace.pause(time_to_copy(bytes)).await;
         }
     }
@@ -107,12 +107,12 @@ pub(crate) fn time_to_copy(bytes: usize) -> Duration {
 }
 
 /// Returns at once if `bytes` of a snapshot may be sent to `target`: replication to it is not paused, or is paused for
-/// a full disk and they are at most [`FITS_A_FULL_DISK`]. Otherwise waits up to [`NO_SPACE_PAUSE`], and succeeds if the
-/// pause ends meanwhile. After an error, openraft tries again with its latest snapshot, which may be smaller.
-async fn until_it_fits(peers: &Peers, target: NodeId, group: GroupId, bytes: u64) -> Result<(), SendError> {
+/// a full disk and they are at most [`MAX_BYTES_TO_FULL_DISK`]. Otherwise waits up to [`NO_SPACE_PAUSE`], and succeeds
+/// if the pause ends meanwhile. After an error, openraft tries again with its latest snapshot, which may be smaller.
+async fn wait_for_space(peers: &Peers, target: NodeId, group: GroupId, bytes: u64) -> Result<(), SendError> {
     match peers.pause_of(target, group) {
         None => return Ok(()),
-        Some(Pause::FullDisk) if bytes <= FITS_A_FULL_DISK => return Ok(()),
+        Some(Pause::FullDisk) if bytes <= MAX_BYTES_TO_FULL_DISK => return Ok(()),
         Some(_) => {}
     }
     let resumed = timeout(NO_SPACE_PAUSE, peers.until_entries_resume(target, group)).await;
@@ -132,10 +132,11 @@ impl ReceivedBodies {
     /// recovery lies in between. A newer snapshot needs no further bodies from the entries that were delivered. An
     /// older snapshot may refer to further bodies, but only of messages whose deletion is already committed.
     fn continue_with(&mut self, info: &SnapshotInfo) {
-        let (id, before) = self.snapshot;
+        let (id, previous) = self.snapshot;
         let next = info.meta.last_log_id;
         // A later term without a later index follows a recovery, and has different entries at the same indexes.
-        let is_set_back = before.zip(next).is_some_and(|(before, next)| next > before && next.index <= before.index);
+        let is_set_back =
+            previous.zip(next).is_some_and(|(previous, next)| next > previous && next.index <= previous.index);
         if is_set_back || (is_injected(Bug::CopyStartsOver) && id != info.id) {
             self.contents_through = None;
         }
@@ -170,7 +171,7 @@ pub(crate) enum ReceiveError {
     #[error("the disk of this node is full")]
     NoSpace,
     #[error("the sender has cancelled the transfer")]
-    BrokenOff,
+    Cancelled,
     #[error("another transfer has started")]
     Replaced,
 }
@@ -240,7 +241,7 @@ impl IncomingSnapshot<'_> {
                 if !wal.has_room().await {
                     return Err(ReceiveError::NoSpace);
                 }
-                if !append_retained(wal, *group, retained(entries)).await {
+                if !append_retained(wal, *group, into_log_parts(entries)).await {
                     return Err(ReceiveError::Log);
                 }
                 self.latest.contents_through = self.latest.contents_through.max(last);
@@ -253,7 +254,7 @@ impl IncomingSnapshot<'_> {
     /// Ends the transfer. The snapshot can be installed if all its parts have arrived.
     pub(crate) async fn finish(self) -> Result<SnapshotFile, ReceiveError> {
         if !self.is_complete {
-            return Err(ReceiveError::BrokenOff);
+            return Err(ReceiveError::Cancelled);
         }
         Ok(self.receiver.snapshot_store.finish().await?)
     }

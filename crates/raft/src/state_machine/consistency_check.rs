@@ -3,9 +3,9 @@
 //! serving.
 //!
 //! At fixed indexes of the log, each replica hashes a clone of its state in the background, and asks the others for
-//! their hashes. Of three replicas, one that differs from the two others stops. Silence is no agreement: a leader
-//! usually has its hash before the followers have applied the entry. So a replica asks again until a majority agrees on
-//! one hash, or until the next comparison takes over.
+//! their hashes. Of three replicas, one that differs from the two others stops. A missing answer does not count as
+//! agreement: a leader usually has its hash before the followers have applied the entry. So a replica asks again until
+//! a majority agrees on one hash, or until the next comparison takes over.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -88,28 +88,28 @@ enum Verdict {
     /// Another replica differs, and the majority agrees with this one.
     OthersDiffer,
     /// The majority agrees on a state that differs from this one.
-    OddOneOut,
+    OwnStateDiffers,
     /// Some replica differs, and there are not enough answers for a majority.
-    Open,
+    Undecided,
     /// No replica differs, and there are not enough answers for a majority.
     Unanswered,
 }
 
-fn judge(mine: u64, others: &[u64], replicas: usize) -> Verdict {
+fn compare_hashes(own_hash: u64, others: &[u64], replicas: usize) -> Verdict {
     let count = |hash: u64| others.iter().filter(|other| **other == hash).count();
-    let is_majority = |voices: usize| voices * 2 > replicas;
-    if others.iter().any(|it| *it != mine && is_majority(count(*it))) {
-        return Verdict::OddOneOut;
+    let is_majority = |votes: usize| votes * 2 > replicas;
+    if others.iter().any(|it| *it != own_hash && is_majority(count(*it))) {
+        return Verdict::OwnStateDiffers;
     }
-    match (is_majority(1 + count(mine)), count(mine) == others.len()) {
+    match (is_majority(1 + count(own_hash)), count(own_hash) == others.len()) {
         (true, true) => Verdict::Agreed,
         (true, false) => Verdict::OthersDiffer,
         (false, true) => Verdict::Unanswered,
-        (false, false) => Verdict::Open,
+        (false, false) => Verdict::Undecided,
     }
 }
 
-/// Hashes each state that arrives, and has it judged by `compare`, which gets the index and the hash. Returns the index
+/// Hashes each state that arrives, and passes its index and hash to `compare`. Returns the index
 /// after which this replica differs from the majority, or `None` when no more states come.
 async fn find_own_difference<F: Future<Output = Verdict>>(
     mut states: mpsc::Receiver<(u64, Box<State>)>,
@@ -127,24 +127,24 @@ async fn find_own_difference<F: Future<Output = Verdict>>(
         };
         let newer = newer.map(|(index, state)| (index, hash(*state)));
         pause = (2 * pause).min(LONGEST_PAUSE);
-        if let Some((index, mine)) = newer {
-            hashes.insert(index, mine);
+        if let Some((index, own_hash)) = newer {
+            hashes.insert(index, own_hash);
             pause = FIRST_PAUSE;
         }
         // An undecided state gets a last round, or states that follow each other quickly would never be decided.
-        for (index, mine) in [undecided, newer].into_iter().flatten() {
-            let verdict = compare(index, mine).await;
-            let is_open = matches!(verdict, Verdict::Open | Verdict::Unanswered);
-            undecided = is_open.then_some((index, mine));
+        for (index, own_hash) in [undecided, newer].into_iter().flatten() {
+            let verdict = compare(index, own_hash).await;
+            let is_undecided = matches!(verdict, Verdict::Undecided | Verdict::Unanswered);
+            undecided = is_undecided.then_some((index, own_hash));
             match verdict {
-                Verdict::OddOneOut => return Some(index),
+                Verdict::OwnStateDiffers => return Some(index),
                 Verdict::OthersDiffer => {
                     tracing::error!(index, "the state of another node differs from that of the majority");
                 }
-                Verdict::Open if reported.replace(index) != Some(index) => {
+                Verdict::Undecided if reported.replace(index) != Some(index) => {
                     tracing::error!(index, "the states of two nodes differ: the others are asked which one is right");
                 }
-                Verdict::Agreed | Verdict::Open | Verdict::Unanswered => {}
+                Verdict::Agreed | Verdict::Undecided | Verdict::Unanswered => {}
             }
         }
     }
@@ -213,15 +213,15 @@ struct ComparisonTask {
 
 impl ComparisonTask {
     async fn run(self, waiting: mpsc::Receiver<(u64, Box<State>)>) {
-        let compare = |index, mine| self.compare(index, mine);
+        let compare = |index, own_hash| self.compare(index, own_hash);
         if let Some(index) = find_own_difference(waiting, &self.hashes, compare).await {
-            self.give_up(index).await;
+            self.stop_replica(index).await;
         }
     }
 
-    async fn compare(&self, index: u64, mine: u64) -> Verdict {
+    async fn compare(&self, index: u64, own_hash: u64) -> Verdict {
         let replicas = self.membership.now().all().len();
-        judge(mine, &self.ask(index).await, replicas)
+        compare_hashes(own_hash, &self.ask(index).await, replicas)
     }
 
     async fn ask(&self, index: u64) -> Vec<u64> {
@@ -236,7 +236,7 @@ impl ComparisonTask {
     }
 
     /// Removes the snapshot, so that the next start does not load a wrong state.
-    async fn give_up(&self, index: u64) {
+    async fn stop_replica(&self, index: u64) {
         let mut reason = format!(
             "after entry {index} the state of this node differs from that of the majority, although the log is the \
              same: its memory may be faulty"
@@ -255,26 +255,26 @@ mod tests {
 
     #[test]
     fn replica_whose_state_hash_differs_from_the_majority_is_identified() {
-        assert_eq!(judge(1, &[], 1), Verdict::Agreed);
-        assert_eq!(judge(1, &[], 3), Verdict::Unanswered);
-        assert_eq!(judge(1, &[1], 5), Verdict::Unanswered);
-        assert_eq!(judge(1, &[1], 3), Verdict::Agreed);
-        assert_eq!(judge(1, &[1, 2], 3), Verdict::OthersDiffer);
-        assert_eq!(judge(1, &[2, 2], 3), Verdict::OddOneOut);
-        assert_eq!(judge(1, &[2], 3), Verdict::Open);
-        assert_eq!(judge(1, &[2, 3], 3), Verdict::Open);
-        assert_eq!(judge(1, &[2, 2, 1], 5), Verdict::Open);
-        assert_eq!(judge(1, &[2], 2), Verdict::Open);
+        assert_eq!(compare_hashes(1, &[], 1), Verdict::Agreed);
+        assert_eq!(compare_hashes(1, &[], 3), Verdict::Unanswered);
+        assert_eq!(compare_hashes(1, &[1], 5), Verdict::Unanswered);
+        assert_eq!(compare_hashes(1, &[1], 3), Verdict::Agreed);
+        assert_eq!(compare_hashes(1, &[1, 2], 3), Verdict::OthersDiffer);
+        assert_eq!(compare_hashes(1, &[2, 2], 3), Verdict::OwnStateDiffers);
+        assert_eq!(compare_hashes(1, &[2], 3), Verdict::Undecided);
+        assert_eq!(compare_hashes(1, &[2, 3], 3), Verdict::Undecided);
+        assert_eq!(compare_hashes(1, &[2, 2, 1], 5), Verdict::Undecided);
+        assert_eq!(compare_hashes(1, &[2], 2), Verdict::Undecided);
     }
 
     /// Compares `count` states, which come at this interval, with two peers that differ and know each hash only `late`.
     async fn difference(count: u64, interval: Duration, late: Duration) -> Option<u64> {
         let (states, waiting) = mpsc::channel(1);
         let began = tokio::time::Instant::now();
-        let compare = |index, mine: u64| {
+        let compare = |index, own_hash: u64| {
             let is_known = began.elapsed() >= interval * u32::try_from(index).unwrap() + late;
-            let others = is_known.then_some([!mine; 2]);
-            std::future::ready(judge(mine, others.as_slice().as_flattened(), 3))
+            let others = is_known.then_some([!own_hash; 2]);
+            std::future::ready(compare_hashes(own_hash, others.as_slice().as_flattened(), 3))
         };
         let applying = async move {
             for index in 0..count {

@@ -62,11 +62,11 @@ pub(crate) struct Compactor {
     pauses: watch::Sender<()>,
 }
 
-/// Keeps new compactions from starting, unless space is short. So if the state is cloned after this was created, the
-/// bodies of its messages stay in the log until this is dropped.
+/// A guard that keeps new compactions from starting, unless space is short. So if the state is cloned while the guard
+/// exists, the bodies of its messages stay in the log until the guard is dropped.
 #[derive(Debug)]
 pub(crate) struct CompactionPause {
-    _counted: watch::Receiver<()>,
+    _receiver: watch::Receiver<()>,
 }
 
 impl std::fmt::Debug for SnapshotTaken {
@@ -88,7 +88,7 @@ impl Compactor {
         };
         let next = Arc::clone(&compactor.next);
         let pauses = compactor.pauses.clone();
-        let work = CompactionTask {
+        let task = CompactionTask {
             group: repair.group,
             wal: repair.wal.clone(),
             log: repair.log.clone(),
@@ -104,7 +104,7 @@ impl Compactor {
                     while pauses.receiver_count() > 0 && !lacks_space.load(Relaxed) {
                         let _ = timeout(SPACE_CHECK_INTERVAL, pauses.closed()).await;
                     }
-                    work.compact(snapshot.locations, snapshot.through).await;
+                    task.compact(snapshot.locations, snapshot.through).await;
                 }
             }
         });
@@ -113,7 +113,7 @@ impl Compactor {
 
     /// Lets no compaction begin until the result is dropped, unless space is short.
     pub(crate) fn pause(&self) -> CompactionPause {
-        CompactionPause { _counted: self.pauses.subscribe() }
+        CompactionPause { _receiver: self.pauses.subscribe() }
     }
 
     /// Compacts the log after this snapshot. If a compaction is running, the next one follows it, for the latest
@@ -212,8 +212,8 @@ impl CompactionTask {
         let mut is_complete = true;
         while let Some(locations) = whole_entries(&mut entries, COPY_BYTES) {
             let found = self.read(&locations).await;
-            let (kept, is_all) = to_rewrite(&locations, found);
-            is_complete &= is_all;
+            let (kept, has_all_bodies) = group_by_entry(&locations, found);
+            is_complete &= has_all_bodies;
             is_complete &= append_retained(&self.wal, self.group, kept).await;
             self.pace.pause(COPY_PAUSE).await;
         }
@@ -224,11 +224,11 @@ impl CompactionTask {
 /// Whether a group should copy its live data out of a segment. The live data of all groups is counted: otherwise,
 /// groups that share a full segment would copy their parts again and again.
 fn is_sparse(segment: &SealedSegment, live: &LiveData, purged: Option<u64>) -> bool {
-    let own = live.bytes.get(&segment.id).copied().unwrap_or(0);
-    let is_small = |others| (own + others) * SPARSE_DIVISOR < segment.payload_bytes;
+    let own_bytes = live.bytes.get(&segment.id).copied().unwrap_or(0);
+    let is_small = |others| (own_bytes + others) * SPARSE_DIVISOR < segment.payload_bytes;
     segment.id < live.before
         && Some(segment.last_index) <= purged
-        && own > 0
+        && own_bytes > 0
         && segment.live_bytes_of_others.is_some_and(is_small)
 }
 
@@ -243,11 +243,11 @@ enum ReadBody {
 
 /// Groups the bodies by entry, and tells whether all could be read. The copy replaces the whole entry, so an entry with
 /// an unreadable body stays where it is: it may be readable later.
-fn to_rewrite(locations: &[ContentLocation], found: Vec<ReadBody>) -> (Vec<(u64, Vec<Part>)>, bool) {
+fn group_by_entry(locations: &[ContentLocation], found: Vec<ReadBody>) -> (Vec<(u64, Vec<Part>)>, bool) {
     let mut kept: Vec<(u64, Vec<Part>)> = Vec::new();
     debug_assert_eq!(locations.len(), found.len(), "a body without a result would be dropped from its entry");
     debug_assert!(locations.is_sorted(), "a second record for an entry would replace the first");
-    let mut lacking = BTreeSet::new();
+    let mut incomplete_entries = BTreeSet::new();
     for (location, found) in locations.iter().zip(found) {
         let index = location.index;
         let offset = location.offset;
@@ -260,11 +260,11 @@ fn to_rewrite(locations: &[ContentLocation], found: Vec<ReadBody>) -> (Vec<(u64,
                 }
             }
             ReadBody::Deleted => {}
-            ReadBody::Unreadable => drop(lacking.insert(index)),
+            ReadBody::Unreadable => drop(incomplete_entries.insert(index)),
         }
     }
-    kept.retain(|(index, _)| !lacking.contains(index));
-    (kept, lacking.is_empty())
+    kept.retain(|(index, _)| !incomplete_entries.contains(index));
+    (kept, incomplete_entries.is_empty())
 }
 
 #[cfg(test)]
@@ -282,10 +282,10 @@ mod tests {
         let part = |offset| Part { offset, bytes: Bytes::from_static(b"content") };
         let unreadable = vec![content.clone(), ReadBody::Unreadable, content.clone(), content.clone()];
         let second = (2, vec![part(0), part(10)]);
-        assert_eq!(to_rewrite(&locations, unreadable), (vec![second], false));
+        assert_eq!(group_by_entry(&locations, unreadable), (vec![second], false));
         let deleted = vec![content.clone(), ReadBody::Deleted, ReadBody::Deleted, content];
         let of_both = vec![(1, vec![part(0)]), (2, vec![part(10)])];
-        assert_eq!(to_rewrite(&locations, deleted), (of_both, true));
+        assert_eq!(group_by_entry(&locations, deleted), (of_both, true));
     }
 
     #[test]

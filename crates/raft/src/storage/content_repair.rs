@@ -57,7 +57,7 @@ pub(crate) struct ContentRepair {
 
 impl ContentRepair {
     /// All bodies that messages use in the entries of these locations, in the order of the log. Scans all messages.
-    fn wanted_in_entries(&self, locations: impl Iterator<Item = ContentLocation>) -> LocationList {
+    fn live_in_entries(&self, locations: impl Iterator<Item = ContentLocation>) -> LocationList {
         // A sparse bitset of the entries' indexes, in words of 64 bits.
         let mut indexes: BTreeMap<u64, u64> = BTreeMap::new();
         let bit = |location: &ContentLocation| 1_u64 << (location.index % 64);
@@ -71,23 +71,23 @@ impl ContentRepair {
         tests::SCANS.set(tests::SCANS.get() + 1);
         // Scan a clone of the state, so that applying entries does not wait for the scan.
         let state = applied::read(&self.applied, Clone::clone);
-        let is_asked = |location: &ContentLocation| {
+        let is_in_entries = |location: &ContentLocation| {
             let bits = indexes.get(&(location.index / 64));
             bits.is_some_and(|bits| bits & bit(location) != 0)
         };
-        LocationList::in_log_order(state.content_locations().filter(is_asked))
+        LocationList::in_log_order(state.content_locations().filter(is_in_entries))
     }
 
     /// Filters sorted `locations` down to the bodies that messages still use. Scans all messages.
-    pub(crate) fn wanted_among(&self, locations: LocationList) -> LocationList {
+    pub(crate) fn live_among(&self, locations: LocationList) -> LocationList {
         debug_assert!(locations.iter().is_sorted(), "both lists are walked in the order of the log");
-        let wanted = self.wanted_in_entries(locations.iter());
+        let wanted = self.live_in_entries(locations.iter());
         let mut wanted = wanted.into_iter().peekable();
-        let among = locations.into_iter().filter(|location| {
+        let live = locations.into_iter().filter(|location| {
             while wanted.next_if(|it| it < location).is_some() {}
             wanted.peek() == Some(location)
         });
-        among.collect()
+        live.collect()
     }
 
     /// Fetches message bodies from the peers, except those of deleted messages. It also writes the bodies of their
@@ -95,7 +95,7 @@ impl ContentRepair {
     /// purge. An entry that is still on the disk stays as it is unless all its bodies were found.
     pub(crate) async fn restore_all(&self, locations: &[ContentLocation]) -> Restored {
         let asked: BTreeSet<&ContentLocation> = locations.iter().collect();
-        let wanted = self.wanted_in_entries(locations.iter().copied());
+        let wanted = self.live_in_entries(locations.iter().copied());
         let damaged = wanted.into_entries().filter(|entry| entry.iter().any(|it| asked.contains(it)));
         let damaged: LocationList = damaged.flatten().collect();
         let mut restored = Restored::new();
@@ -124,15 +124,15 @@ impl ContentRepair {
                 break;
             }
             for asked in missing.chunks(LOCATIONS_PER_REQUEST) {
-                let question = asked.iter().map(|at| locations[*at]).collect();
-                let reply = self.ask(node, question).await.unwrap_or_default();
+                let request = asked.iter().map(|at| locations[*at]).collect();
+                let reply = self.ask(node, request).await.unwrap_or_default();
                 for (at, content) in asked.iter().zip(reply) {
                     contents[*at] = content.filter(|bytes| entry::is_content(bytes));
                 }
             }
         }
         let fetched = locations.iter().copied().zip(contents).collect();
-        self.keep(locations, &fetched).await;
+        self.write_back(locations, &fetched).await;
         fetched
     }
 
@@ -157,8 +157,8 @@ impl ContentRepair {
 
     /// Restores the `missing` bodies that messages still use. Returns the number of entries that lacked such a body.
     pub(crate) async fn restore_missing(&self, missing: LocationList) -> usize {
-        let mut wanted = self.wanted_in_entries(missing.into_iter()).into_entries();
-        let mut scanned = Instant::now();
+        let mut wanted = self.live_in_entries(missing.into_iter()).into_entries();
+        let mut scanned_at = Instant::now();
         let mut fetched = 0;
         let mut not_found = LocationList::default();
         while let Some(batch) = next_batch(&mut wanted) {
@@ -170,14 +170,14 @@ impl ContentRepair {
             not_found.extend(batch.iter().filter(is_lacking).copied());
             // Scan again from time to time: a node that is catching up may have learned that most remaining messages
             // were deleted.
-            if scanned.elapsed() >= DELETION_CHECK_INTERVAL {
-                wanted = self.wanted_in_entries(wanted.flatten()).into_entries();
-                scanned = Instant::now();
+            if scanned_at.elapsed() >= DELETION_CHECK_INTERVAL {
+                wanted = self.live_in_entries(wanted.flatten()).into_entries();
+                scanned_at = Instant::now();
             }
         }
         // A node that was away or out of space may not have applied yet that these messages were deleted.
         for _ in 0..DELETION_CHECKS {
-            not_found = self.wanted_among(not_found);
+            not_found = self.live_among(not_found);
             if not_found.is_empty() {
                 break;
             }
@@ -202,7 +202,7 @@ impl ContentRepair {
     }
 
     /// Writes the bodies of purged entries again.
-    async fn keep(&self, locations: &[ContentLocation], fetched: &Restored) {
+    async fn write_back(&self, locations: &[ContentLocation], fetched: &Restored) {
         let kept = by_entry(locations).filter_map(|entry| self.replacement(entry, fetched));
         let kept: Vec<(u64, Vec<Part>)> = kept.collect();
         if kept.is_empty() || is_injected(Bug::RepairNotKept) {
@@ -320,7 +320,7 @@ mod tests {
         let used: Vec<_> = lose_bodies(repair).into_iter().step_by(3).collect();
         let beside = used.iter().map(|it| ContentLocation { length: 0, ..*it });
         let asked = beside.chain(used.clone()).chain(of_deleted_messages());
-        let wanted = repair.wanted_among(LocationList::in_log_order(asked));
+        let wanted = repair.live_among(LocationList::in_log_order(asked));
         assert_eq!(wanted.into_iter().collect::<Vec<_>>(), used);
     }
 

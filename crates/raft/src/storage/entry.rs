@@ -157,12 +157,12 @@ struct MessageHead {
 
 /// Encodes a batch as the payload of an entry. The leader draws the identities of the messages, so that no replica has
 /// to compute them.
-pub(crate) fn encode_batch(batch: Batch, mut draw: impl FnMut() -> Identity) -> Payload {
+pub(crate) fn encode_batch(batch: Batch, mut next_identity: impl FnMut() -> Identity) -> Payload {
     // The head has the lengths of the contents, so it is encoded last. Leave room for it.
-    let room = room_for_head(&batch);
-    let mut payload = Vec::with_capacity(room + contents_bytes(&batch));
-    payload.resize(room, 0);
-    let mut put = |message: NewMessage| MessageHead {
+    let head_room = room_for_head(&batch);
+    let mut payload = Vec::with_capacity(head_room + contents_bytes(&batch));
+    payload.resize(head_room, 0);
+    let mut append_content = |message: NewMessage| MessageHead {
         delay: message.delay,
         message_group: message.message_group,
         content_bytes: put_content(&message.content, &mut payload),
@@ -174,8 +174,8 @@ pub(crate) fn encode_batch(batch: Batch, mut draw: impl FnMut() -> Identity) -> 
                 messages: messages
                     .into_iter()
                     .map(|message| {
-                        let head = put(message);
-                        (draw(), head)
+                        let head = append_content(message);
+                        (next_identity(), head)
                     })
                     .collect(),
             },
@@ -184,19 +184,20 @@ pub(crate) fn encode_batch(batch: Batch, mut draw: impl FnMut() -> Identity) -> 
                 messages: messages
                     .into_iter()
                     .map(|publication| {
-                        let head = PublicationHead { message: put(publication.message), part: publication.part };
-                        (draw(), head)
+                        let head =
+                            PublicationHead { message: append_content(publication.message), part: publication.part };
+                        (next_identity(), head)
                     })
                     .collect(),
             },
             Command::Deliver(delivery) => CommandHead::Deliver(Box::new(delivery.map_contents(|content| {
-                let head = put(NewMessage { content, delay: None, message_group: None });
-                Some((draw(), head))
+                let head = append_content(NewMessage { content, delay: None, message_group: None });
+                Some((next_identity(), head))
             }))),
             other => match (request.max_bytes, request.requester) {
                 // The caller of a receive is not recorded.
                 (Some(bytes), _) => CommandHead::Limited(bytes, other),
-                (None, Some(by)) => CommandHead::OtherFor(by, other),
+                (None, Some(caller)) => CommandHead::OtherFor(caller, other),
                 (None, None) => CommandHead::Other(other),
             },
         };
@@ -211,9 +212,9 @@ pub(crate) fn encode_batch(batch: Batch, mut draw: impl FnMut() -> Identity) -> 
     });
     let head = codec::encode(&BatchHead { stamp: batch.stamp, nonce: batch.nonce, requests: requests.collect() });
     let start = [&[BATCH][..], &length_of(&head).to_le_bytes(), &head].concat();
-    let unused = room.saturating_sub(start.len());
+    let unused = head_room.saturating_sub(start.len());
     // If the room is too small, this moves the contents.
-    payload.splice(unused..room, start);
+    payload.splice(unused..head_room, start);
     Payload(Bytes::from(payload).slice(unused..))
 }
 
@@ -277,8 +278,8 @@ fn decode_head(payload: &Payload) -> Result<(BatchHead, usize), EntryError> {
     Ok((codec::decode(head)?, end))
 }
 
-/// Decodes a batch, and returns the identities and locations of its messages. The checksums of contents are for reading
-/// them alone, and are not verified here: the log verifies each whole entry that it reads.
+/// Decodes a batch, and returns the identities and locations of its messages. The checksum of a content serves reads of
+/// that single content, and is not verified here: the log verifies each whole entry that it reads.
 pub(crate) fn decode_batch(payload: &Payload, index: u64) -> Result<(Batch, Vec<LoggedMessage>), EntryError> {
     let (head, mut offset) = decode_head(payload)?;
     let mut logged = Vec::with_capacity(head.requests.len());
@@ -328,17 +329,17 @@ pub(crate) fn decode_batch(payload: &Payload, index: u64) -> Result<(Batch, Vec<
                 Command::Publish { topic, messages }
             }
             CommandHead::Deliver(delivery) => {
-                let mut failed = Ok(());
+                let mut result = Ok(());
                 let delivery = delivery.map_contents(|(identity, head)| {
-                    let message = read(identity, head).map_err(|error| failed = Err(error));
+                    let message = read(identity, head).map_err(|error| result = Err(error));
                     Some(message.ok()?.content)
                 });
-                failed?;
+                result?;
                 Command::Deliver(Box::new(delivery))
             }
             CommandHead::Other(command) => command,
-            CommandHead::OtherFor(by, command) => {
-                requester = Some(by);
+            CommandHead::OtherFor(caller, command) => {
+                requester = Some(caller);
                 command
             }
             CommandHead::Limited(bytes, command) => {
@@ -419,12 +420,12 @@ pub(crate) fn decode_content(bytes: &Bytes) -> Result<Content, EntryError> {
     decode_trusted_content(bytes, bytes)
 }
 
-/// Decodes a content that is a part of `whole`.
-fn decode_trusted_content(bytes: &[u8], whole: &Bytes) -> Result<Content, EntryError> {
+/// Decodes a content that is a part of `buffer`.
+fn decode_trusted_content(bytes: &[u8], buffer: &Bytes) -> Result<Content, EntryError> {
     let (encoded, _) = bytes.split_last_chunk::<CHECKSUM_BYTES>().ok_or(EntryError::Short)?;
     let content: ContentView<'_> = codec::decode_borrowed(encoded)?;
     Ok(Content {
-        body: whole.slice_ref(content.body),
+        body: buffer.slice_ref(content.body),
         attributes: content.attributes,
         trace_header: content.trace_header,
         sender_id: content.sender_id.to_owned(),

@@ -2,8 +2,9 @@
 //! backups and the scrub.
 //!
 //! Each location is three numbers of variable length: the distance from the previous entry, the offset, and the length.
-//! Within an entry, the offset counts from the end of the previous body. In the order of the log, that makes three to five
-//! bytes instead of 16. The bytes are in small blocks, so the list grows without a copy, and shrinks while it is consumed.
+//! Within an entry, the offset counts from the end of the previous body. In the order of the log, that makes three to
+//! five bytes instead of 16. The bytes are in small blocks, so the list grows without a copy, and shrinks while it is
+//! consumed.
 //!
 //! This is delta coding with LEB128 integers. A body of 100 bytes that directly follows the previous one in its entry
 //! is the three bytes 0, 0, 100. Sorting is a merge sort: [`Sorter`] packs sorted runs, and [`Merge`] is their k-way
@@ -19,15 +20,15 @@ use zonemq_queue::message::ContentLocation;
 /// A block ends with the first location that reaches this size, so it fits into an allocation of 4 KiB.
 const BLOCK_BYTES: usize = 4_050;
 /// How many locations a [`Sorter`] holds unpacked: 256 KiB.
-const SORTED_AT_ONCE: usize = 1 << 14;
+const MAX_UNSORTED: usize = 1 << 14;
 /// The location to which the first location of a list is relative.
 const ORIGIN: ContentLocation = ContentLocation { index: 0, offset: 0, length: 0 };
 
 /// Locations in the order in which they were added.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct LocationList {
-    full: Vec<Arc<[u8]>>,
-    open: Vec<u8>,
+    full_blocks: Vec<Arc<[u8]>>,
+    open_block: Vec<u8>,
     last: Option<ContentLocation>,
 }
 
@@ -48,23 +49,23 @@ impl LocationList {
     pub(crate) fn push(&mut self, location: ContentLocation) {
         let previous = self.last.replace(location).unwrap_or(ORIGIN);
         let base = base_offset(previous, location.index);
-        self.put(location.index.wrapping_sub(previous.index));
-        self.put(location.offset.wrapping_sub(base).into());
-        self.put(location.length.into());
-        if self.open.len() >= BLOCK_BYTES {
-            self.full.push(self.open.as_slice().into());
-            self.open.clear();
+        self.put_varint(location.index.wrapping_sub(previous.index));
+        self.put_varint(location.offset.wrapping_sub(base).into());
+        self.put_varint(location.length.into());
+        if self.open_block.len() >= BLOCK_BYTES {
+            self.full_blocks.push(self.open_block.as_slice().into());
+            self.open_block.clear();
         }
     }
 
     /// Appends a number in LEB128: seven bits in each byte, lowest first, and the eighth bit says that more bytes
     /// follow.
-    fn put(&mut self, mut number: u64) {
+    fn put_varint(&mut self, mut number: u64) {
         while number >= 0x80 {
-            self.open.push(number.to_le_bytes()[0] | 0x80);
+            self.open_block.push(number.to_le_bytes()[0] | 0x80);
             number >>= 7;
         }
-        self.open.push(number.to_le_bytes()[0]);
+        self.open_block.push(number.to_le_bytes()[0]);
     }
 
     pub(crate) fn is_empty(&self) -> bool {
@@ -103,8 +104,8 @@ impl IntoIterator for LocationList {
     type IntoIter = Locations;
 
     fn into_iter(mut self) -> Locations {
-        self.full.push(self.open.into());
-        Locations { blocks: self.full.into_iter(), block: Arc::default(), at: 0, previous: ORIGIN }
+        self.full_blocks.push(self.open_block.into());
+        Locations { blocks: self.full_blocks.into_iter(), block: Arc::default(), at: 0, previous: ORIGIN }
     }
 }
 
@@ -118,7 +119,7 @@ pub(crate) struct Locations {
 }
 
 impl Locations {
-    fn number(&mut self) -> u64 {
+    fn read_varint(&mut self) -> u64 {
         debug_assert!(self.at < self.block.len(), "no location is split between two blocks");
         let mut number = 0;
         let mut shift = 0;
@@ -144,11 +145,11 @@ impl Iterator for Locations {
             self.at = 0;
         }
         let previous = self.previous;
-        let index = previous.index.wrapping_add(self.number());
+        let index = previous.index.wrapping_add(self.read_varint());
         self.previous = ContentLocation {
             index,
-            offset: base_offset(previous, index).wrapping_add(self.number() as u32),
-            length: self.number() as u32,
+            offset: base_offset(previous, index).wrapping_add(self.read_varint() as u32),
+            length: self.read_varint() as u32,
         };
         Some(self.previous)
     }
@@ -199,7 +200,7 @@ impl Extend<ContentLocation> for Sorter {
     fn extend<I: IntoIterator<Item = ContentLocation>>(&mut self, locations: I) {
         for location in locations {
             self.unsorted.push(location);
-            if self.unsorted.len() == SORTED_AT_ONCE {
+            if self.unsorted.len() == MAX_UNSORTED {
                 self.pack();
             }
         }
@@ -322,8 +323,8 @@ mod tests {
     }
 
     fn bytes(list: &LocationList) -> usize {
-        let blocks = list.full.iter().map(|block| block.len() + 16);
-        blocks.sum::<usize>() + list.full.capacity() * size_of::<Arc<[u8]>>() + list.open.capacity()
+        let blocks = list.full_blocks.iter().map(|block| block.len() + 16);
+        blocks.sum::<usize>() + list.full_blocks.capacity() * size_of::<Arc<[u8]>>() + list.open_block.capacity()
     }
 
     #[test]
@@ -336,12 +337,12 @@ mod tests {
         }
         let one_block = vec![ORIGIN; BLOCK_BYTES.div_ceil(3)];
         let list: LocationList = one_block.iter().copied().collect();
-        assert!(list.open.is_empty() && list.iter().eq(one_block));
+        assert!(list.open_block.is_empty() && list.iter().eq(one_block));
     }
 
     #[test]
     fn sorted_list_agrees_with_a_set() {
-        let counts = [0, 1, 500, SORTED_AT_ONCE, SORTED_AT_ONCE * 7 / 2];
+        let counts = [0, 1, 500, MAX_UNSORTED, MAX_UNSORTED * 7 / 2];
         for (seed, count) in (0..).zip(counts) {
             let mut locations = arbitrary(seed, count);
             let model: BTreeSet<_> = locations.iter().copied().collect();
@@ -366,7 +367,7 @@ mod tests {
             for queue in 0..queues {
                 sorter.extend(all.iter().copied().skip(queue).step_by(queues));
             }
-            assert!(sorter.unsorted.capacity() <= SORTED_AT_ONCE);
+            assert!(sorter.unsorted.capacity() <= MAX_UNSORTED);
             assert!(sorter.runs.iter().map(bytes).sum::<usize>() <= BODIES * 6);
             let list = sorter.finish();
             assert!(bytes(&list) <= BODIES * 52 / 10, "{per_entry}, {queues}");

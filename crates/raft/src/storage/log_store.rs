@@ -64,7 +64,7 @@ pub(crate) struct LogStore {
     recorder: Recorder,
 }
 
-fn appended(first: LogId, last: LogId) -> EventKind {
+fn appended_event(first: LogId, last: LogId) -> EventKind {
     EventKind::Appended { from: first.index, to: last.index, term: last.leader_id.term }
 }
 
@@ -82,7 +82,7 @@ fn log_id(entry: EntryId) -> LogId {
 }
 
 impl LogStore {
-    /// Creates the log of a group from what was recovered.
+    /// Creates the log of a group from the records that were recovered from the disk.
     pub(crate) fn new(
         me: NodeId,
         group: GroupId,
@@ -349,7 +349,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
             if let [first, ..] = run
                 && let [.., last] = run
             {
-                self.recorder.record(appended(first.log_id, last.log_id));
+                self.recorder.record(appended_event(first.log_id, last.log_id));
             }
         }
         let (until, truncations) = {

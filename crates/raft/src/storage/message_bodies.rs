@@ -33,8 +33,8 @@ impl MessageBodies {
             return Ok(Ok(outcome.with_contents(Vec::new())));
         }
         // Boxed, so that the future of a send is not as large as that of a receive.
-        let (contents, complete) = Box::pin(self.read(&locations)).await;
-        complete?;
+        let (contents, result) = Box::pin(self.read(&locations)).await;
+        result?;
         Ok(Ok(outcome.with_contents(contents)))
     }
 
@@ -52,9 +52,9 @@ impl MessageBodies {
             contents.push(decoded(read).map_err(|it| problems.push((at, it))).ok());
         }
         debug_assert_eq!(contents.len(), locations.len(), "each location has a result");
-        let mut complete = Ok(());
+        let mut result = Ok(());
         if problems.is_empty() {
-            return (contents, complete);
+            return (contents, result);
         }
         let unreadable: Vec<_> = problems.iter().map(|(at, _)| locations[*at]).collect();
         let restored = Box::pin(self.repair.restore_all(&unreadable)).await;
@@ -64,11 +64,11 @@ impl MessageBodies {
                 tracing::error!(?place, problem, "the content of a message cannot be read");
                 contents[at] = bytes.as_ref().and_then(|it| entry::decode_content(it).ok());
                 if contents[at].is_none() {
-                    complete = Err(Unreadable);
+                    result = Err(Unreadable);
                 }
             }
         }
-        (contents, complete)
+        (contents, result)
     }
 }
 

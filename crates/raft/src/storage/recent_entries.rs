@@ -25,27 +25,27 @@ struct Cache {
 
 impl RecentEntries {
     /// The cached entries from `first` on, if the log was not truncated since.
-    fn known(&self, first: u64, truncations: u64) -> BTreeMap<u64, EntrySummary> {
-        let seen = self.0.lock();
-        if seen.truncations == truncations {
-            let known = seen.entries.range(first..);
-            known.map(|(at, entry)| (*at, entry.clone())).collect()
+    fn cached(&self, first: u64, truncations: u64) -> BTreeMap<u64, EntrySummary> {
+        let cache = self.0.lock();
+        if cache.truncations == truncations {
+            let cached = cache.entries.range(first..);
+            cached.map(|(at, entry)| (*at, entry.clone())).collect()
         } else {
             BTreeMap::new()
         }
     }
 
     /// Caches the latest entries, up to the limit.
-    fn keep(&self, entries: &BTreeMap<u64, EntrySummary>, truncations: u64) {
-        let mut seen = self.0.lock();
-        if seen.truncations != truncations {
-            seen.entries.clear();
-            seen.truncations = truncations;
+    fn store(&self, entries: &BTreeMap<u64, EntrySummary>, truncations: u64) {
+        let mut cache = self.0.lock();
+        if cache.truncations != truncations {
+            cache.entries.clear();
+            cache.truncations = truncations;
         }
         let new = entries.iter();
-        seen.entries.extend(new.map(|(at, entry)| (*at, entry.clone())));
-        while seen.entries.len() as u64 > MAX_RECENT_ENTRIES {
-            seen.entries.pop_first();
+        cache.entries.extend(new.map(|(at, entry)| (*at, entry.clone())));
+        while cache.entries.len() as u64 > MAX_RECENT_ENTRIES {
+            cache.entries.pop_first();
         }
     }
 
@@ -55,16 +55,16 @@ impl RecentEntries {
         let until = log.last().map_or(0, |last| last.index + 1);
         let (first_kept, _) = log.durable_range();
         let first = until.saturating_sub(count.min(MAX_RECENT_ENTRIES)).max(first_kept);
-        let mut entries = self.known(first, truncations);
-        let end = |entries: &BTreeMap<u64, EntrySummary>| {
+        let mut entries = self.cached(first, truncations);
+        let end_index = |entries: &BTreeMap<u64, EntrySummary>| {
             let last = entries.last_key_value();
             last.map_or(first, |(at, _)| at + 1)
         };
         // After a longer pause between requests, the cache has a gap.
-        if entries.len() as u64 != end(&entries) - first {
+        if entries.len() as u64 != end_index(&entries) - first {
             entries.clear();
         }
-        let mut next = end(&entries);
+        let mut next = end_index(&entries);
         while next < until {
             // Read in chunks: entries may be large, while their summaries are small.
             let read = log.limited_get_log_entries(next, until).await?;
@@ -72,12 +72,12 @@ impl RecentEntries {
                 break;
             }
             next += read.len() as u64;
-            let seen = read.iter().map(EntrySummary::of);
-            entries.extend(seen.map(|entry| (entry.index, entry)));
+            let summaries = read.iter().map(EntrySummary::of);
+            entries.extend(summaries.map(|entry| (entry.index, entry)));
         }
         // If the log was truncated meanwhile, the next request reads the entries again.
         if log.truncations() == truncations {
-            self.keep(&entries, truncations);
+            self.store(&entries, truncations);
         }
         entries.retain(|at, _| (first..until).contains(at));
         Ok(entries.into_values().collect())
@@ -99,18 +99,18 @@ mod tests {
 
     #[test]
     fn log_entry_summaries_are_cached_until_the_log_is_truncated() {
-        let seen = RecentEntries::default();
-        seen.keep(&entries(1..5, 1), 0);
-        assert_eq!(seen.known(3, 0), entries(3..5, 1));
-        assert_eq!(seen.known(3, 1), BTreeMap::new());
-        seen.keep(&entries(4..6, 2), 1);
-        assert_eq!(seen.known(0, 1), entries(4..6, 2), "the old ones are gone");
+        let cache = RecentEntries::default();
+        cache.store(&entries(1..5, 1), 0);
+        assert_eq!(cache.cached(3, 0), entries(3..5, 1));
+        assert_eq!(cache.cached(3, 1), BTreeMap::new());
+        cache.store(&entries(4..6, 2), 1);
+        assert_eq!(cache.cached(0, 1), entries(4..6, 2), "the old ones are gone");
     }
 
     #[test]
     fn only_the_latest_log_entry_summaries_are_cached() {
-        let seen = RecentEntries::default();
-        seen.keep(&entries(0..MAX_RECENT_ENTRIES + 7, 1), 0);
-        assert_eq!(seen.known(0, 0), entries(7..MAX_RECENT_ENTRIES + 7, 1));
+        let cache = RecentEntries::default();
+        cache.store(&entries(0..MAX_RECENT_ENTRIES + 7, 1), 0);
+        assert_eq!(cache.cached(0, 0), entries(7..MAX_RECENT_ENTRIES + 7, 1));
     }
 }

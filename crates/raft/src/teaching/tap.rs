@@ -1,4 +1,5 @@
-//! Finds Raft's messages in the bytes of an unencrypted connection, so that the simulator can hold them back one by one.
+//! Finds Raft's messages in the bytes of an unencrypted connection, so that the simulator can hold them back one by
+//! one.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -109,12 +110,12 @@ impl Tap {
             if let FrameContent::Open(service, _) = content {
                 self.services.insert(rpc_id, (service, false));
             }
-            let known = self.services.get(&rpc_id).copied();
-            let is_stream = matches!(known, Some((Service::Append | Service::Snapshot, _)))
+            let rpc = self.services.get(&rpc_id).copied();
+            let is_stream = matches!(rpc, Some((Service::Append | Service::Snapshot, _)))
                 && !matches!(content, FrameContent::Ping | FrameContent::Pong);
             frames.push(TappedFrame {
                 bytes,
-                message: message_in(&content, known),
+                message: message_in(&content, rpc),
                 stream: is_stream.then_some(rpc_id),
                 cancels: matches!(content, FrameContent::Reset(_)),
             });
@@ -123,8 +124,8 @@ impl Tap {
     }
 }
 
-fn message_in(content: &FrameContent, known: Option<(Service, bool)>) -> Option<RaftMessage> {
-    Some(match (content, known) {
+fn message_in(content: &FrameContent, rpc: Option<(Service, bool)>) -> Option<RaftMessage> {
+    Some(match (content, rpc) {
         (FrameContent::Call(service @ (Service::PreVote | Service::Vote), ..), _) => {
             RaftMessage::VoteRequest { is_pre_vote: *service == Service::PreVote }
         }

@@ -5,8 +5,8 @@
 //! Such a node is accepted. Only a cluster that was restored from a backup file refuses it, because the node may belong
 //! to the original cluster.
 //!
-//! An empty node can be connected to a restored cluster and to its original. Before it follows a leader, it therefore takes
-//! the id of that leader, which ends its connections to the other cluster.
+//! An empty node can be connected to a restored cluster and to its original. Before it follows a leader, it therefore
+//! takes the id of that leader, which ends its connections to the other cluster.
 
 use std::collections::BTreeMap;
 
@@ -32,25 +32,25 @@ pub(crate) fn is_restored(cluster_id: ClusterId) -> bool {
 
 /// The cluster id that is sent to peers. Clones share it.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct OwnClusterId(watch::Sender<Known>);
+pub(crate) struct OwnClusterId(watch::Sender<IdState>);
 
 #[derive(Debug, Default)]
-struct Known {
+struct IdState {
     cluster_id: Option<ClusterId>,
     /// Whether this process bootstrapped the cluster.
-    is_mine: bool,
+    is_bootstrapped_here: bool,
     /// Whether this node has no data from which it could know its cluster.
     is_empty: bool,
     /// The id with which each peer has last answered a call of this node.
-    of_peers: BTreeMap<NodeId, Option<ClusterId>>,
+    peer_cluster_ids: BTreeMap<NodeId, Option<ClusterId>>,
 }
 
-impl Known {
-    fn differs_from(&self, theirs: &Greeting) -> bool {
-        match (self.cluster_id, theirs.cluster_id) {
-            (Some(ours), Some(theirs)) => ours != theirs,
-            (Some(ours), None) => is_restored(ours) && !theirs.is_empty,
-            (None, Some(theirs)) => is_restored(theirs) && !self.is_empty,
+impl IdState {
+    fn differs_from(&self, peer: &Greeting) -> bool {
+        match (self.cluster_id, peer.cluster_id) {
+            (Some(own_id), Some(peer_id)) => own_id != peer_id,
+            (Some(own_id), None) => is_restored(own_id) && !peer.is_empty,
+            (None, Some(peer_id)) => is_restored(peer_id) && !self.is_empty,
             (None, None) => false,
         }
     }
@@ -62,14 +62,14 @@ impl OwnClusterId {
         self.0.borrow().cluster_id
     }
 
-    pub(crate) fn is_mine(&self) -> bool {
-        self.0.borrow().is_mine
+    pub(crate) fn is_bootstrapped_here(&self) -> bool {
+        self.0.borrow().is_bootstrapped_here
     }
 
-    fn replace(&self, cluster_id: Option<ClusterId>, is_mine: bool, is_empty: bool) {
+    fn replace(&self, cluster_id: Option<ClusterId>, is_bootstrapped_here: bool, is_empty: bool) {
         self.0.send_modify(|it| {
             it.cluster_id = cluster_id;
-            it.is_mine = is_mine;
+            it.is_bootstrapped_here = is_bootstrapped_here;
             it.is_empty = is_empty;
         });
     }
@@ -95,7 +95,7 @@ impl OwnClusterId {
     pub(crate) fn note_answer(&self, answer: &Greeting) {
         // Subscribers are not notified, because `differs_from` does not depend on this field.
         self.0.send_if_modified(|it| {
-            it.of_peers.insert(answer.from, answer.cluster_id);
+            it.peer_cluster_ids.insert(answer.from, answer.cluster_id);
             false
         });
     }
@@ -103,8 +103,8 @@ impl OwnClusterId {
     /// If this node is empty, adopts the cluster id of the `peer` from which it is about to get its data.
     pub(crate) fn adopt(&self, peer: NodeId) {
         if self.0.borrow().is_empty {
-            let theirs = self.0.borrow().of_peers.get(&peer).copied();
-            self.set(theirs.flatten());
+            let peer_id = self.0.borrow().peer_cluster_ids.get(&peer).copied();
+            self.set(peer_id.flatten());
         }
     }
 
@@ -116,14 +116,14 @@ impl OwnClusterId {
     }
 
     /// Whether a peer belongs to another cluster, or one of the two is restored and the other may be its original.
-    pub(crate) fn differs_from(&self, theirs: &Greeting) -> bool {
-        self.0.borrow().differs_from(theirs)
+    pub(crate) fn differs_from(&self, peer: &Greeting) -> bool {
+        self.0.borrow().differs_from(peer)
     }
 
     /// Resolves when [`differs_from`](Self::differs_from) becomes true for this peer.
-    pub(crate) async fn until_differs_from(&self, theirs: &Greeting) {
+    pub(crate) async fn until_differs_from(&self, peer: &Greeting) {
         // The sender lives as long as `self`.
-        let _ = self.0.subscribe().wait_for(|it| it.differs_from(theirs)).await;
+        let _ = self.0.subscribe().wait_for(|it| it.differs_from(peer)).await;
     }
 
     /// Whether this node is empty, and the caller belongs to a restored cluster. The result is `false` if this node has
@@ -132,7 +132,7 @@ impl OwnClusterId {
         let known = self.0.borrow();
         known.is_empty
             && caller.cluster_id.is_some_and(is_restored)
-            && known.of_peers.get(&caller.from) != Some(&caller.cluster_id)
+            && known.peer_cluster_ids.get(&caller.from) != Some(&caller.cluster_id)
     }
 }
 
@@ -142,11 +142,11 @@ mod tests {
 
     #[test]
     fn only_a_restored_cluster_refuses_a_node_that_has_data_and_no_id() {
-        let refuses = |ours, theirs: &OwnClusterId| {
+        let refuses = |ours, peer: &OwnClusterId| {
             let own = OwnClusterId::default();
             let mut greeting = Greeting::new("name", 2, 1);
             own.set(Some(ours));
-            theirs.add_to(&mut greeting);
+            peer.add_to(&mut greeting);
             own.differs_from(&Greeting::decode(&greeting.encode()).unwrap())
         };
         let restored = for_restored(7);

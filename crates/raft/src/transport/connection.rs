@@ -33,7 +33,7 @@ pub(crate) const PING_INTERVAL: Duration = Duration::from_millis(500);
 /// nothing else would end it.
 pub(crate) const SILENCE_LIMIT: Duration = Duration::from_secs(3);
 /// Frames are collected up to about this size before they are written.
-const WRITE_BYTES: usize = 256 << 10;
+const WRITE_BATCH_BYTES: usize = 256 << 10;
 
 /// Opens connections for one RPC client, one after the other, and serves them.
 pub(crate) struct Connector<N> {
@@ -52,18 +52,18 @@ pub(crate) struct Connector<N> {
 impl<N: Network> Connector<N> {
     /// Runs until the client is dropped.
     pub(crate) async fn run(self, mut waiting: mpsc::Receiver<Frame>) {
-        while let Some(first) = waiting.recv().await {
+        while let Some(first_frame) = waiting.recv().await {
             // Only a new RPC or a ping justifies a new connection: the other RPCs have ended with the previous one.
-            let is_new = matches!(first.content, FrameContent::Open(..) | FrameContent::Call(..))
-                && self.pending.locked().contains_key(&first.rpc_id);
-            if !is_new && !matches!(first.content, FrameContent::Ping | FrameContent::PaddedPing(_)) {
+            let is_new = matches!(first_frame.content, FrameContent::Open(..) | FrameContent::Call(..))
+                && self.pending.locked().contains_key(&first_frame.rpc_id);
+            if !is_new && !matches!(first_frame.content, FrameContent::Ping | FrameContent::PaddedPing(_)) {
                 continue;
             }
             let peer = self.peer_addresses.borrow().clone();
             let connected = self.dialer.connect(peer.addresses()).await;
             self.reach.dialed(connected.as_ref().err());
             let result = match connected {
-                Ok(stream) => self.serve(stream, first, &mut waiting).await,
+                Ok(stream) => self.serve(stream, first_frame, &mut waiting).await,
                 Err(error) => Err(error),
             };
             if let Err(error) = result.map_err(explained) {
@@ -82,31 +82,31 @@ impl<N: Network> Connector<N> {
     async fn serve(
         &self,
         stream: Box<dyn PeerStream>,
-        first: Frame,
+        first_frame: Frame,
         waiting: &mut mpsc::Receiver<Frame>,
     ) -> io::Result<()> {
         let (reader, writer) = tokio::io::split(stream);
         self.reach.unanswered.heard();
-        let answer = SetOnce::new();
+        let peer_greeting = SetOnce::new();
         let served = async {
             tokio::select! {
-                result = self.read(BufReader::with_capacity(FRAME_BUFFER_BYTES, reader), &answer) => result,
-                result = self.write(writer, first, waiting, &answer) => result,
+                result = self.read(BufReader::with_capacity(FRAME_BUFFER_BYTES, reader), &peer_greeting) => result,
+                result = self.write(writer, first_frame, waiting, &peer_greeting) => result,
             }
         };
-        let differs = async {
-            self.cluster_id.until_differs_from(answer.wait().await).await;
+        let cluster_mismatch = async {
+            self.cluster_id.until_differs_from(peer_greeting.wait().await).await;
         };
         let ended = tokio::select! {
             biased;
-            () = differs => Err(io::Error::other(GreetingError::OtherCluster { from: self.reach.node })),
+            () = cluster_mismatch => Err(io::Error::other(GreetingError::OtherCluster { from: self.reach.node })),
             result = served => result,
         };
         self.reach.closed();
         ended
     }
 
-    async fn read(&self, mut reader: impl AsyncRead + Unpin, accepted: &SetOnce<Greeting>) -> io::Result<()> {
+    async fn read(&self, mut reader: impl AsyncRead + Unpin, peer_greeting: &SetOnce<Greeting>) -> io::Result<()> {
         loop {
             let frame = Frame::read_with_progress(&mut reader, || self.reach.unanswered.heard()).await?;
             self.reach.unanswered.heard();
@@ -136,7 +136,7 @@ impl<N: Network> Connector<N> {
                     self.cluster_id.note_answer(&greeting);
                     self.reach.begin_granting(greeting.connection);
                     // A peer greets once.
-                    let _ = accepted.set(greeting.clone());
+                    let _ = peer_greeting.set(greeting.clone());
                     self.disk_times.compare(greeting.from, greeting.heard);
                     if let Some(known_at) = greeting.known_at {
                         self.peer_report.send_if_modified(|peer_report| peer_report.known_at(known_at));
@@ -151,9 +151,9 @@ impl<N: Network> Connector<N> {
     async fn write(
         &self,
         mut writer: impl AsyncWrite + Unpin,
-        first: Frame,
+        first_frame: Frame,
         waiting: &mut mpsc::Receiver<Frame>,
-        answer: &SetOnce<Greeting>,
+        peer_greeting: &SetOnce<Greeting>,
     ) -> io::Result<()> {
         let unanswered = &self.reach.unanswered;
         let mut outgoing = WriteBuffer::default();
@@ -169,10 +169,10 @@ impl<N: Network> Connector<N> {
         if self.dialer.is_for_requests {
             // Requests wait for the peer's greeting, because their grants cannot be dated before it.
             write_out(&mut writer, &mut outgoing).await?;
-            timeout(SILENCE_LIMIT, answer.wait()).await?;
-            self.add(&first, &mut outgoing);
+            timeout(SILENCE_LIMIT, peer_greeting.wait()).await?;
+            self.add(&first_frame, &mut outgoing);
         } else {
-            first.write_to(&mut outgoing);
+            first_frame.write_to(&mut outgoing);
         }
         let mut pings = self.ticks.every(PING_INTERVAL);
         loop {
@@ -225,13 +225,13 @@ impl<N: Network> Connector<N> {
 
     /// Adds waiting frames to the next write until it is full.
     fn add_waiting(&self, waiting: &mut mpsc::Receiver<Frame>, outgoing: &mut WriteBuffer) -> Added {
-        let mut found = Added::Nothing;
-        while outgoing.remaining() < WRITE_BYTES {
+        let mut added = Added::Nothing;
+        while outgoing.remaining() < WRITE_BATCH_BYTES {
             let Ok(frame) = waiting.try_recv() else {
-                return found;
+                return added;
             };
             self.add(&frame, outgoing);
-            found = Added::Some;
+            added = Added::Some;
         }
         Added::Full
     }

@@ -30,19 +30,19 @@ pub(crate) struct Dialer<N> {
 impl<N: Network> Dialer<N> {
     /// Connects to the first address that works.
     pub(crate) async fn connect(&self, addresses: impl Iterator<Item = &Address>) -> io::Result<Box<dyn PeerStream>> {
-        let mut refused = io::ErrorKind::NotFound.into();
+        let mut last_error = io::ErrorKind::NotFound.into();
         for address in addresses {
             match self.connect_to(address).await {
                 Ok(stream) => return Ok(stream),
-                Err(error) => refused = error,
+                Err(error) => last_error = error,
             }
         }
-        Err(refused)
+        Err(last_error)
     }
 
     /// Connects with the first mode that the peer accepts.
     async fn connect_to(&self, address: &Address) -> io::Result<Box<dyn PeerStream>> {
-        let mut refused = io::ErrorKind::NotFound.into();
+        let mut last_error = io::ErrorKind::NotFound.into();
         for mode in &self.modes {
             let stream = if self.is_for_requests && !is_injected(Bug::LateRequestExecuted) {
                 timeout(CONNECT_TIMEOUT, self.network.connect_abortive(address)).await??
@@ -51,10 +51,10 @@ impl<N: Network> Dialer<N> {
             };
             match timeout(HANDSHAKE_TIMEOUT, mode.begin(stream)).await? {
                 Ok(stream) => return Ok(stream),
-                Err(error) => refused = error,
+                Err(error) => last_error = error,
             }
         }
-        Err(refused)
+        Err(last_error)
     }
 
     /// Sends a greeting, and returns the answer.

@@ -28,7 +28,7 @@ pub struct DuplicateNode {
 const REPLY_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Returns the [`Incarnation`] of the process that runs with this node's id at an address, if one answers in time.
-pub(crate) async fn at<N: Network>(network: N, me: NodeIdentity, address: Address) -> Option<Incarnation> {
+pub(crate) async fn incarnation_at<N: Network>(network: N, me: NodeIdentity, address: Address) -> Option<Incarnation> {
     let modes = me.security.modes_for(me.node).ok()?;
     let dialer = Dialer { network, modes, is_for_requests: false };
     let mut greeting = Greeting::new(&me.cluster, me.node, me.node);

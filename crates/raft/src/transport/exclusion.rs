@@ -1,5 +1,5 @@
-//! Reasons why this process must not be part of the cluster, as reported by its peers. The node stops when one is
-//! confirmed.
+//! Reasons why this process must not be part of the cluster, as reported by its peers. The node stops when such a
+//! reason is confirmed.
 
 use zonemq_world::Address;
 
@@ -33,10 +33,10 @@ pub enum ExclusionReason {
 impl PeerReport {
     /// Records the address at which a peer knows this node. Returns whether that is new.
     pub(crate) fn known_at(&mut self, at: Address) -> bool {
-        let now = PeerReport::KnownAt(at);
-        let is_new = matches!(self, PeerReport::Nothing | PeerReport::KnownAt(_)) && *self != now;
+        let report = PeerReport::KnownAt(at);
+        let is_new = matches!(self, PeerReport::Nothing | PeerReport::KnownAt(_)) && *self != report;
         if is_new {
-            *self = now;
+            *self = report;
         }
         is_new
     }

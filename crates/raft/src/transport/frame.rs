@@ -6,8 +6,8 @@
 //! of their own (a [`TrafficClass`]), so that a large append or a snapshot never delays them.
 //!
 //! A frame is its length (4 bytes), its kind (1), an RPC id (8) and a body. The body of a call or of a stream's opening
-//! begins with the service (1) and the group (4). Numbers are big-endian, and the length does not count itself: a ping
-//! has 9.
+//! begins with the service (1) and the group (4). Numbers are big-endian, and the length does not count itself: the
+//! length of a ping is 9.
 
 use std::io;
 use std::slice;
@@ -91,7 +91,7 @@ services! {
     Forward = 7 on Request,
     /// Message bodies that are damaged on the client's side.
     Contents = 8 on Snapshot,
-    /// The latest snapshot, for a node whose own one is damaged.
+    /// The latest snapshot, for a node whose own snapshot is damaged.
     FetchSnapshot = 9 on Snapshot,
     /// The last entry that the client has acknowledged. The reports of disk times use this service too.
     Acknowledged = 10 on Control,
@@ -149,8 +149,8 @@ pub(crate) enum FrameContent {
     Pong,
     /// A ping with padding, which takes longer on a narrow link. The receiver reads a [`FrameContent::Ping`].
     PaddedPing(Bytes),
-    /// The [grant](zonemq_requests::Grant) for the next calls, with the milliseconds for which it is valid. The id of the
-    /// frame is the grant's time on the server's clock. Sent only to a server whose greeting has numbered the
+    /// The [grant](zonemq_requests::Grant) for the next calls, with the milliseconds for which it is valid. The id of
+    /// the frame is the grant's time on the server's clock. Sent only to a server whose greeting has numbered the
     /// connection.
     Grant(u32),
     /// The id of the frame is a reading of the server's clock. Only for a client that has sent a grant.

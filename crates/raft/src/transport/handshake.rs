@@ -32,7 +32,7 @@ const TO: u16 = 3;
 /// No value: the addressee was removed from the cluster.
 const REMOVED: u16 = 4;
 /// The address of the sender, as `host:port`.
-const AT: u16 = 5;
+const SENDER_ADDRESS: u16 = 5;
 /// The [`Incarnation`] of the sender's process. Only in answers.
 const INCARNATION: u16 = 6;
 /// The address at which the addressee is known, if it differs from the one that it announces.
@@ -40,7 +40,7 @@ const KNOWN_AT: u16 = 7;
 /// The id of the cluster that the sender's data belongs to.
 const CLUSTER_ID: u16 = 8;
 /// The latest [`DiskTime`] that the sender has received from the addressee.
-const HEARD: u16 = 9;
+const LAST_DISK_TIME: u16 = 9;
 /// No value: the sender has no data from which it could know its cluster.
 const EMPTY: u16 = 10;
 /// The server's number for this connection, by which it asks for renewals of [leases](crate::lease). Only in answers.
@@ -166,7 +166,7 @@ impl Greeting {
                 fields.put_u32(0);
             }
         }
-        for (tag, address) in [(AT, &self.at), (KNOWN_AT, &self.known_at)] {
+        for (tag, address) in [(SENDER_ADDRESS, &self.at), (KNOWN_AT, &self.known_at)] {
             let Some(address) = address else { continue };
             let address = address.to_string();
             fields.put_u16(tag);
@@ -183,7 +183,7 @@ impl Greeting {
             fields.put_u32(16);
             fields.put_u128(cluster_id);
         }
-        for (tag, number) in [(HEARD, self.heard), (CONNECTION, self.connection)] {
+        for (tag, number) in [(LAST_DISK_TIME, self.heard), (CONNECTION, self.connection)] {
             let Some(number) = number else { continue };
             fields.put_u16(tag);
             fields.put_u32(8);
@@ -230,11 +230,11 @@ impl Greeting {
                 TO => to = value.try_into().ok().map(NodeId::from_be_bytes),
                 REMOVED => status = MemberStatus::Removed,
                 EMPTY => is_empty = true,
-                AT => at = address(value),
+                SENDER_ADDRESS => at = address(value),
                 KNOWN_AT => known_at = address(value),
                 INCARNATION => incarnation = value.try_into().ok().map(u64::from_be_bytes),
                 CLUSTER_ID => cluster_id = value.try_into().ok().map(ClusterId::from_be_bytes),
-                HEARD => heard = value.try_into().ok().map(DiskTime::from_be_bytes),
+                LAST_DISK_TIME => heard = value.try_into().ok().map(DiskTime::from_be_bytes),
                 CONNECTION => connection = value.try_into().ok().map(u64::from_be_bytes),
                 _ => {}
             }

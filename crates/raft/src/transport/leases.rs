@@ -2,8 +2,8 @@
 //!
 //! This node sends readings of its clock on the connection, and the caller uses them to timestamp its calls. So a call
 //! that arrives promptly needs no extra round trip. For calls that are late or run long, this node asks whether the
-//! caller is still waiting. It asks on the connection for heartbeats, because on a narrow link the answer would go
-//! stale behind large requests.
+//! caller is still waiting. This node asks on the connection for heartbeats, because on a narrow link the answer would
+//! go stale behind large requests.
 //!
 //! A *grant* says that the caller was still waiting at a certain time. That time is on this node's clock, and derived
 //! from a reading that has already travelled to the caller, so a delay can only make a grant look older, never newer.
@@ -95,26 +95,26 @@ impl Leases {
         &self,
         ask: impl Fn(RenewalRequest) -> F,
     ) -> ! {
-        let mut extra = Duration::ZERO;
+        let mut extra_pause = Duration::ZERO;
         loop {
             while self.state.lock().calls.is_empty() {
                 self.has_calls.notified().await;
             }
-            sleep(RENEWAL_PAUSE + extra).await;
+            sleep(RENEWAL_PAUSE + extra_pause).await;
             let (ids, leases) = self.due_for_renewal();
-            extra = PAUSE_PER_CALL.saturating_mul(ids.len().try_into().unwrap_or(u32::MAX)).min(MAX_EXTRA_PAUSE);
-            let asked = self.clock.elapsed();
+            extra_pause = PAUSE_PER_CALL.saturating_mul(ids.len().try_into().unwrap_or(u32::MAX)).min(MAX_EXTRA_PAUSE);
+            let requested_at = self.clock.elapsed();
             let began = Instant::now();
             if !ids.is_empty()
                 && let Ok(Some(grants)) = timeout(Lease::LIMIT, ask((self.connection, ids))).await
             {
-                let round_trip = began.elapsed() + extra / 2;
+                let round_trip = began.elapsed() + extra_pause / 2;
                 self.state.lock().round_trip = round_trip;
                 for (lease, grant) in leases.iter().zip(grants) {
-                    if let Some((age, valid)) = grant
-                        && let Some(at) = asked.checked_sub(Duration::from_millis(age))
+                    if let Some((age, valid_millis)) = grant
+                        && let Some(at) = requested_at.checked_sub(Duration::from_millis(age))
                     {
-                        lease.renew(Grant { at, valid_for: Duration::from_millis(valid) }.across(round_trip));
+                        lease.renew(Grant { at, valid_for: Duration::from_millis(valid_millis) }.across(round_trip));
                     }
                 }
             }

@@ -19,7 +19,7 @@ use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncWrite, BufReader};
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 use zonemq_keys::ClusterKey;
 
-use self::raw_keys::{Expected, OwnKeys, cryptography, public_keys};
+use self::raw_keys::{AcceptedKeys, OwnKeys, cryptography, public_keys};
 use crate::types::NodeId;
 
 /// The first byte of a TLS connection. No frame starts with it, because it would be too long.
@@ -58,12 +58,12 @@ pub(crate) enum SecurityError {
         "a node without a cluster key tried to connect, and this node has one: start that node with the same \
          --cluster-key"
     )]
-    NoKeyThere,
+    PeerHasNoKey,
     #[error(
         "a node with a cluster key tried to connect, and this node has none: start this node with the same \
          --cluster-key"
     )]
-    NoKeyHere,
+    NodeHasNoKey,
     #[error(
         "a node tried to connect that has another cluster key or is not a member: give all nodes the same \
          --cluster-key"
@@ -73,7 +73,7 @@ pub(crate) enum SecurityError {
         "the peer has another cluster key, or does not know this node as a member: give all nodes the same \
          --cluster-key"
     )]
-    OtherKeyThere,
+    PeerHasOtherKey,
     #[error("a node tried to connect that expects another node at this address: its member list or DNS is out of date")]
     OtherNodeExpected,
 }
@@ -85,7 +85,7 @@ pub(crate) fn explained(error: io::Error) -> io::Error {
         Some(rustls::Error::InvalidCertificate(CertificateError::Other(OtherError(reason)))) => {
             io::Error::other(reason.clone())
         }
-        Some(_) => io::Error::other(SecurityError::OtherKeyThere),
+        Some(_) => io::Error::other(SecurityError::PeerHasOtherKey),
         None => error,
     }
 }
@@ -108,10 +108,10 @@ struct Keys {
     cluster: Vec<ClusterKey>,
     own: Arc<OwnKeys>,
     /// `None` if this node has no cluster key.
-    accepting: Option<Arc<ServerConfig>>,
+    server_config: Option<Arc<ServerConfig>>,
     /// The public keys of the known members.
-    members: Expected,
-    takes_plain: bool,
+    members: AcceptedKeys,
+    accepts_plaintext: bool,
     /// Removed nodes. They are still accepted, so that they can learn of their removal.
     removed: RwLock<BTreeSet<NodeId>>,
 }
@@ -137,23 +137,23 @@ impl LinkSecurity {
                 LinkKey::None => None,
             })
             .collect();
-        let takes_plain = cluster.len() < keys.len();
+        let accepts_plaintext = cluster.len() < keys.len();
         let provider = Arc::new(cryptography());
         let own = Arc::new(OwnKeys::new(&provider, &cluster, me)?);
-        let known = Expected::default();
-        let accepting = if cluster.is_empty() {
+        let member_keys = AcceptedKeys::default();
+        let server_config = if cluster.is_empty() {
             None
         } else {
-            let config = raw_keys::server(&provider, &own, known.clone())?;
+            let config = raw_keys::server(&provider, &own, member_keys.clone())?;
             Some(Arc::new(config))
         };
         Ok(LinkSecurity(Arc::new(Keys {
             provider,
             cluster,
             own,
-            accepting,
-            members: known,
-            takes_plain,
+            server_config,
+            members: member_keys,
+            accepts_plaintext,
             removed: RwLock::default(),
         })))
     }
@@ -161,7 +161,7 @@ impl LinkSecurity {
     /// Accepts connections from the node `member`, which is or was a member, and from nodes with slightly higher ids.
     pub(crate) fn admit(&self, member: NodeId) -> Result<(), LinkKeyError> {
         for node in member..=member.saturating_add(LATER_IDS) {
-            if !self.0.members.include(node) {
+            if !self.0.members.contains_node(node) {
                 self.0.members.extend(public_keys(&self.0.cluster, node)?);
             }
         }
@@ -173,13 +173,13 @@ impl LinkSecurity {
         let keys = &self.0;
         let mut modes = Vec::new();
         if !keys.cluster.is_empty() {
-            let theirs = Expected::from(public_keys(&keys.cluster, peer)?);
+            let peer_keys = AcceptedKeys::from(public_keys(&keys.cluster, peer)?);
             modes.push(LinkMode::Tls {
-                config: Arc::new(raw_keys::client(&keys.provider, &keys.own, theirs, keys.members.clone())?),
+                config: Arc::new(raw_keys::client(&keys.provider, &keys.own, peer_keys, keys.members.clone())?),
                 name: keys.own.server_name()?,
             });
         }
-        if keys.takes_plain {
+        if keys.accepts_plaintext {
             modes.push(LinkMode::Plain);
         }
         Ok(modes)
@@ -204,13 +204,13 @@ impl LinkSecurity {
         let mut stream = BufReader::with_capacity(READ_BYTES, stream);
         let first = stream.fill_buf().await?.first().copied();
         let is_tls = first.ok_or(io::ErrorKind::UnexpectedEof)? == TLS_HANDSHAKE;
-        let config = match (&self.0.accepting, is_tls) {
+        let config = match (&self.0.server_config, is_tls) {
             (Some(config), true) => config.clone(),
-            (None, true) => return Err(io::Error::other(SecurityError::NoKeyHere)),
-            (_, false) if self.0.takes_plain => {
+            (None, true) => return Err(io::Error::other(SecurityError::NodeHasNoKey)),
+            (_, false) if self.0.accepts_plaintext => {
                 return Ok((Box::new(stream), VerifiedIdentity::Nothing));
             }
-            (_, false) => return Err(io::Error::other(SecurityError::NoKeyThere)),
+            (_, false) => return Err(io::Error::other(SecurityError::PeerHasNoKey)),
         };
         let stream = TlsAcceptor::from(config).accept(stream).await;
         let stream = stream.map_err(|error| match tls_error(&error) {

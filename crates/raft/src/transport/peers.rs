@@ -42,7 +42,7 @@ pub struct Peers {
     pub(crate) me: NodeIdentity,
     known: Arc<RwLock<BTreeMap<NodeId, Peer>>>,
     start_client: Arc<StartClient>,
-    runs_at: Arc<RunsAt>,
+    probe_address: Arc<ProbeAddress>,
     peer_report: watch::Sender<PeerReport>,
 }
 
@@ -51,7 +51,7 @@ type StartClient =
     dyn Fn(NodeId, TrafficClass, watch::Receiver<PeerAddresses>) -> Result<RpcClient, LinkKeyError> + Send + Sync;
 
 /// Returns the process that runs with this node's id at an address.
-type RunsAt = dyn Fn(Address) -> BoxFuture<'static, Option<Incarnation>> + Send + Sync;
+type ProbeAddress = dyn Fn(Address) -> BoxFuture<'static, Option<Incarnation>> + Send + Sync;
 
 /// Another node.
 #[derive(Debug)]
@@ -63,8 +63,8 @@ struct Peer {
 }
 
 impl Peer {
-    /// Whether the node is known only because it has called.
-    fn has_only_called(&self) -> bool {
+    /// Whether the peer is known only because it has connected to this node.
+    fn is_only_caller(&self) -> bool {
         self.addresses.borrow().known.is_empty()
     }
 }
@@ -82,7 +82,8 @@ impl Peers {
         let me = NodeIdentity { incarnation: Some(Incarnation(world.random().next_u64())), ..me.clone() };
         let network = world.network().clone();
         let identity = me.clone();
-        let runs_at = move |address| duplicate_node::at(network.clone(), identity.clone(), address).boxed();
+        let probe_address =
+            move |address| duplicate_node::incarnation_at(network.clone(), identity.clone(), address).boxed();
         let network = world.network().clone();
         let identity = me.clone();
         let reports = peer_report.clone();
@@ -93,7 +94,7 @@ impl Peers {
             me,
             known: Arc::default(),
             start_client: Arc::new(start_client),
-            runs_at: Arc::new(runs_at),
+            probe_address: Arc::new(probe_address),
             peer_report,
         }
     }
@@ -110,10 +111,10 @@ impl Peers {
         }
         let mut known = self.known.write();
         if let Some(peer) = known.get(&node) {
-            peer.addresses.send_modify(|now| now.known = addresses);
+            peer.addresses.send_modify(|current| current.known = addresses);
             return Ok(());
         }
-        known.insert(node, self.begin(node, addresses, None)?);
+        known.insert(node, self.new_peer(node, addresses, None)?);
         Ok(())
     }
 
@@ -123,29 +124,29 @@ impl Peers {
         let heard = Some(at.clone());
         let mut known = self.known.write();
         if let Some(peer) = known.get(&node) {
-            peer.addresses.send_modify(|now| now.heard = heard);
+            peer.addresses.send_modify(|current| current.heard = heard);
             let known_addresses = &peer.addresses.borrow().known;
             return Ok(known_addresses.first().filter(|_| !known_addresses.contains(at)).cloned());
         }
-        if known.values().filter(|peer| peer.has_only_called()).count() < MAX_CALLERS {
-            known.insert(node, self.begin(node, Vec::new(), heard)?);
+        if known.values().filter(|peer| peer.is_only_caller()).count() < MAX_CALLERS {
+            known.insert(node, self.new_peer(node, Vec::new(), heard)?);
         }
         Ok(None)
     }
 
     /// Creates the RPC clients for a new peer.
-    fn begin(&self, node: NodeId, known: Vec<Address>, heard: Option<Address>) -> Result<Peer, LinkKeyError> {
+    fn new_peer(&self, node: NodeId, known: Vec<Address>, heard: Option<Address>) -> Result<Peer, LinkKeyError> {
         self.me.security.admit(node)?;
-        let (addresses, peer_report) = watch::channel(PeerAddresses { known, heard });
+        let (addresses, address_updates) = watch::channel(PeerAddresses { known, heard });
         let clients = TrafficClass::ALL.into_iter().map(|class| {
-            let client = (self.start_client)(node, class, peer_report.clone())?;
+            let client = (self.start_client)(node, class, address_updates.clone())?;
             Ok((class, Arc::new(client)))
         });
         let clients = clients.collect::<Result<_, LinkKeyError>>()?;
         Ok(Peer { addresses, clients, paused: watch::Sender::default() })
     }
 
-    /// Records that `node` was removed from the cluster. If it calls, it is told so.
+    /// Records that `node` was removed from the cluster. If that node connects, it is told about its removal.
     pub fn forget(&self, node: NodeId) -> Result<(), LinkKeyError> {
         if self.me.security.was_removed(node) {
             return Ok(());
@@ -168,8 +169,8 @@ impl Peers {
     /// refused: a node of another cluster with the same key may use a wrong address.
     pub(crate) fn note_other_cluster(&self, peer: NodeId) {
         let known = self.known.read();
-        let is_alone = known.values().all(Peer::has_only_called);
-        if is_alone && self.me.cluster_id.is_mine() {
+        let is_alone = known.values().all(Peer::is_only_caller);
+        if is_alone && self.me.cluster_id.is_bootstrapped_here() {
             self.peer_report.send_replace(PeerReport::BootstrappedTwice(peer));
         }
     }
@@ -205,7 +206,7 @@ impl Peers {
 
     /// Checks that no other process answers with this node's id at this address.
     pub async fn check_single_instance(&self, address: &Address) -> Result<(), DuplicateNode> {
-        let found = (self.runs_at)(address.clone()).await;
+        let found = (self.probe_address)(address.clone()).await;
         if found.is_none() || found == self.me.incarnation {
             return Ok(());
         }
@@ -216,12 +217,12 @@ impl Peers {
     pub(crate) async fn exclusion(&self) -> ExclusionReason {
         let mut peer_report = self.peer_report.subscribe();
         loop {
-            let now = peer_report.borrow_and_update().clone();
-            match now {
+            let current = peer_report.borrow_and_update().clone();
+            match current {
                 PeerReport::Nothing => {}
                 PeerReport::KnownAt(at) => {
-                    if let Err(elsewhere) = self.check_single_instance(&at).await {
-                        return ExclusionReason::DuplicateNode(elsewhere);
+                    if let Err(duplicate) = self.check_single_instance(&at).await {
+                        return ExclusionReason::DuplicateNode(duplicate);
                     }
                 }
                 PeerReport::Removed => return ExclusionReason::Removed,
@@ -282,11 +283,11 @@ impl Peers {
     /// member.
     pub async fn greet(&self, group: GroupId) {
         let nodes = self.nodes().into_iter();
-        let exchanges = nodes.filter_map(|node| self.open(node, Service::Append, group).ok());
-        let exchanges: Vec<_> = exchanges.collect();
+        let streams = nodes.filter_map(|node| self.open(node, Service::Append, group).ok());
+        let streams: Vec<_> = streams.collect();
         // The streams are kept open meanwhile, since a connection is made only for an open RPC.
         sleep(GREETING_DURATION).await;
-        drop(exchanges);
+        drop(streams);
     }
 
     /// Pauses the entries of a group to exactly these nodes.
@@ -294,7 +295,7 @@ impl Peers {
         let known = self.known.read();
         for (node, peer) in known.iter() {
             peer.paused.send_if_modified(|paused| match nodes.get(node) {
-                Some(why) => paused.insert(group, *why) != Some(*why),
+                Some(reason) => paused.insert(group, *reason) != Some(*reason),
                 None => paused.remove(&group).is_some(),
             });
         }

@@ -22,29 +22,29 @@ use crate::types::NodeId;
 #[derive(Debug, Default)]
 pub(super) struct Unanswered(Mutex<Probe>);
 
-/// The message from which the peer's silence is measured. While `is_open`, it is the first message that was sent after
-/// the peer's latest frame. Once the peer responds, `is_open` is cleared and `sent_at` stays.
+/// The message from which the peer's silence is measured. While `is_unanswered`, it is the first message that was sent
+/// after the peer's latest frame. Once the peer responds, `is_unanswered` is cleared and `sent_at` stays.
 #[derive(Debug, Default)]
 struct Probe {
     sent_at: Option<Instant>,
-    is_open: bool,
+    is_unanswered: bool,
 }
 
 impl Unanswered {
     pub(super) fn asked(&self) {
         let mut probe = self.0.lock();
-        if !std::mem::replace(&mut probe.is_open, true) {
+        if !std::mem::replace(&mut probe.is_unanswered, true) {
             probe.sent_at = Some(Instant::now());
         }
     }
 
     pub(super) fn heard(&self) {
-        self.0.lock().is_open = false;
+        self.0.lock().is_unanswered = false;
     }
 
     pub(super) fn silence(&self) -> Duration {
         let probe = self.0.lock();
-        let since = probe.sent_at.filter(|_| probe.is_open);
+        let since = probe.sent_at.filter(|_| probe.is_unanswered);
         since.map_or(Duration::ZERO, |it| it.elapsed())
     }
 }
@@ -59,21 +59,21 @@ pub(crate) struct Reachability {
     refuses_connections: AtomicBool,
     refusals: LogThrottle,
     /// Whether the peer has answered the greeting on the current connection.
-    is_met: AtomicBool,
+    is_greeted: AtomicBool,
     pub(super) unanswered: Unanswered,
     pub(crate) round_trips: RoundTrips,
     /// The state for dating [leases](crate::lease) on the latest connection. `None` if the peer's release has no
     /// leases.
-    granting: Mutex<Option<Granting>>,
+    grant_state: Mutex<Option<GrantState>>,
 }
 
 /// The client's state for sending [grants](zonemq_requests::Grant), which are dated on the peer's clock.
 #[derive(Debug)]
-struct Granting {
+struct GrantState {
     connection: u64,
     clock: RemoteClock,
     /// The last grant, which holds for all calls until the next one.
-    sent: Option<Frame>,
+    last_sent: Option<Frame>,
 }
 
 impl Reachability {
@@ -85,39 +85,42 @@ impl Reachability {
             closed_connections: AtomicU64::new(0),
             refuses_connections: AtomicBool::new(false),
             refusals: LogThrottle::default(),
-            is_met: AtomicBool::new(false),
+            is_greeted: AtomicBool::new(false),
             unanswered: Unanswered::default(),
             round_trips: RoundTrips::new(),
-            granting: Mutex::default(),
+            grant_state: Mutex::default(),
         }
     }
 
     /// The peer's number for the latest connection.
     pub(crate) fn connection(&self) -> Option<u64> {
-        self.granting.lock().as_ref().map(|it| it.connection)
+        self.grant_state.lock().as_ref().map(|it| it.connection)
     }
 
     /// Begins the grants of a connection, if the peer has given it a number.
     pub(super) fn begin_granting(&self, connection: Option<u64>) {
-        *self.granting.lock() =
-            connection.map(|connection| Granting { connection, clock: RemoteClock::new(FIRST_READING), sent: None });
+        *self.grant_state.lock() = connection.map(|connection| GrantState {
+            connection,
+            clock: RemoteClock::new(FIRST_READING),
+            last_sent: None,
+        });
     }
 
     /// Stores a reading of the peer's clock that has just arrived.
     pub(super) fn note_clock(&self, millis: u64) {
-        if let Some(granting) = &mut *self.granting.lock() {
-            granting.clock = RemoteClock::new(millis);
+        if let Some(grant_state) = &mut *self.grant_state.lock() {
+            grant_state.clock = RemoteClock::new(millis);
         }
     }
 
     pub(super) fn write_grant(&self, (age_millis, valid_millis): (u64, u64), outgoing: &mut WriteBuffer) {
-        if let Some(Granting { clock, sent, .. }) = &mut *self.granting.lock() {
+        if let Some(GrantState { clock, last_sent, .. }) = &mut *self.grant_state.lock() {
             let grant = Frame {
                 rpc_id: clock.millis().saturating_sub(age_millis),
                 content: FrameContent::Grant(valid_millis.try_into().unwrap_or(0)),
             };
-            if sent.as_ref() != Some(&grant) {
-                sent.insert(grant).write_to(outgoing);
+            if last_sent.as_ref() != Some(&grant) {
+                last_sent.insert(grant).write_to(outgoing);
             }
         }
     }
@@ -125,7 +128,7 @@ impl Reachability {
     /// Asks for a new reading of the peer's clock if the last one is stale. It sends a grant that is valid for no time,
     /// which the peer answers with a reading, and which the next call replaces.
     pub(super) fn refresh_clock(&self, outgoing: &mut WriteBuffer) {
-        let is_stale = self.granting.lock().as_ref().is_some_and(|it| it.clock.is_stale());
+        let is_stale = self.grant_state.lock().as_ref().is_some_and(|it| it.clock.is_stale());
         if is_stale {
             self.write_grant((0, 0), outgoing);
         }
@@ -134,14 +137,14 @@ impl Reachability {
     /// Whether the peer is connected, and has not been silent for `limit` since it was sent something. Any frame counts
     /// as a response, so slow replies do not matter.
     pub(crate) fn answers_within(&self, limit: Duration) -> bool {
-        self.is_met.load(Ordering::Relaxed) && self.unanswered.silence() < limit
+        self.is_greeted.load(Ordering::Relaxed) && self.unanswered.silence() < limit
     }
 
     /// Whether the peer is connected, and has responded to something that it was sent within `span`.
     pub(crate) fn has_answered_within(&self, span: Duration) -> bool {
         let probe = self.unanswered.0.lock();
         let is_recent = probe.sent_at.is_some_and(|it| it.elapsed() < span);
-        self.is_met.load(Ordering::Relaxed) && is_recent && !probe.is_open
+        self.is_greeted.load(Ordering::Relaxed) && is_recent && !probe.is_unanswered
     }
 
     /// Whether a connection has failed or could not be opened while RPCs waited, and no new one has been greeted since.
@@ -175,12 +178,12 @@ impl Reachability {
     }
 
     pub(super) fn closed(&self) {
-        self.is_met.store(false, Ordering::Relaxed);
+        self.is_greeted.store(false, Ordering::Relaxed);
         self.closed_connections.fetch_add(1, Ordering::Relaxed);
     }
 
     pub(super) fn met(&self) {
-        self.is_met.store(true, Ordering::Relaxed);
+        self.is_greeted.store(true, Ordering::Relaxed);
         if self.is_lost() && self.is_lost.swap(false, Ordering::Relaxed) && self.is_logged {
             tracing::info!(node = self.node, "the node can be reached again");
         }

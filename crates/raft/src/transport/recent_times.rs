@@ -71,13 +71,13 @@ impl RecentTimes {
 
     /// The shortest time of the current and the previous period.
     pub fn shortest(&self, now: Instant) -> Option<Duration> {
-        self.lately(now).map(|it| it.shortest).min()
+        self.latest_periods(now).map(|it| it.shortest).min()
     }
 
     /// The mean of the current and the previous period.
     pub fn mean(&self, now: Instant) -> Option<Duration> {
-        let sum: Duration = self.lately(now).map(|it| it.sum).sum();
-        sum.checked_div(self.lately(now).map(|it| it.count).sum())
+        let sum: Duration = self.latest_periods(now).map(|it| it.sum).sum();
+        sum.checked_div(self.latest_periods(now).map(|it| it.count).sum())
     }
 
     /// The range of the periods that have ended. `None` if nothing was measured in them.
@@ -93,7 +93,7 @@ impl RecentTimes {
         })
     }
 
-    fn lately(&self, now: Instant) -> impl Iterator<Item = &Period> {
+    fn latest_periods(&self, now: Instant) -> impl Iterator<Item = &Period> {
         let current = self.number_at(now);
         let periods = self.periods.iter();
         periods.filter(move |it| it.number + 1 >= current)

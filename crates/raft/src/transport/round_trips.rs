@@ -1,5 +1,5 @@
-//! The round trips to one peer. A ping carries its own time as its id, and the peer returns the id with the pong. Neither
-//! waits for Raft or for a disk.
+//! The round trips to one peer. A ping carries its own time as its id, and the peer returns the id with the pong.
+//! Neither the ping nor the pong waits for Raft or for a disk.
 
 use std::time::Duration;
 

@@ -48,7 +48,7 @@ impl WriteBuffer {
     }
 }
 
-/// Whether these bytes are not copied.
+/// Whether these bytes are large enough to be written from their own buffer instead of being copied.
 pub(crate) fn is_large(bytes: &Bytes) -> bool {
     bytes.len() >= LARGE_BYTES
 }

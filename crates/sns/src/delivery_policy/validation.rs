@@ -1,9 +1,9 @@
-//! Validates new delivery policies, so that each one can be followed as it is written. The errors are those of SNS.
+//! Validates new delivery policies, so that each policy can be followed as it is written. The errors are those of SNS.
 
 use http::HeaderValue;
 use serde_json::Value;
 
-use super::{Backoff, DeliveryPolicy, LONGEST, LONGEST_DELAY_SECONDS, MAX_RETRIES};
+use super::{Backoff, DeliveryPolicy, MAX_DELAY_SECONDS, MAX_RETRIES, MAX_TOTAL_DELAY};
 
 /// The type of a member. Each member may also be null.
 #[derive(Clone, Copy)]
@@ -72,9 +72,9 @@ fn check(value: &Value, shape: Shape, path: &str) -> Result<(), String> {
         format!("{path} type mismatch, expecting {expected}, received {received}")
     };
     let integer = || value.as_i64().ok_or_else(|| mismatch("integer"));
-    let at_most = |most: u64| match u64::try_from(integer()?) {
+    let at_most = |max: u64| match u64::try_from(integer()?) {
         Err(_) => Err(format!("{path} must be greater than or equal to 0")),
-        Ok(number) if number > most => Err(format!("{path} must be less than or equal to {most}")),
+        Ok(number) if number > max => Err(format!("{path} must be less than or equal to {max}")),
         Ok(_) => Ok(()),
     };
     let text = || value.as_str().ok_or_else(|| mismatch("string"));
@@ -96,9 +96,9 @@ fn check(value: &Value, shape: Shape, path: &str) -> Result<(), String> {
             check_schedule(value, path)
         }
         Shape::Count => at_most(MAX_RETRIES.into()),
-        Shape::Delay => at_most(LONGEST_DELAY_SECONDS),
+        Shape::Delay => at_most(MAX_DELAY_SECONDS),
         Shape::Rate if integer()? < 1 => Err(format!("{path} must be >= 1")),
-        Shape::BackoffFunction if Backoff::named(text()?).is_none() => {
+        Shape::BackoffFunction if Backoff::from_name(text()?).is_none() => {
             Err(format!("Invalid JSON member value [{path}]: the value [{}] is not a valid backoff function", text()?))
         }
         Shape::ContentType if HeaderValue::from_str(text()?).is_err() => {
@@ -109,28 +109,29 @@ fn check(value: &Value, shape: Shape, path: &str) -> Result<(), String> {
     }
 }
 
-/// Checks that the members of a retry policy fit together. A missing one is only required if its default does not fit.
+/// Checks that the members of a retry policy fit together. A missing member is only required if its default does not
+/// fit.
 fn check_schedule(retries: &Value, path: &str) -> Result<(), String> {
     let mut policy = DeliveryPolicy::default();
-    policy.take(retries, &Value::Null, &Value::Null);
-    let unless_missing = |member: &str, error: &str| {
+    policy.override_with(retries, &Value::Null, &Value::Null);
+    let error_for = |member: &str, error: &str| {
         Err(match retries[member] {
             Value::Null => format!("{path}.{member} must be specified"),
             _ => format!("{path}.{error}"),
         })
     };
-    let longest = retries["maxDelayTarget"].as_u64();
-    if longest.is_some_and(|longest| longest < policy.shortest.as_secs()) {
+    let max_delay = retries["maxDelayTarget"].as_u64();
+    if max_delay.is_some_and(|max_delay| max_delay < policy.min_delay.as_secs()) {
         let error = "maxDelayTarget must be greater than or equal to minDelayTarget";
-        return unless_missing("minDelayTarget", error);
+        return error_for("minDelayTarget", error);
     }
-    if policy.at_once + policy.at_least + policy.at_most > policy.retries {
+    if policy.no_delay_retries + policy.min_delay_retries + policy.max_delay_retries > policy.retries {
         let error = "numRetries must be greater than or equal to total of numMinDelayRetries, numNoDelayRetries and \
                      numMaxDelayRetries";
-        return unless_missing("numRetries", error);
+        return error_for("numRetries", error);
     }
     if policy.retries > 0 && policy.delay_after(policy.retries).is_none() {
-        let seconds = LONGEST.as_secs();
+        let seconds = MAX_TOTAL_DELAY.as_secs();
         return Err(format!("{path}: Total policy retry time cannot be greater than {seconds} seconds"));
     }
     Ok(())

@@ -1,8 +1,8 @@
 //! Lets concurrent requests compute the MD5 sums of their bodies together, with SIMD.
 //!
 //! A sum is needed only for the response. Sends that wait for their commit at the same time form a group, as do
-//! receives that get their messages from the same entry. The first one that is answered computes the sums of all. No
-//! request waits for another to arrive.
+//! receives that get their messages from the same entry. The first request of a group that is answered computes the
+//! sums for the whole group. No request waits for another to arrive.
 
 use std::sync::{Arc, Weak};
 
@@ -12,7 +12,7 @@ use parking_lot::Mutex;
 use super::simd::LANES;
 use super::{Md5Sum, of_bodies, of_body};
 
-/// The group that the next body joins.
+/// Holds the group of bodies that the next body joins.
 #[derive(Debug, Default)]
 pub struct SharedMd5(Mutex<Weak<Mutex<Group>>>);
 

@@ -22,7 +22,7 @@ type Word = [u32x4; VECTORS];
 /// RFC 1321's A, B, C and D.
 type State = [Word; 4];
 
-const START: [u32; 4] = [0x6745_2301, 0xefcd_ab89, 0x98ba_dcfe, 0x1032_5476];
+const INITIAL_STATE: [u32; 4] = [0x6745_2301, 0xefcd_ab89, 0x98ba_dcfe, 0x1032_5476];
 
 /// Rotations of each round, by step.
 const SHIFTS: [[u32; 4]; 4] = [[7, 12, 17, 22], [5, 9, 14, 20], [4, 11, 16, 23], [6, 10, 15, 21]];
@@ -43,55 +43,56 @@ const SINES: [u32; 64] = [
 /// A text as blocks: complete blocks are borrowed, and the rest is copied and padded.
 #[derive(Clone, Copy)]
 struct Padded<'t> {
-    whole: &'t [Block],
-    /// The padded rest has one block or two.
-    end: usize,
-    last: [Block; 2],
+    complete_blocks: &'t [Block],
+    /// The number of blocks of `tail` that are in use: one or two.
+    tail_blocks: usize,
+    tail: [Block; 2],
 }
 
 impl<'t> Padded<'t> {
     fn new(text: &'t [u8]) -> Padded<'t> {
-        let (whole, rest) = text.as_chunks::<BLOCK_BYTES>();
-        let mut last = [[0; BLOCK_BYTES]; 2];
-        let end = 1 + usize::from(rest.len() + 1 + LENGTH_BYTES > BLOCK_BYTES);
-        last[0][..rest.len()].copy_from_slice(rest);
-        last[0][rest.len()] = 0x80;
+        let (complete_blocks, rest) = text.as_chunks::<BLOCK_BYTES>();
+        let mut tail = [[0; BLOCK_BYTES]; 2];
+        let tail_blocks = 1 + usize::from(rest.len() + 1 + LENGTH_BYTES > BLOCK_BYTES);
+        tail[0][..rest.len()].copy_from_slice(rest);
+        tail[0][rest.len()] = 0x80;
         let bits = 8 * text.len() as u64;
-        last[end - 1][BLOCK_BYTES - LENGTH_BYTES..].copy_from_slice(&bits.to_le_bytes());
-        Padded { whole, end, last }
+        tail[tail_blocks - 1][BLOCK_BYTES - LENGTH_BYTES..].copy_from_slice(&bits.to_le_bytes());
+        Padded { complete_blocks, tail_blocks, tail }
     }
 
     fn blocks(&self) -> usize {
-        self.whole.len() + self.end
+        self.complete_blocks.len() + self.tail_blocks
     }
 
     /// Past the end of the text, returns an arbitrary block, whose result is ignored.
     fn block(&self, index: usize) -> &Block {
-        match self.whole.get(index) {
+        match self.complete_blocks.get(index) {
             Some(block) => block,
-            None => &self.last[usize::from(index > self.whole.len())],
+            None => &self.tail[usize::from(index > self.complete_blocks.len())],
         }
     }
 }
 
 /// The sums of these texts, in order.
 pub(super) fn sums(texts: &[&[u8]]) -> Vec<Md5Sum> {
-    texts.chunks(LANES).flat_map(sums_of_some).collect()
+    texts.chunks(LANES).flat_map(sums_in_parallel).collect()
 }
 
-fn sums_of_some(texts: &[&[u8]]) -> Vec<Md5Sum> {
+/// The sums of at most [`LANES`] texts, one in each SIMD lane.
+fn sums_in_parallel(texts: &[&[u8]]) -> Vec<Md5Sum> {
     let mut lanes = [Padded::new(&[]); LANES];
     for (lane, text) in lanes.iter_mut().zip(texts) {
         *lane = Padded::new(text);
     }
     let mut sums = vec![Md5Sum([0; 16]); texts.len()];
-    let mut state = START.map(|word| [u32x4::splat(word); VECTORS]);
+    let mut state = INITIAL_STATE.map(|word| [u32x4::splat(word); VECTORS]);
     let blocks = lanes.iter().map(Padded::blocks).max().unwrap_or(0);
     for index in 0..blocks {
         add_block(&mut state, &words(&lanes, index));
-        for (number, (lane, sum)) in lanes.iter().zip(&mut sums).enumerate() {
+        for (lane_index, (lane, sum)) in lanes.iter().zip(&mut sums).enumerate() {
             if index + 1 == lane.blocks() {
-                *sum = sum_of_lane(&state, number);
+                *sum = sum_of_lane(&state, lane_index);
             }
         }
     }
@@ -145,27 +146,27 @@ fn add_block(state: &mut State, words: &[Word; 16]) {
 fn round(
     state: &mut State,
     words: &[Word; 16],
-    number: usize,
-    word_of: impl Fn(usize) -> usize,
+    round_index: usize,
+    word_index: impl Fn(usize) -> usize,
     mix: impl Fn(u32x4, u32x4, u32x4) -> u32x4,
 ) {
-    let turned = |[a, b, c, d]: State, step: usize, shift: u32| {
-        let word = &words[word_of(step) % 16];
-        let sine = u32x4::splat(SINES[16 * number + step]);
+    let apply_step = |[a, b, c, d]: State, step: usize, shift: u32| {
+        let word = &words[word_index(step) % 16];
+        let sine = u32x4::splat(SINES[16 * round_index + step]);
         std::array::from_fn(|vector| {
             let mixed = mix(b[vector], c[vector], d[vector]);
             let sum = a[vector] + (word[vector] + sine) + mixed;
             b[vector] + ((sum << shift) | (sum >> (32 - shift)))
         })
     };
-    let shifts = SHIFTS[number];
+    let shifts = SHIFTS[round_index];
     let [mut a, mut b, mut c, mut d] = *state;
     // Unrolled, so that only the word that changes is moved.
     for step in (0..16).step_by(4) {
-        a = turned([a, b, c, d], step, shifts[0]);
-        d = turned([d, a, b, c], step + 1, shifts[1]);
-        c = turned([c, d, a, b], step + 2, shifts[2]);
-        b = turned([b, c, d, a], step + 3, shifts[3]);
+        a = apply_step([a, b, c, d], step, shifts[0]);
+        d = apply_step([d, a, b, c], step + 1, shifts[1]);
+        c = apply_step([c, d, a, b], step + 2, shifts[2]);
+        b = apply_step([b, c, d, a], step + 3, shifts[3]);
     }
     *state = [a, b, c, d];
 }

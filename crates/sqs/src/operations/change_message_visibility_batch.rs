@@ -54,11 +54,11 @@ pub(super) fn plan(input: Input<'_>, caller: &Caller<'_>) -> Result<Plan, Error>
     let mut changes = Vec::new();
     let mut entries = BatchEntries::new();
     for entry in batch::check(input.entries)? {
-        let verdict = entry.check().map(|(handle, timeout)| {
+        let validated = entry.check().map(|(handle, timeout)| {
             changes.push((handle, timeout));
             Subject::Visibility(handle, timeout)
         });
-        entries.add(entry.id.map_or_default(Text::into_string), verdict);
+        entries.add(entry.id.map_or_default(Text::into_string), validated);
     }
     let command = if changes.is_empty() {
         Command::GetQueueUrl { queue }

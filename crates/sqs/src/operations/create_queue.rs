@@ -33,7 +33,7 @@ pub(super) fn plan(input: Input<'_>, caller: &Caller<'_>) -> Result<Plan, Error>
     let queue = own_queue(name, caller);
     check_name(&queue, wanted_type(&attributes))?;
     let url = QueueUrls::for_caller(caller).of(&queue);
-    let changes = changes(&attributes, &queue, caller).map_err(at_creation)?;
+    let changes = changes(&attributes, &queue, caller).map_err(to_create_queue_error)?;
     let command = Command::CreateQueue {
         attributes: changes.into(),
         tags: checked(input.tags.unwrap_or_default())?,
@@ -47,7 +47,7 @@ pub(super) fn plan(input: Input<'_>, caller: &Caller<'_>) -> Result<Plan, Error>
 }
 
 /// AWS uses a different code for oversized policies in `CreateQueue`.
-fn at_creation(error: Error) -> Error {
+fn to_create_queue_error(error: Error) -> Error {
     let code = match error.code {
         ErrorCode::OverLimit => ErrorCode::InvalidParameterValue,
         code => code,
@@ -56,8 +56,8 @@ fn at_creation(error: Error) -> Error {
 }
 
 fn check_name(queue: &QueueKey, wanted: QueueType) -> Result<(), Error> {
-    let is_possible = is_queue_name(&queue.name) && QueueType::of(queue) == wanted;
-    if is_possible {
+    let is_valid = is_queue_name(&queue.name) && QueueType::of(queue) == wanted;
+    if is_valid {
         return Ok(());
     }
     Err(Error::invalid_parameter(match wanted {

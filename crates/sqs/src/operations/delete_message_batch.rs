@@ -47,11 +47,11 @@ pub(super) fn plan(input: Input<'_>, caller: &Caller<'_>) -> Result<Plan, Error>
     let mut handles = Vec::new();
     let mut entries = BatchEntries::new();
     for entry in batch::check(input.entries)? {
-        let verdict = receipt_handle(entry.receipt_handle.as_ref()).map(|handle| {
+        let validated = receipt_handle(entry.receipt_handle.as_ref()).map(|handle| {
             handles.push(handle);
             Subject::Delivery(handle)
         });
-        entries.add(entry.id.map_or_default(Text::into_string), verdict);
+        entries.add(entry.id.map_or_default(Text::into_string), validated);
     }
     let command =
         if handles.is_empty() { Command::GetQueueUrl { queue } } else { Command::DeleteMessages { queue, handles } };

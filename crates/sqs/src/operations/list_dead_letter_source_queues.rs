@@ -33,13 +33,13 @@ pub(crate) struct Output {
 #[derive(Debug)]
 pub(crate) struct Completion {
     urls: QueueUrls,
-    size_is_named: bool,
+    has_page_size: bool,
 }
 
 pub(super) fn plan(input: &Input<'_>, caller: &Caller<'_>) -> Result<Plan, Error> {
     let queue = queue_of(input.queue_url.as_ref(), caller)?;
     let page = Page::of(input.max_results, input.next_token.as_ref(), QueueKey::of_arn)?;
-    let completion = Completion { urls: QueueUrls::for_caller(caller), size_is_named: page.size_is_named };
+    let completion = Completion { urls: QueueUrls::for_caller(caller), has_page_size: page.has_page_size };
     Ok(Plan {
         command: Some(Command::ListDeadLetterSourceQueues {
             queue,
@@ -53,7 +53,7 @@ pub(super) fn plan(input: &Input<'_>, caller: &Caller<'_>) -> Result<Plan, Error
 impl Completion {
     pub(super) fn complete(self, queues: &[QueueKey], more: bool) -> Output {
         Output {
-            next_token: queues.last().filter(|_| more && self.size_is_named).map(|last| page::token(last.arn())),
+            next_token: queues.last().filter(|_| more && self.has_page_size).map(|last| page::token(last.arn())),
             queue_urls: queues.iter().map(|queue| self.urls.of(queue)).collect(),
         }
     }

@@ -36,7 +36,7 @@ pub(crate) struct Completion {
     urls: QueueUrls,
     account: String,
     region: String,
-    size_is_named: bool,
+    has_page_size: bool,
 }
 
 pub(super) fn plan(input: &Input<'_>, caller: &Caller<'_>) -> Result<Plan, Error> {
@@ -46,7 +46,7 @@ pub(super) fn plan(input: &Input<'_>, caller: &Caller<'_>) -> Result<Plan, Error
         urls: QueueUrls::for_caller(caller),
         account: caller.account.to_owned(),
         region: caller.region.to_owned(),
-        size_is_named: page.size_is_named,
+        has_page_size: page.has_page_size,
     };
     let command = Command::ListQueues {
         account: caller.account.to_owned(),
@@ -63,7 +63,7 @@ impl Completion {
         let queue =
             |name: &String| QueueKey { account: self.account.clone(), region: self.region.clone(), name: name.clone() };
         Output {
-            next_token: names.last().filter(|_| more && self.size_is_named).map(page::token),
+            next_token: names.last().filter(|_| more && self.has_page_size).map(page::token),
             queue_urls: names.iter().map(|name| self.urls.of(&queue(name))).collect(),
         }
     }

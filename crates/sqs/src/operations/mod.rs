@@ -87,7 +87,7 @@ pub(crate) fn plan(
 }
 
 /// How to execute an invalid request: AWS looks up the queue first, so a missing queue is reported before any other
-/// error. Returns nothing if the request names no queue or cannot be read.
+/// error. Returns `error` itself if the request names no queue or cannot be read.
 pub(crate) fn plan_refusal(
     operation: OperationName,
     protocol: Protocol,
@@ -95,7 +95,7 @@ pub(crate) fn plan_refusal(
     caller: &Caller<'_>,
     error: Error,
 ) -> Result<Plan, Error> {
-    if !operation.is_about_a_queue_url() || error.code == ErrorCode::Serialization {
+    if !operation.takes_queue_url() || error.code == ErrorCode::Serialization {
         return Err(error);
     }
     let addressed: Result<QueueInput<'_>, Error> = protocol.read(input);
@@ -141,31 +141,31 @@ impl Completion {
     /// The output for this reply. There is no reply if the plan has no command.
     pub(crate) fn complete(self, reply: Option<Reply>) -> Result<Output, Error> {
         match self {
-            Completion::Done(subject) => match carried_out_on(reply, &subject)? {
+            Completion::Done(subject) => match outcome_for_subject(reply, &subject)? {
                 Outcome::Done => Ok(Output::Nothing {}),
                 _ => Err(Error::unexpected_reply()),
             },
-            Completion::QueueUrl { url, subject, .. } => match carried_out_on(reply, &subject)? {
+            Completion::QueueUrl { url, subject, .. } => match outcome_for_subject(reply, &subject)? {
                 Outcome::Exists => Ok(Output::QueueUrl { queue_url: url }),
                 _ => Err(Error::unexpected_reply()),
             },
-            Completion::ListQueues(completion) => match carried_out(reply)? {
+            Completion::ListQueues(completion) => match outcome_of(reply)? {
                 Outcome::Queues { names, more } => Ok(Output::ListQueues(completion.complete(&names, more))),
                 _ => Err(Error::unexpected_reply()),
             },
-            Completion::GetQueueAttributes(completion) => match carried_out(reply)? {
+            Completion::GetQueueAttributes(completion) => match outcome_of(reply)? {
                 Outcome::Described(description) => Ok(Output::GetQueueAttributes(completion.complete(&description))),
                 _ => Err(Error::unexpected_reply()),
             },
-            Completion::SendMessage(sums) => match carried_out(reply)? {
+            Completion::SendMessage(sums) => match outcome_of(reply)? {
                 Outcome::Sent(results) => {
-                    let sent = the_only(results, &Subject::Request)?;
+                    let sent = single_result(results, &Subject::Request)?;
                     Ok(Output::SendMessage(sums.complete(&sent)))
                 }
                 _ => Err(Error::unexpected_reply()),
             },
             Completion::SendMessageBatch(completion) => {
-                let results = match carried_out(reply)? {
+                let results = match outcome_of(reply)? {
                     // The queue exists, but no entry was valid.
                     Outcome::Exists => Vec::new(),
                     Outcome::Sent(results) => results,
@@ -173,50 +173,50 @@ impl Completion {
                 };
                 Ok(Output::SendMessageBatch(completion.complete(results)))
             }
-            Completion::ReceiveMessage(mut selection) => match carried_out(reply)? {
+            Completion::ReceiveMessage(mut selection) => match outcome_of(reply)? {
                 Outcome::Received(messages) => Ok(Output::ReceiveMessage(selection.complete(messages))),
                 Outcome::Notified(messages) => Ok(Output::ReceiveMessage(selection.complete_notified(messages))),
                 _ => Err(Error::unexpected_reply()),
             },
-            Completion::OneDelivery(subject) => match carried_out(reply)? {
+            Completion::OneDelivery(subject) => match outcome_of(reply)? {
                 Outcome::Each(results) => {
                     let results = results.into_iter().map(accept_expired);
-                    the_only(results, &subject)?;
+                    single_result(results, &subject)?;
                     Ok(Output::Nothing {})
                 }
                 _ => Err(Error::unexpected_reply()),
             },
             Completion::Deliveries(completion) => {
-                let results = match carried_out(reply)? {
+                let results = match outcome_of(reply)? {
                     Outcome::Exists => Vec::new(),
                     Outcome::Each(results) => results,
                     _ => return Err(Error::unexpected_reply()),
                 };
                 Ok(Output::Deliveries(completion.complete(results)))
             }
-            Completion::ListQueueTags => match carried_out(reply)? {
+            Completion::ListQueueTags => match outcome_of(reply)? {
                 Outcome::Tags(tags) => Ok(Output::ListQueueTags(list_queue_tags::Output { tags })),
                 _ => Err(Error::unexpected_reply()),
             },
-            Completion::ListDeadLetterSourceQueues(completion) => match carried_out(reply)? {
+            Completion::ListDeadLetterSourceQueues(completion) => match outcome_of(reply)? {
                 Outcome::DeadLetterSourceQueues { queues, more } => {
                     Ok(Output::ListDeadLetterSourceQueues(completion.complete(&queues, more)))
                 }
                 _ => Err(Error::unexpected_reply()),
             },
-            Completion::StartMessageMoveTask(source) => match carried_out(reply)? {
+            Completion::StartMessageMoveTask(source) => match outcome_of(reply)? {
                 Outcome::MoveTaskStarted(task) => {
                     Ok(Output::StartMessageMoveTask(start_message_move_task::complete(&source, task)))
                 }
                 _ => Err(Error::unexpected_reply()),
             },
-            Completion::ListMessageMoveTasks(source) => match carried_out(reply)? {
+            Completion::ListMessageMoveTasks(source) => match outcome_of(reply)? {
                 Outcome::MoveTasks(tasks) => {
                     Ok(Output::ListMessageMoveTasks(list_message_move_tasks::complete(&source, tasks.as_slice())))
                 }
                 _ => Err(Error::unexpected_reply()),
             },
-            Completion::CancelMessageMoveTask => match carried_out(reply)? {
+            Completion::CancelMessageMoveTask => match outcome_of(reply)? {
                 Outcome::MoveTaskCancelled { moved } => {
                     Ok(Output::CancelMessageMoveTask(cancel_message_move_task::Output {
                         approximate_number_of_messages_moved: moved,
@@ -224,7 +224,7 @@ impl Completion {
                 }
                 _ => Err(Error::unexpected_reply()),
             },
-            Completion::Refused(error) => match carried_out(reply)? {
+            Completion::Refused(error) => match outcome_of(reply)? {
                 Outcome::Exists => Err(error),
                 _ => Err(Error::unexpected_reply()),
             },
@@ -272,15 +272,15 @@ pub(crate) struct QueueInput<'a> {
     pub(crate) queue_url: Option<Text<'a>>,
 }
 
-fn carried_out(reply: Option<Reply>) -> Result<Outcome, Error> {
-    carried_out_on(reply, &Subject::Request)
+fn outcome_of(reply: Option<Reply>) -> Result<Outcome, Error> {
+    outcome_for_subject(reply, &Subject::Request)
 }
 
-fn carried_out_on(reply: Option<Reply>, subject: &Subject) -> Result<Outcome, Error> {
+fn outcome_for_subject(reply: Option<Reply>, subject: &Subject) -> Result<Outcome, Error> {
     reply.ok_or_else(Error::unexpected_reply)?.map_err(|error| refused(error, subject))
 }
 
 /// The result of a command with a single entry.
-fn the_only<R>(results: impl IntoIterator<Item = Result<R, CommandError>>, subject: &Subject) -> Result<R, Error> {
+fn single_result<R>(results: impl IntoIterator<Item = Result<R, CommandError>>, subject: &Subject) -> Result<R, Error> {
     results.into_iter().next().ok_or_else(Error::unexpected_reply)?.map_err(|error| refused(error, subject))
 }

@@ -63,11 +63,11 @@ pub(crate) struct Sums {
     attributes: AttributeSums,
 }
 
-/// The [`Sums`] without that of the body, because a batch computes the sums of its bodies together.
+/// The [`Sums`] without the sum of the body, because a batch computes the sums of its bodies together.
 #[derive(Debug)]
 pub(super) struct AttributeSums {
-    of_user: Option<Md5Sum>,
-    of_system: Option<Md5Sum>,
+    user: Option<Md5Sum>,
+    system: Option<Md5Sum>,
 }
 
 pub(super) fn plan(input: Input<'_>, caller: &Caller<'_>) -> Result<Plan, Error> {
@@ -127,11 +127,11 @@ impl Input<'_> {
             }
             delay
         };
-        let sums = AttributeSums { of_user: of_attributes(&attributes), of_system: of_attributes(&system_attributes) };
+        let sums = AttributeSums { user: of_attributes(&attributes), system: of_attributes(&system_attributes) };
         let message = NewMessage {
             content: Content {
                 // A slice of the request, which stays in memory until the response is sent.
-                body: body.into_part_of(caller.body),
+                body: body.into_slice_of(caller.body),
                 attributes,
                 trace_header: trace_header(system_attributes).or_else(|| caller.trace_header.map(str::to_owned)),
                 sender_id: caller.account.to_owned(),
@@ -170,8 +170,8 @@ impl Sums {
         Output {
             message_id: sent.id.to_string(),
             md5_of_message_body: self.body.compute(),
-            md5_of_message_attributes: self.attributes.of_user,
-            md5_of_message_system_attributes: self.attributes.of_system,
+            md5_of_message_attributes: self.attributes.user,
+            md5_of_message_system_attributes: self.attributes.system,
             sequence_number: sent.sequence_number.map(|number| number.to_string()),
         }
     }

@@ -45,35 +45,35 @@ pub(crate) struct Completion(BatchEntries<Sums>);
 pub(super) fn plan(input: Input<'_>, caller: &Caller<'_>) -> Result<Plan, Error> {
     let queue = queue_of(input.queue_url.as_ref(), caller)?;
     let entries = batch::check(input.entries)?;
-    // AWS rejects the whole batch for this, with another code than for a single message.
+    // AWS rejects the whole batch if a group id is missing, with a different code than for a single message.
     if queue.is_fifo() && !entries.iter().all(send_message::Input::has_message_group) {
         let missing = Error::missing(MESSAGE_GROUP_ID).message;
         return Err(Error::invalid_parameter(missing));
     }
     let mut messages = Vec::with_capacity(entries.len());
-    let mut verdicts = Vec::with_capacity(entries.len());
+    let mut validated_entries = Vec::with_capacity(entries.len());
     for (position, mut entry) in entries.into_iter().enumerate() {
         let id = entry.id.take().map_or_default(Text::into_string);
         let checked = if entry.has_body() {
             entry.check(caller, &queue)
         } else {
             let path = format!("{}.{}", send_message::Input::SHAPE, position + 1);
-            let sentence = format!("No Value Found for {path}.MessageBody.");
-            Err(Error::new(ErrorCode::EmptyValue, sentence))
+            let message = format!("No Value Found for {path}.MessageBody.");
+            Err(Error::new(ErrorCode::EmptyValue, message))
         };
-        let verdict = checked.map(|(message, attributes)| {
+        let validated = checked.map(|(message, attributes)| {
             messages.push(message);
             attributes
         });
-        verdicts.push((id, verdict));
+        validated_entries.push((id, validated));
     }
     let bodies: Vec<&[u8]> = messages.iter().map(|message| message.content.body.as_ref()).collect();
-    let mut bodies = of_bodies(&bodies).into_iter();
+    let mut body_sums = of_bodies(&bodies).into_iter();
     let mut entries = BatchEntries::new();
-    for (id, verdict) in verdicts {
-        let sums = verdict.map(|attributes| {
+    for (id, validated) in validated_entries {
+        let sums = validated.map(|attributes| {
             // Each accepted entry belongs to one message.
-            let body = bodies.next().expect("a sum for each message");
+            let body = body_sums.next().expect("a sum for each message");
             Sums::new(body, attributes)
         });
         entries.add(id, sums);

@@ -37,7 +37,7 @@ pub(super) fn plan(input: &Input<'_>, caller: &Caller<'_>) -> Result<Plan, Error
     let max_per_second = input
         .max_number_of_messages_per_second
         .map(|rate| {
-            rate.within_or(
+            rate.within_or_message(
                 1,
                 limits::MOVED_MESSAGES_PER_SECOND,
                 "Value for parameter MaxNumberOfMessagesPerSecond is invalid. Reason: You must enter a \
@@ -90,7 +90,7 @@ pub(super) fn handle_of(source: &QueueKey, task: MoveTaskId) -> String {
     BASE64.encode(serde_json::to_vec(&handle).unwrap_or_default())
 }
 
-/// Decodes a task handle. Invalid handles are treated as those of unknown tasks.
+/// Decodes a task handle. Invalid handles are treated like the handles of unknown tasks.
 pub(super) fn task_of(handle: &str, caller: &Caller<'_>) -> Result<(QueueKey, Option<MoveTaskId>), Error> {
     let parts = BASE64.decode(handle).ok();
     let parts = parts.and_then(|json| serde_json::from_slice::<Handle>(&json).ok());

@@ -56,14 +56,14 @@ pub(super) fn read<'b, T: Deserialize<'b>>(body: &'b [u8]) -> Result<T, Error> {
         return Err(Error::new(ErrorCode::Serialization, why));
     }
     serde_json::from_slice(body).map(|Structure(input)| input).map_err(|error| {
-        let mut sentence = error.to_string();
+        let mut message = error.to_string();
         // AWS does not report the position of a member with the wrong type.
         if error.is_data()
-            && let Some(end) = sentence.find(" at line ")
+            && let Some(end) = message.find(" at line ")
         {
-            sentence.truncate(end);
+            message.truncate(end);
         }
-        Error::new(ErrorCode::Serialization, sentence)
+        Error::new(ErrorCode::Serialization, message)
     })
 }
 

@@ -61,14 +61,14 @@ pub(crate) struct Refusal {
 
 /// The parameters of a request, from its URI and its form.
 pub(crate) fn parameters(request: &Request<Bytes>) -> Cow<'_, [u8]> {
-    let of_uri = request.uri().query().unwrap_or_default().as_bytes();
-    let of_form: &[u8] = if is_form(request) { request.body() } else { b"" };
-    if of_form.is_empty() {
-        Cow::Borrowed(of_uri)
-    } else if of_uri.is_empty() {
-        Cow::Borrowed(of_form)
+    let uri_parameters = request.uri().query().unwrap_or_default().as_bytes();
+    let form_parameters: &[u8] = if is_form(request) { request.body() } else { b"" };
+    if form_parameters.is_empty() {
+        Cow::Borrowed(uri_parameters)
+    } else if uri_parameters.is_empty() {
+        Cow::Borrowed(form_parameters)
     } else {
-        Cow::Owned([of_uri, b"&", of_form].concat())
+        Cow::Owned([uri_parameters, b"&", form_parameters].concat())
     }
 }
 
@@ -93,7 +93,7 @@ pub(super) fn operation(request: &Request<Bytes>, parameters: &[u8]) -> Result<O
     }
     match parameters::action(parameters).map_err(Refusal::of)? {
         Some(action) => OperationName::named(&action)
-            .filter(|&operation| is_called_here(operation, request.uri().path()))
+            .filter(|&operation| is_allowed_at_path(operation, request.uri().path()))
             .ok_or_else(|| Refusal::invalid_action(&action)),
         None if is_form(request) => Err(Refusal::missing_action()),
         None => Err(Refusal::unrecognised()),
@@ -101,7 +101,7 @@ pub(super) fn operation(request: &Request<Bytes>, parameters: &[u8]) -> Result<O
 }
 
 /// At the URL of a queue, AWS only accepts operations on queues.
-fn is_called_here(operation: OperationName, path: &str) -> bool {
+fn is_allowed_at_path(operation: OperationName, path: &str) -> bool {
     let about_a_queue = !matches!(operation, OperationName::CreateQueue | OperationName::ListQueues);
     about_a_queue || !path.rsplit('/').nth(1).is_some_and(is_account)
 }

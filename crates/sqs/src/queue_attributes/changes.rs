@@ -35,10 +35,10 @@ pub(crate) fn changes(
         let attribute = QueueAttribute::named(name).ok_or_else(|| Error::unknown_attribute(name))?;
         let setting = Setting { attribute, text: text.as_str(), policies_apply: caller.policies_apply };
         match QueueType::of(queue) {
-            QueueType::Standard => setting.check_is_no_fifo_attribute()?,
+            QueueType::Standard => setting.reject_fifo_attribute()?,
             QueueType::Fifo => {}
         }
-        setting.put_into(&mut changes, queue, caller)?;
+        setting.apply_to(&mut changes, queue, caller)?;
     }
     if changes.sqs_managed_sse_enabled == Some(true) && matches!(changes.kms_master_key_id, Some(Change::Set(_))) {
         return Err(Error::new(
@@ -52,9 +52,9 @@ pub(crate) fn changes(
 
 /// The type of queue that `CreateQueue` asks for.
 pub(crate) fn wanted_type(input: &QueueAttributesInput<'_>) -> QueueType {
-    let wants_fifo = input
-        .iter()
-        .any(|(name, value)| name.as_str() == QueueAttribute::FifoQueue.as_str() && is(value.as_str(), "true"));
+    let wants_fifo = input.iter().any(|(name, value)| {
+        name.as_str() == QueueAttribute::FifoQueue.as_str() && equals_ignoring_case(value.as_str(), "true")
+    });
     if wants_fifo { QueueType::Fifo } else { QueueType::Standard }
 }
 
@@ -65,8 +65,8 @@ pub(crate) fn subject_of(input: &QueueAttributesInput<'_>) -> Subject {
         .filter_map(|(name, value)| (name.as_str() == QueueAttribute::RedrivePolicy.as_str()).then_some(value));
     policies.next().map_or(Subject::Request, |policy| {
         let text = policy.as_str().to_owned();
-        let in_short = redrive::in_short(&text);
-        Subject::RedrivePolicy { text, in_short }
+        let short_form = redrive::short_form(&text);
+        Subject::RedrivePolicy { text, short_form }
     })
 }
 
@@ -78,7 +78,7 @@ struct Setting<'i> {
 }
 
 impl Setting<'_> {
-    fn check_is_no_fifo_attribute(&self) -> Result<(), Error> {
+    fn reject_fifo_attribute(&self) -> Result<(), Error> {
         let name = self.attribute.as_str();
         match self.attribute {
             QueueAttribute::ContentBasedDeduplication | QueueAttribute::FifoQueue => {
@@ -92,7 +92,7 @@ impl Setting<'_> {
         }
     }
 
-    fn put_into(&self, changes: &mut AttributeChanges, queue: &QueueKey, caller: &Caller<'_>) -> Result<(), Error> {
+    fn apply_to(&self, changes: &mut AttributeChanges, queue: &QueueKey, caller: &Caller<'_>) -> Result<(), Error> {
         match self.attribute {
             QueueAttribute::DelaySeconds => {
                 changes.delay = Some(self.seconds(0, limits::DELAY_SECONDS)?);
@@ -112,7 +112,7 @@ impl Setting<'_> {
                 changes.visibility_timeout = Some(timeout);
             }
             QueueAttribute::ContentBasedDeduplication => {
-                changes.content_based_deduplication = Some(self.truth()?);
+                changes.content_based_deduplication = Some(self.boolean()?);
             }
             QueueAttribute::DeduplicationScope => {
                 changes.deduplication_scope = Some(self.one_of([
@@ -128,7 +128,7 @@ impl Setting<'_> {
             }
             // The name of the queue determines its type, which never changes.
             QueueAttribute::FifoQueue => {
-                if !is(self.text, "true") {
+                if !equals_ignoring_case(self.text, "true") {
                     return Err(Error::invalid_attribute(
                         "Invalid value for the parameter FifoQueue. Reason: Modifying queue type \
                          is not supported.",
@@ -136,23 +136,23 @@ impl Setting<'_> {
                 }
             }
             QueueAttribute::KmsMasterKeyId => {
-                changes.kms_master_key_id = Some(self.or_nothing(|id| Ok(id.to_owned()))?);
+                changes.kms_master_key_id = Some(self.set_or_remove(|id| Ok(id.to_owned()))?);
             }
             QueueAttribute::KmsDataKeyReusePeriodSeconds => {
-                let (least, most) = limits::KMS_DATA_KEY_REUSE_SECONDS.into_inner();
-                changes.kms_data_key_reuse_period = Some(self.seconds(least, most)?);
+                let (min, max) = limits::KMS_DATA_KEY_REUSE_SECONDS.into_inner();
+                changes.kms_data_key_reuse_period = Some(self.seconds(min, max)?);
             }
             QueueAttribute::SqsManagedSseEnabled => {
-                changes.sqs_managed_sse_enabled = Some(self.truth()?);
+                changes.sqs_managed_sse_enabled = Some(self.boolean()?);
             }
             QueueAttribute::Policy => {
-                changes.policy = Some(self.or_nothing(|_| self.policy())?);
+                changes.policy = Some(self.set_or_remove(|_| self.policy())?);
             }
             QueueAttribute::RedrivePolicy => {
-                changes.redrive_policy = Some(self.or_nothing(|text| redrive::read_policy(text, queue, caller))?);
+                changes.redrive_policy = Some(self.set_or_remove(|text| redrive::read_policy(text, queue, caller))?);
             }
             QueueAttribute::RedriveAllowPolicy => {
-                changes.redrive_allow_policy = Some(self.or_nothing(redrive::read_allow_policy)?);
+                changes.redrive_allow_policy = Some(self.set_or_remove(redrive::read_allow_policy)?);
             }
             // Read-only attributes.
             QueueAttribute::ApproximateNumberOfMessages
@@ -167,30 +167,30 @@ impl Setting<'_> {
         Ok(())
     }
 
-    fn number(&self, least: u32, most: u32) -> Result<u32, Error> {
+    fn number(&self, min: u32, max: u32) -> Result<u32, Error> {
         let number = self.text.parse().ok();
-        number.filter(|number| (least..=most).contains(number)).ok_or_else(|| self.invalid())
+        number.filter(|number| (min..=max).contains(number)).ok_or_else(|| self.invalid())
     }
 
-    fn seconds(&self, least: u32, most: u32) -> Result<Seconds, Error> {
-        self.number(least, most).map(Seconds)
+    fn seconds(&self, min: u32, max: u32) -> Result<Seconds, Error> {
+        self.number(min, max).map(Seconds)
     }
 
-    fn truth(&self) -> Result<bool, Error> {
+    fn boolean(&self) -> Result<bool, Error> {
         match () {
-            () if is(self.text, "true") => Ok(true),
-            () if is(self.text, "false") => Ok(false),
+            () if equals_ignoring_case(self.text, "true") => Ok(true),
+            () if equals_ignoring_case(self.text, "false") => Ok(false),
             () => Err(self.invalid()),
         }
     }
 
     fn one_of<T: Copy, const N: usize>(&self, values: [(&str, T); N]) -> Result<T, Error> {
-        let found = values.iter().find(|(name, _)| *name == self.text);
-        found.map(|(_, value)| *value).ok_or_else(|| self.invalid())
+        let too_many = values.iter().find(|(name, _)| *name == self.text);
+        too_many.map(|(_, value)| *value).ok_or_else(|| self.invalid())
     }
 
     /// An empty value removes the attribute.
-    fn or_nothing<T>(&self, read: impl FnOnce(&str) -> Result<T, Error>) -> Result<Change<T>, Error> {
+    fn set_or_remove<T>(&self, read: impl FnOnce(&str) -> Result<T, Error>) -> Result<Change<T>, Error> {
         if self.text.is_empty() { Ok(Change::Remove) } else { read(self.text).map(Change::Set) }
     }
 
@@ -221,8 +221,8 @@ impl Setting<'_> {
 
 fn check_size(size: Size) -> Result<(), Error> {
     let Size { statements, actions, conditions, principals } = size;
-    let found = |count: usize, what: &str, most: usize| {
-        format!("{count} {what} found in a statement from the submitted policy, max allowed is {most}")
+    let too_many = |count: usize, what: &str, max: usize| {
+        format!("{count} {what} found in a statement from the submitted policy, max allowed is {max}")
     };
     if statements > limits::POLICY_STATEMENTS {
         return Err(over_limit(format!(
@@ -230,16 +230,16 @@ fn check_size(size: Size) -> Result<(), Error> {
             limits::POLICY_STATEMENTS
         )));
     }
-    for (count, what, most) in
+    for (count, what, max) in
         [(actions, "actions were", limits::POLICY_ACTIONS), (conditions, "conditions were", limits::POLICY_CONDITIONS)]
     {
-        if count > most {
-            return Err(over_limit(found(count, what, most)));
+        if count > max {
+            return Err(over_limit(too_many(count, what, max)));
         }
     }
     if principals > limits::POLICY_PRINCIPALS {
-        let found = found(principals, "principals were", limits::POLICY_PRINCIPALS);
-        return Err(Error::invalid_attribute(format!("Invalid value for the parameter {found}.")));
+        let too_many = too_many(principals, "principals were", limits::POLICY_PRINCIPALS);
+        return Err(Error::invalid_attribute(format!("Invalid value for the parameter {too_many}.")));
     }
     Ok(())
 }
@@ -250,17 +250,17 @@ fn over_limit(message: impl Into<String>) -> Error {
 
 /// Removes whitespace between the elements of JSON. Keys keep their order.
 fn minified(json: &str) -> String {
-    let mut in_text = false;
+    let mut in_string = false;
     let mut is_escaped = false;
-    let is_part = |character: &char| {
-        let ends = *character == '"' && !is_escaped;
-        is_escaped = in_text && *character == '\\' && !is_escaped;
-        in_text ^= ends;
-        in_text || !matches!(character, ' ' | '\t' | '\n' | '\r')
+    let is_kept = |character: &char| {
+        let is_quote = *character == '"' && !is_escaped;
+        is_escaped = in_string && *character == '\\' && !is_escaped;
+        in_string ^= is_quote;
+        in_string || !matches!(character, ' ' | '\t' | '\n' | '\r')
     };
-    json.chars().filter(is_part).collect()
+    json.chars().filter(is_kept).collect()
 }
 
-fn is(text: &str, word: &str) -> bool {
+fn equals_ignoring_case(text: &str, word: &str) -> bool {
     text.eq_ignore_ascii_case(word)
 }

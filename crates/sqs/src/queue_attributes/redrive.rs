@@ -74,7 +74,7 @@ pub(super) fn read_policy(text: &str, source: &QueueKey, caller: &Caller<'_>) ->
 }
 
 /// The short form in which AWS repeats a policy that the dead-letter queue does not permit.
-pub(super) fn in_short(policy: &str) -> String {
+pub(super) fn short_form(policy: &str) -> String {
     let Some(policy) = json_size::parse::<PolicyInput>(policy.as_bytes()) else {
         return policy.to_owned();
     };

@@ -1,9 +1,9 @@
 //! Reads attributes that are really the properties of a CloudFormation queue.
 //!
-//! With `autoCreate`, serverless-offline-sqs sends every property of `AWS::SQS::Queue` as an attribute of `CreateQueue`.
-//! It finds the resource by its `QueueName`, so that attribute is always present, and marks such a request. Objects arrive as
-//! JSON, and the list of tags as `[object Object]`. Of the intrinsic functions, it resolves only the ARN of a queue, and
-//! only outside of lists.
+//! With `autoCreate`, serverless-offline-sqs sends every property of `AWS::SQS::Queue` as an attribute of
+//! `CreateQueue`. It finds the resource by its `QueueName`, so that attribute is always present, and marks such a
+//! request. Objects arrive as JSON, and the list of tags as `[object Object]`. Of the intrinsic functions, it resolves
+//! only the ARN of a queue, and only outside of lists.
 
 use serde_json::Value;
 
@@ -32,7 +32,7 @@ pub(crate) fn remove_properties(attributes: &mut QueueAttributesInput<'_>, name:
     attributes.retain(|property, value| {
         let property = property.as_str();
         let value = value.as_str();
-        let is_lost = match QueueAttribute::named(property) {
+        let is_dropped = match QueueAttribute::named(property) {
             None if property == "QueueName" => return false,
             None => property == "Tags",
             Some(QueueAttribute::FifoQueue | QueueAttribute::ContentBasedDeduplication)
@@ -44,10 +44,10 @@ pub(crate) fn remove_properties(attributes: &mut QueueAttributesInput<'_>, name:
             Some(QueueAttribute::KmsMasterKeyId | QueueAttribute::Policy) => false,
             Some(_) => json_size::parse(value.as_bytes()).is_some_and(|it| is_unresolved(&it)),
         };
-        if is_lost {
+        if is_dropped {
             ignored = Ignored::Properties;
         }
-        !is_lost
+        !is_dropped
     });
     ignored
 }

@@ -70,7 +70,7 @@ fn any_message() -> impl Strategy<Value = StoredMessage> {
             message.set_notification(StoredNotification::new(&notification, origins, share));
         }
         if has[6] {
-            message.keep_encoded();
+            message.drop_unencoded_fields();
         }
         message
     })

@@ -13,7 +13,7 @@ use zonemq_bug_injection::{Bug, is_injected};
 use super::leader::vote_to_leave;
 use super::{Action, Machine, Phase, Time, View};
 use crate::members::GroupMembers;
-use crate::timing::{MAX_TAKEOVER, round_lasts};
+use crate::timing::{MAX_TAKEOVER, round_duration};
 use crate::transport::frame::Service;
 use crate::types::{NodeId, Vote, VoteRequest, VoteResponse};
 
@@ -74,9 +74,9 @@ impl Machine {
         }
         if is_injected(Bug::NoPreVote) {
             // openraft's own election is that of the Raft paper: it begins the new term, and then asks for votes.
-            return (Phase::TakingOver, Action::TakeOver(next_vote(view), round_lasts(0)));
+            return (Phase::TakingOver, Action::TakeOver(next_vote(view), round_duration(0)));
         }
-        self.heard_before = self.last_heard;
+        self.last_heard_at_start = self.last_heard;
         self.has_longer_log = false;
         let request = VoteRequest::new(next_vote(view), view.last_log);
         self.ask(view, Service::PreVote, request)
@@ -97,7 +97,7 @@ impl Machine {
             has_refusal: false,
             highest: view.vote,
         };
-        let until = view.now + round_lasts(self.lost_rounds);
+        let until = view.now + round_duration(self.lost_rounds);
         self.count(view, tally, Action::Ask(service, request, until))
     }
 
@@ -133,7 +133,7 @@ impl Machine {
             // Longer rounds and pauses help against slow votes and rival candidates, but not against nodes that are
             // down. So reset the backoff if no node has answered. Otherwise it would delay the election when a node
             // returns, because a node that has just started refuses the first round while it waits out a lease.
-            let is_alone = !tally.has_refusal && view.now < tally.since + round_lasts(0);
+            let is_alone = !tally.has_refusal && view.now < tally.since + round_duration(0);
             if std::mem::replace(&mut self.was_alone, is_alone) || is_alone {
                 self.lost_rounds = 0;
             }
@@ -142,7 +142,7 @@ impl Machine {
     }
 
     fn on_pre_votes(&mut self, view: &View, request: VoteRequest) -> (Phase, Action) {
-        if self.last_heard > self.heard_before {
+        if self.last_heard > self.last_heard_at_start {
             return self.lose(view, Service::PreVote);
         }
         self.candidacy = Some(Candidacy { request: request.clone(), elected_by: BTreeSet::new() });
@@ -164,7 +164,7 @@ impl Machine {
     }
 
     /// Moves to the term of nodes that are ahead. Otherwise this node would keep asking for votes in a term in which
-    /// they have voted already.
+    /// those nodes have voted already.
     pub(super) fn concede(&mut self, view: &View, tally: &Tally) -> (Phase, Action) {
         if tally.highest <= view.vote {
             return self.lose(view, tally.service);

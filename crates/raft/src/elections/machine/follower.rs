@@ -3,10 +3,10 @@
 //! A leader's *lease* is the time after its last message in which this node neither gives nor requests a vote. The
 //! timeout grows while this node's own timers fire late, so that a busy machine does not depose a healthy leader.
 //!
-//! When a process ends, the kernel closes its connections and refuses new ones. A closed connection alone is only a hint,
-//! because networks reset connections too: the follower runs once the lease has expired, and every heartbeat renews it.
-//! If a new connection is refused as well, the lease ends at once, until the leader is heard again. Should that leader be
-//! alive behind a firewall, it commits nothing and answers no read without a majority.
+//! When a process ends, the kernel closes its connections and refuses new ones. A closed connection alone is only a
+//! hint, because networks reset connections too: the follower runs once the lease has expired, and every heartbeat
+//! renews it. If a new connection is refused as well, the lease ends at once, until the leader is heard again. Should
+//! that leader be alive behind a firewall, it commits nothing and answers no read without a majority.
 
 use std::time::Duration;
 
@@ -123,17 +123,17 @@ impl Machine {
 
     pub(super) fn on_timeout(&mut self, view: &View, watch: &Watch) -> (Phase, Action) {
         // The last contact may be older than this wait, since a node does not wait while it leads or starts.
-        let late = view.now.saturating_sub(watch.due.max(watch.began));
-        if late > MAX_EXTRA_TIMEOUT {
+        let lateness = view.now.saturating_sub(watch.due.max(watch.began));
+        if lateness > MAX_EXTRA_TIMEOUT {
             // No busy machine delays a timer this much, so the node was paused. Messages that arrived during the pause
             // are still unread.
             return self.watch(view, view.now);
         }
         // Keep the largest recent delay of timers. It decays by an eighth at each timeout.
-        let faded = self.scheduling_delay * 7 / 8;
-        let delay = late.min(MAX_SCHEDULING_DELAY).max(faded);
+        let decayed = self.scheduling_delay * 7 / 8;
+        let delay = lateness.min(MAX_SCHEDULING_DELAY).max(decayed);
         self.scheduling_delay = Duration::from_millis(millis(delay));
-        // Wait on if the timeout has grown meanwhile, or the leader was heard.
+        // Keep waiting if the timeout has grown meanwhile, or the leader was heard.
         let is_due = watch.due >= watch.silent_since.max(watch.resumed_at) + self.timeout();
         if is_due && self.silent_since() == watch.silent_since {
             self.pause(view)
@@ -142,10 +142,10 @@ impl Machine {
         }
     }
 
-    /// Chooses the pause before a round. Before the first round, voters with lower ids go first. After a lost round, it
-    /// is random.
+    /// Chooses the pause before a round. Before the first round, voters with lower ids go first. After a lost round,
+    /// the pause is random.
     pub(super) fn pause(&mut self, view: &View) -> (Phase, Action) {
-        self.heard_before = self.last_heard;
+        self.last_heard_at_start = self.last_heard;
         if self.lost_at < self.last_heard {
             self.lost_rounds = 0;
         }
@@ -168,9 +168,10 @@ impl Machine {
     /// The time at which this node may run for leader. Each voter with a lower id gets a turn first, except for the
     /// leader and the candidates that this node has refused.
     fn own_turn(&self, view: &View) -> Time {
-        let is_first = |node: &NodeId| *node < view.me && Some(*node) != self.leader && !self.refused.contains(node);
-        let first = view.other_voters().filter(is_first);
-        view.now + first.map(|_| CANDIDATE_STAGGER.get()).sum::<Duration>()
+        let has_earlier_turn =
+            |node: &NodeId| *node < view.me && Some(*node) != self.leader && !self.refused.contains(node);
+        let earlier_voters = view.other_voters().filter(has_earlier_turn);
+        view.now + earlier_voters.map(|_| CANDIDATE_STAGGER.get()).sum::<Duration>()
     }
 
     /// Shortens this node's pause after it has refused a candidate for its shorter log. That candidate cannot get this
@@ -192,7 +193,7 @@ impl Machine {
             (Phase::Deferring, Action::Sleep(view.now + CANDIDATE_STAGGER.get()))
         } else if self.deferred_until > view.now {
             (Phase::Deferring, Action::Sleep(self.deferred_until))
-        } else if self.last_heard != self.heard_before {
+        } else if self.last_heard != self.last_heard_at_start {
             (Phase::Starting, Action::AwaitMembership)
         } else if view.leader == Some(view.me) {
             // openraft knows of a won election slightly before it is reported as an event.

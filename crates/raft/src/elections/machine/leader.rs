@@ -43,24 +43,24 @@ impl Machine {
     /// follower could keep the other voters from forming a majority. With three voters, one follower already gives the
     /// leader a majority. The Raft paper has no leases, and so no such pause.
     pub(in crate::elections) fn sends_heartbeat(&self, view: &View) -> bool {
-        let leads_for = view.now.saturating_sub(self.led_since);
-        let unanswered_for = view.quorum_age.unwrap_or(leads_for);
-        let Some(over) = unanswered_for.checked_sub(QUORUM_LEASE.get()) else {
+        let time_as_leader = view.now.saturating_sub(self.led_since);
+        let unanswered_for = view.quorum_age.unwrap_or(time_as_leader);
+        let Some(overdue) = unanswered_for.checked_sub(QUORUM_LEASE.get()) else {
             return true;
         };
         // Alternate between pausing and sending, for twice the quorum lease each.
-        let turns = over.as_millis() / (2 * QUORUM_LEASE.get()).as_millis();
-        view.members.all_voters().len() <= 3 || turns % 2 == 1 || holds_paper_elections()
+        let phase = overdue.as_millis() / (2 * QUORUM_LEASE.get()).as_millis();
+        view.members.all_voters().len() <= 3 || phase % 2 == 1 || holds_paper_elections()
     }
 
     /// Whether this leader steps down now: entries have waited for a majority for too long, and the other voters can
-    /// elect a successor without it. `bytes_of` returns the size of entries. In the Raft paper, only a later term
-    /// deposes a leader.
+    /// elect a successor without it. `size_of_entries` returns the size of entries. In the Raft paper, only a later
+    /// term deposes a leader.
     pub(in crate::elections) fn steps_down(
         &mut self,
         view: &View,
         progress: &Progress,
-        bytes_of: impl Fn(Range<u64>) -> usize,
+        size_of_entries: impl Fn(Range<u64>) -> usize,
     ) -> bool {
         if holds_paper_elections() || !can_be_replaced(view, progress) {
             self.stall = Stall::default();
@@ -68,7 +68,7 @@ impl Machine {
         }
         let last = progress.last_index;
         let committed = progress.committed.map(|id| id.index);
-        let is_stalled = self.stall.lasts(view.now, last, committed, bytes_of) > STALL_LIMIT.get();
+        let is_stalled = self.stall.duration(view.now, last, committed, size_of_entries) > STALL_LIMIT.get();
         if is_stalled {
             self.stall = Stall::default();
             self.defer(view.now + STEP_DOWN_PAUSE.get());
@@ -78,7 +78,7 @@ impl Machine {
 }
 
 /// Whether the other voters can replace this leader: a majority answers, not counting this node, and one of them has
-/// all committed entries. That one can be elected and then bring the others up to date.
+/// all committed entries. That voter can be elected and then bring the others up to date.
 fn can_be_replaced(view: &View, progress: &Progress) -> bool {
     let followers = progress.followers.iter();
     let mut answering = followers.filter(|(node, age, _)| *node != view.me && *age < QUORUM_LEASE.get());
@@ -90,8 +90,8 @@ fn can_be_replaced(view: &View, progress: &Progress) -> bool {
 /// The entries that wait for a majority, and how long they have done so.
 #[derive(Debug, Default)]
 pub(super) struct Stall {
-    /// The last index of the log at earlier checks, each with the time when it was first seen. Only uncommitted ones
-    /// are kept.
+    /// The log's last index at each earlier check, with the time when that index was first seen. Only uncommitted
+    /// indexes are kept.
     waiting: VecDeque<(u64, Time)>,
     committed: Option<u64>,
 }
@@ -99,29 +99,29 @@ pub(super) struct Stall {
 impl Stall {
     /// How long the oldest uncommitted entry has waited. The time starts again whenever [`PROGRESS_BYTES`] or more were
     /// committed since the previous call.
-    fn lasts(
+    fn duration(
         &mut self,
         now: Time,
         last: Option<u64>,
         committed: Option<u64>,
-        bytes_of: impl Fn(Range<u64>) -> usize,
+        size_of_entries: impl Fn(Range<u64>) -> usize,
     ) -> Duration {
-        let next = |index: Option<u64>| index.map_or(0, |index| index + 1);
-        let is_through = |end: u64| Some(end) <= committed;
-        while self.waiting.front().is_some_and(|(end, _)| is_through(*end)) {
+        let next_index = |index: Option<u64>| index.map_or(0, |index| index + 1);
+        let is_committed = |index: u64| Some(index) <= committed;
+        while self.waiting.front().is_some_and(|(index, _)| is_committed(*index)) {
             self.waiting.pop_front();
         }
         if !self.waiting.is_empty()
             && self.committed < committed
-            && bytes_of(next(self.committed)..next(committed)) >= PROGRESS_BYTES
+            && size_of_entries(next_index(self.committed)..next_index(committed)) >= PROGRESS_BYTES
         {
             self.waiting.clear();
         }
         self.committed = committed;
-        if let Some(end) = last.filter(|end| !is_through(*end))
-            && self.waiting.back().is_none_or(|(seen, _)| *seen < end)
+        if let Some(index) = last.filter(|index| !is_committed(*index))
+            && self.waiting.back().is_none_or(|(seen, _)| *seen < index)
         {
-            self.waiting.push_back((end, now));
+            self.waiting.push_back((index, now));
         }
         let first = self.waiting.front();
         first.map_or(Duration::ZERO, |(_, since)| now.saturating_sub(*since))
@@ -140,8 +140,8 @@ mod tests {
         let waits = moments.map(|now| {
             let last = 1 + now.as_secs() * 10;
             let taken = now.as_secs() / step * committed;
-            let bytes_of = |entries: Range<u64>| entries.count() * bytes;
-            stall.lasts(now, Some(last), Some(taken.min(last)), bytes_of)
+            let size_of_entries = |entries: Range<u64>| entries.count() * bytes;
+            stall.duration(now, Some(last), Some(taken.min(last)), size_of_entries)
         });
         waits.max().unwrap()
     }

@@ -1,9 +1,9 @@
 //! The decisions of elections, as a state machine without tasks, clocks and locks. The scripts in `tests/elections`
 //! drive it step by step.
 //!
-//! [`Machine::step`] takes an [`Event`] and a [`View`], and returns the next [`Action`]. The caller performs the action,
-//! and passes its outcome as the next event. A node passes through `follower` and `candidate` in this way. Meanwhile it
-//! answers other candidates (`voter`). `leader` has the decisions of a node that has won.
+//! [`Machine::step`] takes an [`Event`] and a [`View`], and returns the next [`Action`]. The caller performs the
+//! action, and passes its outcome as the next event. A node passes through `follower` and `candidate` in this way.
+//! Meanwhile it answers other candidates (`voter`). `leader` has the decisions of a node that has won.
 
 mod candidate;
 mod follower;
@@ -134,7 +134,7 @@ pub(crate) struct Machine {
     phase: Phase,
     /// The leader that is being watched.
     leader: Option<NodeId>,
-    /// When something from a leader last arrived.
+    /// When a message from a leader last arrived.
     last_heard: Time,
     /// Whether the leader's machine has refused a connection since `last_heard`. Such a refusal ends the lease.
     is_leader_gone: bool,
@@ -143,17 +143,18 @@ pub(crate) struct Machine {
     /// Whether this node has refused a candidate for its shorter log, and has not run for leader since.
     has_longer_log: bool,
     /// `last_heard` at the start of the current pause or request for pre-votes. A change cancels the election.
-    heard_before: Time,
+    last_heard_at_start: Time,
     /// The end of the last pause of heartbeats that a leader has announced.
     paused_until: Time,
     /// The time until which this node does not run, because another node may be winning an election.
     deferred_until: Time,
     /// How late this node's timers have fired recently: the maximum, which decays.
     scheduling_delay: Duration,
-    /// The rounds that this node has lost since it last heard a leader, and when it lost the last one.
+    /// The number of rounds that this node has lost since it last heard a leader.
     lost_rounds: u32,
     /// Whether the last round that was refused has failed only because too many nodes were down.
     was_alone: bool,
+    /// When this node last lost a round.
     lost_at: Time,
     candidacy: Option<Candidacy>,
     led_since: Time,

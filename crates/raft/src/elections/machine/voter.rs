@@ -84,42 +84,42 @@ fn objection_by_rules(own: &VoteResponse, request: &VoteRequest) -> Option<Objec
 
 /// Replaces Raft's comparison of the logs by the rule that a student has written, if the simulator has installed one.
 /// The rules about terms and single votes come first, and stay.
-fn with_written_rule(by_rules: Option<Objection>, view: &View, request: &VoteRequest) -> Option<Objection> {
-    let (Some(is_up_to_date), None | Some(Objection::NewerLog { .. })) = (vote_rule(), by_rules) else {
-        return by_rules;
+fn with_student_rule(raft_objection: Option<Objection>, view: &View, request: &VoteRequest) -> Option<Objection> {
+    let (Some(is_up_to_date), None | Some(Objection::NewerLog { .. })) = (vote_rule(), raft_objection) else {
+        return raft_objection;
     };
-    let end = |last: Option<LogId>| {
+    let log_end = |last: Option<LogId>| {
         last.map_or_else(LogEnd::default, |last| LogEnd { term: last.leader_id.term, index: last.index })
     };
     let case = VoteCase {
         voter: view.me,
-        voters_log: end(view.last_log),
+        voters_log: log_end(view.last_log),
         candidate: request.vote.leader_id.voted_for,
-        candidates_log: end(request.last_log_id),
+        candidates_log: log_end(request.last_log_id),
     };
     (!is_up_to_date(case)).then_some(Objection::ByRule)
 }
 
 impl Machine {
-    /// Why this node would not vote for the candidate, if anything speaks against it.
+    /// Why this node would not vote for the candidate, or `None` if it would.
     fn objection(&self, view: &View, request: &VoteRequest) -> Option<Objection> {
         let own = VoteResponse::new(view.vote, view.last_log, false);
-        let by_rules = with_written_rule(objection_by_rules(&own, request), view, request);
+        let raft_objection = with_student_rule(objection_by_rules(&own, request), view, request);
         // If the leader itself has asked the candidate to take over, its lease does not matter.
-        if by_rules.is_some() || request.leadership_transfer || is_injected(Bug::NoPreVote) {
-            return by_rules;
+        if raft_objection.is_some() || request.leadership_transfer || is_injected(Bug::NoPreVote) {
+            return raft_objection;
         }
         if view.has_leader_role && view.quorum_age.is_some_and(|age| age < QUORUM_LEASE.get()) {
             Some(Objection::Leads)
-        } else if self.is_led(view) {
+        } else if self.has_live_leader(view) {
             Some(Objection::HearsLeader)
         } else {
             self.is_rival_of(&request.vote).then_some(Objection::IsCandidate)
         }
     }
 
-    /// The reply to a request for a pre-vote: whether this node would vote for the candidate. After a refusal, the caller
-    /// reports [`Event::PreVoteRefused`](super::Event::PreVoteRefused).
+    /// The reply to a request for a pre-vote: whether this node would vote for the candidate. After a refusal, the
+    /// caller reports [`Event::PreVoteRefused`](super::Event::PreVoteRefused).
     pub(in crate::elections) fn pre_vote(&mut self, view: &View, request: &VoteRequest) -> Ballot {
         let ballot = self.ballot(view, request);
         if let Some(objection) = ballot.objection {
@@ -157,7 +157,7 @@ impl Machine {
 
     /// Whether the leader's lease is valid. It lasts longer during an announced pause, and on a busy machine, where
     /// heartbeats may be late; but a leader whose connection is closed sends none.
-    fn is_led(&self, view: &View) -> bool {
+    fn has_live_leader(&self, view: &View) -> bool {
         let extended = LEADER_LEASE.get() + extra_timeout(self.scheduling_delay);
         self.has_lease(view) || (view.now < self.silent_since() + extended && !view.is_leader_lost)
     }

@@ -81,8 +81,8 @@ impl EntrySummary {
                 (EntryKind::Membership { voters, sets }, 0)
             }
             EntryPayload::Normal(payload) => {
-                let why = |error: EntryError| EntryKind::Unreadable { why: error.to_string() };
-                let kind = batch(payload).unwrap_or_else(why);
+                let unreadable = |error: EntryError| EntryKind::Unreadable { why: error.to_string() };
+                let kind = summarize_batch(payload).unwrap_or_else(unreadable);
                 (kind, payload.0.len() as u64)
             }
         };
@@ -90,21 +90,21 @@ impl EntrySummary {
     }
 
     /// Omits message ids, and merges commands with the same name. A merged command keeps its queue or caller only if
-    /// all shared it.
+    /// all of the merged commands had the same one.
     pub fn shorten(&mut self) {
         let EntryKind::Batch { commands, message_ids, .. } = &mut self.kind else {
             return;
         };
         message_ids.clear();
         for command in std::mem::take(commands) {
-            let Some(known) = commands.iter_mut().find(|known| known.name == command.name) else {
+            let Some(merged) = commands.iter_mut().find(|merged| merged.name == command.name) else {
                 commands.push(command);
                 continue;
             };
-            known.count += command.count;
-            known.messages += command.messages;
-            known.queue.take_if(|queue| Some(&*queue) != command.queue.as_ref());
-            known.requester.take_if(|by| Some(&*by) != command.requester.as_ref());
+            merged.count += command.count;
+            merged.messages += command.messages;
+            merged.queue.take_if(|queue| Some(&*queue) != command.queue.as_ref());
+            merged.requester.take_if(|requested_by| Some(&*requested_by) != command.requester.as_ref());
         }
     }
 
@@ -113,8 +113,8 @@ impl EntrySummary {
         match &self.kind {
             EntryKind::Blank => "new term".to_owned(),
             EntryKind::Membership { sets, .. } => {
-                let listed = |set: &Vec<NodeId>| set.iter().map(ToString::to_string).collect::<Vec<_>>().join(",");
-                format!("members {}", sets.iter().map(listed).collect::<Vec<_>>().join(" "))
+                let format_ids = |set: &Vec<NodeId>| set.iter().map(ToString::to_string).collect::<Vec<_>>().join(",");
+                format!("members {}", sets.iter().map(format_ids).collect::<Vec<_>>().join(" "))
             }
             EntryKind::Batch { commands, .. } => match commands.first() {
                 Some(CommandSummary { name, queue: Some(queue), .. }) => format!("{name} {queue}"),
@@ -132,17 +132,18 @@ impl From<&EntrySummary> for EntryCommand {
     }
 }
 
-/// Summarises a batch. Decodes only the head, because the contents may be large.
-fn batch(payload: &Payload) -> Result<EntryKind, EntryError> {
+/// Summarises a batch. Decodes only the entry's head (the commands without their message bodies), because the bodies
+/// may be large.
+fn summarize_batch(payload: &Payload) -> Result<EntryKind, EntryError> {
     let (head, _) = decode_head(payload)?;
     // An index into `commands`, since an entry can name hundreds of queues.
     let mut positions = BTreeMap::new();
     let mut commands: Vec<CommandSummary> = Vec::new();
     let mut ids: Vec<MessageId> = Vec::new();
-    for (request, listed) in head.requests.iter().enumerate() {
-        let left = MAX_LISTED_IDS - ids.len();
-        let mut by: Option<&Requester> = None;
-        let command = match &listed.command {
+    for (request_index, request_head) in head.requests.iter().enumerate() {
+        let free_slots = MAX_LISTED_IDS - ids.len();
+        let mut requested_by: Option<&Requester> = None;
+        let command = match &request_head.command {
             CommandHead::Decided(_, command) => command,
             command => command,
         };
@@ -150,36 +151,36 @@ fn batch(payload: &Payload) -> Result<EntryKind, EntryError> {
             CommandHead::Decided(..) => return Err(EntryError::DecidedTwice),
             CommandHead::SendMessages { queue, messages } => {
                 let identities = messages.iter().map(|(identity, _)| identity.id);
-                ids.extend(identities.take(left));
+                ids.extend(identities.take(free_slots));
                 ("SendMessages", Some(&queue.name), messages.len())
             }
             CommandHead::SendUnnamed { queue, messages } => {
-                let identities = derived_identities(head.nonce, request);
-                ids.extend(identities.map(|identity| identity.id).take(left.min(messages.len())));
+                let identities = derived_identities(head.nonce, request_index);
+                ids.extend(identities.map(|identity| identity.id).take(free_slots.min(messages.len())));
                 ("SendMessages", Some(&queue.name), messages.len())
             }
             CommandHead::Publish { messages, .. } => {
                 let identities = messages.iter().map(|(identity, _)| identity.id);
-                ids.extend(identities.take(left));
+                ids.extend(identities.take(free_slots));
                 ("Publish", None, messages.len())
             }
             CommandHead::Deliver(delivery) => ("Deliver", None, delivery.items.len()),
             CommandHead::Other(other) | CommandHead::OtherFor(_, other) | CommandHead::Limited(_, other) => {
                 if let CommandHead::OtherFor(requester, _) = command {
-                    by = Some(requester);
+                    requested_by = Some(requester);
                 }
                 let queue = other.queue().map(|queue| &queue.name);
                 (other.name(), queue, other.messages())
             }
         };
         let messages = messages as u64;
-        let requester = by.map(ToString::to_string);
+        let requester = requested_by.map(ToString::to_string);
         let position = positions.entry((name, queue, requester.clone()));
         let position = *position.or_insert(commands.len());
         match commands.get_mut(position) {
-            Some(known) => {
-                known.count += 1;
-                known.messages += messages;
+            Some(merged) => {
+                merged.count += 1;
+                merged.messages += messages;
             }
             None => commands.push(CommandSummary { name, queue: queue.cloned(), count: 1, messages, requester }),
         }

@@ -119,8 +119,8 @@ impl Log {
         taken.filter(|index| entries.contains(index)).collect()
     }
 
-    /// Entries below `until` are durable, if the log was not truncated since they were appended. Returns the index
-    /// after the last durable entry.
+    /// Marks the entries below `until` as durable, if the log was not truncated since they were appended. Returns the
+    /// index after the last durable entry.
     pub(super) fn became_durable(&mut self, until: u64, truncations: u64) -> u64 {
         if truncations == self.truncations {
             debug_assert!(until <= self.next_index(), "only a truncation shortens the log");
@@ -181,8 +181,8 @@ impl Log {
         self.purged = Some(log_id);
         self.first = log_id.index + 1;
         // Keep the start of the term that contains the first remaining entry.
-        let begun = self.term_starts.partition_point(|start| start.index <= self.first);
-        self.term_starts.drain(..begun.saturating_sub(1));
+        let started_terms = self.term_starts.partition_point(|start| start.index <= self.first);
+        self.term_starts.drain(..started_terms.saturating_sub(1));
         if self.last.is_none_or(|last| last.index < log_id.index) {
             // A snapshot has replaced the whole log.
             self.tail.clear();

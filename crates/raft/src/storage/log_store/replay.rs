@@ -1,10 +1,10 @@
 //! Hands committed entries to the state machine in steps of bounded size.
 //!
 //! openraft collects all of `entries_stream` before it applies the first entry. After a restart, that would be the
-//! whole log after the snapshot, and even entries without payloads could take more memory than the state. So it gets
-//! only one step, the entries for which it may hold a responder, and the last one. A *marker* stands for each run of
-//! entries between them, which the state machine reads from the log itself. They are still there: a committed entry is
-//! removed only once a snapshot includes it.
+//! whole log after the snapshot, and even entries without payloads could take more memory than the state. So openraft
+//! gets only the first *step* (up to 512 KiB of entries), the entries for which it may hold a responder, and the last
+//! entry. A *marker* stands for each run of entries between them, which the state machine reads from the log itself.
+//! These entries are still in the log: a committed entry is removed only once a snapshot includes it.
 //!
 //! For example, if entries 1 to 900 are to be applied after a restart, and 100 fit into a step, openraft gets 1 to 100,
 //! a marker with the index 899, and 900.
@@ -45,11 +45,11 @@ impl LogStore {
         let bytes = limit(Limit::BytesInAnApplyStep, STEP_BYTES);
         let mut found = self.read(entries.start, end, bytes).await?;
         let entries = found.last().map_or(end, |it| it.log_id.index + 1)..end;
-        let mut whole = self.locked().take_proposed(&entries);
+        let mut unabridged = self.locked().take_proposed(&entries);
         let mut next = entries.start;
         let last = entries.last();
-        whole.extend(last.filter(|last| whole.last() != Some(last)));
-        for index in whole {
+        unabridged.extend(last.filter(|last| unabridged.last() != Some(last)));
+        for index in unabridged {
             if next < index {
                 let mut marker = self.step(index - 1..index).await?.swap_remove(0);
                 marker.payload = EntryPayload::Normal(Payload(Bytes::new()));

@@ -24,15 +24,15 @@ use zonemq_keys::{ClusterKey, Purpose};
 use crate::types::NodeId;
 
 /// The DER prefixes of Ed25519 keys: private (RFC 5958) and public (RFC 8410).
-const PRIVATE_KEY: &[u8] = b"\x30\x2e\x02\x01\x00\x30\x05\x06\x03\x2b\x65\x70\x04\x22\x04\x20";
-const PUBLIC_KEY: &[u8] = b"\x30\x2a\x30\x05\x06\x03\x2b\x65\x70\x03\x21\x00";
+const PRIVATE_KEY_PREFIX: &[u8] = b"\x30\x2e\x02\x01\x00\x30\x05\x06\x03\x2b\x65\x70\x04\x22\x04\x20";
+const PUBLIC_KEY_PREFIX: &[u8] = b"\x30\x2a\x30\x05\x06\x03\x2b\x65\x70\x03\x21\x00";
 
 /// Public keys, each with its node.
 type PublicKeys = BTreeMap<Vec<u8>, NodeId>;
 
 /// The accepted public keys. Clones share them, and keys can be added.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Expected(Arc<RwLock<Known>>);
+pub(super) struct AcceptedKeys(Arc<RwLock<Known>>);
 
 #[derive(Debug, Default)]
 struct Known {
@@ -40,21 +40,21 @@ struct Known {
     nodes: BTreeSet<NodeId>,
 }
 
-impl From<PublicKeys> for Expected {
-    fn from(keys: PublicKeys) -> Expected {
+impl From<PublicKeys> for AcceptedKeys {
+    fn from(keys: PublicKeys) -> AcceptedKeys {
         let nodes = keys.values().copied().collect();
-        Expected(Arc::new(RwLock::new(Known { keys, nodes })))
+        AcceptedKeys(Arc::new(RwLock::new(Known { keys, nodes })))
     }
 }
 
-impl Expected {
+impl AcceptedKeys {
     pub(super) fn extend(&self, keys: PublicKeys) {
         let mut known = self.0.write();
         known.nodes.extend(keys.values());
         known.keys.extend(keys);
     }
 
-    pub(super) fn include(&self, node: NodeId) -> bool {
+    pub(super) fn contains_node(&self, node: NodeId) -> bool {
         let known = self.0.read();
         known.nodes.contains(&node)
     }
@@ -78,7 +78,7 @@ pub(super) fn cryptography() -> CryptoProvider {
 pub(super) fn server(
     provider: &Arc<CryptoProvider>,
     own: &Arc<OwnKeys>,
-    members: Expected,
+    members: AcceptedKeys,
 ) -> Result<ServerConfig, Error> {
     let mut config = ServerConfig::builder_with_provider(provider.clone())
         .with_protocol_versions(&[&version::TLS13])?
@@ -92,13 +92,13 @@ pub(super) fn server(
 pub(super) fn client(
     provider: &Arc<CryptoProvider>,
     own: &Arc<OwnKeys>,
-    theirs: Expected,
-    members: Expected,
+    peer_keys: AcceptedKeys,
+    members: AcceptedKeys,
 ) -> Result<ClientConfig, Error> {
     let mut config = ClientConfig::builder_with_provider(provider.clone())
         .with_protocol_versions(&[&version::TLS13])?
         .dangerous()
-        .with_custom_certificate_verifier(Arc::new(Peer::new(provider, theirs, members, own)))
+        .with_custom_certificate_verifier(Arc::new(Peer::new(provider, peer_keys, members, own)))
         .with_client_cert_resolver(own.clone());
     config.resumption = Resumption::disabled();
     Ok(config)
@@ -113,7 +113,7 @@ pub(super) fn public_keys(cluster: &[ClusterKey], node: NodeId) -> Result<Public
 fn public_key(key: &ClusterKey, node: NodeId) -> Result<Vec<u8>, Error> {
     let seed = key.derive(Purpose::Node(node));
     let pair = Ed25519KeyPair::from_seed_unchecked(seed.expose()).map_err(|error| Error::General(error.to_string()))?;
-    Ok([PUBLIC_KEY, pair.public_key().as_ref()].concat())
+    Ok([PUBLIC_KEY_PREFIX, pair.public_key().as_ref()].concat())
 }
 
 /// The private keys of this node, one for each cluster key, the preferred one first. Both sides tell each other which
@@ -132,7 +132,7 @@ impl OwnKeys {
     pub(super) fn new(provider: &CryptoProvider, cluster: &[ClusterKey], node: NodeId) -> Result<OwnKeys, Error> {
         let own = |key: &ClusterKey| {
             let seed = key.derive(Purpose::Node(node));
-            let private = PrivatePkcs8KeyDer::from([PRIVATE_KEY, seed.expose()].concat());
+            let private = PrivatePkcs8KeyDer::from([PRIVATE_KEY_PREFIX, seed.expose()].concat());
             let signer = provider.key_provider.load_private_key(PrivateKeyDer::Pkcs8(private))?;
             let public = CertificateDer::from(public_key(key, node)?);
             Ok(OwnKey { fingerprint: key.fingerprint(), key: Arc::new(CertifiedKey::new(vec![public], signer)) })
@@ -161,8 +161,8 @@ fn hint(fingerprint: &str) -> DistinguishedName {
 
 impl ResolvesServerCert for OwnKeys {
     fn resolve(&self, hello: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
-        let mut theirs = hello.server_name()?.strip_suffix(".zonemq")?.split('-');
-        let common = theirs.find_map(|theirs| self.0.iter().find(|own| own.fingerprint == theirs));
+        let mut offered = hello.server_name()?.strip_suffix(".zonemq")?.split('-');
+        let common = offered.find_map(|fingerprint| self.0.iter().find(|own| own.fingerprint == fingerprint));
         common.map(|own| own.key.clone())
     }
 
@@ -173,8 +173,8 @@ impl ResolvesServerCert for OwnKeys {
 
 impl ResolvesClientCert for OwnKeys {
     fn resolve(&self, hints: &[&[u8]], _: &[SignatureScheme]) -> Option<Arc<CertifiedKey>> {
-        let is_theirs = |own: &&OwnKey| hints.contains(&hint(&own.fingerprint).as_ref());
-        self.0.iter().find(is_theirs).map(|own| own.key.clone())
+        let is_offered = |own: &&OwnKey| hints.contains(&hint(&own.fingerprint).as_ref());
+        self.0.iter().find(is_offered).map(|own| own.key.clone())
     }
 
     fn only_raw_public_keys(&self) -> bool {
@@ -195,14 +195,14 @@ struct OtherNode(NodeId);
 #[derive(Debug)]
 struct Peer {
     provider: Arc<CryptoProvider>,
-    expected: Expected,
+    expected: AcceptedKeys,
     /// The keys of all members, so that an error can name the member whose key was presented unexpectedly.
-    members: Expected,
+    members: AcceptedKeys,
     hints: Vec<DistinguishedName>,
 }
 
 impl Peer {
-    fn new(provider: &Arc<CryptoProvider>, expected: Expected, members: Expected, own: &OwnKeys) -> Peer {
+    fn new(provider: &Arc<CryptoProvider>, expected: AcceptedKeys, members: AcceptedKeys, own: &OwnKeys) -> Peer {
         Peer { provider: provider.clone(), expected, members, hints: own.hints() }
     }
 
@@ -229,7 +229,7 @@ impl Peer {
 }
 
 /// Never called: both sides support TLS 1.3 only.
-fn tls12() -> Error {
+fn tls12_disabled_error() -> Error {
     PeerIncompatible::ServerTlsVersionIsDisabledByOurConfig.into()
 }
 
@@ -251,7 +251,7 @@ impl ServerCertVerifier for Peer {
         _key: &CertificateDer<'_>,
         _signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        Err(tls12())
+        Err(tls12_disabled_error())
     }
 
     fn verify_tls13_signature(
@@ -292,7 +292,7 @@ impl ClientCertVerifier for Peer {
         _key: &CertificateDer<'_>,
         _signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        Err(tls12())
+        Err(tls12_disabled_error())
     }
 
     fn verify_tls13_signature(

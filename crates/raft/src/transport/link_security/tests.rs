@@ -41,7 +41,7 @@ async fn dial(from: &LinkSecurity, to: &LinkSecurity) -> Result<VerifiedIdentity
             stream.read_exact(&mut answer).await?;
             io::Result::Ok(answer)
         };
-        let accepting = async {
+        let server_config = async {
             let (mut stream, proven) = to.accept(there).await?;
             let mut question = [0; 8];
             stream.read_exact(&mut question).await?;
@@ -50,7 +50,7 @@ async fn dial(from: &LinkSecurity, to: &LinkSecurity) -> Result<VerifiedIdentity
             stream.flush().await?;
             io::Result::Ok(proven)
         };
-        match tokio::join!(dialling, accepting) {
+        match tokio::join!(dialling, server_config) {
             (Ok(answer), Ok(proven)) => {
                 assert_eq!(&answer, b"answer");
                 return Ok(proven);
@@ -76,8 +76,8 @@ async fn nodes_with_the_same_key_authenticate_each_other() {
 #[tokio::test]
 async fn clients_without_a_valid_key_are_refused_with_advice() {
     for (from, to, reason) in [
-        (node(1, &[0]), node(2, &[OLD]), SecurityError::NoKeyThere),
-        (node(1, &[OLD]), node(2, &[0]), SecurityError::NoKeyHere),
+        (node(1, &[0]), node(2, &[OLD]), SecurityError::PeerHasNoKey),
+        (node(1, &[OLD]), node(2, &[0]), SecurityError::NodeHasNoKey),
         (node(1, &[NEW]), node(2, &[OLD]), SecurityError::WrongKey),
         // Neither a member nor a node that may have joined recently.
         (node(99, &[OLD]), node(2, &[OLD]), SecurityError::WrongKey),
@@ -85,7 +85,7 @@ async fn clients_without_a_valid_key_are_refused_with_advice() {
         let refused = dial(&from, &to).await.unwrap_err();
         assert_eq!(refused.there, reason.to_string());
         if reason == SecurityError::WrongKey {
-            let heard = SecurityError::OtherKeyThere;
+            let heard = SecurityError::PeerHasOtherKey;
             assert_eq!(refused.here, heard.to_string(), "its own log says it, too");
         }
     }

@@ -22,11 +22,11 @@ impl Peers {
     pub(crate) async fn gone(&self, node: NodeId, group: GroupId) -> bool {
         // No message is sent in this stream: it ends with the connection.
         if let Ok(client) = self.client(node, Service::Append)
-            && let before = client.reach.closed_connections()
+            && let closed_before = client.reach.closed_connections()
             && let Ok((_sender, mut receiver)) = client.open(Service::Append, group)
         {
             drop(receiver.next().await);
-            return client.reach.closed_connections() > before;
+            return client.reach.closed_connections() > closed_before;
         }
         // The node is unknown or the queue of its client is full, which says nothing about its process.
         std::future::pending().await

@@ -1,7 +1,7 @@
 //! Writes long texts as JSON strings, sixteen bytes at a time.
 //!
 //! serde_json looks at each byte of a string, which takes nearly as long as its MD5 sum. It lets a formatter write byte
-//! arrays in any way, so a field with [`as_text`] pretends to be one.
+//! arrays in any way, so [`as_text`] serializes a text as a byte array.
 
 use std::io::{self, Write};
 
@@ -26,10 +26,10 @@ impl Formatter for TextFormatter {
     fn write_byte_array<W: ?Sized + Write>(&mut self, into: &mut W, text: &[u8]) -> io::Result<()> {
         self.begin_string(into)?;
         let (blocks, rest) = text.as_chunks();
-        let mut last = [b' '; 16];
-        last[..rest.len()].copy_from_slice(rest);
+        let mut padded_tail = [b' '; 16];
+        padded_tail[..rest.len()].copy_from_slice(rest);
         let mut written = 0;
-        for (number, block) in blocks.iter().chain([&last]).enumerate() {
+        for (number, block) in blocks.iter().chain([&padded_tail]).enumerate() {
             let mut special = special_bytes(*block);
             while special != 0 {
                 let at = 16 * number + special.trailing_zeros() as usize;
@@ -47,9 +47,9 @@ impl Formatter for TextFormatter {
 /// A bit for each byte that must be escaped.
 fn special_bytes(block: [u8; 16]) -> u32 {
     let block = u8x16::from_array(block);
-    let is = |byte| block.simd_eq(u8x16::splat(byte));
+    let equals = |byte| block.simd_eq(u8x16::splat(byte));
     let is_control = block.min(u8x16::splat(0x1f)).simd_eq(block);
-    (is_control | is(b'"') | is(b'\\')).to_bitmask()
+    (is_control | equals(b'"') | equals(b'\\')).to_bitmask()
 }
 
 fn escape(byte: u8) -> CharEscape {

@@ -159,10 +159,10 @@ fn structure(members: &[Member], node: Node, path: &str) -> Result<Map<String, V
         let Some(member) = find(members, &name) else {
             continue;
         };
-        let path = below(path, &name);
+        let path = child_path(path, &name);
         let value = value(member.shape, child, &path)?;
         if read.insert(member.name.to_owned(), value).is_some() {
-            return Err(twice(&path));
+            return Err(duplicate_key_error(&path));
         }
     }
     Ok(read)
@@ -173,9 +173,9 @@ fn list(element: &Shape, node: Node, path: &str) -> Result<Vec<Value>, Error> {
     match node.text {
         None => numbered(node, path)?
             .into_iter()
-            .map(|(number, child)| value(element, child, &below(path, number)))
+            .map(|(number, child)| value(element, child, &child_path(path, number)))
             .collect(),
-        Some(_) if !node.children.is_empty() => Err(both(path)),
+        Some(_) if !node.children.is_empty() => Err(value_and_members_error(path)),
         // SDKs write an empty list as an empty value.
         Some(text) if text.is_empty() => Ok(Vec::new()),
         // A single element may omit its number.
@@ -183,13 +183,13 @@ fn list(element: &Shape, node: Node, path: &str) -> Result<Vec<Value>, Error> {
     }
 }
 
-fn map(key: &str, of: &Shape, node: Node, path: &str) -> Result<Map<String, Value>, Error> {
+fn map(key: &str, value_shape: &Shape, node: Node, path: &str) -> Result<Map<String, Value>, Error> {
     let mut node = without_infix(node, "entry");
     let mut read = Map::new();
     if let Some(text) = node.text.take() {
         return match (text.is_empty(), node.children.is_empty()) {
             (true, true) => Ok(read),
-            (_, false) => Err(both(path)),
+            (_, false) => Err(value_and_members_error(path)),
             (false, true) => Err(malformed(format!("{path} must have both {key} and {VALUE}."))),
         };
     }
@@ -197,11 +197,11 @@ fn map(key: &str, of: &Shape, node: Node, path: &str) -> Result<Map<String, Valu
     let entries = if node.children.contains_key(key) {
         vec![(path.to_owned(), node)]
     } else {
-        numbered(node, path)?.into_iter().map(|(number, child)| (below(path, number), child)).collect()
+        numbered(node, path)?.into_iter().map(|(number, child)| (child_path(path, number), child)).collect()
     };
     for (path, mut entry) in entries {
         let mut part = |name: &str| {
-            let path = below(&path, name);
+            let path = child_path(&path, name);
             match entry.children.remove(name) {
                 Some(part) => Ok((part, path)),
                 None => Err(Error::missing(&path)),
@@ -210,9 +210,9 @@ fn map(key: &str, of: &Shape, node: Node, path: &str) -> Result<Map<String, Valu
         let (name, name_path) = part(key)?;
         let (content, content_path) = part(VALUE)?;
         let name = text(name, &name_path)?;
-        let content = value(of, content, &content_path)?;
+        let content = value(value_shape, content, &content_path)?;
         if read.insert(name, content).is_some() {
-            return Err(twice(&name_path));
+            return Err(duplicate_key_error(&name_path));
         }
     }
     Ok(read)
@@ -236,22 +236,22 @@ fn numbered(node: Node, path: &str) -> Result<BTreeMap<u32, Node>, Error> {
     for (name, child) in node.children {
         let number =
             name.parse::<u32>().ok().filter(|&number| number > 0 && number.to_string() == name).ok_or_else(|| {
-                malformed(format!("{}: the elements of a list must be numbered from 1.", below(path, &name)))
+                malformed(format!("{}: the elements of a list must be numbered from 1.", child_path(path, &name)))
             })?;
         elements.insert(number, child);
     }
     Ok(elements)
 }
 
-fn below(path: &str, name: impl std::fmt::Display) -> String {
+fn child_path(path: &str, name: impl std::fmt::Display) -> String {
     if path.is_empty() { name.to_string() } else { format!("{path}.{name}") }
 }
 
-fn twice(path: &str) -> Error {
+fn duplicate_key_error(path: &str) -> Error {
     malformed(format!("{path} contains a duplicate key."))
 }
 
-fn both(path: &str) -> Error {
+fn value_and_members_error(path: &str) -> Error {
     malformed(format!("{path} has both a value and members."))
 }
 

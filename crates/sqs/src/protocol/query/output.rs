@@ -39,8 +39,8 @@ fn expected_bytes(value: &Value) -> usize {
             Value::String(text) => text.len() + escaped_characters(text.as_bytes()) * ESCAPE_GROWTH_BYTES,
             Value::Array(elements) => elements.iter().map(expected_bytes).sum(),
             Value::Object(members) => {
-                let each = members.iter().map(|(name, it)| name.len() + expected_bytes(it));
-                each.sum()
+                let sizes = members.iter().map(|(name, it)| name.len() + expected_bytes(it));
+                sizes.sum()
             }
             Value::Null | Value::Bool(_) | Value::Number(_) => 0,
         }
@@ -170,7 +170,7 @@ fn write_members(xml: &mut String, operation: OperationName, members: &Map<Strin
 pub(crate) fn write_value(xml: &mut String, operation: OperationName, element: &str, value: &Value) {
     match value {
         Value::Null => {}
-        Value::Bool(truth) => write_text(xml, element, if *truth { "true" } else { "false" }),
+        Value::Bool(flag) => write_text(xml, element, if *flag { "true" } else { "false" }),
         Value::Number(number) => write_text(xml, element, &number.to_string()),
         Value::String(text) => write_text(xml, element, text),
         // No output contains nested lists.

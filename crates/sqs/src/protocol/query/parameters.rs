@@ -30,9 +30,9 @@ pub(super) fn action(parameters: &[u8]) -> Result<Option<Cow<'_, str>>, Error> {
     pairs(parameters).find(|(name, _)| *name == b"Action").map(|(_, value)| decode(value)).transpose()
 }
 
-/// Reads the parameters whose first segment is `known`. Others, such as `Version` and signatures, are decoded as
-/// well, then dropped.
-pub(super) fn read(parameters: &[u8], known: impl Fn(&str) -> bool) -> Result<Node, Error> {
+/// Reads the parameters for whose first segment `is_known` is true. Others, such as `Version` and signatures, are
+/// decoded as well, then dropped.
+pub(super) fn read(parameters: &[u8], is_known: impl Fn(&str) -> bool) -> Result<Node, Error> {
     let mut root = Node::default();
     let mut segments = 0;
     for (number, (name, value)) in pairs(parameters).enumerate() {
@@ -44,7 +44,7 @@ pub(super) fn read(parameters: &[u8], known: impl Fn(&str) -> bool) -> Result<No
         }
         let name = decode(name)?;
         let value = decode(value)?;
-        if known(name.split('.').next().unwrap_or_default()) {
+        if is_known(name.split('.').next().unwrap_or_default()) {
             // Each segment can become a node of the tree.
             segments += name.split('.').count();
             if segments > MAX_PARAMETERS {
