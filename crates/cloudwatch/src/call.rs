@@ -11,7 +11,7 @@ use zonemq_sqs::{Defaults, Denial, Identity, OutcomeCode};
 
 use crate::protocol::{Output, Protocol};
 use crate::question::{DIMENSION, DataQuery, Invalid, NAMESPACE, Question};
-use crate::series::{Gap, Samples, Series, is_of_queue, statistic};
+use crate::series::{Gap, Samples, Series, applies_to_queue, statistic};
 
 /// The most results in a page of `ListMetrics`, as in AWS.
 pub const METRICS_PER_PAGE: u16 = 500;
@@ -39,7 +39,7 @@ pub struct Call {
 pub struct Failure {
     protocol: Protocol,
     status: StatusCode,
-    /// The name in the newer protocols, and the code in the Query protocol.
+    /// The error's name in the JSON and CBOR protocols, and its code in the Query protocol.
     names: [&'static str; 2],
     message: String,
     is_unsupported: bool,
@@ -101,19 +101,20 @@ impl Call {
         };
         let mut count = 0;
         let fitting = queues.iter().take_while(|queue| {
-            count += names.iter().filter(|name| is_of_queue(name, queue)).count();
+            count += names.iter().filter(|name| applies_to_queue(name, queue)).count();
             count <= METRICS_PER_PAGE.into()
         });
         let (queues, rest) = queues.split_at(fitting.count());
-        let metrics = queues
-            .iter()
-            .flat_map(|queue| names.iter().filter(|name| is_of_queue(name, queue)).map(|name| metric(queue, name)));
+        let metrics = queues.iter().flat_map(|queue| {
+            names.iter().filter(|name| applies_to_queue(name, queue)).map(|name| metric(queue, name))
+        });
         let mut fields = vec![("Metrics", Output::List(metrics.collect()))];
         fields.extend(queues.last().filter(|_| has_more || !rest.is_empty()).map(|last| ("NextToken", text(last))));
         self.protocol.write(self.operation, Output::Fields(fields), request_id)
     }
 
-    /// The response to the other operations, from the [samples that they want](Call::wanted_samples).
+    /// The response to `GetMetricStatistics` or `GetMetricData`, from the [samples that it
+    /// needs](Call::wanted_samples).
     pub fn data(&self, samples: &Samples, request_id: &str) -> Response<Bytes> {
         let fields = match &self.question {
             Question::List { .. } | Question::ListOtherNamespace => Vec::new(),

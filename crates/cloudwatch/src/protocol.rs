@@ -73,11 +73,11 @@ impl Protocol {
                 (operation, or_empty(input.map(from_cbor)))
             }
             Protocol::Query => {
-                let of_uri = request.uri().query().unwrap_or_default().as_bytes();
+                let uri_query = request.uri().query().unwrap_or_default().as_bytes();
                 let mut input = json!({});
-                let mut room = MAX_VALUES;
-                let mut parameters = form_urlencoded::parse(of_uri).chain(form_urlencoded::parse(body));
-                let read = parameters.try_for_each(|(name, value)| insert(&mut input, &name, &value, &mut room));
+                let mut values_left = MAX_VALUES;
+                let mut parameters = form_urlencoded::parse(uri_query).chain(form_urlencoded::parse(body));
+                let read = parameters.try_for_each(|(name, value)| insert(&mut input, &name, &value, &mut values_left));
                 let operation = input["Action"].as_str().unwrap_or_default().to_owned();
                 (operation, read.map(|()| input))
             }
@@ -145,9 +145,9 @@ impl Protocol {
     }
 }
 
-/// Adds a parameter such as `Dimensions.member.1.Name`. `None` if it contradicts another one, or needs more new values than
-/// there is `room` for.
-fn insert(input: &mut Value, name: &str, value: &str, room: &mut usize) -> Option<()> {
+/// Adds a parameter such as `Dimensions.member.1.Name`. `None` if it contradicts another one, or needs more new values
+/// than `values_left`.
+fn insert(input: &mut Value, name: &str, value: &str, values_left: &mut usize) -> Option<()> {
     let mut place = input;
     let mut parts = name.split('.').take(MAX_DEPTH);
     while let Some(part) = parts.next() {
@@ -157,7 +157,7 @@ fn insert(input: &mut Value, name: &str, value: &str, room: &mut usize) -> Optio
                 *place = json!([]);
             }
             let list = place.as_array_mut()?;
-            *room = room.checked_sub(number.saturating_sub(list.len()))?;
+            *values_left = values_left.checked_sub(number.saturating_sub(list.len()))?;
             list.resize(list.len().max(number), Value::Null);
             &mut list[number - 1]
         } else {
@@ -165,7 +165,7 @@ fn insert(input: &mut Value, name: &str, value: &str, room: &mut usize) -> Optio
                 *place = json!({});
             }
             let members = place.as_object_mut()?;
-            *room = room.checked_sub(usize::from(!members.contains_key(part)))?;
+            *values_left = values_left.checked_sub(usize::from(!members.contains_key(part)))?;
             members.entry(part).or_insert(Value::Null)
         };
     }

@@ -6,7 +6,7 @@ use serde_json::Value;
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
-use crate::series::{METRICS, Metric, STATISTICS, Series, is_of_queue};
+use crate::series::{METRICS, Metric, STATISTICS, Series, applies_to_queue};
 
 pub(crate) const NAMESPACE: &str = "AWS/SQS";
 pub(crate) const DIMENSION: &str = "QueueName";
@@ -81,11 +81,11 @@ fn check_namespace(namespace: &str) -> Result<(), Invalid> {
     }
 }
 
-/// `metric` has the name and the dimensions, `form` the period and the unit, and `input` the times.
-fn series(metric: &Value, form: &Value, input: &Value) -> Result<Series, Invalid> {
+/// `metric` has the name and the dimensions, `metric_stat` the period and the unit, and `input` the times.
+fn series(metric: &Value, metric_stat: &Value, input: &Value) -> Result<Series, Invalid> {
     check_namespace(text(metric, "Namespace")?)?;
     let name = text(metric, "MetricName")?.to_owned();
-    let period = match &form["Period"] {
+    let period = match &metric_stat["Period"] {
         Value::Null => return Err(Invalid::Missing("Period")),
         Value::String(text) => text.parse().ok(),
         number => number.as_u64(),
@@ -97,28 +97,34 @@ fn series(metric: &Value, form: &Value, input: &Value) -> Result<Series, Invalid
     if start >= end {
         return Err(Invalid::Value("The parameter StartTime must be less than the parameter EndTime.".to_owned()));
     }
-    Ok(Series { source: source(&name, list(metric, "Dimensions"), form["Unit"].as_str()), name, period, start, end })
+    Ok(Series {
+        source: source(&name, list(metric, "Dimensions"), metric_stat["Unit"].as_str()),
+        name,
+        period,
+        start,
+        end,
+    })
 }
 
 /// The queue and the metric that a request names, or a sentence that says why there is no such metric. That sentence is
-/// not returned as an error, because CloudWatch has none for a metric that does not exist.
+/// not returned as an error, because CloudWatch reports no error for a metric that does not exist.
 fn source(name: &str, dimensions: &[Value], unit: Option<&str>) -> Result<(String, Metric), String> {
     let known = METRICS.into_iter().find(|it| it.name == name);
     let metric = known
         .ok_or_else(|| format!("The metric {name} is not offered by zonemq. ListMetrics names those that are."))?;
     let queue = match dimensions {
-        [one] if one["Name"] == DIMENSION => one["Value"].as_str(),
+        [dimension] if dimension["Name"] == DIMENSION => dimension["Value"].as_str(),
         _ => None,
     };
-    let only = match queue {
+    let restriction = match queue {
         None => format!("with the single dimension {DIMENSION}"),
-        Some(queue) if !is_of_queue(name, queue) => "for FIFO queues".to_owned(),
+        Some(queue) if !applies_to_queue(name, queue) => "for FIFO queues".to_owned(),
         Some(_) if unit.is_some_and(|it| it != metric.unit) => {
             format!("in the unit {}", metric.unit)
         }
         Some(queue) => return Ok((queue.to_owned(), metric)),
     };
-    Err(format!("The metric {name} is offered only {only}."))
+    Err(format!("The metric {name} is offered only {restriction}."))
 }
 
 impl Question {
@@ -153,11 +159,11 @@ impl Question {
 
     pub(crate) fn data(input: &Value) -> Result<Question, Invalid> {
         let given = list(input, "MetricDataQueries");
-        let is_of_queue = |query: &Value| query["MetricStat"]["Metric"]["Namespace"] == NAMESPACE;
+        let is_sqs_query = |query: &Value| query["MetricStat"]["Metric"]["Namespace"] == NAMESPACE;
         Question::queries(given, input).map_err(|invalid| match invalid {
             // Reject the request here. If it were passed on, another emulator would answer that the queues have no
             // data.
-            Invalid::Unsupported(why) if given.iter().any(is_of_queue) => Invalid::Value(why),
+            Invalid::Unsupported(why) if given.iter().any(is_sqs_query) => Invalid::Value(why),
             other => other,
         })
     }
@@ -181,20 +187,20 @@ impl Question {
                     "zonemq answers only for the account of the caller: leave out AccountId.".to_owned(),
                 ));
             }
-            let form = &query["MetricStat"];
-            let series = series(&form["Metric"], form, input)?;
+            let metric_stat = &query["MetricStat"];
+            let series = series(&metric_stat["Metric"], metric_stat, input)?;
             let id = text(query, "Id")?;
             if !ids.insert(id) {
                 return Err(Invalid::Value(format!("Each query needs an Id of its own, but two have {id}.")));
             }
-            let query_of = DataQuery {
+            let data_query = DataQuery {
                 id: id.to_owned(),
                 label: query["Label"].as_str().unwrap_or(&series.name).to_owned(),
-                statistic: statistic(&form["Stat"])?,
+                statistic: statistic(&metric_stat["Stat"])?,
                 series,
             };
             let is_returned = query["ReturnData"] != false && query["ReturnData"] != "false";
-            queries.extend(is_returned.then_some(query_of));
+            queries.extend(is_returned.then_some(data_query));
         }
         Ok(Question::Data { queries, is_ascending: input["ScanBy"] == "TimestampAscending" })
     }

@@ -50,11 +50,11 @@ const fn count(name: &'static str, value: fn(&Sample) -> Option<u64>) -> Metric 
     Metric { name, unit: "Count", value }
 }
 
-const FIFO_ONLY: &str = "NumberOfDeduplicatedSentMessages";
+const FIFO_ONLY_METRIC: &str = "NumberOfDeduplicatedSentMessages";
 
 /// Whether a queue has this metric, which is one of the [`METRICS`].
-pub(crate) fn is_of_queue(metric: &str, queue: &str) -> bool {
-    metric != FIFO_ONLY || queue.rsplit_once('.').is_some_and(|(_, end)| end == "fifo")
+pub(crate) fn applies_to_queue(metric: &str, queue: &str) -> bool {
+    metric != FIFO_ONLY_METRIC || queue.rsplit_once('.').is_some_and(|(_, end)| end == "fifo")
 }
 
 pub(crate) const METRICS: [Metric; 8] = [
@@ -65,7 +65,7 @@ pub(crate) const METRICS: [Metric; 8] = [
     count("NumberOfMessagesSent", |it| Some(it.flow?.sent)),
     count("NumberOfMessagesReceived", |it| Some(it.flow?.received)),
     count("NumberOfMessagesDeleted", |it| Some(it.flow?.deleted)),
-    count(FIFO_ONLY, |it| Some(it.flow?.duplicates)),
+    count(FIFO_ONLY_METRIC, |it| Some(it.flow?.duplicates)),
 ];
 
 pub(crate) const STATISTICS: [&str; 5] = ["SampleCount", "Average", "Sum", "Minimum", "Maximum"];
@@ -99,33 +99,33 @@ impl Series {
     }
 
     /// The start of the series, rounded down to the start of a sample.
-    fn first(&self) -> u64 {
+    fn aligned_start(&self) -> u64 {
         self.start / self.resolution() * self.resolution()
     }
 
     /// The samples between the start and the end of the series, with their values, or why there can be none.
-    fn values<'s>(&self, all: &'s Samples) -> Result<Vec<(&'s Sample, Option<u64>)>, Gap> {
+    fn values<'s>(&self, all_samples: &'s Samples) -> Result<Vec<(&'s Sample, Option<u64>)>, Gap> {
         let (queue, metric) = self.source.as_ref().map_err(|why| Gap("MetricNotOffered", why.clone()))?;
         let missing =
             || Gap("QueueDoesNotExist", format!("The queue {queue} does not exist in this account and region."));
-        let samples = all.get(&(queue.clone(), self.resolution())).ok_or_else(missing)?;
-        let within = samples.iter().filter(|it| (self.first()..self.end).contains(&it.start));
+        let samples = all_samples.get(&(queue.clone(), self.resolution())).ok_or_else(missing)?;
+        let within = samples.iter().filter(|it| (self.aligned_start()..self.end).contains(&it.start));
         Ok(within.map(|it| (it, (metric.value)(it))).collect())
     }
 
     /// The values of the samples in each period, by its start.
-    pub(crate) fn periods(&self, all: &Samples) -> BTreeMap<u64, Vec<u64>> {
+    pub(crate) fn periods(&self, all_samples: &Samples) -> BTreeMap<u64, Vec<u64>> {
         let mut periods: BTreeMap<u64, Vec<u64>> = BTreeMap::new();
-        for (Sample { start, .. }, value) in self.values(all).unwrap_or_default() {
+        for (Sample { start, .. }, value) in self.values(all_samples).unwrap_or_default() {
             let Some(value) = value else { continue };
-            periods.entry(start - (start - self.first()) % self.period).or_default().push(value);
+            periods.entry(start - (start - self.aligned_start()) % self.period).or_default().push(value);
         }
         periods
     }
 
     /// Describes missing data, so that a client does not mistake it for an idle queue.
-    pub(crate) fn gap(&self, all: &Samples) -> Option<Gap> {
-        let values = match self.values(all) {
+    pub(crate) fn gap(&self, all_samples: &Samples) -> Option<Gap> {
+        let values = match self.values(all_samples) {
             Ok(values) if values.iter().all(|(_, it)| it.is_none()) => {
                 let why =
                     "zonemq has no records for this time. It keeps an hour, and loses them if all nodes stop at once.";

@@ -1,4 +1,5 @@
-//! Faults of a running node, as data: what `/admin/faults` takes, and the rules that follow for links, disks and clients.
+//! Faults of a running node, as data: the input of `/admin/faults`, and the resulting rules for links, disks and
+//! clients.
 
 pub mod chaos;
 mod fault;

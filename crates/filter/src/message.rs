@@ -1,8 +1,8 @@
 //! The part of a message that filter policies inspect, indexed by path.
 //!
-//! A topic can have a thousand policies, and a message a list of a hundred thousand values. So the JSON is read only once,
-//! and a policy looks up the values of its keys. No tree of JSON values is built, which could take a hundred times the size
-//! of the text. Paths are stored as a trie of their names, because spelling each
+//! A topic can have a thousand policies, and a message a list of a hundred thousand values. So the JSON is read only
+//! once, and a policy looks up the values of its keys. No tree of JSON values is built, which could take a hundred
+//! times the size of the text. Paths are stored as a trie of their names, because spelling each
 //! one out would take quadratic memory. A dot within a name counts as a level, as it does in a policy.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -13,7 +13,7 @@ use serde_json::{Number, Value};
 
 use crate::number::Decimal;
 
-/// The number of the empty path. It is also the number of the top-level place, which is in no list.
+/// The number of the empty path. It is also the number of the top-level [`Place`], which is in no list.
 pub(crate) const TOP: usize = 0;
 
 /// The body or the attributes of a message, for [`crate::FilterPolicy::matches`].
@@ -21,16 +21,16 @@ pub(crate) const TOP: usize = 0;
 pub struct Message {
     /// A number for each name in a path.
     names: BTreeMap<String, usize>,
-    /// The number of each path, by the path above it and its last name.
+    /// The number of each path, by the number of its parent path and of its last name.
     paths: BTreeMap<(usize, usize), usize>,
     /// The paths of the attributes, or of the members of the body.
     top_level: BTreeSet<usize>,
     /// Sorted by path, and then by [`Rank`].
     leaves: Vec<Leaf>,
-    /// Each place has a higher number than the one that contains it.
+    /// The lists of the message and their nested elements. Each has a higher number than the place that contains it.
     pub(crate) places: Vec<Place>,
     /// Set for messages without any attributes, to which SNS does not apply `exists: false`.
-    pub(crate) is_bare: bool,
+    pub(crate) has_no_attributes: bool,
 }
 
 /// A value that is neither a list nor an object.
@@ -76,12 +76,12 @@ impl Message {
 
     /// Adds a JSON text at a path. Returns `false`, and adds no value, if the text is invalid.
     fn add_json(&mut self, path: usize, text: &str) -> bool {
-        let before = self.leaves.len();
+        let leaf_count = self.leaves.len();
         let mut parser = serde_json::Deserializer::from_str(text);
         let result = Part::at(self, path, TOP).deserialize(&mut parser);
         let is_valid = result.and_then(|()| parser.end()).is_ok();
         if !is_valid {
-            self.leaves.truncate(before);
+            self.leaves.truncate(leaf_count);
         }
         is_valid
     }
@@ -99,26 +99,26 @@ impl Message {
         self.places.len() - 1
     }
 
-    fn add_path(&mut self, above: usize, name: &str) -> usize {
-        name.split('.').fold(above, |above, name| {
+    fn add_path(&mut self, parent: usize, name: &str) -> usize {
+        name.split('.').fold(parent, |parent, name| {
             let name = self.names.get(name).copied().unwrap_or_else(|| {
                 let number = self.names.len();
                 self.names.insert(name.to_owned(), number);
                 number
             });
             let next = self.paths.len() + 1;
-            *self.paths.entry((above, name)).or_insert(next)
+            *self.paths.entry((parent, name)).or_insert(next)
         })
     }
 
-    fn below(&self, above: usize, name: &str) -> Option<usize> {
-        self.paths.get(&(above, *self.names.get(name)?)).copied()
+    fn child_path(&self, parent: usize, name: &str) -> Option<usize> {
+        self.paths.get(&(parent, *self.names.get(name)?)).copied()
     }
 
     /// The values at this path, in the order of their [`Rank`].
     pub(crate) fn leaves_at(&self, path: &str) -> &[Leaf] {
         let mut names = path.split('.');
-        let Some(path) = names.try_fold(TOP, |above, name| self.below(above, name)) else {
+        let Some(path) = names.try_fold(TOP, |parent, name| self.child_path(parent, name)) else {
             return &[];
         };
         let rest = &self.leaves[self.leaves.partition_point(|it| it.path < path)..];
@@ -126,10 +126,10 @@ impl Message {
     }
 
     /// Whether the message has the first name of this path at its top level.
-    pub(crate) fn has(&self, path: &str) -> bool {
-        let mut levels = path.split('.').scan(TOP, |above, name| {
-            *above = self.below(*above, name)?;
-            Some(*above)
+    pub(crate) fn has_top_level_name(&self, path: &str) -> bool {
+        let mut levels = path.split('.').scan(TOP, |parent, name| {
+            *parent = self.child_path(*parent, name)?;
+            Some(*parent)
         });
         levels.any(|path| self.top_level.contains(&path))
     }
@@ -246,7 +246,7 @@ pub fn of_body(body: &str) -> Option<Message> {
 pub fn of_attributes<'a>(attributes: impl IntoIterator<Item = (&'a str, &'a str, &'a str)>) -> Message {
     let mut attributes = attributes.into_iter().peekable();
     let mut message = Message::new();
-    message.is_bare = attributes.peek().is_none();
+    message.has_no_attributes = attributes.peek().is_none();
     for (name, data_type, text) in attributes {
         let path = message.add_path(TOP, name);
         let place = TOP;

@@ -3,7 +3,7 @@
 use serde_json::Number;
 
 const MAX_MAGNITUDE: f64 = 1e9;
-const DECIMALS: f64 = 1e5;
+const SCALE: f64 = 1e5;
 
 /// A fixed-point number in units of 0.00001.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -14,7 +14,7 @@ impl Decimal {
     pub(crate) fn of(number: &Number) -> Option<Decimal> {
         let number = number.as_f64().filter(|number| number.abs() <= MAX_MAGNITUDE)?;
         #[expect(clippy::cast_possible_truncation, reason = "it is below 10^15")]
-        Some(Decimal((number * DECIMALS).round() as i64))
+        Some(Decimal((number * SCALE).round() as i64))
     }
 }
 

@@ -42,7 +42,7 @@ pub struct Mismatch {
     pub key: String,
     /// Whether the message lacks the first name of that path. Otherwise, no rule holds for the value.
     pub is_missing: bool,
-    /// Present if no rule of the key holds for any value of that type.
+    /// Present if the message's value has a type for which no rule of the key can hold.
     pub wrong_type: Option<WrongType>,
 }
 
@@ -81,7 +81,7 @@ impl FilterPolicy {
         let Json::Object(members) = policy else {
             return Err(PolicyError::NotAnObject);
         };
-        let combinations = Parser { scope, above: None }.combinations(&members)?;
+        let combinations = Parser { scope, parent: None }.combinations(&members)?;
         let mut sum = 0_usize;
         for keys in &combinations {
             if keys.iter().filter(|key| key.depth == 1).count() > MAX_KEYS {
@@ -105,21 +105,21 @@ impl FilterPolicy {
 
     /// Whether the message matches the policy.
     pub fn matches(&self, message: &Message) -> bool {
-        if message.is_bare {
+        if message.has_no_attributes {
             return self.combinations.iter().any(Vec::is_empty);
         }
-        self.is_met(message, Missing::NullAndEmpty)
+        self.any_combination_matches(message, Missing::NullAndEmpty)
     }
 
     /// Why the message does not match: the keys that it fails, in the combination with the fewest of them. Empty if
     /// it matches, or if all keys match only in different elements of a list.
     pub fn mismatches(&self, message: &Message) -> Vec<Mismatch> {
         let fails = |key: &&Key| {
-            message.is_bare || !search::all_match(std::slice::from_ref(key), message, Missing::NullAndEmpty)
+            message.has_no_attributes || !search::all_match(std::slice::from_ref(key), message, Missing::NullAndEmpty)
         };
         let describe = |key: &Key| Mismatch {
             key: key.path.clone(),
-            is_missing: !message.has(&key.path),
+            is_missing: !message.has_top_level_name(&key.path),
             wrong_type: key.wrong_type(message),
         };
         let all = self.combinations.iter().map(|keys| keys.iter().filter(fails).map(describe).collect());
@@ -129,12 +129,12 @@ impl FilterPolicy {
     /// Matches as earlier releases did, for policies that they stored: `exists: true` also matched null and empty
     /// strings, and `exists: false` also matched messages without any attributes.
     pub fn matches_by_legacy_rules(&self, message: &Message) -> bool {
-        self.is_met(message, Missing::Nothing)
+        self.any_combination_matches(message, Missing::Nothing)
     }
 
-    fn is_met(&self, message: &Message, missing: Missing) -> bool {
-        let is_met = |keys: &Vec<Key>| search::all_match(keys, message, missing);
-        self.combinations.iter().any(is_met)
+    fn any_combination_matches(&self, message: &Message, missing: Missing) -> bool {
+        let all_keys_match = |keys: &Vec<Key>| search::all_match(keys, message, missing);
+        self.combinations.iter().any(all_keys_match)
     }
 }
 
@@ -143,50 +143,50 @@ impl FilterPolicy {
 struct Parser<'p> {
     scope: Scope,
     /// Path and depth of the enclosing key.
-    above: Option<(&'p str, usize)>,
+    parent: Option<(&'p str, usize)>,
 }
 
 impl Parser<'_> {
     /// All combinations of keys that satisfy an object of the policy.
     fn combinations(self, members: &[Member]) -> Result<Vec<Vec<Key>>, PolicyError> {
         // Checked before the following step, which copies all keys for each member.
-        match self.above {
+        match self.parent {
             None if members.len() > MAX_KEYS => return Err(PolicyError::TooManyKeys),
             Some(_) if members.len() > MAX_NESTED_KEYS => return Err(PolicyError::TooComplex),
             _ => {}
         }
         let mut all: Vec<Vec<Key>> = vec![Vec::new()];
         for (name, written) in members {
-            let ways = self.ways(name, written)?;
-            if all.len() * ways.len() > MAX_COMBINATIONS {
+            let alternatives = self.member_combinations(name, written)?;
+            if all.len() * alternatives.len() > MAX_COMBINATIONS {
                 return Err(PolicyError::TooComplex);
             }
-            let with = |keys: &Vec<Key>| {
+            let extend_combination = |keys: &Vec<Key>| {
                 let keys = keys.clone();
-                let ways = ways.iter();
-                ways.map(move |more| [keys.as_slice(), more].concat()).collect::<Vec<_>>()
+                let alternatives = alternatives.iter();
+                alternatives.map(move |more_keys| [keys.as_slice(), more_keys].concat()).collect::<Vec<_>>()
             };
-            all = all.iter().flat_map(with).collect();
+            all = all.iter().flat_map(extend_combination).collect();
         }
         Ok(all)
     }
 
     /// The combinations that satisfy a single member.
-    fn ways(self, name: &str, written: &Json) -> Result<Vec<Vec<Key>>, PolicyError> {
-        let (path, depth) = match self.above {
+    fn member_combinations(self, name: &str, written: &Json) -> Result<Vec<Vec<Key>>, PolicyError> {
+        let (path, depth) = match self.parent {
             None => (name.to_owned(), 1),
-            Some((above, depth)) => (format!("{above}.{name}"), depth + 1),
+            Some((parent, depth)) => (format!("{parent}.{name}"), depth + 1),
         };
         match written {
             Json::Array(choices) if name == "$or" && are_choices(choices) => {
-                let mut ways = Vec::new();
+                let mut alternatives = Vec::new();
                 for choice in choices.iter().filter_map(Json::as_object) {
                     if choice.is_empty() {
                         return Err(PolicyError::EmptyObject);
                     }
-                    ways.extend(self.combinations(choice)?);
+                    alternatives.extend(self.combinations(choice)?);
                 }
-                Ok(ways)
+                Ok(alternatives)
             }
             Json::Array(rules) if rules.is_empty() => Err(PolicyError::EmptyArray),
             Json::Array(rules) => {
@@ -197,8 +197,8 @@ impl Parser<'_> {
             Json::Object(_) if self.scope == Scope::MessageAttributes => Err(PolicyError::Nested),
             Json::Object(members) if members.is_empty() => Err(PolicyError::EmptyObject),
             Json::Object(members) => {
-                let above = Some((path.as_str(), depth));
-                Parser { above, ..self }.combinations(members)
+                let parent = Some((path.as_str(), depth));
+                Parser { parent, ..self }.combinations(members)
             }
             Json::Scalar(_) => Err(PolicyError::NeitherObjectNorArray(name.to_owned())),
         }

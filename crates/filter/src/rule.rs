@@ -40,7 +40,7 @@ pub(crate) enum Rule {
 impl Rule {
     pub(crate) fn parse(written: &Json) -> Result<Rule, PolicyError> {
         match written {
-            Json::Object(members) => only_member(members, named),
+            Json::Object(members) => only_member(members, parse_match_type),
             Json::Array(_) => Err(PolicyError::NoMatchValue),
             Json::Scalar(value) => Ok(Rule::Equal(value.clone())),
         }
@@ -58,9 +58,9 @@ impl Rule {
     /// The number of comparisons that the rule can make with one value.
     pub(crate) fn comparisons(&self) -> usize {
         match self {
-            Rule::AnythingBut(others) => others.len(),
-            Rule::AnythingButAffixes(others) | Rule::AnythingButWildcards(others) => others.len(),
-            Rule::AnythingButIgnoringCase(others) => others.len(),
+            Rule::AnythingBut(excluded) => excluded.len(),
+            Rule::AnythingButAffixes(excluded) | Rule::AnythingButWildcards(excluded) => excluded.len(),
+            Rule::AnythingButIgnoringCase(excluded) => excluded.len(),
             _ => 1,
         }
     }
@@ -112,11 +112,13 @@ impl Rule {
             Rule::Suffix(suffix) => text.is_some_and(|text| text.ends_with(suffix)),
             Rule::Wildcard(pattern) => text.is_some_and(|text| pattern.matches(text)),
             Rule::AffixIgnoringCase(affix) => text.is_some_and(|text| affix.matches(&folded(text))),
-            Rule::AnythingButAffixes(others) | Rule::AnythingButWildcards(others) => {
-                !text.is_some_and(|text| others.iter().any(|other| other.matches(text)))
+            Rule::AnythingButAffixes(excluded) | Rule::AnythingButWildcards(excluded) => {
+                !text.is_some_and(|text| excluded.iter().any(|other| other.matches(text)))
             }
-            Rule::AnythingButIgnoringCase(others) => !text.is_some_and(|text| others.contains(&text.to_lowercase())),
-            Rule::AnythingBut(others) => !others.iter().any(|other| are_equal(other, value)),
+            Rule::AnythingButIgnoringCase(excluded) => {
+                !text.is_some_and(|text| excluded.contains(&text.to_lowercase()))
+            }
+            Rule::AnythingBut(excluded) => !excluded.iter().any(|other| are_equal(other, value)),
             Rule::AnythingButPrefix(prefix) => !text.is_some_and(|text| text.starts_with(prefix)),
             Rule::Numeric(bottom, top) => {
                 let number = value.as_number().and_then(Decimal::of);
@@ -183,7 +185,7 @@ fn strings(value: &Json, match_type: &'static str) -> Result<Vec<String>, Policy
 }
 
 /// Parses the value of a match type.
-fn named(name: &str, value: &Json) -> Result<Rule, PolicyError> {
+fn parse_match_type(name: &str, value: &Json) -> Result<Rule, PolicyError> {
     match (name, value) {
         ("prefix", Json::Object(members)) => ignoring_case("prefix", TextMatch::Prefix, members),
         ("suffix", Json::Object(members)) => ignoring_case("suffix", TextMatch::Suffix, members),
@@ -253,19 +255,19 @@ fn anything_but_matching(name: &str, value: &Json) -> Result<Rule, PolicyError> 
 
 /// Parses `anything-but` with a value or a list of values.
 fn anything_but(value: Value) -> Result<Rule, PolicyError> {
-    let others = match value {
+    let excluded = match value {
         Value::String(_) | Value::Number(_) => vec![value],
-        Value::Array(others) => others,
+        Value::Array(excluded) => excluded,
         Value::Null | Value::Bool(_) | Value::Object(_) => {
             return Err(PolicyError::NoAnythingButValue);
         }
     };
-    let are_texts = others.iter().all(Value::is_string);
-    let are_numbers = others.iter().all(Value::is_number);
-    if others.is_empty() || !(are_texts || are_numbers) {
+    let are_texts = excluded.iter().all(Value::is_string);
+    let are_numbers = excluded.iter().all(Value::is_number);
+    if excluded.is_empty() || !(are_texts || are_numbers) {
         return Err(PolicyError::MixedAnythingBut);
     }
-    Ok(Rule::AnythingBut(others))
+    Ok(Rule::AnythingBut(excluded))
 }
 
 /// Parses `["=", 5]`, or one or two bounds, the lower bound first.
@@ -279,22 +281,22 @@ fn numeric(expression: &[Value]) -> Result<Rule, PolicyError> {
         Some(Value::Number(number)) => Decimal::of(number).ok_or(PolicyError::NumberOutOfRange),
         _ => Err(PolicyError::NotNumeric(operator)),
     };
-    let alone = |rule| match expression.len() {
+    let if_nothing_follows = |rule| match expression.len() {
         2 => Ok(rule),
         _ => Err(PolicyError::TooManyNumericElements),
     };
     let (bottom, lowest) = match operator.as_str() {
         "=" => {
             let number = number(1, "equals")?;
-            return alone(Rule::Numeric(Bound::Included(number), Bound::Included(number)));
+            return if_nothing_follows(Rule::Numeric(Bound::Included(number), Bound::Included(number)));
         }
         "<" => {
             let top = Bound::Excluded(number(1, "<")?);
-            return alone(Rule::Numeric(Bound::Unbounded, top));
+            return if_nothing_follows(Rule::Numeric(Bound::Unbounded, top));
         }
         "<=" => {
             let top = Bound::Included(number(1, "<=")?);
-            return alone(Rule::Numeric(Bound::Unbounded, top));
+            return if_nothing_follows(Rule::Numeric(Bound::Unbounded, top));
         }
         ">" => {
             let number = number(1, ">")?;
@@ -338,14 +340,14 @@ fn network(written: &str) -> Result<Rule, PolicyError> {
     let first: IpAddr = first.map_err(|_| PolicyError::NoAddress(address.to_owned()))?;
     let last = match first {
         IpAddr::V4(first) => {
-            let others = u32::MAX.checked_shr(mask).filter(|_| mask < 32);
-            let others = others.ok_or(PolicyError::MaskTooLong { version: 4, bits: 32 })?;
-            IpAddr::from((first.to_bits() | others).to_be_bytes())
+            let host_bits = u32::MAX.checked_shr(mask).filter(|_| mask < 32);
+            let host_bits = host_bits.ok_or(PolicyError::MaskTooLong { version: 4, bits: 32 })?;
+            IpAddr::from((first.to_bits() | host_bits).to_be_bytes())
         }
         IpAddr::V6(first) => {
-            let others = u128::MAX.checked_shr(mask).filter(|_| mask < 128);
-            let others = others.ok_or(PolicyError::MaskTooLong { version: 6, bits: 128 })?;
-            IpAddr::from((first.to_bits() | others).to_be_bytes())
+            let host_bits = u128::MAX.checked_shr(mask).filter(|_| mask < 128);
+            let host_bits = host_bits.ok_or(PolicyError::MaskTooLong { version: 6, bits: 128 })?;
+            IpAddr::from((first.to_bits() | host_bits).to_be_bytes())
         }
     };
     Ok(Rule::Network(first, last))

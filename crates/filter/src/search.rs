@@ -60,28 +60,28 @@ fn holds_for(rule: &Rule, value: &Value, missing: Missing) -> bool {
 
 /// Whether each key has a match if only one element of each list is chosen. `keys` has the matching places of each key.
 fn match_together(keys: Vec<impl Iterator<Item = usize>>, places: &[Place]) -> bool {
-    let mut all = 0;
-    let mut ways_in: BTreeMap<usize, Vec<KeySet>> = BTreeMap::new();
-    for (at, matching) in keys.into_iter().enumerate() {
-        all |= 1 << at;
+    let mut all_keys = 0;
+    let mut key_sets_by_place: BTreeMap<usize, Vec<KeySet>> = BTreeMap::new();
+    for (bit, matching) in keys.into_iter().enumerate() {
+        all_keys |= 1 << bit;
         for place in matching {
-            ways_in.entry(place).or_insert_with(|| vec![0])[0] |= 1 << at;
+            key_sets_by_place.entry(place).or_insert_with(|| vec![0])[0] |= 1 << bit;
         }
     }
-    while let Some((place, ways)) = ways_in.pop_last() {
-        let ways = distinct(ways);
-        if ways == [all] {
+    while let Some((place, key_sets)) = key_sets_by_place.pop_last() {
+        let key_sets = distinct(key_sets);
+        if key_sets == [all_keys] {
             return true;
         }
         match places[place] {
             Place::Top => {}
             // The elements of a list are alternatives.
-            Place::Element(list) => ways_in.entry(list).or_default().extend(ways),
+            Place::Element(list) => key_sets_by_place.entry(list).or_default().extend(key_sets),
             // Each list of an object adds to the matches of the others.
             Place::List(parent) => {
-                let before = ways_in.entry(parent).or_insert_with(|| vec![0]);
-                let both = before.iter().flat_map(|met| ways.iter().map(move |more| met | more));
-                *before = distinct(both.collect());
+                let parent_sets = key_sets_by_place.entry(parent).or_insert_with(|| vec![0]);
+                let combined = parent_sets.iter().flat_map(|matched| key_sets.iter().map(move |more| matched | more));
+                *parent_sets = distinct(combined.collect());
             }
         }
     }
@@ -89,12 +89,12 @@ fn match_together(keys: Vec<impl Iterator<Item = usize>>, places: &[Place]) -> b
 }
 
 /// Removes duplicates. If one set contains all others, only that set is kept.
-fn distinct(mut ways: Vec<KeySet>) -> Vec<KeySet> {
-    ways.sort_unstable();
-    ways.dedup();
-    let all = ways.iter().fold(0, |all, met| all | met);
-    if ways.last() == Some(&all) {
-        return vec![all];
+fn distinct(mut key_sets: Vec<KeySet>) -> Vec<KeySet> {
+    key_sets.sort_unstable();
+    key_sets.dedup();
+    let all_keys = key_sets.iter().fold(0, |all_keys, matched| all_keys | matched);
+    if key_sets.last() == Some(&all_keys) {
+        return vec![all_keys];
     }
-    ways
+    key_sets
 }

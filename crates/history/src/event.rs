@@ -43,7 +43,7 @@ pub enum EventKind {
     },
     /// The cluster has queue groups, so a published message may reach its queues after it is acknowledged.
     QueueGroups,
-    /// Standard queues may deliver a message again while it is hidden or after it was deleted, as those of AWS may.
+    /// Standard queues may deliver a message again while it is hidden or after it was deleted, as AWS's queues may.
     DuplicatesAllowed,
     /// From here on, a call that ends with the error `ServiceUnavailable` enters no log later than `millis` after its
     /// end. This event also promises that the history contains all receives from its queues.
@@ -117,7 +117,7 @@ pub enum Operation {
     },
     /// Advances the queue time with the operator API.
     AdvanceClock { millis: u64 },
-    /// Spreads a queue with the operator API.
+    /// Spreads a queue over several partitions with the operator API.
     Spread { queue: String },
     /// Turns a setting or permission of a queue on or off. All are off at first.
     Change {

@@ -78,17 +78,17 @@ pub struct History {
     /// How long after its end a call with a server error can still enter a log, in microseconds. `None` if there is no
     /// limit.
     pub(crate) expiry: Option<u64>,
-    last: u64,
+    last_event_at: u64,
 }
 
 impl History {
     /// Adds the next event.
     pub fn push(&mut self, event: Event) -> Result<(), EventOrderError> {
         let Event { at, kind } = event;
-        if at < self.last {
+        if at < self.last_event_at {
             return Err(EventOrderError::TimeGoesBack { at });
         }
-        self.last = at;
+        self.last_event_at = at;
         match kind {
             EventKind::Invoke { client, call, operation } => {
                 if let Operation::CreateQueue { queue, settings } = &operation {
@@ -192,13 +192,13 @@ impl History {
         !self.health.is_empty()
     }
 
-    /// If the cluster's health was at least `least` and did not change from `since` to `until`, returns the time at
-    /// which that state began. Returns `None` otherwise, and for any time after the last event.
-    pub(crate) fn state_since(&self, least: Health, since: u64, until: u64) -> Option<u64> {
+    /// If the cluster's health was at least `min_health` and did not change from `since` to `until`, returns the time
+    /// at which that state began. Returns `None` otherwise, and for any time after the last event.
+    pub(crate) fn state_since(&self, min_health: Health, since: u64, until: u64) -> Option<u64> {
         let next = self.health.partition_point(|(at, _)| *at <= since);
         let (began, state) = self.health[next.checked_sub(1)?];
-        let end = self.health.get(next).map_or(self.last + 1, |(at, _)| *at);
-        (state >= least && until < end).then_some(began)
+        let end = self.health.get(next).map_or(self.last_event_at + 1, |(at, _)| *at);
+        (state >= min_health && until < end).then_some(began)
     }
 
     /// Whether all Raft groups could reach each other during this call, so that it could wait for all channels.

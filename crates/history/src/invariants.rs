@@ -22,8 +22,8 @@ use std::collections::BTreeSet;
 use crate::messages::Messages;
 use crate::verdict::{Invariant, Violation};
 
-/// Tolerances for durations in microseconds: timestamps are whole milliseconds, and queue time can drift by 0.1 %
-/// while it adapts to a wall clock.
+/// The tolerance for a duration, both in microseconds: timestamps are whole milliseconds, and queue time can drift by
+/// 0.1 % while it adapts to a wall clock.
 fn clock_error(span: u64) -> u64 {
     5_000 + span / 1_000
 }
@@ -79,7 +79,7 @@ fn calls_with(messages: &Messages<'_>, bodies: &[String], until: u64) -> Vec<u64
     Vec::from_iter(begun.map(|call| call.number).collect::<BTreeSet<u64>>())
 }
 
-/// The violations found by one check, each with the bodies of the messages in its story.
+/// The violations found by one check, each with the bodies of the messages that its description mentions.
 #[derive(Default)]
 pub(crate) struct Report {
     violations: Vec<(Violation, Vec<String>)>,
@@ -96,7 +96,7 @@ impl Report {
 }
 
 /// Formats a time for reports.
-fn moment(micros: u64) -> String {
+fn format_time(micros: u64) -> String {
     let millis = micros / 1000;
     format!("{}.{:03} s", millis / 1000, millis % 1000)
 }

@@ -6,17 +6,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::event::{Accepted, Delivery, NewMessage, Operation, Outcome, Settings};
 use crate::history::{Call, End, History};
 
-/// All messages, ordered by their first event.
+/// All messages of a history, and the calls that affect them.
 pub(crate) struct Messages<'h> {
     pub(crate) history: &'h History,
     pub(crate) by_body: BTreeMap<&'h str, Message<'h>>,
     /// All deletes by receipt handle.
     pub(crate) deletes: BTreeMap<&'h str, Vec<Delete<'h>>>,
-    pub(crate) purges: Vec<OfQueue<'h>>,
+    pub(crate) purges: Vec<QueueCall<'h>>,
     pub(crate) moves: Vec<Move<'h>>,
     pub(crate) advances: Vec<(&'h Call, u64)>,
     /// Receives with an unknown result.
-    pub(crate) lost_receives: Vec<OfQueue<'h>>,
+    pub(crate) lost_receives: Vec<QueueCall<'h>>,
     /// Changes of the visibility timeout by receipt handle.
     pub(crate) changes: BTreeMap<&'h str, Vec<&'h Call>>,
     /// The sends that have a deduplication id, by their queue and that id.
@@ -76,7 +76,7 @@ pub(crate) struct Move<'h> {
 
 /// A call that affects a whole queue.
 #[derive(Clone, Copy)]
-pub(crate) struct OfQueue<'h> {
+pub(crate) struct QueueCall<'h> {
     pub(crate) call: &'h Call,
     pub(crate) queue: &'h str,
 }
@@ -107,8 +107,8 @@ impl<'h> Messages<'h> {
             Operation::Receive { queue, visibility_millis, attempt, .. } => {
                 let settings = self.history.settings(queue);
                 let visibility = visibility_millis.unwrap_or(settings.visibility_millis);
-                let of_queue = OfQueue { call, queue };
-                self.add_receive(of_queue, visibility * 1000, attempt.is_some());
+                let queue_call = QueueCall { call, queue };
+                self.add_receive(queue_call, visibility * 1000, attempt.is_some());
             }
             Operation::Delete { handles, .. } => {
                 for (position, handle) in handles.iter().enumerate() {
@@ -128,7 +128,7 @@ impl<'h> Messages<'h> {
                 self.changes.entry(handle).or_default().push(call);
             }
             Operation::Purge { queue } if call.may_have_effect() => {
-                self.purges.push(OfQueue { call, queue });
+                self.purges.push(QueueCall { call, queue });
             }
             Operation::StartMove { source, destination } if call.may_have_effect() => {
                 self.moves.push(Move { call, source, destination: destination.as_deref() });
@@ -170,13 +170,13 @@ impl<'h> Messages<'h> {
         }
     }
 
-    fn add_receive(&mut self, of_queue: OfQueue<'h>, visibility_micros: u64, is_attempt: bool) {
-        match &of_queue.call.end {
+    fn add_receive(&mut self, queue_call: QueueCall<'h>, visibility_micros: u64, is_attempt: bool) {
+        match &queue_call.call.end {
             End::Ok(Outcome::Received { messages }) => {
                 for (position, delivery) in messages.iter().enumerate() {
                     let delivered = Delivered {
-                        call: of_queue.call,
-                        queue: of_queue.queue,
+                        call: queue_call.call,
+                        queue: queue_call.queue,
                         delivery,
                         visibility_micros,
                         is_attempt,
@@ -187,7 +187,7 @@ impl<'h> Messages<'h> {
                 }
             }
             End::Ok(_) | End::Failed(_) => {}
-            End::Unknown => self.lost_receives.push(of_queue),
+            End::Unknown => self.lost_receives.push(queue_call),
         }
     }
 
@@ -200,7 +200,7 @@ impl<'h> Messages<'h> {
         }
     }
 
-    /// The sends with the queue and the deduplication id of this one, including itself, and their messages.
+    /// The sends with the same queue and deduplication id as `send`, including `send` itself, and their messages.
     pub(crate) fn sharing_id_with(&self, send: &Send<'h>) -> impl Iterator<Item = (&Message<'h>, &Send<'h>)> {
         let id = send.message.deduplication_id.as_deref();
         let sends = id.and_then(|id| self.by_deduplication_id.get(&(send.queue, id)));
@@ -214,10 +214,10 @@ impl<'h> Messages<'h> {
     }
 
     /// Whether a delete of the message was requested before this time.
-    pub(crate) fn may_be_deleted_before(&self, message: &Message<'h>, moment: u64) -> bool {
+    pub(crate) fn may_be_deleted_before(&self, message: &Message<'h>, time: u64) -> bool {
         message.deliveries.iter().any(|delivered| {
             let mut deletes = self.deletes_of(delivered).iter();
-            deletes.any(|delete| delete.call.invoked_at < moment)
+            deletes.any(|delete| delete.call.invoked_at < time)
         })
     }
 
@@ -236,20 +236,20 @@ impl<'h> Messages<'h> {
 
     /// A queue, and all queues that its messages can reach as dead letters or by move tasks.
     pub(crate) fn reachable_from(&self, queue: &str) -> Vec<String> {
-        let mut all = vec![queue.to_owned()];
-        let mut seen = 0;
-        while let Some(from) = all.get(seen).cloned() {
+        let mut queues = vec![queue.to_owned()];
+        let mut visited = 0;
+        while let Some(from) = queues.get(visited).cloned() {
             let moves = self.moves.iter().filter(|it| it.source == from);
             let moved_to = moves.filter_map(|it| it.destination.map(str::to_owned));
             let dead_letters = self.settings(&from).dead_letters.map(|it| it.queue);
             for to in moved_to.chain(dead_letters) {
-                if !all.contains(&to) {
-                    all.push(to);
+                if !queues.contains(&to) {
+                    queues.push(to);
                 }
             }
-            seen += 1;
+            visited += 1;
         }
-        all
+        queues
     }
 
     /// Microseconds by which queue time may have been advanced between these times.

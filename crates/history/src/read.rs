@@ -4,14 +4,14 @@ use crate::event::Event;
 use crate::history::{EventOrderError, History};
 
 /// Maximum length of a line.
-const LINE_BYTES: usize = 32 << 20;
+const MAX_LINE_BYTES: usize = 32 << 20;
 
 /// Why a file is not a history.
 #[derive(Debug, thiserror::Error)]
 #[allow(missing_docs, reason = "plain data")]
 pub enum ReadError {
     /// A line is too long.
-    #[error("line {line} is longer than {LINE_BYTES} bytes: this is not a history")]
+    #[error("line {line} is longer than {MAX_LINE_BYTES} bytes: this is not a history")]
     TooLong {
         /// Line number, starting with 1.
         line: usize,
@@ -48,7 +48,7 @@ pub fn read(lines: impl IntoIterator<Item = impl AsRef<str>>) -> Result<History,
     for (number, text) in lines.into_iter().enumerate() {
         let line = number + 1;
         let text = text.as_ref();
-        if text.len() > LINE_BYTES {
+        if text.len() > MAX_LINE_BYTES {
             return Err(ReadError::TooLong { line });
         }
         if text.trim().is_empty() {

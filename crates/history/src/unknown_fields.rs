@@ -26,27 +26,28 @@ pub fn unknown_fields(line: &str) -> Vec<UnknownField> {
     let mut unknown = Vec::new();
     if let Ok(event) = serde_json::from_str::<Event>(line)
         && serde_json::to_string(&event).is_ok_and(|it| it != line)
-        && let (Ok(given), Ok(read)) = (serde_json::from_str(line), serde_json::to_value(event))
+        && let (Ok(given), Ok(reserialized)) = (serde_json::from_str(line), serde_json::to_value(event))
     {
-        compare(&given, &read, &mut unknown);
+        compare(&given, &reserialized, &mut unknown);
     }
     unknown
 }
 
-fn compare(given: &Value, read: &Value, unknown: &mut Vec<UnknownField>) {
-    match (given, read) {
-        (Value::Array(given), Value::Array(read)) => {
-            for (given, read) in given.iter().zip(read) {
-                compare(given, read, unknown);
+fn compare(given: &Value, reserialized: &Value, unknown: &mut Vec<UnknownField>) {
+    match (given, reserialized) {
+        (Value::Array(given), Value::Array(reserialized)) => {
+            for (given, reserialized) in given.iter().zip(reserialized) {
+                compare(given, reserialized, unknown);
             }
         }
-        (Value::Object(given), Value::Object(read)) => {
-            let omitted =
-                OMITTED.into_iter().filter(|(name, beside)| read.contains_key(*beside) && !read.contains_key(*name));
-            let known = read.keys().map(String::as_str).chain(omitted.map(|(name, _)| name));
+        (Value::Object(given), Value::Object(reserialized)) => {
+            let omitted = OMITTED
+                .into_iter()
+                .filter(|(name, marker)| reserialized.contains_key(*marker) && !reserialized.contains_key(*name));
+            let known = reserialized.keys().map(String::as_str).chain(omitted.map(|(name, _)| name));
             for (name, value) in given {
-                if let Some(read) = read.get(name) {
-                    compare(value, read, unknown);
+                if let Some(reserialized) = reserialized.get(name) {
+                    compare(value, reserialized, unknown);
                 } else if unknown.len() < MAX_FIELDS && known.clone().all(|it| it != name) {
                     unknown
                         .push(UnknownField { name: name.clone(), known: known.clone().map(str::to_owned).collect() });

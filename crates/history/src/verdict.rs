@@ -116,7 +116,7 @@ pub enum Verdict {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[allow(missing_docs, reason = "plain data")]
 pub struct Summary {
-    /// Successful, failed and unknown calls.
+    /// Successful calls.
     pub answered: u64,
     /// Failed calls.
     pub refused: u64,

@@ -22,7 +22,7 @@ const SALT: &[u8] = b"zonemq cluster key 1";
 #[derive(Clone, Debug)]
 pub struct ClusterKey(Secret);
 
-/// The purpose of a derived secret. None of them reveals the key or another secret.
+/// The purpose of a derived secret. No derived secret reveals the key or another secret.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Purpose {
     /// Authenticates a node to its peers.
@@ -33,7 +33,7 @@ pub enum Purpose {
     RootKeySecret,
     /// Seals the secrets of access keys.
     SealedSecrets,
-    /// Signs passes.
+    /// Signs the [passes](crate::Passes) that give access to the console.
     Passes(TokenPurpose),
     /// Names the key in logs, and is not secret.
     Fingerprint,

@@ -2,7 +2,7 @@
 //! cluster key can create and verify them.
 //!
 //! ```text
-//! until when, in seconds since 1970 | - | HMAC of that
+//! expiry, in seconds since 1970 | - | HMAC of the expiry
 //! ```
 
 use ring::hmac;
@@ -24,24 +24,24 @@ pub struct Passes(hmac::Key);
 
 impl Passes {
     /// Derives the signing key from the cluster key.
-    pub fn new(key: &ClusterKey, what: TokenPurpose) -> Passes {
-        let secret = key.derive(Purpose::Passes(what));
+    pub fn new(key: &ClusterKey, purpose: TokenPurpose) -> Passes {
+        let secret = key.derive(Purpose::Passes(purpose));
         Passes(hmac::Key::new(hmac::HMAC_SHA256, secret.expose()))
     }
 
     /// Creates a pass that is valid until this time, in seconds since 1970.
-    pub fn issue(&self, until: u64) -> String {
-        let mac = hmac::sign(&self.0, &until.to_be_bytes());
-        format!("{until}-{}", hex::encode(mac.as_ref()))
+    pub fn issue(&self, expiry: u64) -> String {
+        let mac = hmac::sign(&self.0, &expiry.to_be_bytes());
+        format!("{expiry}-{}", hex::encode(mac.as_ref()))
     }
 
     /// Whether the pass is authentic and still valid.
     pub fn admits(&self, pass: &str, now: u64) -> bool {
         let read = || {
-            let (until, mac) = pass.split_once('-')?;
-            Some((until.parse::<u64>().ok()?, hex::decode(mac).ok()?))
+            let (expiry, mac) = pass.split_once('-')?;
+            Some((expiry.parse::<u64>().ok()?, hex::decode(mac).ok()?))
         };
-        read().is_some_and(|(until, mac)| now <= until && hmac::verify(&self.0, &until.to_be_bytes(), &mac).is_ok())
+        read().is_some_and(|(expiry, mac)| now <= expiry && hmac::verify(&self.0, &expiry.to_be_bytes(), &mac).is_ok())
     }
 }
 

@@ -19,7 +19,7 @@ const KEY_BYTES: usize = 32;
 #[derive(Clone, Debug, Default)]
 pub struct KmsKeys(BTreeMap<String, KmsKey>);
 
-/// The keys of a name.
+/// The master keys that the file lists under one name.
 #[derive(Clone, Debug)]
 pub enum KmsKey {
     /// The keys to use, the newest first. At least one.
@@ -74,9 +74,9 @@ impl KmsKeys {
 }
 
 /// The name of a master key, which a queue may also specify as an ARN: `alias/orders`, or the key's id.
-pub fn master_key_name(named: &str) -> &str {
-    let resource = named.strip_prefix("arn:").and_then(|rest| rest.splitn(5, ':').last());
-    let name = resource.unwrap_or(named);
+pub fn master_key_name(name_or_arn: &str) -> &str {
+    let resource = name_or_arn.strip_prefix("arn:").and_then(|rest| rest.splitn(5, ':').last());
+    let name = resource.unwrap_or(name_or_arn);
     name.trim_prefix("key/")
 }
 
@@ -111,14 +111,14 @@ mod tests {
 
     #[test]
     fn all_forms_of_a_kms_key_id_resolve_to_the_same_key() {
-        for (named, name) in [
+        for (name_or_arn, name) in [
             ("alias/orders", "alias/orders"),
             ("arn:aws:kms:eu-central-1:000000000000:alias/orders", "alias/orders"),
             ("arn:aws:kms:eu-central-1:000000000000:key/12-34", "12-34"),
             ("12-34", "12-34"),
             ("arn:", ""),
         ] {
-            assert_eq!(master_key_name(named), name);
+            assert_eq!(master_key_name(name_or_arn), name);
         }
     }
 }

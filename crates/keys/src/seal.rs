@@ -32,23 +32,23 @@ impl Sealer {
         Sealer::new(&key.derive(Purpose::SealedSecrets))
     }
 
-    /// Seals a secret for the purpose `what`. Using the same random bytes twice would reveal parts of both secrets.
-    pub fn seal(&self, what: &str, secret: &[u8], random: [u8; NONCE_LEN]) -> Vec<u8> {
+    /// Seals a secret for a purpose. Using the same random bytes twice would reveal parts of both secrets.
+    pub fn seal(&self, purpose: &str, secret: &[u8], random: [u8; NONCE_LEN]) -> Vec<u8> {
         let mut sealed = secret.to_vec();
         let nonce = Nonce::assume_unique_for_key(random);
-        let aad = Aad::from(what);
-        let done = self.0.seal_in_place_append_tag(nonce, aad, &mut sealed);
+        let aad = Aad::from(purpose);
+        let result = self.0.seal_in_place_append_tag(nonce, aad, &mut sealed);
         // This fails only for a secret of many gigabytes.
-        assert!(done.is_ok(), "a secret is short");
+        assert!(result.is_ok(), "a secret is short");
         [&random[..], &sealed].concat()
     }
 
     /// Opens a secret that was sealed for this purpose.
-    pub fn open(&self, what: &str, sealed: &[u8]) -> Result<Secret<Vec<u8>>, UnsealError> {
+    pub fn open(&self, purpose: &str, sealed: &[u8]) -> Result<Secret<Vec<u8>>, UnsealError> {
         let (random, secret) = sealed.split_first_chunk::<NONCE_LEN>().ok_or(UnsealError)?;
         let mut secret = secret.to_vec();
         let nonce = Nonce::assume_unique_for_key(*random);
-        let opened = self.0.open_in_place(nonce, Aad::from(what), &mut secret);
+        let opened = self.0.open_in_place(nonce, Aad::from(purpose), &mut secret);
         let length = opened.map_err(|_| UnsealError)?.len();
         secret.truncate(length);
         Ok(Secret::new(secret))

@@ -14,7 +14,7 @@ use crate::variable::Values;
 /// One operator and key of a `Condition`. All of them must hold.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Condition {
-    test: Comparison,
+    comparison: Comparison,
     is_negated: bool,
     quantifier: Quantifier,
     /// The result if the request does not have the key.
@@ -78,7 +78,7 @@ impl Condition {
             Some(name) => (name, true),
             None => (name, false),
         };
-        let (test, is_negated) = test(name).ok_or("there is no such operator")?;
+        let (comparison, is_negated) = parse_operator(name).ok_or("there is no such operator")?;
         let (quantifier, when_absent) = match quantifier {
             "" => (Quantifier::Single, is_negated || if_exists),
             "ForAllValues" => (Quantifier::All, true),
@@ -86,10 +86,17 @@ impl Condition {
             _ => return Err("there is no such operator".to_owned()),
         };
         let values = match values {
-            Value::Array(values) => values.iter().map(|value| wanted(test, value)).collect(),
-            value => wanted(test, value).map(|value| vec![value]),
+            Value::Array(values) => values.iter().map(|value| parse_expected(comparison, value)).collect(),
+            value => parse_expected(comparison, value).map(|value| vec![value]),
         };
-        Ok(Condition { test, is_negated, quantifier, when_absent, key: ConditionKey::named(key), values: values? })
+        Ok(Condition {
+            comparison,
+            is_negated,
+            quantifier,
+            when_absent,
+            key: ConditionKey::named(key),
+            values: values?,
+        })
     }
 
     /// Whether the condition is about where, when or how a request is made, so that the same caller can meet it in one
@@ -102,18 +109,18 @@ impl Condition {
     /// Whether the condition holds for a request with these condition keys.
     pub(crate) fn holds(&self, request: Values<'_>) -> bool {
         let value = self.key.as_ref().and_then(request.context);
-        if self.test == Comparison::Absent {
+        if self.comparison == Comparison::Absent {
             let is_absent = ExpectedValue::Flag(value.is_none());
             return self.values.contains(&is_absent);
         }
-        let is_wanted = |value: &str| self.values.iter().any(|it| self.fits(value, it, request));
+        let is_expected = |value: &str| self.values.iter().any(|it| self.matches_expected(value, it, request));
         let passes = |value: &String| {
-            let is_wanted = if self.key.as_ref().is_some_and(ConditionKey::is_arn) {
-                partition::either(value, is_wanted)
+            let is_expected = if self.key.as_ref().is_some_and(ConditionKey::is_arn) {
+                partition::passes_as_given_or_in_aws(value, is_expected)
             } else {
-                is_wanted(value)
+                is_expected(value)
             };
-            is_wanted != self.is_negated
+            is_expected != self.is_negated
         };
         match (value, self.quantifier) {
             (None, _) => self.when_absent,
@@ -124,55 +131,55 @@ impl Condition {
         }
     }
 
-    fn fits(&self, value: &str, wanted: &ExpectedValue, request: Values<'_>) -> bool {
-        match (self.test, wanted) {
-            (Comparison::Equal, ExpectedValue::Text(wanted)) => {
-                request.filled_in(wanted).is_some_and(|wanted| wanted == value)
+    fn matches_expected(&self, value: &str, expected: &ExpectedValue, request: Values<'_>) -> bool {
+        match (self.comparison, expected) {
+            (Comparison::Equal, ExpectedValue::Text(expected)) => {
+                request.filled_in(expected).is_some_and(|expected| expected == value)
             }
-            (Comparison::EqualIgnoringCase, ExpectedValue::Text(wanted)) => {
-                request.filled_in(wanted).is_some_and(|wanted| wanted.to_lowercase() == value.to_lowercase())
+            (Comparison::EqualIgnoringCase, ExpectedValue::Text(expected)) => {
+                request.filled_in(expected).is_some_and(|expected| expected.to_lowercase() == value.to_lowercase())
             }
-            (Comparison::Like, ExpectedValue::Text(wanted)) => {
-                request.pattern(wanted).is_some_and(|wanted| wanted.matches(value))
+            (Comparison::Like, ExpectedValue::Text(expected)) => {
+                request.pattern(expected).is_some_and(|expected| expected.matches(value))
             }
-            (Comparison::Arn, ExpectedValue::Text(wanted)) => {
-                request.pattern(wanted).is_some_and(|wanted| wanted.matches_arn(value))
+            (Comparison::Arn, ExpectedValue::Text(expected)) => {
+                request.pattern(expected).is_some_and(|expected| expected.matches_arn(value))
             }
-            (Comparison::Bool, ExpectedValue::Flag(wanted)) => {
-                value.eq_ignore_ascii_case(if *wanted { "true" } else { "false" })
+            (Comparison::Bool, ExpectedValue::Flag(expected)) => {
+                value.eq_ignore_ascii_case(if *expected { "true" } else { "false" })
             }
-            (Comparison::Address, ExpectedValue::Addresses(wanted)) => {
+            (Comparison::Address, ExpectedValue::Addresses(expected)) => {
                 let address = value.parse::<IpAddr>();
-                address.is_ok_and(|address| wanted.contains(address))
+                address.is_ok_and(|address| expected.contains(address))
             }
-            (Comparison::Number(order), ExpectedValue::Number(wanted)) => {
+            (Comparison::Number(order), ExpectedValue::Number(expected)) => {
                 let value = value.parse::<f64>().ok();
-                value.is_some_and(|value| order.is(value.partial_cmp(wanted)))
+                value.is_some_and(|value| order.accepts(value.partial_cmp(expected)))
             }
-            (Comparison::Date(order), ExpectedValue::Date(wanted)) => {
+            (Comparison::Date(order), ExpectedValue::Date(expected)) => {
                 let value = seconds(value);
-                value.is_some_and(|value| order.is(value.partial_cmp(wanted)))
+                value.is_some_and(|value| order.accepts(value.partial_cmp(expected)))
             }
-            (Comparison::Binary, ExpectedValue::Binary(wanted)) => wanted == value.as_bytes(),
+            (Comparison::Binary, ExpectedValue::Binary(expected)) => expected == value.as_bytes(),
             _ => false,
         }
     }
 }
 
 impl Order {
-    fn is(self, found: Option<std::cmp::Ordering>) -> bool {
-        found.is_some_and(|found| match self {
-            Order::Equals => found.is_eq(),
-            Order::Less => found.is_lt(),
-            Order::LessOrEqual => found.is_le(),
-            Order::Greater => found.is_gt(),
-            Order::GreaterOrEqual => found.is_ge(),
+    fn accepts(self, ordering: Option<std::cmp::Ordering>) -> bool {
+        ordering.is_some_and(|ordering| match self {
+            Order::Equals => ordering.is_eq(),
+            Order::Less => ordering.is_lt(),
+            Order::LessOrEqual => ordering.is_le(),
+            Order::Greater => ordering.is_gt(),
+            Order::GreaterOrEqual => ordering.is_ge(),
         })
     }
 }
 
 /// The comparison of an operator, and whether it is negated.
-fn test(operator: &str) -> Option<(Comparison, bool)> {
+fn parse_operator(operator: &str) -> Option<(Comparison, bool)> {
     let order = |name: &str| {
         Some(match name {
             "Equals" => (Order::Equals, false),
@@ -210,7 +217,7 @@ fn test(operator: &str) -> Option<(Comparison, bool)> {
     })
 }
 
-fn wanted(how: Comparison, value: &Value) -> Result<ExpectedValue, String> {
+fn parse_expected(comparison: Comparison, value: &Value) -> Result<ExpectedValue, String> {
     let text = match value {
         Value::String(text) => text.clone(),
         Value::Bool(_) | Value::Number(_) => value.to_string(),
@@ -221,7 +228,7 @@ fn wanted(how: Comparison, value: &Value) -> Result<ExpectedValue, String> {
         "false" => Ok(ExpectedValue::Flag(false)),
         _ => Err(format!("{text:?} is not true or false")),
     };
-    match how {
+    match comparison {
         Comparison::Equal | Comparison::EqualIgnoringCase | Comparison::Like | Comparison::Arn => {
             Ok(ExpectedValue::Text(text))
         }

@@ -41,8 +41,8 @@ fn days(date: &str) -> Option<i32> {
 
 /// Parses `03:04:05.6+01:00`, `03:04Z` or `030405Z` into seconds since midnight UTC.
 fn time_of_day(time: &str) -> Option<f64> {
-    let at = time.find(['Z', '+', '-'])?;
-    let (time, zone) = time.split_at_checked(at)?;
+    let zone_start = time.find(['Z', '+', '-'])?;
+    let (time, zone) = time.split_at_checked(zone_start)?;
     let (time, fraction) = match time.split_once('.') {
         Some((time, digits)) if digits.bytes().all(|byte| byte.is_ascii_digit()) => {
             (time, format!("0.{digits}").parse::<f64>().ok()?)
@@ -59,7 +59,7 @@ fn time_of_day(time: &str) -> Option<f64> {
         [hour, minute] => (number(hour, 2)?, number(minute, 2)?, 0),
         _ => return None,
     };
-    let ahead = match zone.split_at_checked(1)? {
+    let utc_offset = match zone.split_at_checked(1)? {
         ("Z", "") => 0.0,
         (sign, zone) => {
             let (hours, minutes) = zone.split_once(':')?;
@@ -67,9 +67,9 @@ fn time_of_day(time: &str) -> Option<f64> {
             f64::from(seconds) * if sign == "-" { -1.0 } else { 1.0 }
         }
     };
-    let is_time = hour < 24 && minute < 60 && second <= 60;
+    let is_valid = hour < 24 && minute < 60 && second <= 60;
     let seconds = f64::from(hour * 3_600 + minute * 60 + second);
-    is_time.then_some(seconds + fraction - ahead)
+    is_valid.then_some(seconds + fraction - utc_offset)
 }
 
 /// Parses a number with exactly this many digits.

@@ -31,9 +31,9 @@ impl<'de> Visitor<'de> for Finder {
     fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Repeated, A::Error> {
         let mut seen = BTreeSet::new();
         let mut found = None;
-        while let Some((key, Repeated(inside))) = map.next_entry::<String, Repeated>()? {
+        while let Some((key, Repeated(nested))) = map.next_entry::<String, Repeated>()? {
             let is_repeated = seen.contains(&key);
-            found = found.or(is_repeated.then(|| key.clone())).or(inside);
+            found = found.or(is_repeated.then(|| key.clone())).or(nested);
             seen.insert(key);
         }
         Ok(Repeated(found))
@@ -41,8 +41,8 @@ impl<'de> Visitor<'de> for Finder {
 
     fn visit_seq<A: SeqAccess<'de>>(self, mut list: A) -> Result<Repeated, A::Error> {
         let mut found = None;
-        while let Some(Repeated(inside)) = list.next_element()? {
-            found = found.or(inside);
+        while let Some(Repeated(nested)) = list.next_element()? {
+            found = found.or(nested);
         }
         Ok(Repeated(found))
     }

@@ -2,18 +2,18 @@
 
 use serde_json::Value;
 
-/// The values of such an element.
+/// The values of an element such as `Action` (`Only`), or of its negation such as `NotAction` (`AllBut`).
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum MatchList<T> {
-    These(Vec<T>),
+    Only(Vec<T>),
     AllBut(Vec<T>),
 }
 
 impl<T> MatchList<T> {
-    pub(crate) fn has(&self, is: impl Fn(&T) -> bool) -> bool {
+    pub(crate) fn includes(&self, is_match: impl Fn(&T) -> bool) -> bool {
         match self {
-            MatchList::These(these) => these.iter().any(is),
-            MatchList::AllBut(these) => !these.iter().any(is),
+            MatchList::Only(values) => values.iter().any(is_match),
+            MatchList::AllBut(values) => !values.iter().any(is_match),
         }
     }
 }

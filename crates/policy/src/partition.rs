@@ -19,7 +19,7 @@ pub(crate) fn in_aws(arn: &str) -> Cow<'_, str> {
 }
 
 /// Whether an ARN passes a test, either as it is or in the partition `aws`.
-pub(crate) fn either(arn: &str, passes: impl Fn(&str) -> bool) -> bool {
+pub(crate) fn passes_as_given_or_in_aws(arn: &str, passes: impl Fn(&str) -> bool) -> bool {
     passes(arn) || of(arn) != AWS && passes(&in_aws(arn))
 }
 

@@ -17,7 +17,7 @@ use crate::variable::Values;
 use crate::wildcard::is_like;
 
 /// The first version of the policy language with variables such as `${aws:username}`.
-const WITH_VARIABLES: &str = "2012-10-17";
+const VERSION_WITH_VARIABLES: &str = "2012-10-17";
 
 /// The access policy of a queue, a topic or a user.
 #[derive(Clone, Debug, PartialEq)]
@@ -73,7 +73,11 @@ impl Policy {
         let keys: Vec<_> = written.iter().flat_map(condition_keys).collect();
         let absent = keys.iter().filter(|it| ConditionKey::named(it.key).is_none());
         let statements = (1..).zip(&written).map(|(number, statement)| {
-            Statement::parse(kind, statement).map_err(|(what, why)| PolicyError::Part { statement: number, what, why })
+            Statement::parse(kind, statement).map_err(|(element, why)| PolicyError::Part {
+                statement: number,
+                what: element,
+                why,
+            })
         });
         Ok(Policy {
             statements: statements.collect::<Result<_, _>>()?,
@@ -144,13 +148,13 @@ impl Policy {
     /// The size of the policy.
     pub fn size(&self) -> Size {
         let statements = || self.statements.iter();
-        let listed = |(MatchList::These(them) | MatchList::AllBut(them)): &MatchList<String>| them.len();
-        let most = |count: &dyn Fn(&Statement) -> usize| statements().map(count).max().unwrap_or(0);
+        let length = |(MatchList::Only(values) | MatchList::AllBut(values)): &MatchList<String>| values.len();
+        let largest = |count: &dyn Fn(&Statement) -> usize| statements().map(count).max().unwrap_or(0);
         Size {
             statements: self.statements.len(),
-            actions: most(&|it| listed(&it.actions)),
-            conditions: most(&|it| it.conditions.len()),
-            principals: most(&|it| it.principals.count()),
+            actions: largest(&|it| length(&it.actions)),
+            conditions: largest(&|it| it.conditions.len()),
+            principals: largest(&|it| it.principals.count()),
         }
     }
 
@@ -168,14 +172,15 @@ impl Policy {
         if self.age == Age::WithoutPartitions {
             return decision;
         }
-        let of_then = |key: &ConditionKey| {
+        let legacy_context = |key: &ConditionKey| {
             let was_known = key.is_known_to_legacy_policies(request.caller);
             was_known.then(|| in_aws(key)).flatten()
         };
-        decision.or_stricter(self.evaluate_as_given(&Request { context: &of_then, ..request }))
+        decision.or_stricter(self.evaluate_as_given(&Request { context: &legacy_context, ..request }))
     }
 
-    /// Whether an `Allow` could apply to this request if any user of the account made it, from anywhere and at any time.
+    /// Whether an `Allow` could apply to this request if any user of the account made it, from anywhere and at any
+    /// time.
     pub fn could_allow(&self, account: &str, request: &Request<'_>) -> bool {
         let action = request.action.to_ascii_lowercase();
         let values = Values { context: request.context, applies_defaults: self.age == Age::Current };
@@ -194,18 +199,18 @@ impl Policy {
         let exceptions = if self.age == Age::Legacy { Exceptions::AccountOrUser } else { Exceptions::AccountAndUser };
         let values = Values { context: request.context, applies_defaults: self.age == Age::Current };
         let partition = partition::of(request.resource);
-        let about = |statement: &&Statement| statement.is_about(&action, request.resource, values);
-        for statement in self.statements.iter().filter(about) {
-            let label = statement.sid.clone();
+        let applies = |statement: &&Statement| statement.applies_to(&action, request.resource, values);
+        for statement in self.statements.iter().filter(applies) {
+            let sid = statement.sid.clone();
             let named = statement.principals.names(request.caller, partition, exceptions);
             // Earlier releases accepted `NotPrincipal` with `Allow`, which must not allow unsigned requests.
             let is_all_but = matches!(statement.principals, MatchList::AllBut(_));
             match (statement.effect, named) {
-                (Effect::Deny, Some(_)) => return Decision::Deny(label),
+                (Effect::Deny, Some(_)) => return Decision::Deny(sid),
                 (Effect::Allow, _) if is_all_but && request.caller == Caller::Anonymous => {}
-                (Effect::Allow, Some(Named::Itself)) => decision = Decision::Allow(label),
+                (Effect::Allow, Some(Named::Itself)) => decision = Decision::Allow(sid),
                 (Effect::Allow, Some(Named::Account)) if decision == Decision::Nothing => {
-                    decision = Decision::AllowAccount(label);
+                    decision = Decision::AllowAccount(sid);
                 }
                 (Effect::Allow, Some(Named::Account)) | (_, None) => {}
             }
@@ -232,13 +237,13 @@ fn statements(text: &str) -> Result<Vec<Value>, PolicyError> {
         serde_json::from_str(text).map_err(|error| PolicyError::Json(error.to_string()))
     };
     let mut policy = read(text)?;
-    if policy["Version"] != WITH_VARIABLES && text.contains("${") {
+    if policy["Version"] != VERSION_WITH_VARIABLES && text.contains("${") {
         // Before this version, `${` is ordinary text.
         policy = read(&text.replace("${", "${$}{"))?;
     }
-    let shape = |why: &str| PolicyError::Shape(why.to_owned());
+    let shape_error = |why: &str| PolicyError::Shape(why.to_owned());
     let Value::Object(mut policy) = policy else {
-        return Err(shape("a policy must be a JSON object"));
+        return Err(shape_error("a policy must be a JSON object"));
     };
     let known = ["Version", "Id", "Statement"];
     if let Some(unknown) = policy.keys().find(|key| !known.contains(&key.as_str())) {
@@ -247,6 +252,6 @@ fn statements(text: &str) -> Result<Vec<Value>, PolicyError> {
     match policy.remove("Statement") {
         Some(Value::Array(statements)) => Ok(statements),
         Some(statement) => Ok(vec![statement]),
-        None => Err(shape("the element Statement is missing")),
+        None => Err(shape_error("the element Statement is missing")),
     }
 }

@@ -9,7 +9,7 @@ use crate::partition;
 use crate::request::Caller;
 
 /// The minimum length of a unique id such as `AIDACKCEVSQ6C2EXAMPLE`.
-const UNIQUE_ID_LETTERS: usize = 16;
+const MIN_UNIQUE_ID_LENGTH: usize = 16;
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Principal {
@@ -20,7 +20,7 @@ pub(crate) enum Principal {
     /// A service, for example `sns.amazonaws.com`.
     Service(String),
     /// A kind of caller that does not exist here, such as a federated user.
-    Elsewhere,
+    Unsupported,
 }
 
 /// How a statement refers to a caller.
@@ -44,13 +44,13 @@ impl MatchList<Principal> {
     /// Whether and how the element refers to the caller, whose request is for a resource in this partition.
     pub(crate) fn names(&self, caller: Caller<'_>, partition: &str, exceptions: Exceptions) -> Option<Named> {
         match self {
-            MatchList::These(these) if these.iter().any(|it| it.is(caller, partition)) => Some(Named::Itself),
-            MatchList::These(these) => {
-                let is_account = these.iter().any(|it| it.is_account_of(caller));
+            MatchList::Only(listed) if listed.iter().any(|it| it.is_caller(caller, partition)) => Some(Named::Itself),
+            MatchList::Only(listed) => {
+                let is_account = listed.iter().any(|it| it.is_account_of(caller));
                 is_account.then_some(Named::Account)
             }
-            MatchList::AllBut(these) => {
-                let is_excepted = is_excepted(these, caller, partition, exceptions);
+            MatchList::AllBut(listed) => {
+                let is_excepted = is_excepted(listed, caller, partition, exceptions);
                 (!is_excepted).then_some(Named::Itself)
             }
         }
@@ -58,49 +58,49 @@ impl MatchList<Principal> {
 
     /// Whether the element refers to this account, or to any of its users.
     pub(crate) fn names_anybody_of(&self, account: &str) -> bool {
-        let MatchList::These(these) = self else {
+        let MatchList::Only(listed) = self else {
             return true;
         };
-        these.iter().any(|it| match it {
+        listed.iter().any(|it| match it {
             Principal::Everybody => true,
             Principal::Account(named) => named == account,
             Principal::User(arn) => arn.split(':').nth(4) == Some(account),
-            Principal::Service(_) | Principal::Elsewhere => false,
+            Principal::Service(_) | Principal::Unsupported => false,
         })
     }
 
     /// The number of different principals.
     pub(crate) fn count(&self) -> usize {
-        let (MatchList::These(these) | MatchList::AllBut(these)) = self;
-        these.iter().collect::<BTreeSet<_>>().len()
+        let (MatchList::Only(listed) | MatchList::AllBut(listed)) = self;
+        listed.iter().collect::<BTreeSet<_>>().len()
     }
 }
 
-fn is_excepted(these: &[Principal], caller: Caller<'_>, partition: &str, exceptions: Exceptions) -> bool {
-    let has = |is: &dyn Fn(&Principal) -> bool| these.iter().any(is);
-    let is_listed = has(&|it| it.is(caller, partition));
+fn is_excepted(listed: &[Principal], caller: Caller<'_>, partition: &str, exceptions: Exceptions) -> bool {
+    let lists_any = |is_match: &dyn Fn(&Principal) -> bool| listed.iter().any(is_match);
+    let is_listed = lists_any(&|it| it.is_caller(caller, partition));
     let Caller::User { account, .. } = caller else {
-        return is_listed || has(&|it| it.is_account_of(caller));
+        return is_listed || lists_any(&|it| it.is_account_of(caller));
     };
-    let is_account_listed = has(&|it| it.is_account_of(caller));
+    let is_account_listed = lists_any(&|it| it.is_account_of(caller));
     let user_of_account = format!("arn:aws:iam::{account}:user/");
     match exceptions {
-        _ if these.contains(&Principal::Everybody) => true,
+        _ if listed.contains(&Principal::Everybody) => true,
         Exceptions::AccountAndUser => is_listed && is_account_listed,
         Exceptions::AccountOrUser => {
-            let lists_users = has(&|it| matches!(it, Principal::User(arn) if arn.starts_with(&user_of_account)));
+            let lists_users = lists_any(&|it| matches!(it, Principal::User(arn) if arn.starts_with(&user_of_account)));
             is_listed || is_account_listed && !lists_users
         }
     }
 }
 
 impl Principal {
-    fn is(&self, caller: Caller<'_>, partition: &str) -> bool {
+    fn is_caller(&self, caller: Caller<'_>, partition: &str) -> bool {
         match (self, caller) {
             (Principal::Everybody, _) => true,
             (Principal::User(named), Caller::User { account, name }) => {
                 let arn = format!("arn:{partition}:iam::{account}:user/{name}");
-                partition::either(&arn, |arn| arn == named)
+                partition::passes_as_given_or_in_aws(&arn, |arn| arn == named)
             }
             (Principal::Service(named), Caller::Service(name)) => named == name,
             _ => false,
@@ -129,7 +129,7 @@ pub(crate) fn principals(value: &Value) -> Result<Vec<Principal>, String> {
                 "AWS" => principal(&named)?,
                 "*" if named == "*" => Principal::Everybody,
                 "Service" => Principal::Service(named),
-                "Federated" | "CanonicalUser" => Principal::Elsewhere,
+                "Federated" | "CanonicalUser" => Principal::Unsupported,
                 _ => return Err(format!("the type {kind:?} is not supported")),
             });
         }
@@ -149,9 +149,9 @@ fn principal(named: &str) -> Result<Principal, String> {
         return Err(format!("{named:?} has a wildcard. Use a Condition with StringLike and aws:PrincipalArn instead"));
     }
     // AWS replaces deleted users and roles by their unique ids.
-    let is_unique_id = named.starts_with('A') && named.len() >= UNIQUE_ID_LETTERS;
+    let is_unique_id = named.starts_with('A') && named.len() >= MIN_UNIQUE_ID_LENGTH;
     if is_unique_id && named.bytes().all(|byte| byte.is_ascii_alphanumeric()) {
-        return Ok(Principal::Elsewhere);
+        return Ok(Principal::Unsupported);
     }
     let mut parts = named.splitn(6, ':');
     let parts = [0; 6].map(|_| parts.next().unwrap_or_default());

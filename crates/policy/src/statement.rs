@@ -9,7 +9,7 @@ use crate::principal::{Principal, principals};
 use crate::variable::{Values, Variable};
 use crate::wildcard::is_like;
 
-const PARTS: [&str; 9] =
+const ELEMENTS: [&str; 9] =
     ["Sid", "Effect", "Principal", "NotPrincipal", "Action", "NotAction", "Resource", "NotResource", "Condition"];
 
 /// The owner of a policy, which determines the elements of its statements.
@@ -42,21 +42,21 @@ type InvalidElement = (String, String);
 
 impl Statement {
     pub(crate) fn parse(kind: Kind, statement: &Value) -> Result<Statement, InvalidElement> {
-        let wrong = |what: &str, why: &str| (what.to_owned(), why.to_owned());
+        let invalid = |element: &str, why: &str| (element.to_owned(), why.to_owned());
         let parts = statement.as_object();
-        let parts = parts.ok_or_else(|| wrong("the whole", "it must be an object"))?;
-        if let Some(unknown) = parts.keys().find(|key| !PARTS.contains(&key.as_str())) {
-            return Err(wrong(unknown, "it is not supported"));
+        let parts = parts.ok_or_else(|| invalid("the whole", "it must be an object"))?;
+        if let Some(unknown) = parts.keys().find(|key| !ELEMENTS.contains(&key.as_str())) {
+            return Err(invalid(unknown, "it is not supported"));
         }
         let effect = match parts.get("Effect").and_then(Value::as_str) {
             Some("Allow") => Effect::Allow,
             Some("Deny") => Effect::Deny,
-            _ => return Err(wrong("Effect", "it must be Allow or Deny")),
+            _ => return Err(invalid("Effect", "it must be Allow or Deny")),
         };
         let sid = parts.get("Sid").and_then(Value::as_str);
-        let missing = |what| move || wrong(what, "it is missing");
-        let principals = listed(parts, "Principal", principals)?;
-        let resources = listed(parts, "Resource", texts)?;
+        let missing = |element| move || invalid(element, "it is missing");
+        let principals = parse_match_list(parts, "Principal", principals)?;
+        let resources = parse_match_list(parts, "Resource", texts)?;
         let (principals, resources) = match (kind, principals) {
             (Kind::Resource, principals) => (
                 principals.ok_or_else(missing("Principal"))?,
@@ -64,11 +64,11 @@ impl Statement {
                 resources.unwrap_or(MatchList::AllBut(Vec::new())),
             ),
             (Kind::Identity, None) => {
-                (MatchList::These(vec![Principal::Everybody]), resources.ok_or_else(missing("Resource"))?)
+                (MatchList::Only(vec![Principal::Everybody]), resources.ok_or_else(missing("Resource"))?)
             }
             (Kind::Identity, Some(_)) => {
                 let why = "only policies of queues and topics can have it";
-                return Err(wrong("Principal", why));
+                return Err(invalid("Principal", why));
             }
         };
         Ok(Statement {
@@ -76,27 +76,27 @@ impl Statement {
             sid: sid.filter(|sid| !sid.is_empty()).map(str::to_owned),
             effect,
             principals,
-            actions: listed(parts, "Action", actions)?.ok_or_else(missing("Action"))?,
+            actions: parse_match_list(parts, "Action", actions)?.ok_or_else(missing("Action"))?,
             resources,
             conditions: conditions(parts.get("Condition"))?,
         })
     }
 
     /// Whether the statement applies to this action (in lower case) on this resource, and its conditions hold.
-    pub(crate) fn is_about(&self, action: &str, resource: &str, request: Values<'_>) -> bool {
+    pub(crate) fn applies_to(&self, action: &str, resource: &str, request: Values<'_>) -> bool {
         self.covers(action, resource, request) && self.conditions.iter().all(|it| it.holds(request))
     }
 
-    /// Like [`is_about`](Self::is_about), whatever the conditions say.
+    /// Like [`applies_to`](Self::applies_to), but ignores the conditions.
     pub(crate) fn covers(&self, action: &str, resource: &str, request: Values<'_>) -> bool {
-        let is_resource = |wanted: &String| {
-            if !wanted.contains("${") {
-                return partition::either(resource, |arn| is_like(arn, wanted));
+        let is_resource = |pattern: &String| {
+            if !pattern.contains("${") {
+                return partition::passes_as_given_or_in_aws(resource, |arn| is_like(arn, pattern));
             }
-            let wanted = request.pattern(wanted);
-            wanted.is_some_and(|wanted| partition::either(resource, |arn| wanted.matches(arn)))
+            let pattern = request.pattern(pattern);
+            pattern.is_some_and(|pattern| partition::passes_as_given_or_in_aws(resource, |arn| pattern.matches(arn)))
         };
-        self.actions.has(|pattern| is_like(action, pattern)) && self.resources.has(is_resource)
+        self.actions.includes(|pattern| is_like(action, pattern)) && self.resources.includes(is_resource)
     }
 }
 
@@ -118,18 +118,18 @@ fn variables_in(value: &Value) -> Vec<Variable<'_>> {
 }
 
 /// Reads an element or its negation, such as `Action` or `NotAction`.
-fn listed<T>(
+fn parse_match_list<T>(
     parts: &Map<String, Value>,
     name: &str,
     read: impl Fn(&Value) -> Result<Vec<T>, String>,
 ) -> Result<Option<MatchList<T>>, InvalidElement> {
     let negated = format!("Not{name}");
-    let wrong = |why: String| (name.to_owned(), why);
+    let invalid = |why: String| (name.to_owned(), why);
     match (parts.get(name), parts.get(&negated)) {
         (None, None) => Ok(None),
-        (Some(_), Some(_)) => Err(wrong(format!("{name} and {negated} cannot be combined"))),
-        (Some(these), None) => read(these).map(MatchList::These).map(Some).map_err(wrong),
-        (None, Some(these)) => read(these).map(MatchList::AllBut).map(Some).map_err(wrong),
+        (Some(_), Some(_)) => Err(invalid(format!("{name} and {negated} cannot be combined"))),
+        (Some(value), None) => read(value).map(MatchList::Only).map(Some).map_err(invalid),
+        (None, Some(value)) => read(value).map(MatchList::AllBut).map(Some).map_err(invalid),
     }
 }
 
@@ -140,18 +140,18 @@ fn actions(value: &Value) -> Result<Vec<String>, String> {
 }
 
 fn conditions(value: Option<&Value>) -> Result<Vec<Condition>, InvalidElement> {
-    let wrong = |why: String| ("Condition".to_owned(), why);
+    let invalid = |why: String| ("Condition".to_owned(), why);
     let Some(value) = value else {
         return Ok(Vec::new());
     };
     let object = |value: &Value| value.as_object().cloned();
-    let shape = || wrong("it must be an object of objects".to_owned());
-    let mut all = Vec::new();
-    for (operator, keys) in object(value).ok_or_else(shape)? {
-        for (key, values) in object(&keys).ok_or_else(shape)? {
+    let shape_error = || invalid("it must be an object of objects".to_owned());
+    let mut conditions = Vec::new();
+    for (operator, keys) in object(value).ok_or_else(shape_error)? {
+        for (key, values) in object(&keys).ok_or_else(shape_error)? {
             let condition = Condition::parse(&operator, &key, &values);
-            all.push(condition.map_err(|why| wrong(format!("{operator} of {key}: {why}")))?);
+            conditions.push(condition.map_err(|why| invalid(format!("{operator} of {key}: {why}")))?);
         }
     }
-    Ok(all)
+    Ok(conditions)
 }

@@ -78,7 +78,7 @@ impl Values<'_> {
             if SPECIAL_CHARACTERS.contains(&name) {
                 add(Part::Value(name));
             } else {
-                add(Part::Value(&self.of_variable(name)?));
+                add(Part::Value(&self.variable_value(name)?));
             }
             rest = after;
         }
@@ -86,7 +86,7 @@ impl Values<'_> {
         Some(())
     }
 
-    fn of_variable(self, text: &str) -> Option<String> {
+    fn variable_value(self, text: &str) -> Option<String> {
         let Variable { key, default } =
             if self.applies_defaults { Variable::parse(text) } else { Variable { key: text, default: None } };
         match ConditionKey::named(key).as_ref().and_then(self.context) {

@@ -62,26 +62,26 @@ pub(crate) fn is_like(text: &str, pattern: &str) -> bool {
 /// Whether a text matches a pattern. Takes at most as many steps as the product of both lengths.
 fn matches(text: &str, pattern: &[Symbol]) -> bool {
     let text: Vec<char> = text.chars().collect();
-    let mut at = 0;
+    let mut in_text = 0;
     let mut in_pattern = 0;
     // The position of the last `*`, and the end of the text that it has matched so far.
     let mut star: Option<(usize, usize)> = None;
-    while at < text.len() {
+    while in_text < text.len() {
         match pattern.get(in_pattern) {
             Some(Symbol::Anything) => {
-                star = Some((in_pattern, at));
+                star = Some((in_pattern, in_text));
                 in_pattern += 1;
             }
-            Some(wanted) if matches!(wanted, Symbol::AnyCharacter) || *wanted == Symbol::Character(text[at]) => {
-                at += 1;
+            Some(symbol) if matches!(symbol, Symbol::AnyCharacter) || *symbol == Symbol::Character(text[in_text]) => {
+                in_text += 1;
                 in_pattern += 1;
             }
             _ => {
-                let Some((position, taken)) = star else {
+                let Some((position, matched_until)) = star else {
                     return false;
                 };
-                star = Some((position, taken + 1));
-                at = taken + 1;
+                star = Some((position, matched_until + 1));
+                in_text = matched_until + 1;
                 in_pattern = position + 1;
             }
         }

@@ -13,7 +13,7 @@ use crate::refusal::Refusal;
 use crate::time::UnixSeconds;
 
 const ALGORITHM: &str = "AWS4-HMAC-SHA256";
-const REQUEST: &str = "aws4_request";
+const SCOPE_TERMINATOR: &str = "aws4_request";
 /// Perl's AWS::Signature4 uses this service name if it does not recognize the host.
 const FALLBACK_SERVICE: &str = "s3";
 /// The tolerance for clock differences, and the lifetime of a signature.
@@ -83,9 +83,9 @@ enum Location {
 impl Claim {
     /// Reads the signature of a request, if it has one. Ignores the body.
     pub fn read(request: &Request<Bytes>) -> Result<Option<Claim>, Refusal> {
-        let in_uri = in_uri(request.uri().query().unwrap_or_default())?;
+        let uri_parts = parse_uri(request.uri().query().unwrap_or_default())?;
         let mut headers = request.headers().get_all(AUTHORIZATION).iter();
-        let found = match (headers.next(), in_uri) {
+        let found = match (headers.next(), uri_parts) {
             (None, None) => return Ok(None),
             (Some(_), Some(_)) => {
                 return Err(incomplete("The request has signatures in both its URI and a header."));
@@ -94,7 +94,7 @@ impl Claim {
             (Some(header), None) => {
                 let text = header.to_str().ok().filter(|_| headers.next().is_none());
                 let text = text.ok_or_else(|| incomplete("The request has more than one Authorization header."))?;
-                in_header(text, request.headers())?
+                parse_header(text, request.headers())?
             }
         };
         found.into_claim(request.headers()).map(Some)
@@ -118,7 +118,7 @@ impl Claim {
     /// Derives the signing key for this [scope](Claim::scope) from a secret. This takes longer than signing.
     pub fn signing_key(&self, secret: &str) -> SigningKey {
         let first = hmac::Key::new(hmac::HMAC_SHA256, format!("AWS4{secret}").as_bytes());
-        let parts = [&self.day, &self.region, &self.service, REQUEST];
+        let parts = [&self.day, &self.region, &self.service, SCOPE_TERMINATOR];
         let last = parts.into_iter().fold(first, |key, part: &str| {
             let signed = hmac::sign(&key, part.as_bytes());
             hmac::Key::new(hmac::HMAC_SHA256, signed.as_ref())
@@ -128,8 +128,8 @@ impl Claim {
 
     /// Verifies that the request was signed with this key, for this service, and recently.
     ///
-    /// Since proxies may change host and path, the signature may also cover those in the proxy's headers or in the
-    /// service's public URL.
+    /// Since proxies may change host and path, the signature may also cover the host and path in the proxy's headers or
+    /// in the service's public URL.
     pub fn check(
         self,
         key: &SigningKey,
@@ -179,7 +179,7 @@ impl Claim {
         let signature = hmac::sign(&key.0, string_to_sign.as_bytes());
         let Claim { access_key, day, region, service, signed_headers, .. } = self;
         format!(
-            "{ALGORITHM} Credential={access_key}/{day}/{region}/{service}/{REQUEST}, \
+            "{ALGORITHM} Credential={access_key}/{day}/{region}/{service}/{SCOPE_TERMINATOR}, \
              SignedHeaders={signed_headers}, Signature={}",
             hex::encode(signature.as_ref())
         )
@@ -211,12 +211,12 @@ impl Claim {
         let hash = digest::digest(&digest::SHA256, canonical_request.as_bytes());
         let Claim { date, day, region, service, .. } = self;
         let hash = hex::encode(hash.as_ref());
-        [ALGORITHM, "\n", date, "\n", day, "/", region, "/", service, "/", REQUEST, "\n", &hash].concat()
+        [ALGORITHM, "\n", date, "\n", day, "/", region, "/", service, "/", SCOPE_TERMINATOR, "\n", &hash].concat()
     }
 }
 
 impl Parts {
-    fn nothing(location: Location) -> Parts {
+    fn empty(location: Location) -> Parts {
         Parts { location, credential: None, signed_headers: None, signature: None, signed_at: None }
     }
 
@@ -232,7 +232,7 @@ impl Parts {
         let missing = parts.iter().filter(|(_, part)| part.is_none());
         let missing: Vec<&str> = missing.map(|(name, _)| *name).collect();
         let [(_, Some(credential)), (_, Some(signature)), (_, Some(signed_headers)), (_, Some(date))] = parts else {
-            return Err(location.lacks(&missing));
+            return Err(location.missing_parts_error(&missing));
         };
         let signed_at = UnixSeconds::parse(&date).ok_or_else(|| {
             incomplete(&format!(
@@ -253,15 +253,15 @@ impl Parts {
         let mut parts = credential.rsplitn(5, '/');
         let mut next = || parts.next().filter(|part| !part.is_empty());
         let scope = (next(), next(), next(), next(), next());
-        let (Some(end), Some(service), Some(region), Some(day), Some(access_key)) = scope else {
+        let (Some(terminator), Some(service), Some(region), Some(day), Some(access_key)) = scope else {
             return Err(incomplete(&format!(
                 "Credential must have exactly 5 slash-delimited elements, e.g. keyid/date/region/service/term, \
                  got '{credential}'"
             )));
         };
-        if end != REQUEST {
+        if terminator != SCOPE_TERMINATOR {
             return Err(Refusal::Scope(format!(
-                "Credential should be scoped with a valid terminator: '{REQUEST}', not '{end}'. "
+                "Credential should be scoped with a valid terminator: '{SCOPE_TERMINATOR}', not '{terminator}'. "
             )));
         }
         if !date.starts_with(day) || day.len() != 8 {
@@ -291,7 +291,7 @@ impl Parts {
 
 impl Location {
     /// Lists all missing parts, each in its own sentence, as AWS does.
-    fn lacks(self, missing: &[&str]) -> Refusal {
+    fn missing_parts_error(self, missing: &[&str]) -> Refusal {
         let mut sentences: Vec<String> = missing
             .iter()
             .map(|name| match (self, *name) {
@@ -314,14 +314,14 @@ impl Location {
 }
 
 /// Parses `AWS4-HMAC-SHA256 Credential=…, SignedHeaders=…, Signature=…`, in any order.
-fn in_header(text: &str, headers: &HeaderMap) -> Result<Parts, Refusal> {
+fn parse_header(text: &str, headers: &HeaderMap) -> Result<Parts, Refusal> {
     let parts = text.strip_prefix(ALGORITHM).ok_or_else(|| {
         incomplete("Only Signature Version 4 is supported, whose Authorization header begins with AWS4-HMAC-SHA256.")
     })?;
     let text = |name| headers.get(name)?.to_str().ok();
     let date = text(SIGNED_AT).map(str::to_owned);
     let mut found =
-        Parts { signed_at: date.or_else(|| text(DATE).map(in_basic_format)), ..Parts::nothing(Location::Header) };
+        Parts { signed_at: date.or_else(|| text(DATE).map(to_basic_format)), ..Parts::empty(Location::Header) };
     for part in parts.split(',').map(str::trim) {
         if part.is_empty() {
             continue;
@@ -337,17 +337,17 @@ fn in_header(text: &str, headers: &HeaderMap) -> Result<Parts, Refusal> {
                 return Err(incomplete("The Authorization header has an unknown part."));
             }
         };
-        put(location, value, name)?;
+        set_once(location, value, name)?;
     }
     Ok(found)
 }
 
 /// Reads the signature of a presigned URI. It has the same lifetime as other signatures.
-fn in_uri(query: &str) -> Result<Option<Parts>, Refusal> {
+fn parse_uri(query: &str) -> Result<Option<Parts>, Refusal> {
     if query.is_empty() {
         return Ok(None);
     }
-    let mut found = Parts::nothing(Location::Uri);
+    let mut found = Parts::empty(Location::Uri);
     let mut is_signed = false;
     for pair in query.split('&') {
         let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
@@ -359,12 +359,12 @@ fn in_uri(query: &str) -> Result<Option<Parts>, Refusal> {
             _ => continue,
         };
         is_signed = true;
-        put(location, &String::from_utf8_lossy(&decode(value)), name)?;
+        set_once(location, &String::from_utf8_lossy(&decode(value)), name)?;
     }
     Ok(is_signed.then_some(found))
 }
 
-fn put(location: &mut Option<String>, value: &str, name: &str) -> Result<(), Refusal> {
+fn set_once(location: &mut Option<String>, value: &str, name: &str) -> Result<(), Refusal> {
     match location.replace(value.to_owned()) {
         None => Ok(()),
         Some(_) => Err(incomplete(&format!("The signature has more than one '{name}'."))),
@@ -372,10 +372,10 @@ fn put(location: &mut Option<String>, value: &str, name: &str) -> Result<(), Ref
 }
 
 /// Converts an HTTP `Date` to the format in which it is signed. Returns other text unchanged.
-fn in_basic_format(date: &str) -> String {
+fn to_basic_format(date: &str) -> String {
     // botocore writes `-0000` instead of `GMT`.
-    let date_of_http = date.replace("-0000", "GMT");
-    let moment = httpdate::parse_http_date(&date_of_http).ok();
+    let http_date = date.replace("-0000", "GMT");
+    let moment = httpdate::parse_http_date(&http_date).ok();
     let since_1970 = moment.and_then(|moment| moment.duration_since(UNIX_EPOCH).ok());
     since_1970.map_or_else(|| date.to_owned(), |since| UnixSeconds(since.as_secs()).to_string())
 }
@@ -384,7 +384,7 @@ fn incomplete(why: &str) -> Refusal {
     Refusal::Incomplete(why.to_owned())
 }
 
-/// Whether the hash in the headers, if any, is that of the body.
+/// Whether the hash in the headers, if any, matches the body.
 fn body_hash_matches(headers: &HeaderMap, body_hash: &str) -> bool {
     let mut found = headers.get_all(CONTENT_HASH).iter();
     found.all(|found| found.as_bytes().eq_ignore_ascii_case(body_hash.as_bytes()))

@@ -1,9 +1,9 @@
 //! The end mark: a position up to which the log is durable, and the state of each group at that position.
 //!
-//! If a disk loses the last writes of a log, the log looks as if they had never happened, and the node would forget votes
-//! and entries that it has acknowledged. The mark is kept outside of the segments, so that the proof of a write does not
-//! vanish with that write. Recovery treats anything unreadable before the mark as damage, and not as a torn write. A mark
-//! must therefore never name a write that is not durable.
+//! If a disk loses the last writes of a log, the log looks as if they had never happened, and the node would forget
+//! votes and entries that it has acknowledged. The mark is kept outside of the segments, so that the proof of a write
+//! does not vanish with that write. Recovery treats anything unreadable before the mark as damage, and not as a torn
+//! write. A mark must therefore never name a write that is not durable.
 //!
 //! ```text
 //! magic | version | bytes of the content | CRC32C of the content | content
@@ -11,7 +11,7 @@
 //!        | groups, each: id, vote, note, purge, terms of its entries | unknown losses | known damage
 //! ```
 //!
-//! A mark says nothing about later writes. So an old one stays true, whatever has been appended or truncated since.
+//! A mark says nothing about later writes. So an old mark stays true, whatever has been appended or truncated since.
 //!
 //! The [glossary](crate#glossary) explains *end mark*, *note*, *purge*, *seed* and *unknown loss*.
 

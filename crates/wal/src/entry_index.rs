@@ -73,8 +73,8 @@ struct Run {
 }
 
 impl Run {
-    /// Frees the spare capacity of a run that has stopped growing. The offsets are copied, because the allocator does not
-    /// shrink a block that is more than half full.
+    /// Frees the spare capacity of a run that has stopped growing. The offsets are copied, because the allocator does
+    /// not shrink a block that is more than half full.
     fn trim(&mut self) {
         if self.offsets.len() < self.offsets.capacity() {
             self.offsets = self.offsets.as_slice().into();
@@ -298,8 +298,8 @@ impl GroupIndex {
         while let Some(mut last) = self.runs.last_entry() {
             let first = *last.key();
             if first < index {
-                let stay = usize::try_from(index - first).unwrap_or(usize::MAX);
-                last.get_mut().offsets.truncate(stay);
+                let kept = usize::try_from(index - first).unwrap_or(usize::MAX);
+                last.get_mut().offsets.truncate(kept);
                 return;
             }
             last.remove();

@@ -64,7 +64,8 @@ pub enum OpenError {
         path.display()
     )]
     NotASegment { path: PathBuf },
-    /// The newest segment is not the file that the end mark describes. Its records must not be taken for this node's.
+    /// The newest segment is not the file that the end mark describes. Its records must not be mistaken for this node's
+    /// records.
     #[error(
         "the log is damaged: {} belongs to another log than the files end-mark-* beside it; restore the file, or remove \
          this node's data and let the node rejoin. If a release before 0.4.0 has run last, delete only end-mark-*",

@@ -89,7 +89,7 @@ use crate::writer::Writer;
 /// The number of reader threads; each blocks while it waits for the disk.
 const READERS: usize = 4;
 /// The maximum number of reads that wait for one reader thread. When its queue is full, callers wait.
-const WAITING_READS: usize = 256;
+const MAX_QUEUED_READS: usize = 256;
 
 /// The log of a node. Clones share it.
 #[derive(Clone, Debug)]
@@ -183,7 +183,7 @@ impl Wal {
             opened.await.map_err(|_| DiskError::new(&directory, io::Error::other("the log's thread has ended")))??;
         let mut queues = Vec::with_capacity(READERS);
         for _ in 0..READERS {
-            let (sender, receiver) = mpsc::channel(WAITING_READS);
+            let (sender, receiver) = mpsc::channel(MAX_QUEUED_READS);
             world
                 .disk()
                 .spawn("log-reader", Urgency::Foreground, reader::run(shared.clone(), receiver))
@@ -220,8 +220,9 @@ impl Wal {
         self.had_unknown_loss
     }
 
-    /// Clears the unknown loss, once each group has durably recorded that it may have lost data. Until then, the loss is
-    /// reported each time the log is opened. If the disk is full, this succeeds although the change is not durable yet.
+    /// Clears the unknown loss, once each group has durably recorded that it may have lost data. Until then, the loss
+    /// is reported each time the log is opened. If the disk is full, this succeeds although the change is not durable
+    /// yet.
     pub async fn clear_unknown_loss(&self) -> Result<(), WalFailed> {
         let (done, cleared) = oneshot::channel();
         let done = Box::new(|result| drop(done.send(result)));
@@ -231,7 +232,7 @@ impl Wal {
     }
 
     /// Copies the segments and the end mark, durably, into a subdirectory of `folder` that is named like the log's
-    /// directory. Full segments become hard links if the file system has those. Appends wait meanwhile.
+    /// directory. Full segments become hard links if the file system supports them. Appends wait meanwhile.
     pub async fn copy_into(&self, folder: &Path) -> Result<(), DiskError> {
         let (done, copied) = oneshot::channel();
         let request = CopyRequest { folder: folder.to_owned(), done };
@@ -241,8 +242,8 @@ impl Wal {
         copied.await.map_err(closed)?
     }
 
-    /// Reads durable entries of a group in the range `from..until`. It stops before their payloads exceed `limit_bytes`,
-    /// but not before the first entry. Fails if an entry that it reaches is missing or damaged.
+    /// Reads durable entries of a group in the range `from..until`. It stops before their payloads exceed
+    /// `limit_bytes`, but not before the first entry. Fails if an entry that it reaches is missing or damaged.
     pub async fn read_entries(
         &self,
         group: GroupId,
@@ -303,8 +304,8 @@ impl Wal {
         self.index.sealed(group)
     }
 
-    /// Sets the live data of a group. A full segment is removed once, for every group in it, its entries are purged and a
-    /// report shows no live data there. A damaged segment is kept while the damage awaits repair.
+    /// Sets the live data of a group. A full segment is removed once, for every group in it, its entries are purged and
+    /// a report shows no live data there. A damaged segment is kept while the damage awaits repair.
     pub fn retire(&self, group: GroupId, live: LiveData) {
         // A log that has failed or was closed removes nothing.
         let _ = self.messages.send(Message::Live { group, live });

@@ -1,9 +1,9 @@
 //! Decides which segments can be removed: those without live data of any group.
 //!
-//! Message bodies stay in the log after their entries are purged, so the log cannot tell by itself which data is needed.
-//! Each group reports how many bytes of each segment its latest snapshot refers to. A segment is garbage if, for every
-//! group with data in it, the report covers the segment and lists no bytes there, and the group's entries in it are
-//! purged. A segment that a report does not cover is kept.
+//! Message bodies stay in the log after their entries are purged, so the log cannot tell by itself which data is
+//! needed. Each group reports how many bytes of each segment its latest snapshot refers to. A segment is garbage if,
+//! for every group with data in it, the report covers the segment and lists no bytes there, and the group's entries in
+//! it are purged. A segment that a report does not cover is kept.
 //!
 //! The [glossary](crate#glossary) explains *live* and *purge*.
 
@@ -24,7 +24,8 @@ pub struct LiveData {
 }
 
 impl LiveData {
-    /// The live bytes in a segment in which the group's highest index is `last`. `None` if the report does not cover it.
+    /// The live bytes in a segment in which the group's highest index is `last`. `None` if the report does not cover
+    /// it.
     pub(crate) fn bytes_in(&self, segment: SegmentId, last: u64) -> Option<u64> {
         let is_covered = last <= self.through && segment < self.before;
         is_covered.then(|| self.bytes.get(&segment).copied().unwrap_or(0))
@@ -38,11 +39,11 @@ pub(crate) fn is_garbage(
     live: &BTreeMap<GroupId, LiveData>,
     purged: impl Fn(GroupId) -> Option<u64>,
 ) -> bool {
-    let is_dead_to = |(group, last): (&GroupId, &u64)| {
+    let is_unneeded_by = |(group, last): (&GroupId, &u64)| {
         let bytes = live.get(group).and_then(|it| it.bytes_in(segment, *last));
         bytes == Some(0) && Some(*last) <= purged(*group)
     };
-    last_indexes.iter().all(is_dead_to)
+    last_indexes.iter().all(is_unneeded_by)
 }
 
 #[cfg(test)]

@@ -1,11 +1,11 @@
 //! A cache of open segment files. A process may have only a few hundred open files, while a log can have thousands of
 //! segments.
 //!
-//! The current segment is always open. The others are evicted by the CLOCK algorithm (second chance), which approximates
-//! LRU. The files wait in a queue, and a read only sets a flag, so it needs no exclusive lock. When too many are open,
-//! the first file of the queue is closed, unless its flag is set: then the flag is cleared, and the file moves to the
-//! back. A file that was just added is never the one that is closed. Readers hold an `Arc`, so closing a file never
-//! interrupts a read.
+//! The current segment is always open. The others are evicted by the CLOCK algorithm (second chance), which
+//! approximates LRU. The files wait in a queue, and a read only sets a flag, so it needs no exclusive lock. When too
+//! many are open, the first file of the queue is closed, unless its flag is set: then the flag is cleared, and the file
+//! moves to the back. A file that was just added is never the one that is closed. Readers hold an `Arc`, so closing a
+//! file never interrupts a read.
 //!
 //! The [glossary](crate#glossary) explains *seed*.
 
@@ -62,8 +62,8 @@ impl<F> OpenFiles<F> {
 
     /// Sets the current segment. The previous one becomes an ordinary open file.
     pub(crate) fn set_current(&mut self, id: SegmentId, segment: Arc<Readable<F>>) {
-        let before = self.current.replace(id).filter(|before| *before != id);
-        self.clock.extend(before);
+        let previous = self.current.replace(id).filter(|previous| *previous != id);
+        self.clock.extend(previous);
         self.put(id, segment);
     }
 
@@ -74,8 +74,8 @@ impl<F> OpenFiles<F> {
         self.current = None;
     }
 
-    /// Adds a file that was opened for reading, and returns it. If another reader has opened the segment in the meantime,
-    /// that reader's file is returned instead.
+    /// Adds a file that was opened for reading, and returns it. If another reader has opened the segment in the
+    /// meantime, that reader's file is returned instead.
     pub(crate) fn add(&mut self, id: SegmentId, segment: Readable<F>) -> Arc<Readable<F>> {
         if let Some(open) = self.get(id) {
             return open;

@@ -1,10 +1,10 @@
 //! Preallocates segments, and removes those that are not needed any more.
 //!
-//! A small write becomes durable in half the time if its blocks are already allocated and written, because the sync then
-//! changes no metadata of the file. So while one segment fills up, a background thread fills the next one with zeros.
-//! Large writes gain nothing by that, and the disk would write everything twice: for these the blocks are only allocated.
-//! A file gets the name of a segment only when its header and its zeros are durable. Old files are not reused, because
-//! recovery relies on unwritten sectors being zero.
+//! A small write becomes durable in half the time if its blocks are already allocated and written, because the sync
+//! then changes no metadata of the file. So while one segment fills up, a background thread fills the next one with
+//! zeros. Large writes gain nothing by that, and the disk would write everything twice: for these the blocks are only
+//! allocated. A file gets the name of a segment only when its header and its zeros are durable. Old files are not
+//! reused, because recovery relies on unwritten sectors being zero.
 //!
 //! The [glossary](crate#glossary) explains *summary*.
 
@@ -26,9 +26,9 @@ use crate::segment_file::{Current, Prepared};
 use crate::stats::Stats;
 use worker::Worker;
 
-/// If fewer writes than this have filled a segment, they count as large: above 64 KiB on average with segments of 16 MiB.
-/// Then a sync takes hardly longer on blocks that were never written, and writing zeros would be wasted.
-pub(crate) const FEW_WRITES: u64 = 256;
+/// If fewer writes than this have filled a segment, they count as large: above 64 KiB on average with segments of 16
+/// MiB. Then a sync takes hardly longer on blocks that were never written, and writing zeros would be wasted.
+pub(crate) const LARGE_WRITES_THRESHOLD: u64 = 256;
 type PreparedSender<F> = oneshot::Sender<Result<Prepared<F>, DiskError>>;
 type PreparedReceiver<F> = oneshot::Receiver<Result<Prepared<F>, DiskError>>;
 
@@ -44,7 +44,7 @@ pub(crate) enum Blocks {
 impl Blocks {
     /// Chooses by the number of writes that have filled the last segment.
     pub(crate) fn after(writes: u64) -> Blocks {
-        if writes < FEW_WRITES { Blocks::Allocated } else { Blocks::Written }
+        if writes < LARGE_WRITES_THRESHOLD { Blocks::Allocated } else { Blocks::Written }
     }
 }
 

@@ -225,7 +225,7 @@ impl FoundPart {
     }
 }
 
-/// Reads adjacent parts with one call. A part that its record does not have comes alone, and gives an error.
+/// Reads adjacent parts with one call. A part that does not exist in its record is passed alone, and gives an error.
 async fn read_found<F: DiskFile>(
     segment: &Readable<F>,
     location: RecordLocation,
@@ -247,8 +247,8 @@ async fn read_found<F: DiskFile>(
         // Perhaps only one of the parts is damaged, so each is read by itself.
         Err(_) => {
             let mut parts = Vec::with_capacity(found.len());
-            for one in found.chunks(1) {
-                parts.push(read(one).await);
+            for single in found.chunks(1) {
+                parts.push(read(single).await);
             }
             parts
         }

@@ -4,7 +4,7 @@
 //!  0  header CRC32C, of the bytes 4 to 48
 //!  4  payload CRC32C
 //!  8  payload length        12  kind         16  group       20  zero
-//! 24  where the write that brought this record began, as an offset in the segment
+//! 24  the offset in the segment at which the write with this record began
 //! 32  term                  40  index
 //! 48  payload, then zeros up to the next multiple of 8
 //! ```
@@ -216,13 +216,13 @@ pub(crate) struct Fields {
 /// Appends one copy of a record to a batch that starts at `write_start` of its segment.
 pub(crate) fn encode(stored: &Stored, seed: Seed, write_start: u64, into: &mut Vec<u8>) {
     let fields = |kind, group, term, index| Fields { kind, group, term, index };
-    let none = GroupId(0);
+    let no_group = GroupId(0);
     let (fields, put): (Fields, PayloadWriter<'_>) = match stored {
-        Stored::Opening { previous_end, segments } => (fields(Kind::Opening, none, 0, 0), &|into| {
+        Stored::Opening { previous_end, segments } => (fields(Kind::Opening, no_group, 0, 0), &|into| {
             into.extend(previous_end.to_le_bytes());
             put_segments(segments, into);
         }),
-        Stored::Retired { segments } => (fields(Kind::Retired, none, 0, 0), &|into| {
+        Stored::Retired { segments } => (fields(Kind::Retired, no_group, 0, 0), &|into| {
             put_segments(segments, into);
         }),
         Stored::Record(record) => match record {

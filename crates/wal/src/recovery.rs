@@ -2,8 +2,8 @@
 //!
 //! Segments are replayed in order. An unreadable batch at the very end, after the end mark, may be a torn write, which
 //! `write_batch.rs` decides. A torn write is overwritten with zeros. Any other unreadable batch is damage, and stays in
-//! place: `recovery/losses.rs` decides what it has cost. No durable record is removed from a segment that is still
-//! needed, so a crash during recovery loses nothing.
+//! place: `recovery/losses.rs` decides which records are lost. No durable record is removed from a segment that is
+//! still needed, so a crash during recovery loses nothing.
 //!
 //! If all entries of a segment are purged, only its message bodies matter, and they are read when they are needed. Up
 //! to the first segment with entries that are not purged, recovery therefore reads only the start of each segment and
@@ -87,7 +87,7 @@ pub(crate) async fn recover<W: World>(
         world,
         files,
         recovered: Recovered { has_end_mark: mark.is_some(), ..Recovered::default() },
-        losses: Losses::new(mark.filter(|_| checks_end()), ids.last().copied()),
+        losses: Losses::new(mark.filter(|_| checks_for_lost_end()), ids.last().copied()),
         position: Position {
             sealed: Vec::new(),
             current: None,
@@ -109,16 +109,16 @@ pub(crate) async fn recover<W: World>(
     progress.add_total(segments.iter().map(SegmentStart::bytes).sum());
     // After the first segment with entries that are not purged, all segments are read, because a truncation may remove
     // entries.
-    let mut all_is_purged = access == Access::ReadWrite;
+    let mut is_all_purged = access == Access::ReadWrite;
     while let Some(segment) = segments.pop_front() {
         if !segment.header_is_intact && access == Access::ReadOnly {
             recovery.losses.report(segment.id(), 0, DamageKind::Unreadable);
         }
         recovery.begin(&segment);
         if let Some(next) = segments.front() {
-            let skipped = all_is_purged.then_some(&purged);
-            recovery.replay_sealed(&segment, next, skipped).await?;
-            all_is_purged &= recovery.position.is_purged(segment.id(), &purged);
+            let purged_indexes = is_all_purged.then_some(&purged);
+            recovery.replay_sealed(&segment, next, purged_indexes).await?;
+            is_all_purged &= recovery.position.is_purged(segment.id(), &purged);
         } else {
             recovery.replay_last(&segment, options.segment_bytes).await?;
         }
@@ -151,7 +151,7 @@ fn log_damage(directory: &Path, recovered: &Recovered) {
 
 /// Whether recovery checks for a lost end of the log. This is always true, except with injected bugs that lose writes:
 /// the check would hide their effect.
-fn checks_end() -> bool {
+fn checks_for_lost_end() -> bool {
     let bugs =
         [Bug::LostEndUnnoticed, Bug::DamageCutOff, Bug::DirectorySyncSkipped, Bug::SyncErrorIgnored, Bug::SyncSkipped];
     !bugs.into_iter().any(is_injected)
@@ -191,7 +191,8 @@ struct LastWrite<'b> {
 }
 
 impl<W: World> Recovery<'_, W> {
-    /// Reads the header and the opening of each segment. If the newest segment is missing, an empty one takes its place.
+    /// Reads the header and the opening of each segment. If the newest segment is missing, an empty one takes its
+    /// place.
     async fn read_starts(&self, ids: Vec<SegmentId>) -> Result<VecDeque<SegmentStart>, OpenError> {
         let marked = self.losses.marked_header();
         // After a crash between the start of a segment and its mark, the mark has no copy of its header.
@@ -208,7 +209,7 @@ impl<W: World> Recovery<'_, W> {
             (Some(marked), last) if Some(marked.id) > last.map(SegmentStart::id) => Some(marked),
             // A segment gets its summary only when the next one exists. So if the last one has a summary, its successor
             // is lost.
-            (None, Some(last)) if checks_end() && self.files.summary(last).await.is_some() => {
+            (None, Some(last)) if checks_for_lost_end() && self.files.summary(last).await.is_some() => {
                 Some(SegmentHeader::new(last.id().next(), self.world.random()))
             }
             _ => None,
@@ -229,22 +230,22 @@ impl<W: World> Recovery<'_, W> {
         self.position.entry_index.add_segment(segment.id(), seed);
     }
 
-    /// Replays a full segment, or only its summary if all its entries are purged. `skipped` has the last purged index of
-    /// each group, and is `None` if the segment must be read in any case.
+    /// Replays a full segment, or only its summary if all its entries are purged. `purged_indexes` has the last purged
+    /// index of each group, and is `None` if the segment must be read in any case.
     async fn replay_sealed(
         &mut self,
         segment: &SegmentStart,
         next: &SegmentStart,
-        skipped: Option<&BTreeMap<GroupId, u64>>,
+        purged_indexes: Option<&BTreeMap<GroupId, u64>>,
     ) -> Result<(), OpenError> {
         let id = segment.id();
         let header = segment.header;
         let length = segment.bytes();
         let marked_length = self.losses.marked_length(header);
         // Without the next opening, the latest votes may be only in this segment.
-        let skipped = skipped.filter(|_| marked_length.is_none() && next.opening.is_some());
+        let purged_indexes = purged_indexes.filter(|_| marked_length.is_none() && next.opening.is_some());
         let end = match self.files.summary(segment).await {
-            Some(summary) if summary.length == length && skipped.is_some_and(|it| is_purged(&summary, it)) => {
+            Some(summary) if summary.length == length && purged_indexes.is_some_and(|it| is_purged(&summary, it)) => {
                 let end = summary.end;
                 self.position.entry_index.note_summary(id, summary);
                 end
@@ -261,10 +262,10 @@ impl<W: World> Recovery<'_, W> {
                 };
                 let contents = segment::read(&header, &bytes, tail);
                 let end = contents.end as u64;
-                let damage = self.losses.damage.len();
+                let damage_before = self.losses.damage.len();
                 let full_length = marked_length.or(summary.as_ref().map(|it| it.length));
                 self.replay(segment, full_length.unwrap_or(length), contents);
-                if summary.is_none() && self.losses.damage.len() == damage {
+                if summary.is_none() && self.losses.damage.len() == damage_before {
                     self.without_summary.push(header);
                 }
                 end
@@ -275,8 +276,8 @@ impl<W: World> Recovery<'_, W> {
         Ok(())
     }
 
-    /// Replays the last segment, and makes it the current one. Its file is expected to have `usual_length` bytes, unless
-    /// an end mark states its length.
+    /// Replays the last segment, and makes it the current one. Its file is expected to have `usual_length` bytes,
+    /// unless an end mark states its length.
     async fn replay_last(&mut self, segment: &SegmentStart, usual_length: u64) -> Result<(), OpenError> {
         let id = segment.id();
         let header = segment.header;
@@ -289,7 +290,7 @@ impl<W: World> Recovery<'_, W> {
         // A file that has lost only unused space can be continued.
         let is_truncated = segment.bytes() < full_length
             && !ends_with_unused_space(&bytes, end)
-            && (checks_end() || bytes.len() < end);
+            && (checks_for_lost_end() || bytes.len() < end);
         let length = if is_truncated { full_length } else { segment.bytes() };
         self.replay(segment, marked_length.unwrap_or(length), contents);
         if is_truncated {
@@ -348,7 +349,7 @@ impl<W: World> Recovery<'_, W> {
                 let log = self.recovered.groups.entry(last_entry.group).or_default();
                 log.note_last_entry(*last_entry);
             }
-            if checks_end() {
+            if checks_for_lost_end() {
                 let segment = MarkedSegment { header, length };
                 let marked = self.losses.after_write(segment, &write, &mut self.recovered);
                 if let Some(segments) = marked {
@@ -358,9 +359,9 @@ impl<W: World> Recovery<'_, W> {
         }
     }
 
-    /// Makes the recovered data durable, and fills the range `unused` with zeros, so that nothing of a torn write can be
-    /// taken for a part of a later one. The last batch is written again, because a sync alone does nothing after a failed
-    /// sync. The directory is synced as well, since that may have failed for a new segment.
+    /// Makes the recovered data durable, and fills the range `unused` with zeros, so that nothing of a torn write can
+    /// be taken for a part of a later one. The last batch is written again, because a sync alone does nothing after a
+    /// failed sync. The directory is synced as well, since that may have failed for a new segment.
     async fn make_durable(&self, file: &File<W>, last_write: &LastWrite<'_>, unused: Range<u64>) -> io::Result<()> {
         if !last_write.bytes.is_empty() {
             file.write_at(last_write.start, last_write.bytes).await?;
@@ -374,8 +375,8 @@ impl<W: World> Recovery<'_, W> {
     /// is missing that was not retired. A crash may have happened between the record that retires a segment and the
     /// removal of its file.
     async fn remove_retired_segments(&mut self) -> Result<(), OpenError> {
-        let is_there = |id: &SegmentId| self.position.entry_index.seed(*id).is_some();
-        if let Some(missing) = self.expected.iter().find(|id| !is_there(id)) {
+        let exists = |id: &SegmentId| self.position.entry_index.seed(*id).is_some();
+        if let Some(missing) = self.expected.iter().find(|id| !exists(id)) {
             return Err(OpenError::SegmentMissing { path: self.files.path(*missing) });
         }
         let (sealed, retired): (Vec<Sealed>, Vec<Sealed>) = std::mem::take(&mut self.position.sealed)

@@ -1,9 +1,9 @@
 //! Rebuilds the state of each group's log from its records, which is the result of a recovery.
 //!
 //! Two lists are kept for each group: the entries that could be read, and the entries that the log should have. The
-//! second also learns from the end mark and from the heads of damaged batches. A readable entry that is not in the second
-//! list was truncated by a lost record, and is dropped. An entry that is only in the second list is lost. The group gets
-//! its entries up to the first gap, and the id of the last entry that it should have.
+//! second also learns from the end mark and from the heads of damaged batches. A readable entry that is not in the
+//! second list was truncated by a lost record, and is dropped. An entry that is only in the second list is lost. The
+//! group gets its entries up to the first gap, and the id of the last entry that it should have.
 //!
 //! The [glossary](crate#glossary) explains *batch*, *end mark*, *live* and *purge*.
 
@@ -22,8 +22,8 @@ use crate::write_batch::LastEntry;
 pub struct Recovered {
     /// The logs by group. A group without any record is missing.
     pub groups: BTreeMap<GroupId, RecoveredGroup>,
-    /// Places that were durable and are damaged now. Unless the loss is unknown, live data in them is either reported in
-    /// [`RecoveredGroup::lost`], or belongs to purged entries.
+    /// Places that were durable and are damaged now. Unless the loss is unknown, live data in them is either reported
+    /// in [`RecoveredGroup::lost`], or belongs to purged entries.
     pub damage: Vec<DamagedWrite>,
     /// Whether writes may be lost that no end mark has covered. Any group may then lack entries and votes.
     pub has_unknown_loss: bool,
@@ -133,7 +133,7 @@ impl RecoveredGroup {
         self.ids.push(EntryId { term, index });
     }
 
-    /// Records that records of unknown content are lost at this point of the replay.
+    /// Notes that records of unknown content are lost at this point of the replay.
     pub(crate) fn doubt_last_entry(&mut self) {
         self.is_last_in_doubt = true;
     }
@@ -186,8 +186,8 @@ impl RecoveredGroup {
             expected += 1;
             is_next
         };
-        let whole = self.entries.iter().take_while(is_next).count();
-        self.after_gap = self.entries.split_off(whole);
+        let contiguous = self.entries.iter().take_while(is_next).count();
+        self.after_gap = self.entries.split_off(contiguous);
         let end = self.entries.back().map(|last| last.index).or(purged);
         self.lost = self.ids.last().filter(|last| Some(last.index) > end);
     }

@@ -53,7 +53,7 @@ pub(crate) const RECORDS_START: u64 = 4096;
 const MAGIC: &[u8; 8] = b"ZONEMQWL";
 const VERSION: u32 = 2;
 /// The offset of the second copy of the header.
-const SECOND_COPY: usize = 2048;
+const SECOND_COPY_OFFSET: usize = 2048;
 const HEADER_BYTES: usize = 32;
 
 /// The header of a segment.
@@ -91,8 +91,8 @@ impl SegmentHeader {
         *self == Self::placeholder(self.id)
     }
 
-    /// Whether this header describes the file that has the header `file`: it is equal to that, or a placeholder with its
-    /// id.
+    /// Whether this header describes the file that has the header `file`: it is equal to that, or a placeholder with
+    /// its id.
     pub(crate) fn describes(&self, file: SegmentHeader) -> bool {
         *self == file || *self == Self::placeholder(file.id)
     }
@@ -109,14 +109,14 @@ impl SegmentHeader {
 
     /// Encodes the first block of a segment up to the end of the second copy of the header. The rest of it is zeros.
     pub(crate) fn encode(&self) -> Vec<u8> {
-        let mut block = self.encode_once();
-        block.resize(SECOND_COPY, 0);
-        block.extend(self.encode_once());
+        let mut block = self.encode_copy();
+        block.resize(SECOND_COPY_OFFSET, 0);
+        block.extend(self.encode_copy());
         block
     }
 
     /// Encodes one copy: magic (8 bytes), version (4), id (8), salt (8), and a CRC32C of these (4).
-    fn encode_once(&self) -> Vec<u8> {
+    fn encode_copy(&self) -> Vec<u8> {
         let mut bytes = Vec::with_capacity(HEADER_BYTES);
         bytes.extend(MAGIC);
         bytes.extend(VERSION.to_le_bytes());
@@ -128,17 +128,17 @@ impl SegmentHeader {
 
     /// Decodes the header from a valid copy. Also returns whether both copies agree.
     pub(crate) fn decode(id: SegmentId, block: &[u8]) -> Result<(Self, bool), HeaderError> {
-        let second = block.get(SECOND_COPY..).unwrap_or_default();
-        match Self::decode_once(id, block) {
-            Err(HeaderError::NotASegment) => Self::decode_once(id, second).map(|header| (header, false)),
+        let second = block.get(SECOND_COPY_OFFSET..).unwrap_or_default();
+        match Self::decode_copy(id, block) {
+            Err(HeaderError::NotASegment) => Self::decode_copy(id, second).map(|header| (header, false)),
             first => first.map(|header| {
-                let agrees = Self::decode_once(id, second) == Ok(header);
+                let agrees = Self::decode_copy(id, second) == Ok(header);
                 (header, agrees)
             }),
         }
     }
 
-    fn decode_once(id: SegmentId, bytes: &[u8]) -> Result<Self, HeaderError> {
+    fn decode_copy(id: SegmentId, bytes: &[u8]) -> Result<Self, HeaderError> {
         let block = bytes.first_chunk::<HEADER_BYTES>().ok_or(HeaderError::NotASegment)?;
         let (body, checksum) = block.split_at(28);
         if crc32c::crc32c(body).to_le_bytes() != checksum || body[..8] != MAGIC[..] {
@@ -162,7 +162,7 @@ impl SegmentHeader {
 
 /// The ranges of both copies of the header.
 pub(crate) fn header_copies() -> impl Iterator<Item = Range<usize>> {
-    [0, SECOND_COPY].into_iter().map(|at| at..at + HEADER_BYTES)
+    [0, SECOND_COPY_OFFSET].into_iter().map(|at| at..at + HEADER_BYTES)
 }
 
 /// [`RECORDS_START`] as a `usize`.
@@ -222,14 +222,14 @@ mod tests {
             [b"ZONEMQWL\x02\0\0\0", b"\x1f\0\0\0\0\0\0\0", b"\x08\x07\x06\x05\x04\x03\x02\x01", b"\xe0\xda\x93\xc3"];
         let block = HEADER.encode();
         assert_eq!(block[..HEADER_BYTES], golden.concat());
-        assert_eq!(block[SECOND_COPY..], golden.concat());
+        assert_eq!(block[SECOND_COPY_OFFSET..], golden.concat());
         assert_eq!(SegmentHeader::decode(HEADER.id, &block), Ok((HEADER, true)));
     }
 
     #[test]
     fn a_damaged_header_is_read_from_its_copy() {
         let block = HEADER.encode();
-        for byte in (0..HEADER_BYTES).chain(SECOND_COPY..block.len()) {
+        for byte in (0..HEADER_BYTES).chain(SECOND_COPY_OFFSET..block.len()) {
             for bit in 0..8 {
                 let mut flipped = block.clone();
                 flipped[byte] ^= 1 << bit;

@@ -82,14 +82,14 @@ impl<D: Disk> SharedIndex<D> {
     /// Returns the path of the current segment if the file is no longer there: the data directory was removed or
     /// replaced.
     pub(crate) async fn missing(&self) -> Option<PathBuf> {
-        let (id, written) = self.index().files.current()?;
+        let (id, checked_file) = self.index().files.current()?;
         let path = self.directory.join(id.file_name());
         // If the check itself fails, the file is assumed to be there.
-        if self.disk.is_at(&path, &written.file).await.unwrap_or(true) {
+        if self.disk.is_at(&path, &checked_file.file).await.unwrap_or(true) {
             return None;
         }
         // The log itself may have replaced the file in the meantime.
-        let (_, now) = self.index().files.current()?;
-        Arc::ptr_eq(&now, &written).then_some(path)
+        let (_, current_file) = self.index().files.current()?;
+        Arc::ptr_eq(&current_file, &checked_file).then_some(path)
     }
 }

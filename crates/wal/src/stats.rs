@@ -22,8 +22,8 @@ pub struct Stats {
     attempted: watch::Sender<u64>,
 }
 
-/// The number of buckets in the histogram of sync times. The first ends at 16 microseconds, and each further one at twice
-/// the previous bound. The last has no upper bound, and the one before it ends at about 4 seconds.
+/// The number of buckets in the histogram of sync times. The first ends at 16 microseconds, and each further one at
+/// twice the previous bound. The last has no upper bound, and the one before it ends at about 4 seconds.
 const BUCKETS: usize = 20;
 const FIRST_BUCKET_NANOS: u64 = 16_000;
 
@@ -55,9 +55,9 @@ impl Stats {
 
     /// Notes an attempt to preallocate a segment. Returns whether [`Stats::lacks_space`] has changed.
     pub(crate) fn note_attempt(&self, segment: SegmentId, lacks_space: bool) -> bool {
-        let before = self.lacks_space.swap(lacks_space, Ordering::Relaxed);
+        let lacked_space = self.lacks_space.swap(lacks_space, Ordering::Relaxed);
         self.attempted.send_modify(|it| *it = segment.0.max(*it));
-        before != lacks_space
+        lacked_space != lacks_space
     }
 
     /// Waits for the first attempt to preallocate this segment, and returns whether there is room.

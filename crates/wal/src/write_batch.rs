@@ -255,18 +255,18 @@ pub(crate) fn read(bytes: &Bytes, start: usize, seed: Seed, tail: Tail) -> Optio
             records,
         });
     }
-    let later = later_write(bytes, start, seed);
+    let next_batch = next_batch_start(bytes, start, seed);
     let was_durable = match tail {
         Tail::Durable { end: Some(_) } => true,
         Tail::MayBeTorn { marked } if start < marked => true,
         _ if start >= bytes.len() => false,
-        Tail::Durable { end: None } => later.is_some() || !is_zero(bytes, start..bytes.len()),
-        Tail::MayBeTorn { .. } => later.is_some() || !is_torn(bytes, start, head.as_ref()),
+        Tail::Durable { end: None } => next_batch.is_some() || !is_zero(bytes, start..bytes.len()),
+        Tail::MayBeTorn { .. } => next_batch.is_some() || !is_torn(bytes, start, head.as_ref()),
     };
     if !was_durable || is_injected(Bug::DamageCutOff) {
         return None;
     }
-    let end = later.or(head.as_ref().map(|head| head.end));
+    let end = next_batch.or(head.as_ref().map(|head| head.end));
     let end = end.unwrap_or_else(|| match tail {
         Tail::Durable { end } => end.unwrap_or_else(|| end_of_written_data(bytes, start)),
         Tail::MayBeTorn { marked } => marked.max(end_of_written_data(bytes, start)),
@@ -293,8 +293,8 @@ fn condition_of(bytes: &Bytes, batch: Range<usize>, seed: Seed) -> Condition {
     let from = after_records(batch.start);
     let mut offsets = (from..trailer.min(bytes.len())).step_by(ALIGNMENT);
     let until = offsets.find(|at| after_record(*at).is_some()).unwrap_or(trailer);
-    let is_one = bytes.get(from..until).is_some_and(|it| record::is_one_record(it, seed));
-    if is_one && after_records(until) == trailer { Condition::OneRecordLost } else { Condition::RecordsLost }
+    let is_single_record = bytes.get(from..until).is_some_and(|it| record::is_one_record(it, seed));
+    if is_single_record && after_records(until) == trailer { Condition::OneRecordLost } else { Condition::RecordsLost }
 }
 
 /// Returns the records in a range that consists of records of this batch and its trailer. `None` if there is anything
@@ -339,7 +339,7 @@ fn readable_records(bytes: &Bytes, start: usize, end: usize, seed: Seed) -> Vec<
 
 /// Returns the start of the next readable head after `start`. A later batch exists only if the one at `start` was
 /// durable.
-fn later_write(bytes: &Bytes, start: usize, seed: Seed) -> Option<usize> {
+fn next_batch_start(bytes: &Bytes, start: usize, seed: Seed) -> Option<usize> {
     (start + ALIGNMENT..bytes.len()).step_by(ALIGNMENT).find(|offset| {
         Header::at(bytes, *offset, seed)
             .is_some_and(|header| header.fields.kind == Kind::Write && header.write_start == *offset as u64)
@@ -398,8 +398,8 @@ pub(crate) fn last_entries_of<'r>(records: impl Iterator<Item = &'r Record>) -> 
             continue;
         };
         let last_entry = LastEntry { group, term, index };
-        match last_entries.iter_mut().find(|known| known.group == group) {
-            Some(known) => *known = last_entry,
+        match last_entries.iter_mut().find(|existing| existing.group == group) {
+            Some(existing) => *existing = last_entry,
             None => last_entries.push(last_entry),
         }
     }

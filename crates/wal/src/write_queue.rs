@@ -17,9 +17,9 @@ use crate::live_data::LiveData;
 use crate::record::{GroupId, Stored};
 use crate::writer::Writer;
 
-/// A batch takes no more appends once it has this size, so that its first records do not wait long for the last. A single
-/// append is never split.
-const WRITE_BYTES: u64 = 2 << 20;
+/// A batch takes no more appends once it has this size, so that its first records do not wait long for the last. A
+/// single append is never split.
+const MAX_BATCH_BYTES: u64 = 2 << 20;
 
 /// Called once, when the records of an append are durable or have failed. Runs on the log's thread, and must not
 /// block.
@@ -145,7 +145,7 @@ impl Batch {
     }
 
     fn is_full(&self) -> bool {
-        self.bytes >= WRITE_BYTES || self.close.is_some()
+        self.bytes >= MAX_BATCH_BYTES || self.close.is_some()
     }
 }
 

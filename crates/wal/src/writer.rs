@@ -20,7 +20,7 @@ use crate::end_mark::{EndMark, MarkedSegment};
 use crate::error::{DiskError, OpenError, WalFailed};
 use crate::live_data::{LiveData, is_garbage};
 use crate::options::{Marking, Options};
-use crate::preallocation::{Blocks, FEW_WRITES, OnFullDisk, Preallocator};
+use crate::preallocation::{Blocks, LARGE_WRITES_THRESHOLD, OnFullDisk, Preallocator};
 use crate::record::{GroupId, Record, Stored};
 use crate::recovery::{self, Access};
 use crate::replay::Recovered;
@@ -31,14 +31,14 @@ use crate::stats::Stats;
 use crate::write_batch;
 
 /// The largest write buffer that is kept for the next batch. A larger one, which is rare, is freed.
-const BUFFER_BYTES: usize = 4 << 20;
+const MAX_KEPT_BUFFER_BYTES: usize = 4 << 20;
 /// The number of full segments that stay in the page cache: half a GiB with segments of 16 MiB. Older ones are dropped,
 /// because writing to recently freed memory is faster than to unused memory (up to 1.5 times on a virtual machine), and
 /// because other nodes on the same machine need memory as well. Reading a segment brings it back into the cache.
 const CACHED_SEGMENTS: usize = 32;
 
 /// The pause before another attempt if the disk is full.
-const SPACE_PAUSE: Duration = Duration::from_secs(1);
+const FULL_DISK_RETRY_PAUSE: Duration = Duration::from_secs(1);
 
 pub(crate) struct Writer<W: World> {
     world: W,
@@ -52,7 +52,8 @@ pub(crate) struct Writer<W: World> {
     writes: u64,
     /// The buffer for the next batch, reused because fresh memory is slower.
     buffer: Vec<u8>,
-    /// The newest damaged segment. It gets no summary, which would lack entries if an operator put the intact file back.
+    /// The newest damaged segment. It gets no summary, which would lack entries if an operator put the intact file
+    /// back.
     damaged: Option<SegmentId>,
     /// The groups that have lost entries, and have not appended or truncated since. Damaged segments are kept for them.
     unrepaired: BTreeSet<GroupId>,
@@ -74,8 +75,8 @@ impl<W: World> Writer<W> {
         let (recovered, position) = recovery::recover(&world, &options, Access::ReadWrite).await?;
         let directory = options.directory;
         let first_new = match &position.current {
-            // An id is skipped, because the opening of a direct successor would state where the truncated segment ended,
-            // which is unknown.
+            // An id is skipped, because the opening of a direct successor would state where the truncated segment
+            // ended, which is unknown.
             Some(current) if position.is_truncated => current.id().next().next(),
             Some(current) => current.id().next(),
             None => SegmentId(1),
@@ -97,8 +98,8 @@ impl<W: World> Writer<W> {
             entry_index.add_segment(first.id(), first.header.seed());
             first
         };
-        let most_open = options.open_segments;
-        let shared = SharedIndex::new(world.disk(), directory.clone(), entry_index, most_open);
+        let max_open_segments = options.open_segments;
+        let shared = SharedIndex::new(world.disk(), directory.clone(), entry_index, max_open_segments);
         shared.set_current_file(&current);
         let shared = Arc::new(shared);
         for (id, summary) in position.summaries {
@@ -106,7 +107,7 @@ impl<W: World> Writer<W> {
         }
         let groups = recovered.groups.iter();
         let mark = EndMark {
-            segment: marked(&current),
+            segment: marked_segment(&current),
             end: current.end,
             last_write: position.last_write,
             segments: position.sealed.iter().map(|it| it.id).chain([current.id()]).collect(),
@@ -124,7 +125,7 @@ impl<W: World> Writer<W> {
             preallocator,
             sealed: position.sealed,
             current,
-            writes: FEW_WRITES,
+            writes: LARGE_WRITES_THRESHOLD,
             buffer: Vec::new(),
             unrepaired: recovered.groups.iter().filter_map(|(id, log)| log.lost.map(|_| *id)).collect(),
             damaged: recovered.damage.last().map(|it| it.segment),
@@ -152,18 +153,18 @@ impl<W: World> Writer<W> {
             self.begin_segment(first_new, &[]).await?;
         } else if self.current.end == RECORDS_START {
             let opening = self.opening(self.current.id(), previous_end);
-            self.write_out(&opening).await?;
+            self.write_in_current_segment(&opening).await?;
         } else if recovered.damage.iter().any(|damage| !damage.is_known)
             || recovered.groups.values().any(|log| log.is_vote_restored)
         {
             // The end mark may have the only copy of some votes, notes and purges, so they are written again.
-            self.write(&self.small_records()).await?;
+            self.write(&self.votes_notes_and_purges()).await?;
         }
         self.mark_if_space().await
     }
 
-    /// Makes records durable, and then removes the segments that the reports in `live` show to be garbage. After an error
-    /// the log must not be written any more.
+    /// Makes records durable, and then removes the segments that the reports in `live` show to be garbage. After an
+    /// error the log must not be written any more.
     pub(crate) async fn write_and_retire(
         &mut self,
         records: &[Stored],
@@ -237,17 +238,17 @@ impl<W: World> Writer<W> {
         if self.current.end + encoded_bytes(stored, self.current.end) > self.current.length {
             self.begin_segment(self.current.id().next(), stored).await?;
         }
-        self.write_out(stored).await
+        self.write_in_current_segment(stored).await
     }
 
     /// Continues in a new segment with room for these records.
     async fn begin_segment(&mut self, id: SegmentId, stored: &[Stored]) -> Result<(), DiskError> {
         debug_assert!(id > self.current.id(), "segment ids only grow");
         let opening = self.opening(id, self.current.end);
-        let opened = RECORDS_START + encoded_bytes(&opening, RECORDS_START);
-        let needed = opened + encoded_bytes(stored, opened) - RECORDS_START;
+        let opening_end = RECORDS_START + encoded_bytes(&opening, RECORDS_START);
+        let needed_bytes = opening_end + encoded_bytes(stored, opening_end) - RECORDS_START;
         let blocks = Blocks::after(std::mem::take(&mut self.writes));
-        let prepared = self.preallocator.take(&self.world, &self.directory, id, needed, blocks).await?;
+        let prepared = self.preallocator.take(&self.world, &self.directory, id, needed_bytes, blocks).await?;
         let full = std::mem::replace(&mut self.current, prepared.into());
         self.shared.add_segment(&self.current);
         if self.damaged != Some(full.id()) {
@@ -255,7 +256,7 @@ impl<W: World> Writer<W> {
         }
         self.sealed.push(full.seal());
         self.uncache_old();
-        self.write_out(&opening).await?;
+        self.write_in_current_segment(&opening).await?;
         // Without a new end mark, recovery could not notice if the file of this segment vanished.
         self.mark_if_space().await
     }
@@ -288,12 +289,12 @@ impl<W: World> Writer<W> {
         }
         segments.push(id);
         let mut opening = vec![Stored::Opening { previous_end, segments }];
-        opening.extend(self.small_records());
+        opening.extend(self.votes_notes_and_purges());
         opening
     }
 
     /// The latest vote, note and purge of each group.
-    fn small_records(&self) -> Vec<Stored> {
+    fn votes_notes_and_purges(&self) -> Vec<Stored> {
         self.marker.read(|mark| {
             let records = mark.groups.iter().flat_map(|(id, it)| it.records(*id));
             records.map(Stored::Record).collect()
@@ -301,7 +302,7 @@ impl<W: World> Writer<W> {
     }
 
     /// Writes a batch with one write and one fdatasync.
-    async fn write_out(&mut self, stored: &[Stored]) -> Result<(), DiskError> {
+    async fn write_in_current_segment(&mut self, stored: &[Stored]) -> Result<(), DiskError> {
         let start = self.current.end;
         let seed = self.current.header.seed();
         let last_entries = write_batch::last_entries_of(records_of(stored));
@@ -311,7 +312,7 @@ impl<W: World> Writer<W> {
         let offsets = write_batch::encode(stored, &last_entries, seed, at, &mut bytes);
         let end = start + bytes.len() as u64;
         assert!(end <= self.current.length, "a batch fits into its segment");
-        let sync = loop {
+        let sync_time = loop {
             match self.make_durable(&bytes).await {
                 Err(error) if is_lack_of_space(&error) => self.continue_in_copy(&error).await?,
                 durable => {
@@ -322,7 +323,7 @@ impl<W: World> Writer<W> {
                 }
             }
         };
-        self.stats.count_write(bytes.len(), sync);
+        self.stats.count_write(bytes.len(), sync_time);
         self.writes += 1;
         self.current.end = end;
         self.marker.update(|mark| {
@@ -330,14 +331,14 @@ impl<W: World> Writer<W> {
                 mark.segment.header.id < self.current.id() || mark.end == start,
                 "a batch begins at the marked end"
             );
-            mark.segment = marked(&self.current);
+            mark.segment = marked_segment(&self.current);
             mark.end = end;
             mark.last_write = write_batch::checksum_at(&bytes, 0);
             for record in stored {
                 mark.apply(record);
             }
         });
-        if bytes.capacity() <= BUFFER_BYTES {
+        if bytes.capacity() <= MAX_KEPT_BUFFER_BYTES {
             bytes.clear();
             self.buffer = bytes;
         }
@@ -350,23 +351,23 @@ impl<W: World> Writer<W> {
         let file = &self.current.file.file;
         let clock = self.world.clock();
         file.write_at(self.current.end, bytes).await?;
-        let written = clock.elapsed();
+        let sync_start = clock.elapsed();
         if !is_injected(Bug::SyncSkipped) {
             let synced = file.sync_data().await;
             if !is_injected(Bug::SyncErrorIgnored) {
                 synced?;
             }
         }
-        Ok(clock.elapsed().saturating_sub(written))
+        Ok(clock.elapsed().saturating_sub(sync_start))
     }
 
     /// Replaces the current segment by a copy of its durable part, as soon as there is space for one. This is needed on
-    /// copy-on-write file systems, where even overwriting preallocated blocks can fail for lack of space. The old file is
-    /// not written again after such a failure.
+    /// copy-on-write file systems, where even overwriting preallocated blocks can fail for lack of space. The old file
+    /// is not written again after such a failure.
     async fn continue_in_copy(&mut self, refusal: &io::Error) -> Result<(), DiskError> {
         let segment = self.current.id();
         tracing::warn!(segment = segment.0, %refusal, "the disk is full: waiting for space to write the log");
-        sleep(SPACE_PAUSE).await;
+        sleep(FULL_DISK_RETRY_PAUSE).await;
         self.shared.index_mut().files.expect_copy();
         let copy = self.preallocator.copy(&self.world, &self.directory, &self.current).await?;
         self.current = copy.into();
@@ -408,8 +409,8 @@ impl<W: World> Writer<W> {
             let last_indexes = entry_index.last_indexes(segment.id);
             last_indexes.is_some_and(|last| is_garbage(segment.id, last, &entry_index.live, purged))
         };
-        let dead = self.sealed.iter().filter(|it| is_garbage(it) && !awaits_repair(it.id));
-        let segments: Vec<SegmentId> = dead.map(|segment| segment.id).collect();
+        let garbage = self.sealed.iter().filter(|it| is_garbage(it) && !awaits_repair(it.id));
+        let segments: Vec<SegmentId> = garbage.map(|segment| segment.id).collect();
         if segments.is_empty() {
             return Ok(());
         }
@@ -425,7 +426,7 @@ impl<W: World> Writer<W> {
     }
 }
 
-fn marked<F>(current: &Current<F>) -> MarkedSegment {
+fn marked_segment<F>(current: &Current<F>) -> MarkedSegment {
     MarkedSegment { header: current.header, length: current.length }
 }
 

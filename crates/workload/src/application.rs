@@ -1,4 +1,5 @@
-//! The clients of a [drawn application](Application). Like SDKs, they repeat a request whose result is unknown.
+//! The clients of an [`Application`], whose queues and features are drawn at random from the seed. Like SDKs, the
+//! clients repeat a request whose result is unknown.
 
 pub(crate) mod changes;
 
@@ -26,9 +27,9 @@ pub const GUEST_ACCOUNT: &str = "111111111111";
 const ATTEMPTS: u32 = 3;
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
 /// The suffix of the bodies of published messages.
-const PUBLISHED: &str = "-published";
+const PUBLISHED_SUFFIX: &str = "-published";
 /// How far the clock is advanced at once: a little more than the five minutes of deduplication and of a hand-over.
-const JUMP_MILLIS: u64 = 301_000;
+const CLOCK_JUMP_MILLIS: u64 = 301_000;
 /// The share of pairs of successive sends in which the second is forced to use the queue of the first.
 const SAME_QUEUE_SHARE: f64 = 0.6;
 /// The share of direct sends that are batches, in queues with that feature.
@@ -38,7 +39,7 @@ const DUPLICATE_SHARE: f64 = 0.15;
 /// The share of receives with an attempt id that are repeated, as if their response had been lost.
 const LOST_RESPONSE_SHARE: f64 = 0.3;
 /// The share of failed messages that are made visible at once. The others wait for their visibility timeout.
-const RETURNED_SHARE: f64 = 0.6;
+const VISIBLE_AT_ONCE_SHARE: f64 = 0.6;
 
 /// The task of one client of an application.
 #[derive(Clone, Debug)]
@@ -98,7 +99,7 @@ impl<N: Network> ApplicationClient<N> {
         // A send or a move task can still be under way long after the faults.
         self.note_busy(true);
         match job {
-            Job::SetUp => self.jump().await,
+            Job::SetUp => self.advance_clock_periodically().await,
             Job::Send => self.send().await,
             Job::Receive(queue) => self.receive(&queue).await,
             Job::ReceiveAsGuest(queue) => self.receive_as_guest(&queue).await,
@@ -111,16 +112,16 @@ impl<N: Network> ApplicationClient<N> {
         self.client.random.draw(|rng| rng.random_bool(share))
     }
 
-    fn pick<T: Clone>(&self, all: &[T]) -> Option<T> {
-        self.client.random.draw(|rng| all.choose(rng).cloned())
+    fn pick<T: Clone>(&self, items: &[T]) -> Option<T> {
+        self.client.random.draw(|rng| items.choose(rng).cloned())
     }
 
     /// Waits for a random time of at most `longest`. Returns `false` as soon as draining has begun.
     async fn pause(&mut self, longest: Duration) -> bool {
         let random = &self.client.random;
         let pause = random.draw(|rng| rng.random_range(Duration::ZERO..=longest));
-        let over = self.phases.wait_for(|phase| *phase != Phase::Work);
-        timeout(pause, over).await.is_err()
+        let work_ends = self.phases.wait_for(|phase| *phase != Phase::Work);
+        timeout(pause, work_ends).await.is_err()
     }
 
     fn next_name(&mut self) -> String {
@@ -146,15 +147,15 @@ impl<N: Network> ApplicationClient<N> {
         self.is_set_up.send_replace(true);
     }
 
-    async fn jump(&mut self) {
-        let jumps = self.application.queues.iter().any(|it| it.has(Feature::TimeJumps));
-        while jumps && self.pause(Duration::from_secs(6)).await {
-            self.client.advance_clock(JUMP_MILLIS).await;
+    async fn advance_clock_periodically(&mut self) {
+        let has_time_jumps = self.application.queues.iter().any(|it| it.has(Feature::TimeJumps));
+        while has_time_jumps && self.pause(Duration::from_secs(6)).await {
+            self.client.advance_clock(CLOCK_JUMP_MILLIS).await;
         }
     }
 
     fn message(&mut self, queue: &DrawnQueue, group: u32, published: bool) -> NewMessage {
-        let body = self.next_name() + if published { PUBLISHED } else { "" };
+        let body = self.next_name() + if published { PUBLISHED_SUFFIX } else { "" };
         NewMessage {
             group: queue.settings.fifo.then(|| format!("g{group}")),
             deduplication_id: queue.settings.fifo.then(|| body.clone()),
@@ -172,40 +173,40 @@ impl<N: Network> ApplicationClient<N> {
     /// Successive requests often use the same queue and message group, so that they can overtake each other.
     async fn send(&mut self) {
         let queues = self.application.queues.clone();
-        let mut ways = Vec::new();
+        let mut targets = Vec::new();
         for queue in &queues {
             let weight = if queue.has(Feature::DeadLettersIn) { 1 } else { 3 };
             for (feature, published) in [(Feature::Direct, false), (Feature::Published, true)] {
-                ways.extend(vec![(queue, published); weight * usize::from(queue.has(feature))]);
+                targets.extend(vec![(queue, published); weight * usize::from(queue.has(feature))]);
             }
         }
         while self.pause(3 * self.application.longest_pause).await {
             let group = self.any_group();
-            let Some((queue, published)) = self.pick(&ways) else {
+            let Some((queue, published)) = self.pick(&targets) else {
                 return;
             };
-            let mut others = ways.clone();
+            let mut second_targets = targets.clone();
             if self.happens(SAME_QUEUE_SHARE) {
-                others.retain(|(it, _)| it.name == queue.name);
+                second_targets.retain(|(it, _)| it.name == queue.name);
             }
-            for (queue, published) in [(queue, published)].into_iter().chain(self.pick(&others)) {
+            for (queue, published) in [(queue, published)].into_iter().chain(self.pick(&second_targets)) {
                 let mut messages = vec![self.message(queue, group, published)];
                 if !published && queue.has(Feature::Batches) && self.happens(BATCH_SHARE) {
                     for group in [self.any_group(), group] {
                         messages.push(self.message(queue, group, false));
                     }
                 }
-                self.deliver(queue, &messages).await;
+                self.send_with_retries(queue, &messages).await;
                 if queue.settings.fifo && self.happens(DUPLICATE_SHARE) {
                     // Send the same messages again, as if the sender had forgotten the first request.
-                    self.deliver(queue, &messages).await;
+                    self.send_with_retries(queue, &messages).await;
                 }
             }
         }
     }
 
     /// Sends messages to a queue, or publishes one to its topic.
-    async fn deliver(&mut self, queue: &DrawnQueue, messages: &[NewMessage]) {
+    async fn send_with_retries(&mut self, queue: &DrawnQueue, messages: &[NewMessage]) {
         for _ in 0..ATTEMPTS {
             let result = match (&queue.topic, messages) {
                 (Some((topic, _)), [message]) if message.published => {
@@ -223,16 +224,16 @@ impl<N: Network> ApplicationClient<N> {
     }
 
     async fn poll(&mut self, queue: &DrawnQueue, poll: &Poll) -> (CallResult, Vec<Delivery>) {
-        let open = |delivery: Delivery| {
+        let unwrap_body = |delivery: Delivery| {
             let envelope: Value = serde_json::from_str(&delivery.body).unwrap_or_default();
             let body = envelope["Message"].as_str().unwrap_or(&delivery.body);
-            if !body.ends_with(PUBLISHED) {
+            if !body.ends_with(PUBLISHED_SUFFIX) {
                 return delivery;
             }
             let body = text_in_queue(&queue.chain, body);
             Delivery { body, ..delivery }
         };
-        self.client.poll(&queue.name, poll, open).await
+        self.client.poll(&queue.name, poll, unwrap_body).await
     }
 
     async fn receive(&mut self, queue: &DrawnQueue) {
@@ -244,7 +245,7 @@ impl<N: Network> ApplicationClient<N> {
         loop {
             let is_working = self.pause(pause).await;
             let poll = Poll {
-                most: self.pick(&[1, 10, 10]).filter(|_| is_working).unwrap_or(10),
+                max_messages: self.pick(&[1, 10, 10]).filter(|_| is_working).unwrap_or(10),
                 wait_seconds: if is_working { wait_seconds } else { 1 },
                 attempt: queue.has(Feature::AttemptIds).then(|| self.next_name()),
             };
@@ -259,7 +260,7 @@ impl<N: Network> ApplicationClient<N> {
             // Only an empty response after the faults shows that the queue is empty.
             let is_quiet = !is_working && result == CallResult::Done && messages.is_empty();
             self.note_busy(!is_quiet);
-            self.settle(queue, messages, is_working).await;
+            self.delete_or_fail(queue, messages, is_working).await;
             // The next request of another receiver may move a dead letter to this queue.
             if !self.busy.borrow().is_empty() {
                 quiet_since = Instant::now();
@@ -271,24 +272,24 @@ impl<N: Network> ApplicationClient<N> {
     }
 
     fn note_busy(&self, is_busy: bool) {
-        self.busy.send_modify(|all| {
+        self.busy.send_modify(|busy_clients| {
             if is_busy {
-                all.insert(self.client.name.clone());
+                busy_clients.insert(self.client.name.clone());
             } else {
-                all.remove(&self.client.name);
+                busy_clients.remove(&self.client.name);
             }
         });
     }
 
     /// Deletes the received messages. Until draining begins, the processing of a message sometimes fails instead.
-    async fn settle(&mut self, queue: &DrawnQueue, messages: Vec<Delivery>, is_working: bool) {
+    async fn delete_or_fail(&mut self, queue: &DrawnQueue, messages: Vec<Delivery>, is_working: bool) {
         let failure_share = if queue.has(Feature::DeadLettersOut) { 0.3 } else { 0.05 };
         let mut handles = messages.into_iter().map(|it| it.handle);
-        let mut done = Vec::new();
+        let mut processed = Vec::new();
         while let Some(handle) = handles.next() {
             if !(is_working && self.happens(failure_share)) {
-                done.push(handle);
-            } else if self.happens(RETURNED_SHARE) {
+                processed.push(handle);
+            } else if self.happens(VISIBLE_AT_ONCE_SHARE) {
                 // Return the later messages too, since they must not be processed before the failed message.
                 for handle in [handle].into_iter().chain(&mut handles) {
                     self.client.change_visibility(&queue.name, &handle, 0).await;
@@ -297,8 +298,8 @@ impl<N: Network> ApplicationClient<N> {
                 break;
             }
         }
-        if !done.is_empty() {
-            self.client.delete(&queue.name, done).await;
+        if !processed.is_empty() {
+            self.client.delete(&queue.name, processed).await;
         }
     }
 }

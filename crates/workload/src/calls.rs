@@ -12,7 +12,7 @@ pub fn calls(events: &[Event], zones: &BTreeMap<String, String>) -> Vec<Call> {
     let mut calls: Vec<Call> = Vec::new();
     let mut positions: BTreeMap<u64, usize> = BTreeMap::new();
     for Event { at, kind } in events {
-        let (call, end, told) = match kind {
+        let (call, end, result_text) = match kind {
             EventKind::Invoke { client, call, operation } => {
                 positions.insert(*call, calls.len());
                 calls.push(Call {
@@ -44,7 +44,7 @@ pub fn calls(events: &[Event], zones: &BTreeMap<String, String>) -> Vec<Call> {
         if let Some(call) = positions.get(call).and_then(|position| calls.get_mut(*position)) {
             call.to = Some(*at);
             call.end = end;
-            call.told = told;
+            call.told = result_text;
         }
     }
     calls

@@ -3,7 +3,7 @@
 use zonemq_report::{Expectation, Measurements, Part, PartKind, figure_keys, queue_figure_keys};
 use zonemq_scenario::{Jobs, Limits, Scenario};
 
-/// An entry of `[expect]` that no run could be compared with.
+/// An invalid entry of the scenario's table `[expect]`, which sets limits for the figures (metrics) of a run.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidExpectation {
     /// The key names no figure.
@@ -54,11 +54,11 @@ fn parts(jobs: &Jobs) -> impl Iterator<Item = Part<'_>> {
 /// A sentence for each expectation that the scenario's own clients cannot measure.
 pub fn unmeasurable(scenario: &Scenario) -> Vec<String> {
     let keys = scenario.expect.keys().filter(|_| scenario.workload.jobs.is_none());
-    let of_queues = keys.filter(|key| queue_figure_keys().any(|it| it == Part::split(key).1));
+    let queue_figures = keys.filter(|key| queue_figure_keys().any(|it| it == Part::split(key).1));
     let sentence = |key: &String| {
         format!("expect.{} will be missed, because only workers measure it: add [workers]", key.escape_debug())
     };
-    of_queues.map(sentence).collect()
+    queue_figures.map(sentence).collect()
 }
 
 /// Each expectation of the scenario with its result.

@@ -21,10 +21,10 @@ use crate::seeded::Seeded;
 
 /// The maximum number of open requests of all senders together. Each needs a connection, and a process may be limited
 /// to 1,024 open files.
-const MAX_OPEN: usize = 700;
+const MAX_OPEN_REQUESTS: usize = 700;
 const BODY_PREFIX: &str = "job-";
 
-/// The jobs of a run, and what has become of them.
+/// The jobs of a run, and their results.
 pub(crate) struct JobBoard {
     pub(crate) settings: Jobs,
     plan: Vec<Job>,
@@ -50,7 +50,7 @@ struct State {
     efforts: Vec<Effort>,
     /// The result of each job of the plan.
     job_results: Vec<JobResult>,
-    /// Attempts that were not made because of [`MAX_OPEN`].
+    /// Attempts that were not made because of [`MAX_OPEN_REQUESTS`].
     skipped: u64,
     /// Jobs that a sender began late, because its machine was busy.
     late: usize,
@@ -82,7 +82,7 @@ impl JobBoard {
         let settings = load.jobs.clone()?;
         let groups = load.message_groups.or(settings.workload().groups());
         let groups = groups.and_then(|it| u32::try_from(it).ok()).unwrap_or(1);
-        let plan = settings.plan(length, groups, |source| random_of(source, seed));
+        let plan = settings.plan(length, groups, |source| generator_for(source, seed));
         let faults = faults.iter().filter(|it| it.fault.kind.hits_workers());
         Some(JobBoard {
             state: Mutex::new(State {
@@ -95,7 +95,7 @@ impl JobBoard {
             length,
             faults: faults.cloned().collect(),
             senders: usize::try_from(load.senders).unwrap_or(1),
-            open: Semaphore::new(MAX_OPEN),
+            open: Semaphore::new(MAX_OPEN_REQUESTS),
             recorder,
             phases,
         })
@@ -150,7 +150,7 @@ impl JobBoard {
     }
 
     /// Waits until this time of the scenario. Returns `false` if draining begins first.
-    async fn works_until(&self, time: Duration) -> bool {
+    async fn wait_while_working(&self, time: Duration) -> bool {
         let mut phases = self.phases.clone();
         let left = time.saturating_sub(self.recorder.elapsed());
         // Even a timer of no length takes a millisecond.
@@ -185,7 +185,7 @@ impl JobBoard {
     }
 }
 
-fn random_of(source: &Source, seed: u64) -> Seeded {
+fn generator_for(source: &Source, seed: u64) -> Seeded {
     let name = source.tenant.as_ref().map(|it| format!("jobs of {it}"));
     Seeded::new(seed, name.as_deref().unwrap_or("jobs"))
 }
@@ -199,7 +199,7 @@ mod tests {
     }
 
     fn plan(text: &str) -> Vec<Job> {
-        settings(text).plan(Duration::from_secs(100), 1, |it| random_of(it, 1))
+        settings(text).plan(Duration::from_secs(100), 1, |it| generator_for(it, 1))
     }
 
     #[test]

@@ -3,8 +3,9 @@
 //! The same clients run in the simulator and on real processes: network and random numbers come from `world`, time
 //! from tokio. A [`Worker`] is one client of a workload, and the [`ClientPool`] tells all of them when to drain their
 //! queues. Each request goes through a [`RecordedClient`] into a [`Recorder`], which creates the history for the judge.
-//! [`calls`] describes them for a report. An [`ApplicationClient`] takes the place of a worker if the seed draws the
-//! application. With `[arrivals]` or `[workers]`, a worker behaves as in `jobs`.
+//! [`calls`] describes them for a report. An [`ApplicationClient`] takes the place of a worker if the application is
+//! drawn at random from the seed. If the scenario has `[arrivals]` or `[workers]`, a worker sends or processes jobs:
+//! see the module `jobs`.
 
 mod application;
 mod calls;
@@ -186,20 +187,20 @@ impl ClientPool {
         self.phase.send_replace(Phase::Drain { quiet });
     }
 
-    /// The longest visibility timeout of jobs; zero without them.
-    fn hidden_for(&self) -> Duration {
+    /// The longest visibility timeout of the queues of jobs, or zero if the load has no jobs.
+    fn max_visibility_timeout(&self) -> Duration {
         let queues = self.load.jobs.iter().flat_map(|it| &it.queues);
         Duration::from_secs(queues.map(|it| it.visibility_seconds).max().unwrap_or(0))
     }
 
     /// A queue is empty if nothing arrives for this long.
     pub fn quiet_time(&self) -> Duration {
-        QUIET.max(self.hidden_for() + Duration::from_secs(3))
+        QUIET.max(self.max_visibility_timeout() + Duration::from_secs(3))
     }
 
     /// The longest time that draining may take. The quiet time begins again when a hidden job becomes visible.
     pub fn drain_limit(&self, quiet: Duration) -> Duration {
-        self.hidden_for() + quiet + DRAIN_TIMEOUT
+        self.max_visibility_timeout() + quiet + DRAIN_TIMEOUT
     }
 
     /// Adds the figures of the sends that were due in a run of this length, and those of its jobs. `zones` has the zone
@@ -226,9 +227,9 @@ impl ClientPool {
 
     /// A sentence for each way in which the clients, and not the cluster, have limited the run.
     pub fn warnings(&self) -> Vec<String> {
-        let of_jobs = self.jobs.iter().flat_map(|it| it.warnings());
+        let job_warnings = self.jobs.iter().flat_map(|it| it.warnings());
         let deadline = Duration::from_millis(self.load.deadline_millis);
-        let all = of_jobs.chain(self.schedules.warning(deadline));
+        let all = job_warnings.chain(self.schedules.warning(deadline));
         all.map(|it| format!("the load was the limit: {it}"))
             .chain(self.jobs.iter().flat_map(|it| it.capacity_warnings()))
             .collect()

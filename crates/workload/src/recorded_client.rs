@@ -159,7 +159,7 @@ impl CallFilter {
 
 /// The options of a receive.
 pub(crate) struct Poll {
-    pub(crate) most: usize,
+    pub(crate) max_messages: usize,
     pub(crate) wait_seconds: u64,
     pub(crate) attempt: Option<String>,
 }
@@ -262,17 +262,17 @@ impl<N: Network, C> RecordedClient<N, C> {
     }
 
     /// Receives at most this many messages. Returns none if the call fails.
-    pub async fn receive(&mut self, queue: &str, most: usize) -> (CallResult, Vec<Delivery>) {
-        let poll = Poll { most, wait_seconds: RECEIVE_WAIT_SECONDS, attempt: None };
+    pub async fn receive(&mut self, queue: &str, max_messages: usize) -> (CallResult, Vec<Delivery>) {
+        let poll = Poll { max_messages, wait_seconds: RECEIVE_WAIT_SECONDS, attempt: None };
         self.poll(queue, &poll, |it| unwrap_envelope(queue, it)).await
     }
 
-    /// Like [`receive`](Self::receive), with more options. `open` converts each delivery to its form in the history.
+    /// Like [`receive`](Self::receive), with more options. `convert` converts each delivery to its form in the history.
     pub(crate) async fn poll(
         &mut self,
         queue: &str,
         poll: &Poll,
-        open: impl Fn(Delivery) -> Delivery,
+        convert: impl Fn(Delivery) -> Delivery,
     ) -> (CallResult, Vec<Delivery>) {
         let operation = Operation::Receive {
             queue: queue.to_owned(),
@@ -282,7 +282,7 @@ impl<N: Network, C> RecordedClient<N, C> {
         };
         let mut input = json!({
             "QueueUrl": self.names.url(queue),
-            "MaxNumberOfMessages": poll.most,
+            "MaxNumberOfMessages": poll.max_messages,
             "WaitTimeSeconds": poll.wait_seconds,
             "AttributeNames": ["All"],
         });
@@ -290,7 +290,7 @@ impl<N: Network, C> RecordedClient<N, C> {
             input["ReceiveRequestAttemptId"] = json!(id);
         }
         let names = self.names.clone();
-        let delivery = |message: &Value| open(delivery(message, &names));
+        let delivery = |message: &Value| convert(delivery(message, &names));
         let read = |answer: &Value| Outcome::Received {
             messages: answer["Messages"].as_array().map_or_default(|messages| messages.iter().map(delivery).collect()),
         };
@@ -395,7 +395,7 @@ fn text(object: &Value, member: &str) -> String {
     object[member].as_str().unwrap_or_default().to_owned()
 }
 
-fn some_text(object: &Value, member: &str) -> Option<String> {
+fn optional_text(object: &Value, member: &str) -> Option<String> {
     object[member].as_str().map(str::to_owned)
 }
 
@@ -406,7 +406,7 @@ fn entry<'a>(answer: &'a Value, list: &str, number: usize) -> Option<&'a Value> 
 }
 
 pub(crate) fn accepted(answer: &Value) -> Accepted {
-    Accepted { message_id: text(answer, "MessageId"), sequence_number: some_text(answer, "SequenceNumber") }
+    Accepted { message_id: text(answer, "MessageId"), sequence_number: optional_text(answer, "SequenceNumber") }
 }
 
 pub(crate) fn delivery(message: &Value, names: &Names) -> Delivery {
@@ -418,8 +418,8 @@ pub(crate) fn delivery(message: &Value, names: &Names) -> Delivery {
         handle: text(message, "ReceiptHandle"),
         body: unpadded(message["Body"].as_str().unwrap_or_default()).to_owned(),
         receive_count: count.and_then(|count| count.parse().ok()).unwrap_or(0),
-        group: some_text(attributes, "MessageGroupId"),
-        sequence_number: some_text(attributes, "SequenceNumber"),
+        group: optional_text(attributes, "MessageGroupId"),
+        sequence_number: optional_text(attributes, "SequenceNumber"),
         dead_letter_source: source.map(|arn| names.queue_of(arn)),
     }
 }

@@ -46,17 +46,17 @@ impl Schedules {
     /// A warning if the senders, and not the cluster, have limited the measured availability. That is so if many
     /// requests were answered within the deadline, but began late because they had waited for an earlier request.
     pub(crate) fn warning(&self, deadline: Duration) -> Option<String> {
-        let all = self.0.lock();
-        let sends = all.values().flatten();
+        let by_sender = self.0.lock();
+        let sends = by_sender.values().flatten();
         let was_held_up = |it: &&Send| {
             let ended = it.ended.filter(|_| it.is_acknowledged);
             ended.is_some_and(|at| at <= it.began + deadline && at > it.due + deadline)
         };
         let late = sends.clone().filter(was_held_up).count();
-        let all = sends.count();
-        (late * 20 > all).then(|| {
+        let total = sends.count();
+        (late * 20 > total).then(|| {
             format!(
-                "{late} of {all} sends were late only because their sender waited for an earlier response: \
+                "{late} of {total} sends were late only because their sender waited for an earlier response: \
                  [arrivals] sends without waiting"
             )
         })
@@ -64,8 +64,8 @@ impl Schedules {
 
     /// The sends of a sender that were due before `until`.
     pub(crate) fn due_sends(&self, sender: &str, pace: Pace, until: Duration) -> DueSends {
-        let all = self.0.lock();
-        let sends = all.get(sender).map_or(&[][..], Vec::as_slice);
+        let by_sender = self.0.lock();
+        let sends = by_sender.get(sender).map_or(&[][..], Vec::as_slice);
         let made = &sends[..sends.partition_point(|send| send.due < until)];
         let mut due = DueSends::default();
         let mut count = |send: Send| match send.ended.filter(|_| send.is_acknowledged) {
@@ -85,12 +85,12 @@ impl Schedules {
             }
         }
         // A sender at a fixed rate catches up, so only the end of its schedule can be left out.
-        let left_from = match (made.last(), pace) {
+        let unsent_from = match (made.last(), pace) {
             (None, _) => Duration::ZERO,
             (Some(last), Pace::Interval(_)) if made.len() == sends.len() => last.due + period,
             (Some(_), _) => until,
         };
-        due.unacknowledged += micros(until.saturating_sub(left_from)).div_ceil(micros(period));
+        due.unacknowledged += micros(until.saturating_sub(unsent_from)).div_ceil(micros(period));
         due
     }
 }

@@ -23,7 +23,8 @@ impl Seeded {
         Seeded(Arc::new(Mutex::new(StdRng::seed_from_u64(mixed))))
     }
 
-    /// The generator for faults. Both engines derive the same plan from the same seed.
+    /// The generator for faults. The simulator and the engine for real processes derive the same plan from the same
+    /// seed.
     pub fn for_plan(seed: u64) -> Seeded {
         Seeded::new(seed, "plan")
     }

@@ -44,7 +44,7 @@ fn element<'a>(answer: &'a str, name: &str) -> Option<&'a str> {
 }
 
 impl Names {
-    /// The form of `CreateTopic`.
+    /// The form-encoded request for `CreateTopic`.
     pub fn topic_creation(&self, topic: &str) -> String {
         let mut form = format!("Action=CreateTopic&Name={}", self.name(topic));
         if topic.strip_suffix(".fifo").is_some() {
@@ -53,7 +53,7 @@ impl Names {
         form
     }
 
-    /// The form of `Subscribe`, with the name and the encoded value of an attribute.
+    /// The form-encoded request for `Subscribe`, with the name and the encoded value of an attribute.
     pub fn subscription(&self, topic: &str, queue: &str, attribute: Option<(&str, &str)>) -> String {
         let topic = self.topic_arn(topic);
         let queue = self.arn(queue);
@@ -64,7 +64,8 @@ impl Names {
         form
     }
 
-    /// The forms that create the topic of a drawn queue, if it has one, and subscribe it.
+    /// The form-encoded requests that create the topic of a randomly drawn queue, if it has one, and subscribe the
+    /// queue.
     pub fn subscribing(&self, queue: &DrawnQueue) -> Vec<String> {
         let forms = queue.topic.iter().flat_map(|(topic, is_raw)| {
             let raw = is_raw.then_some(("RawMessageDelivery", "true"));
@@ -73,7 +74,7 @@ impl Names {
         forms.collect()
     }
 
-    /// The form of `Publish`.
+    /// The form-encoded request for `Publish`.
     pub fn publication(&self, topic: &str, message: &NewMessage, body_bytes: usize) -> String {
         let topic = self.topic_arn(topic);
         let body = padded(&message.body, body_bytes);
@@ -90,7 +91,7 @@ impl Names {
 
 impl<N: Network, C> RecordedClient<N, C> {
     /// Creates a topic, if it does not exist, and subscribes these queues. If `missing` names a queue, that queue is
-    /// subscribed instead, once for each of `queues` as the dead-letter queue.
+    /// subscribed instead: one subscription for each of `queues`, which becomes the subscription's dead-letter queue.
     pub async fn subscribe(&mut self, topic: &str, queues: &[&str], missing: Option<&str>) -> CallResult {
         let subscribe = queues.iter().map(|queue| {
             let policy = format!("%7B%22deadLetterTargetArn%22:%22{}%22%7D", self.names.arn(queue));

@@ -94,7 +94,7 @@ impl<N: Network, C: Random> Worker<N, C> {
     }
 
     /// Whether a receiver that has received nothing since `quiet_since` may declare its queues empty.
-    fn is_over(&self, quiet_since: Instant) -> bool {
+    fn is_drained(&self, quiet_since: Instant) -> bool {
         match *self.phases.borrow() {
             Phase::Work => false,
             Phase::Drain { quiet } => quiet_since.elapsed() >= quiet,
@@ -105,16 +105,16 @@ impl<N: Network, C: Random> Worker<N, C> {
     pub fn run(self, role: Role) -> impl Future<Output = ()> {
         // Assign the queue before the future runs, while the clients are still in the order of their zones.
         let queue = self.jobs.as_ref().and_then(|it| it.assign_queue(role));
-        self.run_at(role, queue.unwrap_or(0))
+        self.run_with_queue(role, queue.unwrap_or(0))
     }
 
     /// Runs the worker. `own_queue` is the position of its queue among the queues of the jobs.
-    async fn run_at(mut self, role: Role, own_queue: usize) {
+    async fn run_with_queue(mut self, role: Role, own_queue: usize) {
         if role == Role::Sender {
             self.schedules.add(&self.client.name);
         }
-        let of_senders = self.jobs.as_ref().filter(|_| role == Role::Sender);
-        let position = of_senders.map_or(0, |it| it.add_sender(&self.client.name));
+        let sender_board = self.jobs.as_ref().filter(|_| role == Role::Sender);
+        let position = sender_board.map_or(0, |it| it.add_sender(&self.client.name));
         for (queue, mut settings) in self.queues.clone() {
             settings.deduplicates_by_group = settings.fifo && self.high_throughput;
             while self.client.create_queue(&queue, &settings).await != CallResult::Done {
@@ -122,7 +122,7 @@ impl<N: Network, C: Random> Worker<N, C> {
             }
         }
         if let Some(topic) = self.topic {
-            let queues = subscribed(&self.queues);
+            let queues = subscribed_queues(&self.queues);
             let missing = self.workload.missing_subscriber();
             // A cluster may be upgraded too late to support topics. Then there is nothing to drain.
             while self.is_working() && self.client.subscribe(topic, &queues, missing).await != CallResult::Done {
@@ -173,15 +173,15 @@ impl<N: Network, C: Random> Worker<N, C> {
         let phase = || interval * (self.client.random.next_u64() % 1000) as u32 / 1000;
         let due = self.next_send.unwrap_or_else(phase);
         self.next_send = Some(due + interval);
-        let over = self.phases.wait_for(|phase| *phase != Phase::Work);
-        let _ = timeout(due.saturating_sub(self.client.recorder.elapsed()), over).await;
+        let work_ends = self.phases.wait_for(|phase| *phase != Phase::Work);
+        let _ = timeout(due.saturating_sub(self.client.recorder.elapsed()), work_ends).await;
         due
     }
 
     async fn publish(&mut self) {
         let topic = self.workload.target();
         let all = self.queues.clone();
-        let queues = subscribed(&all);
+        let queues = subscribed_queues(&all);
         let mut number = 0_u64;
         let mut due = self.until_due().await;
         while self.is_working() {
@@ -209,8 +209,8 @@ impl<N: Network, C: Random> Worker<N, C> {
             self.schedules.begin(&self.client.name, due, self.client.recorder.elapsed());
             if is_fifo && self.client.happens(DUPLICATE_SHARE) {
                 // The same message again, as if the sender had forgotten the first request.
-                if let Some(again) = sent.pop_front() {
-                    self.client.send(queue, vec![again]).await;
+                if let Some(duplicate) = sent.pop_front() {
+                    self.client.send(queue, vec![duplicate]).await;
                 }
             }
             let count = if self.client.happens(BATCH_SHARE) { 3 } else { 1 };
@@ -237,9 +237,9 @@ impl<N: Network, C: Random> Worker<N, C> {
         let body = format!("{}-{number}", self.client.name);
         let delay = || self.client.happens(0.5).then_some(1_000 * (number % 3));
         let groups = self.workload.groups();
-        let group = |usual| match self.message_groups {
+        let group = |default_groups| match self.message_groups {
             Some(groups) => self.client.random.next_u64() % groups,
-            None => number % usual,
+            None => number % default_groups,
         };
         NewMessage {
             group: groups.map(|groups| format!("g{}", group(groups))),
@@ -253,17 +253,17 @@ impl<N: Network, C: Random> Worker<N, C> {
     async fn receive(&mut self) {
         let queues = self.queues.clone();
         let mut quiet_since = Instant::now();
-        while !self.is_over(quiet_since) {
+        while !self.is_drained(quiet_since) {
             let began_in_work = self.is_working();
             for (queue, _) in &queues {
-                // Not deleted, so that there are messages to move.
+                // Leave the dead letters in their queue, so that move tasks have messages to move.
                 if *queue == "dead" && self.is_working() {
                     continue;
                 }
                 for _ in 0..MAX_ROUNDS_PER_QUEUE {
                     let is_slow = self.workload == Workload::Turns && self.is_working();
-                    let most = if is_slow { 1 } else { 10 };
-                    let (result, messages) = self.client.receive(queue, most).await;
+                    let max_messages = if is_slow { 1 } else { 10 };
+                    let (result, messages) = self.client.receive(queue, max_messages).await;
                     if result != CallResult::Done {
                         // A failed request does not show that the queue is empty.
                         quiet_since = Instant::now();
@@ -276,7 +276,7 @@ impl<N: Network, C: Random> Worker<N, C> {
                     if is_slow {
                         sleep(PROCESSING_TIME).await;
                     }
-                    self.settle(queue, messages).await;
+                    self.delete_or_forget(queue, messages).await;
                 }
             }
             if began_in_work {
@@ -287,13 +287,13 @@ impl<N: Network, C: Random> Worker<N, C> {
     }
 
     /// Deletes the received messages. Until draining begins, some are left undeleted on purpose.
-    async fn settle(&mut self, queue: &str, messages: Vec<Delivery>) {
+    async fn delete_or_forget(&mut self, queue: &str, messages: Vec<Delivery>) {
         let is_working = self.is_working();
-        let mut done = Vec::new();
+        let mut processed = Vec::new();
         for message in messages {
             let forgets = is_working && self.client.happens(self.workload.forgetfulness(queue));
             if !forgets {
-                done.push(message.handle);
+                processed.push(message.handle);
             } else if self.client.happens(VISIBILITY_CHANGE_SHARE) {
                 let seconds = if self.client.happens(0.5) { 0 } else { 5 };
                 self.client.change_visibility(queue, &message.handle, seconds).await;
@@ -307,9 +307,9 @@ impl<N: Network, C: Random> Worker<N, C> {
             }
         }
         self.try_a_stale_handle(queue).await;
-        while !done.is_empty() {
-            let count = if self.client.happens(0.5) { done.len() } else { 1 };
-            let handles = done.drain(..count).collect();
+        while !processed.is_empty() {
+            let count = if self.client.happens(0.5) { processed.len() } else { 1 };
+            let handles = processed.drain(..count).collect();
             self.client.delete(queue, handles).await;
         }
     }
@@ -341,8 +341,8 @@ impl<N: Network, C: Random> Worker<N, C> {
             | Workload::Delays => Duration::from_secs(9),
         };
         loop {
-            let over = self.phases.wait_for(|phase| *phase != Phase::Work);
-            if timeout(pause, over).await.is_ok() {
+            let work_ends = self.phases.wait_for(|phase| *phase != Phase::Work);
+            if timeout(pause, work_ends).await.is_ok() {
                 return;
             }
             match self.workload {
@@ -378,7 +378,7 @@ impl<N: Network, C: Random> RecordedClient<N, C> {
     }
 }
 
-fn subscribed(queues: &[(String, Settings)]) -> Vec<&str> {
-    let subscribed = queues.iter().filter(|(_, it)| it.subscribed);
-    subscribed.map(|(name, _)| name.as_str()).collect()
+fn subscribed_queues(queues: &[(String, Settings)]) -> Vec<&str> {
+    let subscribed_queues = queues.iter().filter(|(_, it)| it.subscribed);
+    subscribed_queues.map(|(name, _)| name.as_str()).collect()
 }

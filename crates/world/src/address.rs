@@ -26,11 +26,11 @@ pub enum Host {
 #[error("not an address like 10.0.0.1:9324 or zonemq-1:9324")]
 pub struct InvalidAddress;
 
-/// The limit of DNS.
-const LONGEST_NAME: usize = 253;
+/// The maximum length of a name in DNS.
+const MAX_NAME_LENGTH: usize = 253;
 
 impl Address {
-    /// Whether only processes on the same machine can reach it.
+    /// Whether only processes on the same machine can reach this address.
     pub fn is_loopback(&self) -> bool {
         match &self.host {
             Host::Ip(ip) => ip.to_canonical().is_loopback(),
@@ -53,10 +53,10 @@ impl FromStr for Address {
             return Ok(address.into());
         }
         let (name, port) = text.rsplit_once(':').ok_or(InvalidAddress)?;
-        let fits = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
+        let is_name_byte = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
         // An invalid IP address would otherwise be sent to a name server.
         let is_name = name.bytes().any(|byte| byte.is_ascii_alphabetic());
-        if !is_name || name.len() > LONGEST_NAME || !name.bytes().all(fits) {
+        if !is_name || name.len() > MAX_NAME_LENGTH || !name.bytes().all(is_name_byte) {
             return Err(InvalidAddress);
         }
         Ok(Address { host: Host::Name(name.to_owned()), port: port.parse().map_err(|_| InvalidAddress)? })

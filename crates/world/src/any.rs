@@ -24,7 +24,7 @@ macro_rules! erased {
     (
         $any:ident: $trait:ident as $object:ident;
         $(fn $name:ident($($argument:ident: $type:ty),*) -> $result:ty;)*
-        $(async fn $later:ident($($owned:ident: $owned_type:ty),*; $($lent:ident: &$lent_type:ty),*) -> $output:ty;)*
+        $(async fn $method:ident($($owned:ident: $owned_type:ty),*; $($by_ref:ident: &$ref_type:ty),*) -> $output:ty;)*
         $(trait { $($declared:tt)* } impl { $($implemented:tt)* } for { $($own:tt)* })?
     ) => {
         #[doc = concat!("Any [`", stringify!($trait), "`].")]
@@ -34,7 +34,7 @@ macro_rules! erased {
         #[allow(clippy::elidable_lifetime_names, reason = "it is shared with the arguments")]
         trait $object: Any + Send + Sync {
             $(fn $name(&self, $($argument: $type),*) -> $result;)*
-            $(fn $later<'a>(&'a self, $($owned: $owned_type,)* $($lent: &'a $lent_type),*) -> Boxed<'a, $output>;)*
+            $(fn $method<'a>(&'a self, $($owned: $owned_type,)* $($by_ref: &'a $ref_type),*) -> Boxed<'a, $output>;)*
             $($($declared)*)?
         }
 
@@ -43,8 +43,8 @@ macro_rules! erased {
             $(fn $name(&self, $($argument: $type),*) -> $result {
                 self.0.$name($($argument),*)
             })*
-            $(fn $later<'a>(&'a self, $($owned: $owned_type,)* $($lent: &'a $lent_type),*) -> Boxed<'a, $output> {
-                Box::pin(self.0.$later($($owned,)* $($lent),*))
+            $(fn $method<'a>(&'a self, $($owned: $owned_type,)* $($by_ref: &'a $ref_type),*) -> Boxed<'a, $output> {
+                Box::pin(self.0.$method($($owned,)* $($by_ref),*))
             })*
             $($($implemented)*)?
         }
@@ -53,14 +53,14 @@ macro_rules! erased {
             $(fn $name(&self, $($argument: $type),*) -> $result {
                 self.0.$name($($argument),*)
             })*
-            $(async fn $later(&self, $($owned: $owned_type,)* $($lent: &$lent_type),*) -> $output {
-                self.0.$later($($owned,)* $($lent),*).await
+            $(async fn $method(&self, $($owned: $owned_type,)* $($by_ref: &$ref_type),*) -> $output {
+                self.0.$method($($owned,)* $($by_ref),*).await
             })*
             $($($own)*)?
         }
 
         impl $any {
-            /// Erases its type.
+            /// Erases the type of `inner`.
             pub fn new(inner: impl $trait) -> $any {
                 $any(Arc::new(Erased(inner)))
             }
@@ -123,7 +123,7 @@ erased! {
         fn is_at<'a>(&'a self, path: &'a Path, file: &'a AnyFile) -> Boxed<'a, io::Result<bool>> {
             match (&*file.0 as &dyn Any).downcast_ref::<Erased<T::File>>() {
                 Some(file) => Box::pin(self.0.is_at(path, &file.0)),
-                // It is a file of another kind of disk.
+                // The file belongs to another kind of disk.
                 None => Box::pin(async { Ok(false) }),
             }
         }
@@ -149,7 +149,7 @@ erased! {
 /// Any connection.
 pub type AnyStream = Box<dyn Stream>;
 
-/// What a connection can do.
+/// A connection that can be read and written.
 pub trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
 
 impl<S: AsyncRead + AsyncWrite + Send + Unpin> Stream for S {}

@@ -5,12 +5,12 @@ use std::path::Path;
 
 use crate::{Disk, DiskFile, OpenMode};
 
-/// How much is read at once.
+/// The number of bytes that are read at once.
 const CHUNK_BYTES: usize = 1 << 20;
 
 /// Copies a file in place of any earlier attempt. The copy is durable after [`Disk::sync_dir`].
 pub async fn copy_file(disk: &impl Disk, from: &Path, to: &Path) -> io::Result<()> {
-    // If this fails for another reason than that there is no such file, so does the next step.
+    // The file usually does not exist. After any other error, creating the copy fails too.
     let _ = disk.remove(to).await;
     let copied = copy_to_new(disk, from, to).await;
     if copied.is_err() {
@@ -32,7 +32,7 @@ async fn copy_to_new(disk: &impl Disk, from: &Path, to: &Path) -> io::Result<()>
     copy.sync_data().await
 }
 
-/// The same for a file that never changes. It needs no space if the disk has hard links.
+/// Like [`copy_file`], for a file that never changes. Makes a hard link instead if the disk supports them.
 pub async fn link_or_copy(disk: &impl Disk, from: &Path, to: &Path) -> io::Result<()> {
     let _ = disk.remove(to).await;
     match disk.hard_link(from, to).await {

@@ -42,7 +42,7 @@ pub fn is_lack_of_space(error: &io::Error) -> bool {
     matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded)
 }
 
-/// The four parts together.
+/// Everything outside the process: clocks, a disk, a network and random numbers.
 pub trait World: Clone + Send + Sync + 'static {
     /// The clocks.
     type Clock: Clock;
@@ -132,12 +132,12 @@ pub enum OpenMode {
     CreateNew,
 }
 
-/// Who waits for a task with disk work.
+/// The priority of a task with disk work.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Urgency {
-    /// Clients.
+    /// Clients wait for the task.
     Foreground,
-    /// Nobody: clients have priority if there are not enough processors.
+    /// Nobody waits for the task. Clients have priority if there are not enough processors.
     Background,
 }
 
@@ -169,8 +169,8 @@ pub trait Disk: Clone + Send + Sync + 'static {
     fn free_bytes(&self, path: &Path) -> impl Future<Output = io::Result<u64>> + Send;
     /// Makes creations, renames and removals in this directory durable.
     fn sync_dir(&self, path: &Path) -> impl Future<Output = io::Result<()>> + Send;
-    /// Starts a task with disk work: on a thread of its own here, as an ordinary task in the simulator. `name` is the
-    /// name of the thread.
+    /// Starts a task with disk work: on a thread of its own on a real machine, as an ordinary task in the simulator.
+    /// `name` is the name of the thread.
     fn spawn(&self, name: &str, urgency: Urgency, task: impl Future<Output = ()> + Send + 'static) -> io::Result<()>;
 }
 
@@ -188,8 +188,8 @@ pub trait DiskFile: Send + Sync + 'static {
     /// Sets the length of the file and allocates its blocks, which read as zeros. Returns `Unsupported` if the system
     /// cannot do this.
     fn allocate(&self, length: u64) -> impl Future<Output = io::Result<()>> + Send;
-    /// Calls fdatasync: everything written before is durable when it returns. After an error that may never be the
-    /// case, and the file must not be trusted or synced again.
+    /// Calls fdatasync: everything written before is durable when it returns. After an error the data may never become
+    /// durable, and the file must not be trusted or synced again.
     fn sync_data(&self) -> impl Future<Output = io::Result<()>> + Send;
     /// Drops durable data from the page cache, because it will not be read soon. Only a hint.
     fn uncache(&self, bytes: Range<u64>);
@@ -216,14 +216,15 @@ pub trait Network: Clone + Send + Sync + 'static {
         };
         std::future::ready(found)
     }
-    /// The address of this machine from which a connection to this one would come, if it is known. Nothing is sent.
+    /// The address of this machine from which a connection to the given address would come, if it is known. Nothing is
+    /// sent.
     fn source_address(&self, _to: SocketAddr) -> Option<IpAddr> {
         None
     }
     /// Opens a connection. The caller sets the deadline.
     fn connect(&self, address: &Address) -> impl Future<Output = io::Result<Self::Stream>> + Send;
-    /// The same for a connection that is reset when it is dropped, so that what has not arrived is not sent again. A
-    /// network without resets closes it.
+    /// Like [`Network::connect`], but the connection is reset when it is dropped, so that undelivered data is not sent
+    /// again. A network without resets closes the connection instead.
     fn connect_abortive(&self, address: &Address) -> impl Future<Output = io::Result<Self::Stream>> + Send {
         self.connect(address)
     }

@@ -30,10 +30,10 @@ use crate::ownership::give_to_folder_owner;
 use crate::{Clock, Disk, DiskFile, OpenMode, Random, Urgency, Usage, World};
 
 /// The pause before another attempt if there are too many open files.
-const RETRY: Duration = Duration::from_millis(50);
+const OPEN_RETRY_PAUSE: Duration = Duration::from_millis(50);
 /// Only the owner may read or write in a directory.
-const PRIVATE: u32 = 0o700;
-/// The clock that continues while the machine sleeps. That of `Instant` stands still, on Linux and on macOS.
+const OWNER_ONLY_MODE: u32 = 0o700;
+/// The clock that continues while the machine sleeps. The clock of `Instant` stands still, on Linux and on macOS.
 #[cfg(target_os = "linux")]
 const SINCE_BOOT: ClockId = ClockId::Boottime;
 #[cfg(not(target_os = "linux"))]
@@ -122,7 +122,7 @@ impl Clock for SystemClock {
     }
 
     fn elapsed(&self) -> Duration {
-        // It is never negative.
+        // The time since boot is never negative.
         Duration::try_from(clock_gettime(SINCE_BOOT)).unwrap_or_default()
     }
 }
@@ -197,11 +197,11 @@ fn create_missing(path: &Path) -> io::Result<Vec<PathBuf>> {
     let parents = missing.iter().filter_map(|folder| {
         let parent = folder.parent()?;
         // The parent of a relative path.
-        let is_here = parent.as_os_str().is_empty();
-        Some(if is_here { Path::new(".") } else { parent }.to_owned())
+        let is_current_dir = parent.as_os_str().is_empty();
+        Some(if is_current_dir { Path::new(".") } else { parent }.to_owned())
     });
     let parents = parents.collect();
-    DirBuilder::new().recursive(true).mode(PRIVATE).create(path)?;
+    DirBuilder::new().recursive(true).mode(OWNER_ONLY_MODE).create(path)?;
     // From the top down, so that each directory gets the owner of the one above.
     for folder in missing.iter().rev() {
         // The owner of the parent directory may have replaced this one by a link, which must not be followed.
@@ -223,7 +223,7 @@ async fn when_files_are_free<T>(mut open: impl FnMut() -> io::Result<T>) -> io::
                     tracing::warn!(%error, "too many open files: waiting until one is closed");
                 }
                 is_logged = true;
-                sleep(RETRY).await;
+                sleep(OPEN_RETRY_PAUSE).await;
             }
             opened => return opened,
         }
@@ -262,18 +262,18 @@ impl Disk for FileSystem {
         let file = when_files_are_free(|| options.open(path)).await?;
         if mode == OpenMode::CreateNew {
             give_to_folder_owner(&file, path);
-            write_in_place(&file);
+            disable_copy_on_write(&file);
         }
         Ok(OpenFile { file, skips_syncs: self.skips_syncs })
     }
 
     async fn is_at(&self, path: &Path, file: &OpenFile) -> io::Result<bool> {
-        let named = match std::fs::metadata(path) {
+        let at_path = match std::fs::metadata(path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(false),
-            named => named?,
+            at_path => at_path?,
         };
         let open = file.file.metadata()?;
-        Ok((named.dev(), named.ino()) == (open.dev(), open.ino()))
+        Ok((at_path.dev(), at_path.ino()) == (open.dev(), open.ino()))
     }
 
     async fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
@@ -306,7 +306,7 @@ impl Disk for FileSystem {
             .spawn(move || {
                 match urgency {
                     Urgency::Foreground => {}
-                    Urgency::Background => give_way(),
+                    Urgency::Background => lower_thread_priority(),
                 }
                 runtime.block_on(task);
             })?;
@@ -318,7 +318,7 @@ impl Disk for FileSystem {
 /// written on a full disk although its blocks are allocated. This also disables the checksums of btrfs; the log has its
 /// own.
 #[cfg(target_os = "linux")]
-fn write_in_place(file: &File) {
+fn disable_copy_on_write(file: &File) {
     use rustix::fs::{IFlags, ioctl_getflags, ioctl_setflags};
     // Other file systems do not support this flag, and do not need it.
     if let Ok(flags) = ioctl_getflags(file) {
@@ -327,10 +327,10 @@ fn write_in_place(file: &File) {
 }
 
 #[cfg(not(target_os = "linux"))]
-fn write_in_place(_file: &File) {}
+fn disable_copy_on_write(_file: &File) {}
 
 /// Lowers the priority of this thread. Only Linux can do this for a single thread.
-fn give_way() {
+fn lower_thread_priority() {
     const NICENESS: i32 = 10;
     if cfg!(target_os = "linux") {
         // If the system refuses, the thread has the normal priority.

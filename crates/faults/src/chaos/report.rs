@@ -79,20 +79,21 @@ impl Report {
     pub fn merge(&mut self, other: Report) {
         self.requests += other.requests;
         for (behaviour, counts) in other.behaviours {
-            let own = self.behaviours.entry(behaviour).or_default();
-            own.chances += counts.chances;
-            own.acted += counts.acted;
-            own.repeated += counts.repeated;
-            own.first = own.first.take().or(counts.first);
+            let total = self.behaviours.entry(behaviour).or_default();
+            total.chances += counts.chances;
+            total.acted += counts.acted;
+            total.repeated += counts.repeated;
+            total.first = total.first.take().or(counts.first);
         }
         other.findings.into_iter().for_each(|finding| self.add(finding));
     }
 
-    /// Adds a finding, or counts it with one of the same kind.
+    /// Adds a finding, or adds its count to an existing finding of the same kind.
     pub fn add(&mut self, finding: Finding) {
-        let is_alike = |known: &&mut Finding| (known.kind, known.is_proven) == (finding.kind, finding.is_proven);
+        let is_alike =
+            |existing: &&mut Finding| (existing.kind, existing.is_proven) == (finding.kind, finding.is_proven);
         match self.findings.iter_mut().find(is_alike) {
-            Some(known) => known.count += finding.count,
+            Some(existing) => existing.count += finding.count,
             None => self.findings.push(finding),
         }
     }

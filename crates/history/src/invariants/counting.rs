@@ -3,23 +3,23 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Report, moment};
+use super::{Report, format_time};
 use crate::messages::{Delivered, Message, Messages};
 use crate::verdict::Invariant;
 
 /// The first rules version with which a queue only counts its own deliveries.
-const OWN_RECEIVES: u16 = 3;
+const RULES_WITH_OWN_RECEIVE_COUNTS: u16 = 3;
 
 pub(super) fn check(messages: &Messages<'_>, report: &mut Report) {
     let mut handles: BTreeMap<&str, &Delivered<'_>> = BTreeMap::new();
     for (body, message) in &messages.by_body {
         check_counts(body, message, report);
-        check_deaths(messages, body, message, report);
+        check_dead_letters(messages, body, message, report);
         check_old_handles(messages, body, message, report);
         for delivered in &message.deliveries {
-            let before = handles.insert(&delivered.delivery.handle, delivered);
-            if let Some(before) = before
-                && !(before.is_attempt && delivered.is_attempt)
+            let previous = handles.insert(&delivered.delivery.handle, delivered);
+            if let Some(previous) = previous
+                && !(previous.is_attempt && delivered.is_attempt)
             {
                 report.add(
                     Invariant::Handles,
@@ -28,10 +28,10 @@ pub(super) fn check(messages: &Messages<'_>, report: &mut Report) {
                     format!(
                         "the deliveries of message {body} to {} at {} and to {} at {} have the \
                          same receipt handle",
-                        before.call.client,
-                        moment(before.call.ended_at),
+                        previous.call.client,
+                        format_time(previous.call.ended_at),
                         delivered.call.client,
-                        moment(delivered.call.ended_at),
+                        format_time(delivered.call.ended_at),
                     ),
                 );
             }
@@ -53,20 +53,20 @@ fn check_old_handles(messages: &Messages<'_>, body: &str, message: &Message<'_>,
             continue;
         }
         // Deleting a message that is already deleted succeeds.
-        let is_gone_before = |moment: u64| {
+        let is_gone_before = |time: u64| {
             let others = message.deliveries.iter();
             let mut others = others.filter(|other| other.delivery.handle != old.delivery.handle);
             others.any(|other| {
                 let mut deletes = messages.deletes_of(other).iter();
-                deletes.any(|delete| delete.call.invoked_at < moment)
-            }) || messages.may_be_purged(old.queue, old.call.invoked_at, moment)
+                deletes.any(|delete| delete.call.invoked_at < time)
+            }) || messages.may_be_purged(old.queue, old.call.invoked_at, time)
         };
-        let worked = messages.deletes_of(old).iter().find(|delete| {
+        let stale_delete = messages.deletes_of(old).iter().find(|delete| {
             delete.is_acknowledged
                 && delete.call.invoked_at > new.call.ended_at
                 && !is_gone_before(delete.call.ended_at)
         });
-        if let Some(delete) = worked {
+        if let Some(delete) = stale_delete {
             report.add(
                 Invariant::Handles,
                 delete.call.ended_at,
@@ -75,9 +75,9 @@ fn check_old_handles(messages: &Messages<'_>, body: &str, message: &Message<'_>,
                     "message {body} was deleted by {} at {} with the handle of its delivery at {}, \
                      after it was delivered again at {}",
                     delete.call.client,
-                    moment(delete.call.ended_at),
-                    moment(old.call.ended_at),
-                    moment(new.call.ended_at),
+                    format_time(delete.call.ended_at),
+                    format_time(old.call.ended_at),
+                    format_time(new.call.ended_at),
                 ),
             );
         }
@@ -100,10 +100,10 @@ fn check_counts(body: &str, message: &Message<'_>, report: &mut Report) {
                     "message {body} was delivered to {} at {} as delivery {}, and after that to {} \
                      at {} as delivery {}",
                     first.call.client,
-                    moment(first.call.ended_at),
+                    format_time(first.call.ended_at),
                     first.delivery.receive_count,
                     second.call.client,
-                    moment(second.call.ended_at),
+                    format_time(second.call.ended_at),
                     second.delivery.receive_count,
                 ),
             );
@@ -111,23 +111,23 @@ fn check_counts(body: &str, message: &Message<'_>, report: &mut Report) {
     }
 }
 
-fn check_deaths(messages: &Messages<'_>, body: &str, message: &Message<'_>, report: &mut Report) {
+fn check_dead_letters(messages: &Messages<'_>, body: &str, message: &Message<'_>, report: &mut Report) {
     for delivered in &message.deliveries {
         let count = delivered.delivery.receive_count;
         let settings = messages.settings(delivered.queue);
-        let here = count.saturating_sub(earlier_receives(message, delivered));
+        let receives_here = count.saturating_sub(earlier_receives(message, delivered));
         if let Some(dead_letters) = &settings.dead_letters
-            && here > dead_letters.max_receives
+            && receives_here > dead_letters.max_receives
         {
             report.add(
                 Invariant::DeadLetters,
                 delivered.call.ended_at,
                 &[body],
                 format!(
-                    "message {body} was delivered from {} at {} as delivery {here} there, although \
+                    "message {body} was delivered from {} at {} as delivery {receives_here} there, although \
                      maxReceiveCount is {}",
                     delivered.queue,
-                    moment(delivered.call.ended_at),
+                    format_time(delivered.call.ended_at),
                     dead_letters.max_receives,
                 ),
             );
@@ -142,7 +142,7 @@ fn check_deaths(messages: &Messages<'_>, body: &str, message: &Message<'_>, repo
                 format!(
                     "message {body} was a dead letter in {} at {}, after {} receives instead of {needed}",
                     delivered.queue,
-                    moment(delivered.call.ended_at),
+                    format_time(delivered.call.ended_at),
                     count.saturating_sub(1),
                 ),
             );
@@ -155,9 +155,9 @@ fn earlier_receives(message: &Message<'_>, delivered: &Delivered<'_>) -> u64 {
     if delivered.delivery.dead_letter_source.is_none() {
         return 0;
     }
-    let here = deliveries_with_same_id(message, delivered).filter(|other| other.queue == delivered.queue);
-    let least = here.map(|other| other.delivery.receive_count).min();
-    least.unwrap_or(0).saturating_sub(1)
+    let in_this_queue = deliveries_with_same_id(message, delivered).filter(|other| other.queue == delivered.queue);
+    let lowest_count = in_this_queue.map(|other| other.delivery.receive_count).min();
+    lowest_count.unwrap_or(0).saturating_sub(1)
 }
 
 /// Sum of the maximum receive counts of the queues that a dead letter came from: each queue counts its own deliveries.
@@ -168,7 +168,7 @@ fn receives_of_sources(messages: &Messages<'_>, message: &Message<'_>, delivered
     let mut sources = BTreeSet::from([source]);
     // With earlier rules versions, a queue also counted deliveries of other queues.
     let mut sends = message.sends.iter();
-    if sends.all(|send| messages.history.had_rules(OWN_RECEIVES, send.call)) {
+    if sends.all(|send| messages.history.had_rules(RULES_WITH_OWN_RECEIVE_COUNTS, send.call)) {
         let earlier = deliveries_with_same_id(message, delivered)
             .filter(|other| other.delivery.receive_count < delivered.delivery.receive_count);
         sources.extend(earlier.filter_map(|other| other.delivery.dead_letter_source.as_deref()));

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::duplicates::{WINDOW, window_start};
-use super::{Report, clock_error, moment};
+use super::{Report, clock_error, format_time};
 use crate::messages::{Message, Messages, Send};
 use crate::verdict::Invariant;
 
@@ -11,14 +11,14 @@ use crate::verdict::Invariant;
 type Key<'h> = (&'h str, Option<&'h str>, &'h str);
 
 pub(super) fn check(messages: &Messages<'_>, report: &mut Report) {
-    check_answers(messages, report);
+    check_responses(messages, report);
     for (body, message) in &messages.by_body {
         check_retries(messages, body, message, report);
     }
 }
 
 /// Senders that repeat a deduplication id get the same message id.
-fn check_answers(messages: &Messages<'_>, report: &mut Report) {
+fn check_responses(messages: &Messages<'_>, report: &mut Report) {
     let mut by_key: BTreeMap<Key<'_>, Vec<&Send<'_>>> = BTreeMap::new();
     for send in messages.by_body.values().flat_map(|message| &message.sends) {
         let settings = messages.settings(send.queue);
@@ -49,9 +49,9 @@ fn check_answers(messages: &Messages<'_>, report: &mut Report) {
                         "deduplication id {id} of {queue} was accepted as message {} by {} and as \
                          message {} by {}",
                         one.message_id,
-                        moment(pair[0].call.ended_at),
+                        format_time(pair[0].call.ended_at),
                         other.message_id,
-                        moment(pair[1].call.ended_at),
+                        format_time(pair[1].call.ended_at),
                     ),
                 );
             }
@@ -65,14 +65,14 @@ fn check_retries(messages: &Messages<'_>, body: &str, message: &Message<'_>, rep
         return;
     };
     let is_unknown = |send: &Send<'_>| send.message_id().is_none() && !send.is_refused;
-    let is_the_same = |send: &Send<'_>| {
+    let is_same_as_first = |send: &Send<'_>| {
         let (one, other) = (send.message, first.message);
         send.queue == first.queue && one.group == other.group && one.deduplication_id == other.deduplication_id
     };
     if !messages.settings(first.queue).fifo
         || first.message.deduplication_id.is_none()
         || !message.sends.iter().any(is_unknown)
-        || !message.sends.iter().all(is_the_same)
+        || !message.sends.iter().all(is_same_as_first)
         // Move tasks assign new ids.
         || !messages.moves.is_empty()
     {
@@ -100,7 +100,7 @@ fn check_retries(messages: &Messages<'_>, body: &str, message: &Message<'_>, rep
                 "message {body} of {} was retried with the same deduplication id, and got two ids: \
                  {id}, and by {} also {other}",
                 first.queue,
-                moment(until),
+                format_time(until),
             ),
         );
     }
@@ -109,8 +109,8 @@ fn check_retries(messages: &Messages<'_>, body: &str, message: &Message<'_>, rep
 /// Whether the queue certainly remembers the id of a send until this time. A duplicate does not extend the window.
 fn is_remembered(messages: &Messages<'_>, send: &Send<'_>, until: u64) -> bool {
     let is_within = |since: u64| {
-        let longest = until.saturating_sub(since) + messages.advanced_between(since, until);
-        longest + clock_error(WINDOW) < WINDOW
+        let max_elapsed = until.saturating_sub(since) + messages.advanced_between(since, until);
+        max_elapsed + clock_error(WINDOW) < WINDOW
     };
     // The last condition implies the first. The first is a cheap test that avoids searching all sends with the id.
     is_within(send.call.invoked_at)

@@ -117,9 +117,9 @@ fn may_repeat(messages: &Messages<'_>, send: &Send<'_>, first: &Send<'_>, accept
     let is_between = |call: &Call| accepted_by < call.invoked_at && call.ended_at < sent_at;
     let advances = messages.advances.iter().filter(|(it, _)| is_between(it));
     let skipped: u64 = advances.map(|(_, millis)| millis * 1000).sum();
-    let least_age = sent_at.saturating_sub(accepted_by) + skipped;
+    let min_age = sent_at.saturating_sub(accepted_by) + skipped;
     let has_expired =
-        messages.history.clocks_are_right() && least_age > WINDOW + clock_error(WINDOW) + FAILOVER_DRIFT_MICROS;
+        messages.history.clocks_are_right() && min_age > WINDOW + clock_error(WINDOW) + FAILOVER_DRIFT_MICROS;
 
     let settings = messages.settings(send.queue);
     let by_topic = messages.is_published(first) && messages.is_published(send);

@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Report, moment};
+use super::{Report, format_time};
 use crate::history::Call;
 use crate::messages::{Delivered, Messages, Send};
 use crate::verdict::Invariant;
@@ -38,8 +38,9 @@ impl Delivered<'_> {
         parse(self.delivery.sequence_number.as_deref())
     }
 
-    /// A message that a move task returns to its queue gets a new number, and so a new position.
-    fn is_numbered(&self, number: u128) -> bool {
+    /// Whether the delivery has this sequence number, or none. A message that a move task returns to its queue gets a
+    /// new number, and so a new position.
+    fn may_have_number(&self, number: u128) -> bool {
         self.number().is_none_or(|own| own == number)
     }
 }
@@ -74,17 +75,20 @@ pub(super) fn groups<'h>(messages: &Messages<'h>) -> BTreeMap<Group<'h>, Vec<Mem
         let Some(number) = accepted.chain(delivered).next() else {
             continue;
         };
-        let here = in_queue.filter(|d| d.is_numbered(number));
+        let deliveries_here = in_queue.filter(|d| d.may_have_number(number));
         // A published message may arrive later, and an attempt with an unknown result may have made another copy.
         let is_this_copy = |send: &&Send<'_>| send.message_id().is_some();
         let acknowledged = message.acknowledged().filter(is_this_copy);
-        let known_at =
-            acknowledged.map(|send| send.call.ended_at).into_iter().chain(here.clone().map(|d| d.call.ended_at)).min();
+        let known_at = acknowledged
+            .map(|send| send.call.ended_at)
+            .into_iter()
+            .chain(deliveries_here.clone().map(|d| d.call.ended_at))
+            .min();
         groups.entry((send.queue, group)).or_default().push(Member {
             body,
             number,
             known_at: known_at.unwrap_or(u64::MAX),
-            gone_at: gone_at(messages, send.queue, &here),
+            gone_at: gone_at(messages, send.queue, &deliveries_here),
         });
     }
     for members in groups.values_mut() {
@@ -93,29 +97,40 @@ pub(super) fn groups<'h>(messages: &Messages<'h>) -> BTreeMap<Group<'h>, Vec<Mem
     groups
 }
 
-/// The time from which a message may have left its queue: a delete, purge or move task was requested, or it may have been
-/// moved to the dead-letter queue.
-fn gone_at<'h>(messages: &Messages<'h>, queue: &str, here: &(impl Iterator<Item = &'h Delivered<'h>> + Clone)) -> u64 {
-    let deletes = here.clone().flat_map(|d| messages.deletes_of(d).iter().map(|delete| delete.call.invoked_at));
+/// The time from which a message may have left its queue: a delete, purge or move task was requested, or it may have
+/// been moved to the dead-letter queue.
+fn gone_at<'h>(
+    messages: &Messages<'h>,
+    queue: &str,
+    deliveries_here: &(impl Iterator<Item = &'h Delivered<'h>> + Clone),
+) -> u64 {
+    let deletes =
+        deliveries_here.clone().flat_map(|d| messages.deletes_of(d).iter().map(|delete| delete.call.invoked_at));
     let purges = messages.purges.iter();
     let purges = purges.filter(|p| p.queue == queue).map(|p| p.call.invoked_at);
     let settings = messages.settings(queue);
-    let dies = settings.dead_letters.and_then(|dead_letters| {
-        let mut counted = here.clone();
+    let dead_lettered_at = settings.dead_letters.and_then(|dead_letters| {
+        let mut counted = deliveries_here.clone();
         let exhausted = counted.find(|d| d.delivery.receive_count >= dead_letters.max_receives);
         let unseen = messages.lost_receives.iter();
         let unseen = unseen.filter(|receive| receive.queue == queue);
         let exhausted = exhausted.map(|d| d.call.invoked_at);
         exhausted.into_iter().chain(unseen.map(|receive| receive.call.invoked_at)).min()
     });
-    let expires = settings.retention_millis.map(|_| 0);
+    let expires_at = settings.retention_millis.map(|_| 0);
     let moves = messages.moves.iter().filter(|it| it.source == queue);
-    deletes.chain(purges).chain(moves.map(|it| it.call.invoked_at)).chain(dies).chain(expires).min().unwrap_or(u64::MAX)
+    deletes
+        .chain(purges)
+        .chain(moves.map(|it| it.call.invoked_at))
+        .chain(dead_lettered_at)
+        .chain(expires_at)
+        .min()
+        .unwrap_or(u64::MAX)
 }
 
 fn check_order<'h>(messages: &Messages<'h>, groups: &BTreeMap<Group<'h>, Vec<Member<'h>>>, report: &mut Report) {
-    // For each message, the latest time until which an earlier message remains, and which message that is.
-    let stays: BTreeMap<&Group<'h>, Vec<Option<usize>>> =
+    // For each message, the index of the earlier message that remains longest.
+    let longest_staying: BTreeMap<&Group<'h>, Vec<Option<usize>>> =
         groups.iter().map(|(group, members)| (group, latest_before(members))).collect();
     for response in responses(messages, groups) {
         let Response { group, call, reported } = response;
@@ -134,7 +149,7 @@ fn check_order<'h>(messages: &Messages<'h>, groups: &BTreeMap<Group<'h>, Vec<Mem
                     group.1,
                     group.0,
                     call.client,
-                    moment(call.ended_at),
+                    format_time(call.ended_at),
                     later.body,
                     earlier.body,
                 ),
@@ -143,8 +158,8 @@ fn check_order<'h>(messages: &Messages<'h>, groups: &BTreeMap<Group<'h>, Vec<Mem
         let Some(&first) = reported.first() else {
             continue;
         };
-        let before_first = stays[&group][first].filter(|index| members[*index].gone_at >= call.ended_at);
-        // The message may not have been there, so the earlier ones must be checked.
+        let before_first = longest_staying[&group][first].filter(|index| members[*index].gone_at >= call.ended_at);
+        // That message may not have arrived before the receive, so all earlier messages must be checked.
         let before_first =
             before_first.and_then(|_| (0..first).rev().find(|index| stays_through(&members[*index], call)));
         let last = reported.last().copied().unwrap_or(first);
@@ -162,10 +177,10 @@ fn check_order<'h>(messages: &Messages<'h>, groups: &BTreeMap<Group<'h>, Vec<Mem
                     group.1,
                     group.0,
                     call.client,
-                    moment(call.invoked_at),
-                    moment(call.ended_at),
+                    format_time(call.invoked_at),
+                    format_time(call.ended_at),
                     earlier.body,
-                    moment(earlier.known_at),
+                    format_time(earlier.known_at),
                 ),
             );
         }
@@ -183,7 +198,7 @@ fn latest_before(members: &[Member<'_>]) -> Vec<Option<usize>> {
     let mut all = Vec::with_capacity(members.len());
     for (index, member) in members.iter().enumerate() {
         all.push(latest);
-        if latest.is_none_or(|known| members[known].gone_at <= member.gone_at) {
+        if latest.is_none_or(|best| members[best].gone_at <= member.gone_at) {
             latest = Some(index);
         }
     }
@@ -197,7 +212,7 @@ fn responses<'h>(messages: &Messages<'h>, groups: &BTreeMap<Group<'h>, Vec<Membe
         for (index, member) in members.iter().enumerate() {
             for delivered in &messages.by_body[member.body].deliveries {
                 // Messages in dead-letter queues have the order of another queue.
-                if delivered.queue != group.0 || !delivered.is_numbered(member.number) {
+                if delivered.queue != group.0 || !delivered.may_have_number(member.number) {
                     continue;
                 }
                 let call = delivered.call;

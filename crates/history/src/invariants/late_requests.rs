@@ -1,11 +1,11 @@
 //! A receive or a FIFO send does not take effect after its request has expired.
 //!
 //! Late purges, settings and visibility timeouts need no check here. An expired request no longer counts as an
-//! explanation in the other checks, so these report its effects.
+//! explanation in the other checks, so those checks report its effects.
 
 use std::collections::BTreeMap;
 
-use super::{Report, moment};
+use super::{Report, format_time};
 use crate::messages::{Message, Messages};
 use crate::verdict::Invariant;
 
@@ -31,8 +31,8 @@ fn check_receives(messages: &Messages<'_>, body: &str, message: &Message<'_>, re
         if count <= 1 || earlier.clone().any(|it| it.delivery.receive_count == count - 1) {
             continue;
         }
-        let same = earlier.filter(|it| it.delivery.message_id == delivered.delivery.message_id && !it.is_attempt);
-        let since = same.map(|it| it.call.invoked_at).fold(sent_at, u64::max);
+        let same_id = earlier.filter(|it| it.delivery.message_id == delivered.delivery.message_id && !it.is_attempt);
+        let since = same_id.map(|it| it.call.invoked_at).fold(sent_at, u64::max);
         let queues = messages.reachable_from(send.queue);
         let is_explained = messages.lost_receives.iter().any(|lost| {
             lost.call.invoked_at <= until && lost.call.logged_by >= since && queues.iter().any(|it| it == lost.queue)
@@ -42,8 +42,8 @@ fn check_receives(messages: &Messages<'_>, body: &str, message: &Message<'_>, re
                 "message {body} was delivered to {} at {} as delivery {count}. No client got the delivery before, \
                  although all receives that can have taken effect since {} have their results",
                 delivered.call.client,
-                moment(until),
-                moment(since),
+                format_time(until),
+                format_time(since),
             );
             report.add(Invariant::LateRequests, until, &[body], story);
         }
@@ -64,18 +64,18 @@ fn check_sends(messages: &Messages<'_>, report: &mut Report) {
     });
     let mut latest = BTreeMap::new();
     for ((queue, group, _), (body, message, at)) in numbered.collect::<BTreeMap<_, _>>() {
-        let own = (message.first_tried_at().unwrap_or(0), body);
-        let ahead = latest.entry((queue, group)).or_insert(own);
+        let first_tried = (message.first_tried_at().unwrap_or(0), body);
+        let latest_ahead = latest.entry((queue, group)).or_insert(first_tried);
         let logged_by = message.sends.iter().map(|it| it.call.logged_by).max().unwrap_or(0);
-        if message.acknowledged().is_none() && logged_by < ahead.0 {
+        if message.acknowledged().is_none() && logged_by < latest_ahead.0 {
             let story = format!(
                 "the send of message {body} had expired at {}, but it is behind message {}, which was sent at {}",
-                moment(logged_by),
-                ahead.1,
-                moment(ahead.0)
+                format_time(logged_by),
+                latest_ahead.1,
+                format_time(latest_ahead.0)
             );
-            report.add(Invariant::LateRequests, at, &[body, ahead.1], story);
+            report.add(Invariant::LateRequests, at, &[body, latest_ahead.1], story);
         }
-        *ahead = own.max(*ahead);
+        *latest_ahead = first_tried.max(*latest_ahead);
     }
 }

@@ -3,7 +3,7 @@
 //! At the end, receivers drain a queue: they receive and delete until nothing arrives. So by then, a delete must have
 //! been requested for each acknowledged message.
 
-use super::{Report, duplicates, moment};
+use super::{Report, duplicates, format_time};
 use crate::messages::{Message, Messages, Send};
 use crate::verdict::Invariant;
 
@@ -26,7 +26,7 @@ pub(super) fn check(messages: &Messages<'_>, report: &mut Report) {
             None => "was never delivered".to_owned(),
             Some(last) => format!(
                 "was delivered last at {} to {}, which did not delete it",
-                moment(last.call.ended_at),
+                format_time(last.call.ended_at),
                 last.call.client
             ),
         };
@@ -38,9 +38,9 @@ pub(super) fn check(messages: &Messages<'_>, report: &mut Report) {
                 "message {body} ({id}) was acknowledged to {} at {}, {last}, and is not in the \
                  queue {}, which was drained at {}",
                 send.call.client,
-                moment(send.call.ended_at),
+                format_time(send.call.ended_at),
                 send.queue,
-                moment(drained_at),
+                format_time(drained_at),
             ),
         );
     }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::{Report, moment};
+use super::{Report, format_time};
 use crate::messages::{Delivered, Message, Messages};
 use crate::verdict::Invariant;
 
@@ -30,38 +30,37 @@ pub(super) fn check(messages: &Messages<'_>, report: &mut Report) {
 /// Checks that a message has a new id when it returns to a queue.
 fn check_returns(body: &str, message: &Message<'_>, report: &mut Report) {
     // Consecutive deliveries, one certainly after the other, between which the message has left a queue.
-    let mut left: Vec<(&Delivered<'_>, &Delivered<'_>)> = Vec::new();
+    let mut departures: Vec<(&Delivered<'_>, &Delivered<'_>)> = Vec::new();
     for pair in message.deliveries.windows(2) {
-        let is_other_life = life(&pair[0]) != life(&pair[1]);
-        if is_other_life && pair[0].call.ended_at < pair[1].call.invoked_at {
-            left.push((&pair[0], &pair[1]));
+        let has_moved = queue_and_id(&pair[0]) != queue_and_id(&pair[1]);
+        if has_moved && pair[0].call.ended_at < pair[1].call.invoked_at {
+            departures.push((&pair[0], &pair[1]));
         }
     }
-    for (before, after) in left {
-        let back = message
-            .deliveries
-            .iter()
-            .find(|delivered| life(delivered) == life(before) && delivered.call.invoked_at > after.call.ended_at);
-        if let Some(back) = back {
+    for (before, after) in departures {
+        let returned = message.deliveries.iter().find(|delivered| {
+            queue_and_id(delivered) == queue_and_id(before) && delivered.call.invoked_at > after.call.ended_at
+        });
+        if let Some(returned) = returned {
             report.add(
                 Invariant::OneQueue,
-                back.call.ended_at,
+                returned.call.ended_at,
                 &[body],
                 format!(
                     "message {body} was delivered from {} at {}, then from {} at {}, and then \
                      again from {} at {}",
                     before.queue,
-                    moment(before.call.ended_at),
+                    format_time(before.call.ended_at),
                     after.queue,
-                    moment(after.call.ended_at),
-                    back.queue,
-                    moment(back.call.ended_at),
+                    format_time(after.call.ended_at),
+                    returned.queue,
+                    format_time(returned.call.ended_at),
                 ),
             );
         }
     }
 }
 
-fn life<'h>(delivered: &Delivered<'h>) -> (&'h str, &'h str) {
+fn queue_and_id<'h>(delivered: &Delivered<'h>) -> (&'h str, &'h str) {
     (delivered.queue, &delivered.delivery.message_id)
 }

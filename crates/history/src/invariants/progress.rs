@@ -4,20 +4,20 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::fifo::Group;
 use super::time::FAILOVER_DRIFT_MICROS;
-use super::{Report, moment};
+use super::{Report, format_time};
 use crate::event::{Health, Operation, Outcome};
 use crate::history::{Call, End};
 use crate::messages::{Delivered, Message, Messages, Send};
 use crate::verdict::Invariant;
 
 /// A healthy cluster answers within this many microseconds, in addition to the wait time of a long poll.
-const ANSWER_MICROS: u64 = 3_000_000;
+const MAX_RESPONSE_MICROS: u64 = 3_000_000;
 /// A request that is under way between nodes that reach each other takes effect within this many microseconds.
 const TRANSIT_MICROS: u64 = 1_000_000;
-/// A healthy cluster answers a publish within this many microseconds only if the message has reached its queues.
-const AWAITED_MICROS: u64 = 500_000;
-/// The first rules version in which a publish also waits for spread queues: see [`AWAITED_MICROS`].
-const AWAITING_RULES: u16 = 13;
+/// If a healthy cluster answers a publish within this many microseconds, the message has reached its queues.
+const PUBLISH_WAIT_MICROS: u64 = 500_000;
+/// The first rules version in which a publish also waits for spread queues: see [`PUBLISH_WAIT_MICROS`].
+const RULES_WITH_PUBLISH_WAIT: u16 = 13;
 
 /// No request fails with a server error, or stays without a response.
 pub(super) fn check_answers(messages: &Messages<'_>, report: &mut Report) {
@@ -26,15 +26,17 @@ pub(super) fn check_answers(messages: &Messages<'_>, report: &mut Report) {
             Operation::Receive { wait_millis, .. } => wait_millis.unwrap_or(0),
             _ => 0,
         };
-        let due = call.invoked_at + wait_millis * 1000 + ANSWER_MICROS;
+        let due = call.invoked_at + wait_millis * 1000 + MAX_RESPONSE_MICROS;
         let certain_at = due.min(call.returned_at);
         let history = messages.history;
         if call.ended_at > due && history.state_since(Health::Healthy, call.invoked_at, certain_at).is_some() {
             // The clock of a scenario stands at zero until its queues exist.
             let when = match (call.invoked_at, certain_at) {
                 (0, 0) => "had no result while the queues were set up".to_owned(),
-                (0, _) => format!("began at the start or before it, and had no result by {}", moment(certain_at)),
-                (began, _) => format!("began at {}, and had no result by {}", moment(began), moment(certain_at)),
+                (0, _) => format!("began at the start or before it, and had no result by {}", format_time(certain_at)),
+                (began, _) => {
+                    format!("began at {}, and had no result by {}", format_time(began), format_time(certain_at))
+                }
             };
             let story = format!("call {} of {} {when}, although the cluster was healthy", call.number, call.client);
             report.add(Invariant::AnswersInTime, certain_at, &[], story);
@@ -43,7 +45,7 @@ pub(super) fn check_answers(messages: &Messages<'_>, report: &mut Report) {
 }
 
 /// A message that was not received before `until`, as its first delivery shows.
-struct Untouched<'h> {
+struct Undelivered<'h> {
     send: Send<'h>,
     until: u64,
 }
@@ -51,10 +53,10 @@ struct Untouched<'h> {
 /// No receive is empty while a message is available throughout, or throughout the last second of a long poll.
 pub(super) fn check_empty_receives<'h>(messages: &Messages<'h>, report: &mut Report) {
     let repeated = repeated_attempts(messages);
-    let mut waiting: BTreeMap<&str, Vec<Untouched<'h>>> = BTreeMap::new();
+    let mut waiting: BTreeMap<&str, Vec<Undelivered<'h>>> = BTreeMap::new();
     let mut deliveries: BTreeMap<Group<'h>, Vec<(u64, u64)>> = BTreeMap::new();
     for message in messages.by_body.values() {
-        if let Some(it) = untouched(messages, message, &repeated) {
+        if let Some(it) = undelivered(messages, message, &repeated) {
             waiting.entry(it.send.queue).or_default().push(it);
         }
         for it in &message.deliveries {
@@ -79,18 +81,18 @@ pub(super) fn check_empty_receives<'h>(messages: &Messages<'h>, report: &mut Rep
         let settings = messages.settings(queue);
         let is_locked = |send: &Send<'h>| {
             let group = (send.queue, send.message.group.as_deref().unwrap_or_default());
-            let mut known = deliveries.get(&group).into_iter().flatten();
-            let mut unknown = messages.lost_receives.iter();
-            known.any(|(since, until)| *since <= to && *until >= from)
-                || unknown.any(|it| it.queue == queue && may_hide(messages, it.call, settled_at, poll))
+            let mut known_deliveries = deliveries.get(&group).into_iter().flatten();
+            let mut lost_receives = messages.lost_receives.iter();
+            known_deliveries.any(|(since, until)| *since <= to && *until >= from)
+                || lost_receives.any(|it| it.queue == queue && may_hide(messages, it.call, settled_at, poll))
         };
-        let mut all = waiting.get(queue.as_str()).into_iter().flatten();
-        let available = all.find(|it| {
+        let mut candidates = waiting.get(queue.as_str()).into_iter().flatten();
+        let available = candidates.find(|it| {
             it.until > to
                 && visible_at(messages, &it.send, settled_at) < from
                 && !(settings.fifo && is_locked(&it.send))
         });
-        if let Some(Untouched { send, until }) = available {
+        if let Some(Undelivered { send, until }) = available {
             report.add(
                 Invariant::EmptyReceives,
                 *until,
@@ -99,11 +101,11 @@ pub(super) fn check_empty_receives<'h>(messages: &Messages<'h>, report: &mut Rep
                     "{} got nothing from {queue} between {} and {}, although message {} was acknowledged at {}, \
                      and waited there until {}",
                     poll.client,
-                    moment(began),
-                    moment(to),
+                    format_time(began),
+                    format_time(to),
                     send.message.body,
-                    moment(send.call.ended_at),
-                    moment(*until),
+                    format_time(send.call.ended_at),
+                    format_time(*until),
                 ),
             );
         }
@@ -119,16 +121,20 @@ fn repeated_attempts(messages: &Messages<'_>) -> BTreeSet<u64> {
     repeated.map(|call| call.number).collect()
 }
 
-fn untouched<'h>(messages: &Messages<'h>, message: &Message<'h>, repeated: &BTreeSet<u64>) -> Option<Untouched<'h>> {
+fn undelivered<'h>(
+    messages: &Messages<'h>,
+    message: &Message<'h>,
+    repeated: &BTreeSet<u64>,
+) -> Option<Undelivered<'h>> {
     let send = *message.acknowledged()?;
     let first = message.deliveries.first()?;
-    let is_the_same = match send.message_id() {
+    let is_same_message = match send.message_id() {
         Some(id) => id == first.delivery.message_id,
         None => message.sends.len() == 1 && !messages.may_be_moved_to(send.queue, first.call.ended_at),
     };
     let is_first = first.delivery.receive_count == 1 && !repeated.contains(&first.call.number);
     let until = first.call.invoked_at;
-    (is_the_same && is_first && first.queue == send.queue).then_some(Untouched { send, until })
+    (is_same_message && is_first && first.queue == send.queue).then_some(Undelivered { send, until })
 }
 
 /// The latest time at which a message becomes visible. Channels have caught up when the cluster has settled.
@@ -136,14 +142,14 @@ fn visible_at(messages: &Messages<'_>, send: &Send<'_>, settled_at: u64) -> u64 
     let mut arrived_at = send.call.ended_at;
     let history = messages.history;
     let began = send.call.invoked_at;
-    let was_awaited = history.had_rules(AWAITING_RULES, send.call)
+    let was_awaited = history.had_rules(RULES_WITH_PUBLISH_WAIT, send.call)
         && history.state_since(Health::Healthy, began, arrived_at).is_some()
-        && arrived_at - began < AWAITED_MICROS;
+        && arrived_at - began < PUBLISH_WAIT_MICROS;
     if !was_awaited && (send.message.published || !history.arrives_at_once(send.queue)) {
         arrived_at = settled_at.max(arrived_at + TRANSIT_MICROS);
     }
-    let of_queue = messages.settings(send.queue).delay_millis;
-    match of_queue.max(send.message.delay_millis.unwrap_or(0)) {
+    let queue_delay = messages.settings(send.queue).delay_millis;
+    match queue_delay.max(send.message.delay_millis.unwrap_or(0)) {
         0 => arrived_at,
         delay => arrived_at.max(settled_at) + delay * 1000 + FAILOVER_DRIFT_MICROS,
     }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::fifo::Group;
-use super::{Report, moment};
+use super::{Report, format_time};
 use crate::messages::{Message, Messages, Send};
 use crate::verdict::Invariant;
 
@@ -24,12 +24,12 @@ pub(super) fn check<'h>(messages: &Messages<'h>, report: &mut Report) {
         }
     }
     let is_published = |it: &Placed<'_>| it.send.message.published;
-    for ((queue, group), all) in groups {
-        if !all.iter().any(is_published) {
+    for ((queue, group), in_group) in groups {
+        if !in_group.iter().any(is_published) {
             continue;
         }
-        for later in &all {
-            let overtaken = all.iter().find(|earlier| {
+        for later in &in_group {
+            let overtaken = in_group.iter().find(|earlier| {
                 // A direct send waits for earlier publishes only if it can reach the Raft group of their topic.
                 let is_awaited = !is_published(earlier)
                     || is_published(later)
@@ -45,9 +45,9 @@ pub(super) fn check<'h>(messages: &Messages<'h>, report: &mut Report) {
                         "group {group} of {queue}: message {} was acknowledged at {}, and is behind message {}, \
                          which was sent from {} on",
                         earlier.send.message.body,
-                        moment(earlier.send.call.ended_at),
+                        format_time(earlier.send.call.ended_at),
                         later.send.message.body,
-                        moment(later.send.call.invoked_at),
+                        format_time(later.send.call.invoked_at),
                     ),
                 );
             }

@@ -1,6 +1,6 @@
 //! Deleted messages are not delivered again.
 
-use super::{Report, moment};
+use super::{Report, format_time};
 use crate::messages::Messages;
 use crate::verdict::Invariant;
 
@@ -13,29 +13,29 @@ pub(super) fn check(messages: &Messages<'_>, report: &mut Report) {
                 .filter(|delete| delete.is_acknowledged)
                 .map(move |delete| (delete.call.ended_at, delete.call, delivered))
         });
-        let Some((gone_at, delete, of)) = deleted.min_by_key(|(at, ..)| *at) else {
+        let Some((gone_at, delete, deleted_delivery)) = deleted.min_by_key(|(at, ..)| *at) else {
             continue;
         };
         // In a standard queue, any receipt handle of the queue deletes the message.
-        let again = message.deliveries.iter().find(|delivered| {
+        let redelivery = message.deliveries.iter().find(|delivered| {
             delivered.call.invoked_at > gone_at
-                && delivered.delivery.message_id == of.delivery.message_id
-                && delivered.queue == of.queue
-                && !messages.history.may_duplicate(of.queue)
+                && delivered.delivery.message_id == deleted_delivery.delivery.message_id
+                && delivered.queue == deleted_delivery.queue
+                && !messages.history.may_duplicate(deleted_delivery.queue)
         });
-        if let Some(again) = again {
+        if let Some(redelivery) = redelivery {
             report.add(
                 Invariant::NoResurrection,
-                again.call.ended_at,
+                redelivery.call.ended_at,
                 &[body],
                 format!(
                     "message {body} was deleted by {} at {}, and delivered to {} at {} from a \
                      receive that began at {}",
                     delete.client,
-                    moment(gone_at),
-                    again.call.client,
-                    moment(again.call.ended_at),
-                    moment(again.call.invoked_at),
+                    format_time(gone_at),
+                    redelivery.call.client,
+                    format_time(redelivery.call.ended_at),
+                    format_time(redelivery.call.invoked_at),
                 ),
             );
         }

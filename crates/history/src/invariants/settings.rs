@@ -1,6 +1,6 @@
 //! An acknowledged change of a setting or permission holds for all later requests, until it is changed again.
 
-use super::{Report, moment};
+use super::{Report, format_time};
 use crate::event::{Operation, Outcome};
 use crate::history::{Call, End};
 use crate::messages::Messages;
@@ -28,16 +28,16 @@ pub(super) fn check(messages: &Messages<'_>, report: &mut Report) {
         let is_explained = (contrary.is_none() && !seen)
             || changes_to(*seen).any(|it| it.invoked_at < probe.ended_at && it.logged_by >= since);
         if !is_explained {
-            let [is, was] = if *seen { ["on", "off"] } else { ["off", "on"] };
+            let [found, expected] = if *seen { ["on", "off"] } else { ["off", "on"] };
             report.add(
                 Invariant::Settings,
                 probe.ended_at,
                 &[],
                 format!(
-                    "{setting} of {queue} was {was} since {}, and a request of {} from {} on found it {is}",
-                    moment(contrary.map_or(0, |it| it.ended_at)),
+                    "{setting} of {queue} was {expected} since {}, and a request of {} from {} on found it {found}",
+                    format_time(contrary.map_or(0, |it| it.ended_at)),
                     probe.client,
-                    moment(probe.invoked_at),
+                    format_time(probe.invoked_at),
                 ),
             );
         }

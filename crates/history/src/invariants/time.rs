@@ -1,6 +1,6 @@
 //! Delays, retention and purges.
 
-use super::{Report, clock_error, moment};
+use super::{Report, clock_error, format_time};
 use crate::event::Operation;
 use crate::history::End;
 use crate::messages::Messages;
@@ -18,22 +18,22 @@ pub(super) fn check(messages: &Messages<'_>, report: &mut Report) {
         };
         let settings = messages.settings(send.queue);
         let delay = match send.message.delay_millis {
-            Some(own) if !settings.fifo => own,
+            Some(message_delay) if !settings.fifo => message_delay,
             Some(_) | None => settings.delay_millis,
         };
         let advanced = messages.advanced_between(send.call.invoked_at, first.call.ended_at);
-        let longest = first.call.ended_at.saturating_sub(send.call.invoked_at) + advanced;
+        let max_elapsed = first.call.ended_at.saturating_sub(send.call.invoked_at) + advanced;
         let delay_micros = delay * 1000;
-        if longest + clock_error(delay_micros) < delay_micros && first.queue == send.queue {
+        if max_elapsed + clock_error(delay_micros) < delay_micros && first.queue == send.queue {
             report.add(
                 Invariant::Delay,
                 first.call.ended_at,
                 &[body],
                 format!(
                     "message {body} was sent from {} on with a delay of {}, and delivered by {}",
-                    moment(send.call.invoked_at),
-                    moment(delay_micros),
-                    moment(first.call.ended_at),
+                    format_time(send.call.invoked_at),
+                    format_time(delay_micros),
+                    format_time(first.call.ended_at),
                 ),
             );
         }
@@ -41,7 +41,7 @@ pub(super) fn check(messages: &Messages<'_>, report: &mut Report) {
             continue;
         };
         let retention_micros = retention * 1000;
-        let latest = retention_micros + clock_error(retention_micros) + FAILOVER_DRIFT_MICROS;
+        let max_age = retention_micros + clock_error(retention_micros) + FAILOVER_DRIFT_MICROS;
         let late = message.deliveries.iter().find(|delivered| {
             let advanced = messages
                 .advances
@@ -53,8 +53,8 @@ pub(super) fn check(messages: &Messages<'_>, report: &mut Report) {
                 })
                 .map(|(_, millis)| millis * 1000)
                 .sum::<u64>();
-            let shortest = delivered.call.invoked_at.saturating_sub(send.call.ended_at) + advanced;
-            delivered.queue == send.queue && shortest > latest
+            let min_elapsed = delivered.call.invoked_at.saturating_sub(send.call.ended_at) + advanced;
+            delivered.queue == send.queue && min_elapsed > max_age
         });
         if let Some(late) = late {
             report.add(
@@ -63,9 +63,9 @@ pub(super) fn check(messages: &Messages<'_>, report: &mut Report) {
                 &[body],
                 format!(
                     "message {body} was accepted by {}, kept for {}, and delivered from {} on",
-                    moment(send.call.ended_at),
-                    moment(retention_micros),
-                    moment(late.call.invoked_at),
+                    format_time(send.call.ended_at),
+                    format_time(retention_micros),
+                    format_time(late.call.invoked_at),
                 ),
             );
         }
@@ -92,30 +92,30 @@ pub(super) fn check_purges(messages: &Messages<'_>, report: &mut Report) {
                     && (includes_channels || !send.message.published)
             });
             let is_only_send = message.sends.len() == 1;
-            let again = message
+            let later_delivery = message
                 .deliveries
                 .iter()
                 .find(|delivered| delivered.queue == purge.queue && delivered.call.invoked_at > purge.call.ended_at);
             // If the message may have been in another queue during the purge, nothing is certain.
             let comes_back = messages.may_be_moved_to(purge.queue, u64::MAX);
-            let is_elsewhere = message.deliveries.iter().any(|all| all.queue != purge.queue);
+            let is_elsewhere = message.deliveries.iter().any(|it| it.queue != purge.queue);
             let stayed = !comes_back && !is_elsewhere;
-            if let Some(again) = again
+            if let Some(later_delivery) = later_delivery
                 && was_there
                 && is_only_send
                 && stayed
             {
                 report.add(
                     Invariant::Purge,
-                    again.call.ended_at,
+                    later_delivery.call.ended_at,
                     &[body],
                     format!(
                         "message {body} was in the queue {} when it was purged at {}, and was \
                          delivered to {} at {}",
                         purge.queue,
-                        moment(purge.call.ended_at),
-                        again.call.client,
-                        moment(again.call.ended_at),
+                        format_time(purge.call.ended_at),
+                        later_delivery.call.client,
+                        format_time(later_delivery.call.ended_at),
                     ),
                 );
             }

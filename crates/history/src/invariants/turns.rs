@@ -4,15 +4,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::fifo::{Group, Member, groups};
-use super::{Report, moment};
+use super::{Report, format_time};
 use crate::messages::{Delivered, Message, Messages};
 use crate::verdict::Invariant;
 
 /// The first rules version with this guarantee.
-const RULES: u16 = 3;
+const RULES_WITH_TURNS: u16 = 3;
 
 /// The messages of a group in order, as far as their turns are known.
-struct Line<'h> {
+struct GroupOrder<'h> {
     waiting: Vec<Waiting<'h>>,
     /// The time from which the group may contain messages of unknown position, which could block later messages.
     certain_until: u64,
@@ -22,14 +22,14 @@ struct Waiting<'h> {
     body: &'h str,
     known_at: u64,
     /// The time when all earlier messages of the group were certainly deleted.
-    first_from: u64,
+    first_in_group_after: u64,
     /// The start of the first receive that returned the message; 0 if the response of an earlier receive may have been
     /// lost.
-    untouched_until: u64,
+    undelivered_until: u64,
 }
 
 pub(super) fn check(messages: &Messages<'_>, report: &mut Report) {
-    let lines = lines(messages);
+    let group_orders = group_orders(messages);
     for (body, message) in &messages.by_body {
         for pair in message.deliveries.windows(2) {
             let (first, second) = (&pair[0], &pair[1]);
@@ -37,10 +37,11 @@ pub(super) fn check(messages: &Messages<'_>, report: &mut Report) {
                 continue;
             }
             let own_group = first.delivery.group.as_deref();
-            let others = lines.iter().filter(|((queue, group), _)| *queue == first.queue && Some(*group) != own_group);
+            let others =
+                group_orders.iter().filter(|((queue, group), _)| *queue == first.queue && Some(*group) != own_group);
             let passed_over = others
-                .filter_map(|(_, line)| line.first_at(first.call.invoked_at))
-                .find(|waiting| waiting.untouched_until > second.call.ended_at);
+                .filter_map(|(_, order)| order.first_at(first.call.invoked_at))
+                .find(|waiting| waiting.undelivered_until > second.call.ended_at);
             if let Some(waiting) = passed_over {
                 report.add(
                     Invariant::GroupTurns,
@@ -51,11 +52,11 @@ pub(super) fn check(messages: &Messages<'_>, report: &mut Report) {
                          {} of another group, there since {}, waited for its first delivery",
                         first.queue,
                         first.call.client,
-                        moment(first.call.ended_at),
+                        format_time(first.call.ended_at),
                         second.call.client,
-                        moment(second.call.ended_at),
+                        format_time(second.call.ended_at),
                         waiting.body,
-                        moment(waiting.known_at),
+                        format_time(waiting.known_at),
                     ),
                 );
             }
@@ -66,7 +67,7 @@ pub(super) fn check(messages: &Messages<'_>, report: &mut Report) {
 /// Whether a message certainly became visible again between two deliveries, with a rules version that supports turns.
 fn was_redelivered(messages: &Messages<'_>, first: &Delivered<'_>, second: &Delivered<'_>) -> bool {
     let settings = messages.settings(first.queue);
-    messages.history.had_rules(RULES, first.call)
+    messages.history.had_rules(RULES_WITH_TURNS, first.call)
         && settings.fifo
         && settings.delay_millis == 0
         && !messages.history.may_have_partitions(first.queue)
@@ -76,10 +77,10 @@ fn was_redelivered(messages: &Messages<'_>, first: &Delivered<'_>, second: &Deli
         && first.call.ended_at < second.call.invoked_at
 }
 
-fn lines<'h>(messages: &Messages<'h>) -> BTreeMap<Group<'h>, Line<'h>> {
+fn group_orders<'h>(messages: &Messages<'h>) -> BTreeMap<Group<'h>, GroupOrder<'h>> {
     let groups = groups(messages);
     let unknown_since = unknown_since(messages, &groups);
-    let mut lines = BTreeMap::new();
+    let mut group_orders = BTreeMap::new();
     for (group, members) in groups {
         // Skip queues that get messages through channels or from other queues, because their arrival times are unknown.
         if !messages.history.arrives_at_once(group.0)
@@ -88,31 +89,33 @@ fn lines<'h>(messages: &Messages<'h>) -> BTreeMap<Group<'h>, Line<'h>> {
         {
             continue;
         }
-        let mut first_from = 0;
-        let in_line = members.iter().map(|member| {
+        let mut first_in_group_after = 0;
+        let in_order = members.iter().map(|member| {
             let message = &messages.by_body[member.body];
             let waiting = Waiting {
                 body: member.body,
                 known_at: member.known_at,
-                first_from,
-                untouched_until: untouched_until(message, group.0),
+                first_in_group_after,
+                undelivered_until: undelivered_until(message, group.0),
             };
-            first_from = first_from.max(deleted_at(messages, message));
+            first_in_group_after = first_in_group_after.max(deleted_at(messages, message));
             waiting
         });
-        let line =
-            Line { waiting: in_line.collect(), certain_until: unknown_since.get(&group).copied().unwrap_or(u64::MAX) };
-        lines.insert(group, line);
+        let order = GroupOrder {
+            waiting: in_order.collect(),
+            certain_until: unknown_since.get(&group).copied().unwrap_or(u64::MAX),
+        };
+        group_orders.insert(group, order);
     }
-    lines
+    group_orders
 }
 
-impl<'h> Line<'h> {
+impl<'h> GroupOrder<'h> {
     /// The message that was certainly the first of its group at this time.
-    fn first_at(&self, moment: u64) -> Option<&Waiting<'h>> {
-        let free = self.waiting.partition_point(|waiting| waiting.first_from < moment);
-        let first = self.waiting.get(free.checked_sub(1)?)?;
-        (first.known_at < moment && first.known_at < self.certain_until).then_some(first)
+    fn first_at(&self, time: u64) -> Option<&Waiting<'h>> {
+        let unblocked_count = self.waiting.partition_point(|waiting| waiting.first_in_group_after < time);
+        let first = self.waiting.get(unblocked_count.checked_sub(1)?)?;
+        (first.known_at < time && first.known_at < self.certain_until).then_some(first)
     }
 }
 
@@ -127,7 +130,7 @@ fn deleted_at(messages: &Messages<'_>, message: &Message<'_>) -> u64 {
     deletes.min().unwrap_or(u64::MAX)
 }
 
-fn untouched_until(message: &Message<'_>, queue: &str) -> u64 {
+fn undelivered_until(message: &Message<'_>, queue: &str) -> u64 {
     // A move task resets the count, in another queue.
     let mut deliveries = message.deliveries.iter().filter(|it| it.queue == queue);
     // A receive with an attempt id may repeat a lost response.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::{Report, clock_error, moment};
+use super::{Report, clock_error, format_time};
 use crate::history::Call;
 use crate::messages::{Delivered, Messages};
 use crate::verdict::Invariant;
@@ -11,7 +11,7 @@ pub(super) fn check(messages: &Messages<'_>, report: &mut Report) {
     for (body, message) in &messages.by_body {
         // The receipt handles of earlier deliveries remain valid in standard queues.
         let mut older_changes = Vec::new();
-        // Another server may return the same handle for many deliveries.
+        // A server other than zonemq may return the same handle for many deliveries.
         let mut older_handles = BTreeSet::new();
         // Sorted by start time: if any receives overlap, successive ones do.
         for pair in message.deliveries.windows(2) {
@@ -25,12 +25,12 @@ pub(super) fn check(messages: &Messages<'_>, report: &mut Report) {
                         "message {body} was delivered to {} between {} and {}, hidden for {}, and \
                          delivered to {} between {} and {}",
                         first.call.client,
-                        moment(first.call.invoked_at),
-                        moment(first.call.ended_at),
-                        moment(first.visibility_micros),
+                        format_time(first.call.invoked_at),
+                        format_time(first.call.ended_at),
+                        format_time(first.visibility_micros),
                         second.call.client,
-                        moment(second.call.invoked_at),
-                        moment(second.call.ended_at),
+                        format_time(second.call.invoked_at),
+                        format_time(second.call.ended_at),
                     ),
                 );
             }
@@ -60,8 +60,8 @@ fn overlap(messages: &Messages<'_>, one: &Delivered<'_>, other: &Delivered<'_>, 
     });
     let advanced = messages.advanced_between(earliest, latest);
     let is_apart = |first: &Delivered<'_>, second: &Delivered<'_>| {
-        let longest = second.call.ended_at.saturating_sub(first.call.invoked_at);
-        longest + advanced + clock_error(first.visibility_micros) >= first.visibility_micros
+        let max_elapsed = second.call.ended_at.saturating_sub(first.call.invoked_at);
+        max_elapsed + advanced + clock_error(first.visibility_micros) >= first.visibility_micros
     };
     !is_touched
         && !messages.may_be_purged(one.queue, earliest, latest)

@@ -65,18 +65,18 @@ impl<D: Disk> MarkFiles<D> {
     /// Replaces the older mark, durably. After an error, the next call writes all of the same file again.
     pub(crate) async fn write(&mut self, mark: &EndMark) -> Result<(), DiskError> {
         let sequence = self.sequence.wrapping_add(1);
-        let turn = usize::from(sequence % 2 == 1);
+        let file_index = usize::from(sequence % 2 == 1);
         let open = self.open.take();
         let written = async {
             let files = match open {
                 Some(files) => files,
                 None => self.open_both().await?,
             };
-            files[turn].write_at(0, &mark.encode(sequence)).await?;
-            files[turn].sync_data().await?;
+            files[file_index].write_at(0, &mark.encode(sequence)).await?;
+            files[file_index].sync_data().await?;
             Ok(files)
         };
-        let failed = |source| DiskError::new(&self.directory.join(END_MARK_FILES[turn]), source);
+        let failed = |source| DiskError::new(&self.directory.join(END_MARK_FILES[file_index]), source);
         self.open = Some(written.await.map_err(failed)?);
         self.sequence = sequence;
         Ok(())

@@ -20,9 +20,9 @@ use crate::error::DiskError;
 
 /// The time between two marks while the log grows. [`Marking::Background`](crate::Marking::Background) promises 100 ms,
 /// and this leaves half of that for the mark's own sync.
-const INTERVAL: Duration = Duration::from_millis(50);
+const MARK_INTERVAL: Duration = Duration::from_millis(50);
 /// The pause before another attempt if the disk is full.
-const SPACE_PAUSE: Duration = Duration::from_secs(1);
+const FULL_DISK_RETRY_PAUSE: Duration = Duration::from_secs(1);
 
 type Reply = oneshot::Sender<Result<(), DiskError>>;
 
@@ -82,7 +82,7 @@ async fn run(
     mut marks: watch::Receiver<EndMark>,
     mut requests: mpsc::Receiver<Reply>,
 ) -> Option<DiskError> {
-    let mut due = Instant::now() + INTERVAL;
+    let mut due = Instant::now() + MARK_INTERVAL;
     let mut written = None;
     let mut lacks_space = false;
     loop {
@@ -98,7 +98,7 @@ async fn run(
         let mark = marks.borrow_and_update().clone();
         let mut result = Ok(());
         if written.as_ref() != Some(&mark) {
-            due = Instant::now() + INTERVAL;
+            due = Instant::now() + MARK_INTERVAL;
             result = files.write(&mark).await;
         }
         match &result {
@@ -107,7 +107,7 @@ async fn run(
                 if !lacks_space {
                     tracing::warn!(%error, "the disk is full: the end of the log is not marked until there is space");
                 }
-                due = Instant::now() + SPACE_PAUSE;
+                due = Instant::now() + FULL_DISK_RETRY_PAUSE;
                 marks.mark_changed();
             }
             Err(_) => return result.err(),

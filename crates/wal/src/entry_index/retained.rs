@@ -1,10 +1,10 @@
 //! The locations of one group's `Retained` records, which hold the parts of old entries that are still needed.
 //!
 //! A node that has copied a backlog has millions of them, and the writer waits for each operation, so the index must be
-//! small and must not scan them all. Entry indexes are divided into blocks of 4,096. For each block and segment, a sorted
-//! list has a 6-byte slot for each record: the position in the block, and the offset in the segment. For example, entry
-//! 10,000 has the position 1,808 in the block that begins at 8,192. A lookup is a binary search in each list of one
-//! block. An entry is in at most one list, since a newer record replaces the older one.
+//! small and must not scan them all. Entry indexes are divided into blocks of 4,096. For each block and segment, a
+//! sorted list has a 6-byte slot for each record: the position in the block, and the offset in the segment. For
+//! example, entry 10,000 has the position 1,808 in the block that begins at 8,192. A lookup is a binary search in each
+//! list of one block. An entry is in at most one list, since a newer record replaces the older one.
 //!
 //! The [glossary](crate#glossary) explains *retained*.
 
@@ -37,8 +37,8 @@ type RunKey = (u64, SegmentId);
 pub(super) struct RetainedIndex {
     /// The lists of slots by block and segment. No list is empty, and an entry is in at most one.
     runs: BTreeMap<RunKey, Run>,
-    /// For each segment, a range that includes all entry indexes in it, so that its lists are found without a full scan.
-    /// Parts are copied in the order of the log, so the ranges rarely overlap.
+    /// For each segment, a range that includes all entry indexes in it, so that its lists are found without a full
+    /// scan. Parts are copied in the order of the log, so the ranges rarely overlap.
     spans: BTreeMap<SegmentId, RangeInclusive<u64>>,
 }
 
@@ -128,8 +128,8 @@ impl RetainedIndex {
 
     /// The indexes in a segment, in order, with their offsets.
     pub(super) fn in_segment(&self, id: SegmentId) -> impl Iterator<Item = (u64, u32)> {
-        let own = self.in_span(id).filter(move |(key, _)| key.1 == id);
-        own.flat_map(|(&(block, _), run)| {
+        let runs = self.in_span(id).filter(move |(key, _)| key.1 == id);
+        runs.flat_map(|(&(block, _), run)| {
             let slots = run.0.iter();
             slots.map(move |slot| (block + u64::from(slot.position), slot.offset))
         })

@@ -15,7 +15,7 @@ use crate::segment::SegmentId;
 /// The longest pause between two removals.
 pub(super) const REMOVAL_PAUSE: Duration = Duration::from_millis(250);
 /// The pause between two removals is this time divided by the number of waiting segments.
-const REMOVAL_WAIT: Duration = Duration::from_secs(20);
+const PAUSE_BUDGET: Duration = Duration::from_secs(20);
 
 /// The segments to remove.
 pub(super) struct Removals {
@@ -48,7 +48,7 @@ impl Removals {
 
 /// The pause between two removals while this many segments wait.
 fn pause_between(segments: usize) -> Duration {
-    let share = REMOVAL_WAIT / u32::try_from(segments.max(1)).unwrap_or(u32::MAX);
+    let share = PAUSE_BUDGET / u32::try_from(segments.max(1)).unwrap_or(u32::MAX);
     share.min(REMOVAL_PAUSE)
 }
 
@@ -60,6 +60,6 @@ mod tests {
     fn old_segments_are_deleted_faster_when_many_are_waiting() {
         assert_eq!(pause_between(1), REMOVAL_PAUSE);
         assert_eq!(pause_between(80), REMOVAL_PAUSE);
-        assert_eq!(pause_between(2_000), REMOVAL_WAIT / 2_000);
+        assert_eq!(pause_between(2_000), PAUSE_BUDGET / 2_000);
     }
 }

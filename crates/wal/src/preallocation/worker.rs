@@ -64,7 +64,7 @@ impl<W: World> Worker<W> {
                 }
                 Job::Summarize { id, summary } => {
                     let path = self.directory.join(id.summary_name());
-                    if let Err(error) = self.put_summary(&path, &summary).await {
+                    if let Err(error) = self.write_summary(&path, &summary).await {
                         tracing::debug!(segment = id.0, %error, "cannot write the summary of a segment");
                         // Half a summary would only take up space.
                         let _ = self.world.disk().remove(&path).await;
@@ -77,8 +77,8 @@ impl<W: World> Worker<W> {
         }
     }
 
-    /// Returns the next job, or a waiting job to retry, or `None` when no more jobs can come. While it waits, it removes
-    /// the segments that are due.
+    /// Returns the next job, or a waiting job to retry, or `None` when no more jobs can come. While it waits, it
+    /// removes the segments that are due.
     async fn next_job(
         &self,
         queue: &mut mpsc::UnboundedReceiver<Job<File<W>>>,
@@ -115,12 +115,12 @@ impl<W: World> Worker<W> {
             // Only space is lost: the removal is tried again when the log is opened.
             tracing::warn!(segment = id.0, %error, "cannot remove an old segment");
         }
-        // There may be no summary. One that stays is removed when the log is opened.
+        // There may be no summary. A summary that stays is removed when the log is opened.
         let summary = self.directory.join(id.summary_name());
         let _ = self.world.disk().remove(&summary).await;
     }
 
-    async fn put_summary(&self, path: &Path, summary: &[u8]) -> io::Result<()> {
+    async fn write_summary(&self, path: &Path, summary: &[u8]) -> io::Result<()> {
         let disk = self.world.disk();
         match disk.remove(path).await {
             Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),

@@ -17,8 +17,8 @@ use crate::replay::Recovered;
 use crate::segment::{RECORDS_START, SegmentHeader, SegmentId};
 use crate::write_batch::{Condition, WriteBatch};
 
-/// The maximum number of damaged places that the end mark remembers, so that it stays small. Further places are reported
-/// as new at each start.
+/// The maximum number of damaged places that the end mark remembers, so that it stays small. Further places are
+/// reported as new at each start.
 const MAX_KNOWN_DAMAGE: usize = 256;
 
 /// The findings of a recovery so far.
@@ -30,11 +30,11 @@ pub(super) struct Losses {
     /// The segment and offset of each damaged place that an earlier start has reported.
     known_damage: Vec<(SegmentId, u64)>,
     /// The segments with unknown losses that an earlier start found, and that the caller has not cleared yet.
-    earlier: Vec<MarkedSegment>,
-    /// Whether a segment in `earlier` is intact again, because an operator has put its file back.
+    earlier_losses: Vec<MarkedSegment>,
+    /// Whether a segment in `earlier_losses` is intact again, because an operator has put its file back.
     is_restored: bool,
     /// Segments with lost writes that the mark has not accounted for.
-    unknown: Vec<MarkedSegment>,
+    new_losses: Vec<MarkedSegment>,
     since_loss: SinceLoss,
 }
 
@@ -49,12 +49,12 @@ impl Losses {
             // The log skips a number after a truncated segment.
             next = next.next();
         }
-        // If there are segments beyond the next one, a release without marks has run since. It may have removed segments
-        // that follow the mark, so the mark is not used.
+        // If there are segments beyond the next one, a release without marks has run since. It may have removed
+        // segments that follow the mark, so the mark is not used.
         let is_recent = newest <= Some(next);
         Losses {
             known_damage: mark.known_damage.clone(),
-            earlier: mark.unknown_losses.clone(),
+            earlier_losses: mark.unknown_losses.clone(),
             mark: is_recent.then_some(mark),
             ..Losses::default()
         }
@@ -71,11 +71,11 @@ impl Losses {
         usize::try_from(mark.end).ok()
     }
 
-    /// The length that the end mark states for a segment, if it is the marked one or has an unknown loss. Such a segment
-    /// must be read in full, and not by its summary.
+    /// The length that the end mark states for a segment, if it is the marked one or has an unknown loss. Such a
+    /// segment must be read in full, and not by its summary.
     pub(super) fn marked_length(&self, header: SegmentHeader) -> Option<u64> {
         let marked = self.mark.iter().map(|mark| &mark.segment);
-        let mut marked = marked.chain(&self.earlier);
+        let mut marked = marked.chain(&self.earlier_losses);
         Some(marked.find(|it| it.header.describes(header))?.length)
     }
 
@@ -88,8 +88,8 @@ impl Losses {
 
     /// Notes that a segment has lost writes of unknown content.
     pub(super) fn add_unknown(&mut self, segment: MarkedSegment) {
-        if !self.unknown.contains(&segment) {
-            self.unknown.push(segment);
+        if !self.new_losses.contains(&segment) {
+            self.new_losses.push(segment);
         }
     }
 
@@ -97,14 +97,14 @@ impl Losses {
     /// segment has been reported, and before its writes are replayed.
     pub(super) fn before_replay(&mut self, header: SegmentHeader) {
         if self.damage.iter().all(|it| it.segment != header.id) {
-            let before = self.earlier.len();
-            self.earlier.retain(|it| !it.header.describes(header));
-            self.is_restored |= self.earlier.len() < before;
+            let count_before = self.earlier_losses.len();
+            self.earlier_losses.retain(|it| !it.header.describes(header));
+            self.is_restored |= self.earlier_losses.len() < count_before;
         }
     }
 
-    /// Must be called after each replayed write. If the write reaches the position of the end mark, and the mark is still
-    /// valid, the groups take their state from the mark, and the mark's list of segments is returned.
+    /// Must be called after each replayed write. If the write reaches the position of the end mark, and the mark is
+    /// still valid, the groups take their state from the mark, and the mark's list of segments is returned.
     pub(super) fn after_write(
         &mut self,
         segment: MarkedSegment,
@@ -116,7 +116,7 @@ impl Losses {
         let is_reached = |it: &mut EndMark| it.segment.header == segment.header && it.end <= end;
         let mark = self.mark.take_if(is_reached);
         if let Some(mark) = mark.filter(|mark| self.is_valid(mark, write, recovered)) {
-            self.unknown.clear();
+            self.new_losses.clear();
             for (id, group) in mark.groups {
                 let log = recovered.groups.entry(id).or_default();
                 log.apply_mark(id, group);
@@ -132,14 +132,14 @@ impl Losses {
             for log in recovered.groups.values_mut() {
                 log.doubt_last_entry();
             }
-        } else if !self.unknown.is_empty() && self.since_loss.is_settled_by(write, recovered) {
-            self.unknown.clear();
+        } else if !self.new_losses.is_empty() && self.since_loss.is_settled_by(write, recovered) {
+            self.new_losses.clear();
         }
         segments
     }
 
-    /// Whether the mark still describes this log, given the write that reaches its position. A release without marks may
-    /// have run since, taken a lost end for a torn write, and overwritten it.
+    /// Whether the mark still describes this log, given the write that reaches its position. A release without marks
+    /// may have run since, taken a lost end for a torn write, and overwritten it.
     fn is_valid(&self, mark: &EndMark, write: &WriteBatch, recovered: &Recovered) -> bool {
         match write.condition {
             // A file has been put back, and has entries that the mark does not know.
@@ -155,8 +155,8 @@ impl Losses {
 
     /// All unknown losses, for the next mark.
     pub(super) fn unknown_losses(&self) -> Vec<MarkedSegment> {
-        let new = self.unknown.iter().filter(|it| !self.earlier.contains(it));
-        self.earlier.iter().chain(new).copied().collect()
+        let new = self.new_losses.iter().filter(|it| !self.earlier_losses.contains(it));
+        self.earlier_losses.iter().chain(new).copied().collect()
     }
 
     /// Up to [`MAX_KNOWN_DAMAGE`] damaged places in segments that still exist, for the next mark.
@@ -167,14 +167,14 @@ impl Losses {
     }
 }
 
-/// Tracks the writes after an unknown loss, to see whether they settle it. Damage stays in the log after its repair, and
-/// must not count as a loss at every start.
+/// Tracks the writes after an unknown loss, to see whether they settle it. Damage stays in the log after its repair,
+/// and must not count as a loss at every start.
 ///
 /// A loss is settled by a later truncation, or by a later vote once the log of every group has grown.
 #[derive(Default)]
 struct SinceLoss {
-    /// The groups whose logs have not grown since the loss, with their last indexes. In the others, lost entries show as
-    /// a gap.
+    /// The groups whose logs have not grown since the loss, with their last indexes. In the others, lost entries show
+    /// as a gap.
     unchanged: BTreeMap<GroupId, u64>,
     /// Whether any group has written a vote since the loss.
     has_vote: bool,
@@ -205,8 +205,8 @@ impl SinceLoss {
     }
 }
 
-/// The segment and offset at which the next start will find this damage. A missing or very short file gets a new header,
-/// so its damage then begins after that.
+/// The segment and offset at which the next start will find this damage. A missing or very short file gets a new
+/// header, so its damage then begins after that.
 fn location_of(damage: &DamagedWrite) -> (SegmentId, u64) {
     let offset = match damage.kind {
         DamageKind::Truncated | DamageKind::Missing => damage.offset.max(RECORDS_START),

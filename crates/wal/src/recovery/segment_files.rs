@@ -77,11 +77,11 @@ impl<D: Disk> SegmentFiles<'_, D> {
         let names = self.disk.list(self.directory).await?;
         let mut ids: Vec<SegmentId> = names.iter().filter_map(|name| SegmentId::of_file_name(name)).collect();
         ids.sort_unstable();
-        let is_useless = |name: &&String| {
+        let is_obsolete = |name: &&String| {
             let summarized = SegmentId::of_summary_name(name);
             is_leftover(name) || summarized.is_some_and(|id| ids.binary_search(&id).is_err())
         };
-        for name in names.iter().filter(is_useless) {
+        for name in names.iter().filter(is_obsolete) {
             if self.access == Access::ReadWrite {
                 self.disk.remove(&self.directory.join(name)).await?;
             }
@@ -111,13 +111,13 @@ impl<D: Disk> SegmentFiles<'_, D> {
         let load = async {
             let file = self.open(id).await?;
             let length = file.len().await?;
-            let begin = usize::try_from(length).map_or(OPENING_BYTES, |length| length.min(OPENING_BYTES));
-            let begin = file.read_at(0, begin).await?;
-            Ok((file, length, Bytes::from(begin)))
+            let first_bytes = usize::try_from(length).map_or(OPENING_BYTES, |length| length.min(OPENING_BYTES));
+            let first_bytes = file.read_at(0, first_bytes).await?;
+            Ok((file, length, Bytes::from(first_bytes)))
         };
-        let (file, length, begin) = load.await.map_err(self.error(id))?;
+        let (file, length, first_bytes) = load.await.map_err(self.error(id))?;
         let marked = marked.filter(|header| header.id == id);
-        let (header, header_is_intact) = match (SegmentHeader::decode(id, &begin), marked) {
+        let (header, header_is_intact) = match (SegmentHeader::decode(id, &first_bytes), marked) {
             (Ok((found, _)), Some(marked)) if !marked.describes(found) => {
                 return Err(OpenError::ForeignSegment { path });
             }
@@ -137,7 +137,7 @@ impl<D: Disk> SegmentFiles<'_, D> {
         // Records cannot be verified without the salt in the lost header. They stay in the file, which counts as
         // truncated before them.
         let length = if header.is_placeholder() { segment::RECORDS_START } else { length };
-        Ok(SegmentStart { header, length: Some(length), header_is_intact, opening: opening_of(&header, &begin) })
+        Ok(SegmentStart { header, length: Some(length), header_is_intact, opening: opening_of(&header, &first_bytes) })
     }
 
     /// Creates an empty segment in place of a missing one, so that its id stays a part of the log, and an operator can
@@ -187,9 +187,9 @@ async fn write_header(file: &impl DiskFile, header: SegmentHeader) -> io::Result
 }
 
 /// Returns the opening of a segment, if it has one.
-fn opening_of(header: &SegmentHeader, begin: &Bytes) -> Option<Opening> {
+fn opening_of(header: &SegmentHeader, first_bytes: &Bytes) -> Option<Opening> {
     let start = segment::records_start();
-    let records = write_batch::read(begin, start, header.seed(), Tail::UNMARKED)?.records;
+    let records = write_batch::read(first_bytes, start, header.seed(), Tail::UNMARKED)?.records;
     let purged = records.iter().filter_map(|(_, stored)| match stored {
         Stored::Record(Record::PurgeThrough { group, index, .. }) => Some((*group, *index)),
         Stored::Opening { .. } | Stored::Retired { .. } | Stored::Record(_) => None,

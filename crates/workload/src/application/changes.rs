@@ -21,7 +21,7 @@ pub const SIZE_LIMIT: &str = "the small size limit";
 /// The name that the history uses for the permission of the guest account to receive.
 pub const PERMISSION: &str = "the guest's permission";
 /// The smallest maximum message size that SQS allows.
-const SMALL_BYTES: usize = 1_024;
+const SMALL_LIMIT_BYTES: usize = 1_024;
 
 /// A request that changes a whole queue.
 struct Change {
@@ -34,7 +34,7 @@ struct Change {
 
 impl<N: Network> ApplicationClient<N> {
     pub(super) async fn administrate(&mut self, queue: &DrawnQueue, feature: Feature) {
-        let is_once = feature == Feature::Purges && self.application.has_cooldowns;
+        let runs_once = feature == Feature::Purges && self.application.has_cooldowns;
         let pause = Duration::from_secs(if feature == Feature::Purges { 12 } else { 4 });
         let mut on = false;
         while self.pause(pause).await {
@@ -44,7 +44,7 @@ impl<N: Network> ApplicationClient<N> {
                 continue;
             }
             self.change(queue, change_of(queue, feature, on)).await;
-            if is_once {
+            if runs_once {
                 // A second purge would be refused during the cooldown of the first.
                 return;
             }
@@ -112,15 +112,15 @@ impl<N: Network> ApplicationClient<N> {
     async fn probe_size_limit(&mut self, queue: &DrawnQueue) {
         let message = self.message(queue, self.any_group(), false);
         let probe = self.begin_probe(queue, SIZE_LIMIT);
-        let usual = std::mem::replace(&mut self.client.body_bytes, SMALL_BYTES + 1);
+        let usual_bytes = std::mem::replace(&mut self.client.body_bytes, SMALL_LIMIT_BYTES + 1);
         let result = self.client.send(&queue.name, vec![message]).await;
-        self.client.body_bytes = usual;
+        self.client.body_bytes = usual_bytes;
         self.end_probe(probe, result, false, "must be shorter");
     }
 
     /// Receives with the guest account. The guest may not delete, so its messages return to the other receivers.
     pub(super) async fn receive_as_guest(&mut self, queue: &DrawnQueue) {
-        let poll = Poll { most: 1, wait_seconds: 0, attempt: None };
+        let poll = Poll { max_messages: 1, wait_seconds: 0, attempt: None };
         while self.pause(Duration::from_millis(800)).await {
             let probe = self.begin_probe(queue, PERMISSION);
             let (result, _) = self.poll(queue, &poll).await;
@@ -131,20 +131,20 @@ impl<N: Network> ApplicationClient<N> {
 
 fn change_of(queue: &DrawnQueue, feature: Feature, on: bool) -> Change {
     let queue = queue.name.clone();
-    let of_setting = |setting: &str| Operation::Change { queue: queue.clone(), setting: setting.to_owned(), on };
+    let change_operation = |setting: &str| Operation::Change { queue: queue.clone(), setting: setting.to_owned(), on };
     let (operation, action, input, already_done) = match feature {
         Feature::Settings => {
-            let limit = if on { SMALL_BYTES } else { 1 << 20 };
+            let limit = if on { SMALL_LIMIT_BYTES } else { 1 << 20 };
             let input = json!({"Attributes": {"MaximumMessageSize": limit.to_string()}});
-            (of_setting(SIZE_LIMIT), "SetQueueAttributes", input, None)
+            (change_operation(SIZE_LIMIT), "SetQueueAttributes", input, None)
         }
         Feature::Policies if on => {
             let input = json!({"Label": "guest", "AWSAccountIds": [GUEST_ACCOUNT], "Actions": ["ReceiveMessage"]});
-            (of_setting(PERMISSION), "AddPermission", input, Some("Already exists"))
+            (change_operation(PERMISSION), "AddPermission", input, Some("Already exists"))
         }
         Feature::Policies => {
             let input = json!({"Label": "guest"});
-            (of_setting(PERMISSION), "RemovePermission", input, Some("find label"))
+            (change_operation(PERMISSION), "RemovePermission", input, Some("find label"))
         }
         _ => (Operation::Purge { queue }, "PurgeQueue", json!({}), Some("PurgeQueueInProgress")),
     };

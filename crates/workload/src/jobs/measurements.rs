@@ -7,7 +7,7 @@ use zonemq_history::event::{Event, EventKind, Operation, Outcome};
 use zonemq_report::{Deletion, DueSends, Measurements, MessageLog, WorkerTime};
 use zonemq_scenario::WorkQueue;
 
-use super::{Effort, JobBoard, MAX_OPEN};
+use super::{Effort, JobBoard, MAX_OPEN_REQUESTS};
 use crate::schedule::micros;
 
 /// The report has a warning if workers spend more than this share of their time on requests.
@@ -20,18 +20,18 @@ impl JobBoard {
     /// The results of the jobs that were due before `until`, by the name of their sender.
     pub(crate) fn due_sends(&self, until: Duration) -> Vec<(String, DueSends)> {
         let state = self.state();
-        let of_sender = |(position, name): (usize, &String)| {
-            let own = self.plan.iter().zip(&state.job_results).skip(position).step_by(self.senders);
+        let sends_of_sender = |(position, name): (usize, &String)| {
+            let own_jobs = self.plan.iter().zip(&state.job_results).skip(position).step_by(self.senders);
             let mut due = DueSends::default();
-            for (job, fate) in own.take_while(|(job, _)| job.due < until) {
-                match fate.acknowledged {
+            for (job, result) in own_jobs.take_while(|(job, _)| job.due < until) {
+                match result.acknowledged {
                     Some(at) => due.latencies.push(micros(at.saturating_sub(job.due))),
                     None => due.unacknowledged += 1,
                 }
             }
             (name.clone(), due)
         };
-        state.senders.iter().enumerate().map(of_sender).collect()
+        state.senders.iter().enumerate().map(sends_of_sender).collect()
     }
 
     /// Adds the figures of the queues.
@@ -56,12 +56,12 @@ impl JobBoard {
             let busy = effort.work + effort.requests;
             let workers = u32::try_from(queue.workers.count).map_or(0.0, f64::from);
             let utilisation = busy.div_duration_f64(self.length) / workers;
-            let is_cut = queue.workers.work_millis > 0
+            let has_lost_capacity = queue.workers.work_millis > 0
                 && effort.deliveries > 0
                 && utilisation > MIN_UTILISATION
                 && effort.requests > busy.mul_f64(MAX_SHARE_OF_REQUESTS);
             let capacity = |time: Duration| workers * f64::from(effort.deliveries) / time.as_secs_f64();
-            is_cut.then(|| {
+            has_lost_capacity.then(|| {
                 format!(
                     "the workers of the queue {} were busy for {:.0}% of the run, and can do only {:.0} jobs a second instead \
                      of {:.0}, because each job also needs a receive and a delete: add workers, or use a faster cluster",
@@ -75,7 +75,7 @@ impl JobBoard {
         self.settings.queues.iter().zip(&self.state().efforts).filter_map(warning).collect()
     }
 
-    /// A sentence for each way in which the senders have not offered what the scenario says.
+    /// A sentence for each way in which the senders have not produced the load that the scenario sets.
     pub(crate) fn warnings(&self) -> Vec<String> {
         let state = self.state();
         let jobs = self.plan.len();
@@ -84,7 +84,7 @@ impl JobBoard {
         let warnings = [
             (skipped > 0).then(|| {
                 format!(
-                    "{skipped} attempts were not made, because {MAX_OPEN} requests were open: lower \
+                    "{skipped} attempts were not made, because {MAX_OPEN_REQUESTS} requests were open: lower \
                      arrivals.per_second or arrivals.timeout_millis"
                 )
             }),

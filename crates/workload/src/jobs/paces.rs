@@ -1,4 +1,4 @@
-//! How fast the workers of a zone work at each time of a run, and how much of their work fails. Pure.
+//! How fast the workers of a zone work at each time of a run, and how much of their work fails. No I/O.
 
 use std::time::Duration;
 
@@ -20,8 +20,8 @@ impl Paces {
     /// The periods for the workers of a zone. `faults` are the faults of workers, ordered by time. If two faults of the
     /// same kind overlap, the stronger one counts.
     pub(super) fn of(faults: &[Planned], zone: &str) -> Paces {
-        let hits = |it: &&Planned| it.fault.target.nodes().has_workers_of(zone) == Some(true);
-        let mut waiting = faults.iter().filter(hits).peekable();
+        let affects_zone = |it: &&Planned| it.fault.target.nodes().has_workers_of(zone) == Some(true);
+        let mut waiting = faults.iter().filter(affects_zone).peekable();
         let changes = waiting.clone().flat_map(|it| [it.at, it.at + it.lasts]);
         let mut times: Vec<Duration> = changes.chain([Duration::ZERO]).collect();
         times.sort_unstable();

@@ -15,14 +15,14 @@ use crate::recorded_client::{CallResult, RecordedClient};
 const MAX_BACKOFF: Duration = Duration::from_secs(20);
 /// The maximum number of idle connections that all senders together keep for later jobs, in addition to one for each
 /// sender.
-const MAX_IDLE: usize = 100;
+const MAX_IDLE_CONNECTIONS: usize = 100;
 /// A job that begins more than this after its due time counts as late.
 const TOLERATED_DELAY: Duration = Duration::from_millis(100);
 
 struct Sender<N: Network, C> {
     board: Arc<JobBoard>,
     /// The client that is copied for each new connection. It makes no calls itself.
-    pattern: Mutex<RecordedClient<N, C>>,
+    template: Mutex<RecordedClient<N, C>>,
     idle: Mutex<Vec<RecordedClient<N, C>>>,
 }
 
@@ -35,13 +35,13 @@ pub(crate) async fn send_jobs<N: Network, C: Random>(
     client.timeout = Duration::from_millis(board.settings.arrivals.timeout_millis);
     let sender = Arc::new(Sender {
         board: board.clone(),
-        pattern: Mutex::new(client.sibling()),
+        template: Mutex::new(client.sibling()),
         idle: Mutex::new(vec![client]),
     });
     let mut running = JoinSet::new();
     for number in (position..board.plan.len()).step_by(board.senders) {
         let due = board.plan[number].due;
-        if !board.works_until(due).await {
+        if !board.wait_while_working(due).await {
             break;
         }
         board.state().late += usize::from(board.recorder.elapsed() > due + TOLERATED_DELAY);
@@ -62,15 +62,15 @@ impl<N: Network, C: Random> Sender<N, C> {
                 let now = board.recorder.elapsed();
                 board.state().job_results[number].acknowledged.get_or_insert(now);
                 if arrivals.wait_for == WaitFor::Acknowledgement
-                    || !board.works_until(deadline).await
+                    || !board.wait_while_working(deadline).await
                     || board.is_done(number)
                 {
                     return;
                 }
             }
-            let share = (self.pattern.lock().random.next_u64() % 1_000) as u32;
+            let share = (self.template.lock().random.next_u64() % 1_000) as u32;
             let pause = backoff.min(MAX_BACKOFF) * share / 1_000;
-            if attempt == arrivals.attempts || !board.works_until(board.recorder.elapsed() + pause).await {
+            if attempt == arrivals.attempts || !board.wait_while_working(board.recorder.elapsed() + pause).await {
                 return;
             }
             backoff *= 2;
@@ -86,7 +86,7 @@ impl<N: Network, C: Random> Sender<N, C> {
         };
         // Reuse the most recently used client, which is the most likely to be connected to a working node.
         let idle = self.idle.lock().pop();
-        let mut client = idle.unwrap_or_else(|| self.pattern.lock().sibling());
+        let mut client = idle.unwrap_or_else(|| self.template.lock().sibling());
         let message = board.message(number, attempt);
         let result = if board.settings.has_topic {
             let queues: Vec<&str> = board.settings.queues.iter().map(|it| it.name.as_str()).collect();
@@ -95,7 +95,7 @@ impl<N: Network, C: Random> Sender<N, C> {
             client.send(board.target(), vec![message]).await
         };
         let mut idle = self.idle.lock();
-        if idle.len() > MAX_IDLE / board.senders {
+        if idle.len() > MAX_IDLE_CONNECTIONS / board.senders {
             idle.remove(0);
         }
         idle.push(client);

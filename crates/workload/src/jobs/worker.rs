@@ -26,32 +26,33 @@ pub(crate) async fn work<N: Network, C: Random>(
     let workers = &queue.workers;
     // Count only the time of the run, and not the time afterwards in which its faults are undone.
     let now = || board.recorder.elapsed().min(board.length);
-    while board.works_until(paces.next_start(board.recorder.elapsed())).await {
-        let asked = now();
+    while board.wait_while_working(paces.next_start(board.recorder.elapsed())).await {
+        let requested_at = now();
         for message in receive(client, &queue.name, 1).await {
             let number = board.number_of(&message.body);
-            let received = now();
+            let received_at = now();
             let job = number.map(|it| &board.plan[it]);
             let work = job.map_or(Duration::ZERO, |it| workers.time_for(it));
             let end = paces.end_of(board.recorder.elapsed(), work);
-            let is_working = board.works_until(end.unwrap_or_else(|stop| stop)).await;
-            let worked = now();
-            let of_faults = end.map_or(0.0, |end| paces.failure_share(end));
+            let is_working = board.wait_while_working(end.unwrap_or_else(|stop| stop)).await;
+            let finished_at = now();
+            let fault_failure_share = end.map_or(0.0, |end| paces.failure_share(end));
             // Draw no random number for a share of zero, because each draw changes the rest of the seed's run.
-            let is_unlucky =
-                [workers.fail_percent / 100.0, of_faults].into_iter().any(|share| share > 0.0 && client.happens(share));
-            if !is_working || !(end.is_err() || is_unlucky || job.is_some_and(|it| it.is_poison)) {
+            let fails_at_random = [workers.fail_percent / 100.0, fault_failure_share]
+                .into_iter()
+                .any(|share| share > 0.0 && client.happens(share));
+            if !is_working || !(end.is_err() || fails_at_random || job.is_some_and(|it| it.is_poison)) {
                 if let Some(number) = number {
                     board.state().job_results[number].done_in |= 1 << position;
                 }
                 delete(client, &queue.name, &message.handle).await;
             }
-            let deleting = now().saturating_sub(worked);
+            let delete_time = now().saturating_sub(finished_at);
             let effort = &mut board.state().efforts[position];
-            effort.deliveries += u32::from(worked < board.length);
-            effort.work += worked.saturating_sub(received);
+            effort.deliveries += u32::from(finished_at < board.length);
+            effort.work += finished_at.saturating_sub(received_at);
             // The time of a receive includes waiting for a job. Estimate the request itself by the time of the delete.
-            effort.requests += deleting + deleting.min(received.saturating_sub(asked));
+            effort.requests += delete_time + delete_time.min(received_at.saturating_sub(requested_at));
         }
     }
 }
@@ -80,8 +81,8 @@ pub(crate) async fn collect_dead_letters<N: Network, C>(
     }
 }
 
-async fn receive<N: Network, C>(client: &mut RecordedClient<N, C>, queue: &str, most: usize) -> Vec<Delivery> {
-    let (result, messages) = client.receive(queue, most).await;
+async fn receive<N: Network, C>(client: &mut RecordedClient<N, C>, queue: &str, max_messages: usize) -> Vec<Delivery> {
+    let (result, messages) = client.receive(queue, max_messages).await;
     if result != CallResult::Done {
         sleep(RETRY_PAUSE).await;
     }

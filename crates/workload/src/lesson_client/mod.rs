@@ -40,12 +40,12 @@ impl Contacts {
     /// Chooses the former leader, and the first other node in `nodes` that responds. If only one of the two has an
     /// address, that node is used for both.
     pub fn choose(former: u64, nodes: &[NodeView], address: impl Fn(u64) -> Option<SocketAddr>) -> Option<Contacts> {
-        let at = |id| Some((id, address(id)?));
+        let contact = |id| Some((id, address(id)?));
         // A node that does not respond is shown without a role.
         let responds = |node: &NodeView| !node.role.is_empty();
         let is_other = |node: &&NodeView| responds(node) && node.id != former;
-        let other = nodes.iter().find(is_other).and_then(|node| at(node.id));
-        let former = at(former).or(other)?;
+        let other = nodes.iter().find(is_other).and_then(|node| contact(node.id));
+        let former = contact(former).or(other)?;
         let other = other.unwrap_or(former);
         Some(Contacts { former, other })
     }
@@ -103,33 +103,35 @@ impl<N: Network> LessonClient<N> {
     }
 
     /// Connects to a node, if there is no connection yet.
-    pub async fn connect(&mut self, at: SocketAddr) -> Result<(), CallError> {
-        self.client(at).call("ListQueues", &json!({}), TIMEOUT).await?;
+    pub async fn connect(&mut self, address: SocketAddr) -> Result<(), CallError> {
+        self.client(address).call("ListQueues", &json!({}), TIMEOUT).await?;
         Ok(())
     }
 
-    fn client(&mut self, at: SocketAddr) -> &mut Client<N> {
+    fn client(&mut self, address: SocketAddr) -> &mut Client<N> {
         let network = &self.network;
         let credentials = &self.credentials;
-        self.clients.entry(at).or_insert_with(|| Client::new(network.clone(), vec![at], 0, credentials.clone()))
+        self.clients
+            .entry(address)
+            .or_insert_with(|| Client::new(network.clone(), vec![address], 0, credentials.clone()))
     }
 
     /// Makes a call at a node, and adds it to the history. `read` extracts the outcome from the response.
     async fn call(
         &mut self,
-        at: SocketAddr,
+        address: SocketAddr,
         (name, input, timeout): (&str, &Value, Duration),
         operation: Operation,
         read: impl FnOnce(&Value) -> Outcome,
     ) -> Result<Value, CallError> {
         let number = self.history.invoke(CLIENT, operation);
-        let result = self.client(at).call(name, input, timeout).await;
+        let result = self.client(address).call(name, input, timeout).await;
         self.history.end(number, &result, read);
         result
     }
 
     /// Creates the queues of a lesson.
-    pub async fn create_queues(&mut self, queues: &[Queue], at: SocketAddr) -> Result<(), CallError> {
+    pub async fn create_queues(&mut self, queues: &[Queue], address: SocketAddr) -> Result<(), CallError> {
         for queue in queues {
             let mut attributes = json!({ "VisibilityTimeout": queue.visibility_seconds().to_string() });
             if *queue == Queue::Fifo {
@@ -143,17 +145,17 @@ impl<N: Network> LessonClient<N> {
                 ..Settings::default()
             };
             let operation = Operation::CreateQueue { queue: queue.name().to_owned(), settings };
-            self.call(at, ("CreateQueue", &input, TIMEOUT), operation, |_| Outcome::Done).await?;
+            self.call(address, ("CreateQueue", &input, TIMEOUT), operation, |_| Outcome::Done).await?;
             self.queues.push(*queue);
         }
         Ok(())
     }
 
     /// Deletes all queues of the lesson.
-    pub async fn delete_queues(&mut self, at: SocketAddr) -> Result<(), CallError> {
+    pub async fn delete_queues(&mut self, address: SocketAddr) -> Result<(), CallError> {
         while let Some(queue) = self.queues.last() {
             let url = json!({ "QueueUrl": self.names.url(queue.name()) });
-            self.client(at).call("DeleteQueue", &url, TIMEOUT).await?;
+            self.client(address).call("DeleteQueue", &url, TIMEOUT).await?;
             self.queues.pop();
         }
         Ok(())
@@ -171,7 +173,7 @@ impl<N: Network> LessonClient<N> {
             self.history.end(number, &result, |_| Outcome::Done);
             result?;
             for queue in self.queues.clone() {
-                while !self.take(queue, MAX_BATCH, 0, contacts).await?.is_empty() {}
+                while !self.receive_and_delete(queue, MAX_BATCH, 0, contacts).await?.is_empty() {}
             }
         }
         for queue in &self.queues {
@@ -181,13 +183,13 @@ impl<N: Network> LessonClient<N> {
     }
 
     /// Carries out the part of a step that is a request. A send without a response does not count as an error.
-    pub async fn perform(&mut self, act: &Action, contacts: Contacts) -> Result<(), CallError> {
+    pub async fn perform(&mut self, action: &Action, contacts: Contacts) -> Result<(), CallError> {
         let mut began = self.stopwatch.elapsed();
-        for message in act.messages() {
+        for message in action.messages() {
             self.send(message, contacts).await;
         }
-        match act {
-            Action::Receive(how) => began = self.receive(how, contacts).await?.unwrap_or(began),
+        match action {
+            Action::Receive(receive) => began = self.receive(receive, contacts).await?.unwrap_or(began),
             Action::Delete { queue, body } => self.delete(*queue, body, contacts).await?,
             _ => {}
         }
@@ -222,11 +224,11 @@ impl<N: Network> LessonClient<N> {
             input["MessageGroupId"] = json!(new.group);
             input["MessageDeduplicationId"] = json!(new.deduplication_id);
         }
-        let (through, at) = contacts.of(through);
+        let (through, address) = contacts.of(through);
         let began = self.stopwatch.elapsed();
         let operation = Operation::Send { queue: queue.name().to_owned(), messages: vec![new] };
         let read = |answer: &Value| Outcome::Sent { messages: vec![Ok(accepted(answer))] };
-        let answer = self.call(at, ("SendMessage", &input, SEND_TIMEOUT), operation, read).await;
+        let answer = self.call(address, ("SendMessage", &input, SEND_TIMEOUT), operation, read).await;
         self.notes.sent.push(Sent {
             queue: self.names.name(queue.name()),
             body,

@@ -18,34 +18,38 @@ const EXTENSION_PAUSE: Duration = Duration::from_secs(1);
 
 impl<N: Network> LessonClient<N> {
     /// Receives messages. If only the last part of the step is to be timed, returns the time at which that part began.
-    pub(super) async fn receive(&mut self, how: &Receive, contacts: Contacts) -> Result<Option<Duration>, CallError> {
+    pub(super) async fn receive(
+        &mut self,
+        receive: &Receive,
+        contacts: Contacts,
+    ) -> Result<Option<Duration>, CallError> {
         self.notes.received.clear();
         self.notes.received_by_second.clear();
-        match *how {
+        match *receive {
             Receive::One { queue, wait_seconds } => {
-                self.notes.received = self.ask(queue, 1, wait_seconds, contacts).await?;
+                self.notes.received = self.receive_once(queue, 1, wait_seconds, contacts).await?;
             }
             Receive::AfterTimeout { queue, wait_seconds } => {
-                self.ask(queue, 1, wait_seconds, contacts).await?;
+                self.receive_once(queue, 1, wait_seconds, contacts).await?;
                 let began = self.stopwatch.elapsed();
-                self.notes.received = self.take(queue, 1, wait_seconds, contacts).await?;
+                self.notes.received = self.receive_and_delete(queue, 1, wait_seconds, contacts).await?;
                 return Ok(Some(began));
             }
             Receive::Competing { queue } => {
-                self.notes.received = self.ask(queue, 1, 1, contacts).await?;
-                self.notes.received_by_second = self.ask(queue, 1, 0, contacts).await?;
+                self.notes.received = self.receive_once(queue, 1, 1, contacts).await?;
+                self.notes.received_by_second = self.receive_once(queue, 1, 0, contacts).await?;
             }
             Receive::Extended { queue } => self.receive_slowly(queue, contacts).await?,
             Receive::All { queue } => {
-                let before = self.notes.asked.len();
+                let first_index = self.notes.asked.len();
                 loop {
-                    let received = self.take(queue, MAX_BATCH, 1, contacts).await?;
+                    let received = self.receive_and_delete(queue, MAX_BATCH, 1, contacts).await?;
                     if received.is_empty() {
                         break;
                     }
                     self.notes.received.extend(received);
                 }
-                self.join_asked(before);
+                self.merge_receives(first_index);
             }
         }
         Ok(None)
@@ -53,7 +57,7 @@ impl<N: Network> LessonClient<N> {
 
     /// Merges the recorded receives from index `first` on into one, which ends with the last message. The lesson shows
     /// "receive all messages" as a single request.
-    fn join_asked(&mut self, first: usize) {
+    fn merge_receives(&mut self, first: usize) {
         let asked = self.notes.asked.split_off(first);
         let with_messages = asked.iter().filter(|asked| !asked.bodies.is_empty());
         let last = with_messages.clone().next_back().or(asked.last());
@@ -71,14 +75,14 @@ impl<N: Network> LessonClient<N> {
 
     /// Receives a message, extends its visibility timeout again and again, and deletes it.
     async fn receive_slowly(&mut self, queue: Queue, contacts: Contacts) -> Result<(), CallError> {
-        self.notes.received = self.ask(queue, 1, 1, contacts).await?;
+        self.notes.received = self.receive_once(queue, 1, 1, contacts).await?;
         let bodies: Vec<String> = self.notes.received.iter().map(|it| it.body.clone()).collect();
         for _ in 0..EXTENSIONS {
             sleep(EXTENSION_PAUSE).await;
             for body in &bodies {
                 self.extend(queue, body, contacts).await?;
             }
-            let second = self.ask(queue, 1, 0, contacts).await?;
+            let second = self.receive_once(queue, 1, 0, contacts).await?;
             self.notes.received_by_second.extend(second);
         }
         for body in &bodies {
@@ -88,22 +92,22 @@ impl<N: Network> LessonClient<N> {
     }
 
     /// Receives once.
-    async fn ask(
+    async fn receive_once(
         &mut self,
         queue: Queue,
-        most: u64,
+        max_messages: u64,
         wait_seconds: u64,
         contacts: Contacts,
     ) -> Result<Vec<Received>, CallError> {
         let input = json!({
             "QueueUrl": self.names.url(queue.name()),
-            "MaxNumberOfMessages": most,
+            "MaxNumberOfMessages": max_messages,
             "WaitTimeSeconds": wait_seconds,
             "AttributeNames": ["All"],
             "MessageAttributeNames": [LABEL],
         });
-        let (through, at) = contacts.other;
-        let within = TIMEOUT + Duration::from_secs(wait_seconds);
+        let (through, address) = contacts.other;
+        let timeout = TIMEOUT + Duration::from_secs(wait_seconds);
         let began = self.stopwatch.elapsed();
         let operation = Operation::Receive {
             queue: queue.name().to_owned(),
@@ -112,36 +116,36 @@ impl<N: Network> LessonClient<N> {
             wait_millis: None,
         };
         let read = |answer: &Value| Outcome::Received { messages: messages(answer).map(labelled).collect() };
-        let answer = self.call(at, ("ReceiveMessage", &input, within), operation, read).await;
+        let answer = self.call(address, ("ReceiveMessage", &input, timeout), operation, read).await;
         let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
-        let mut all = Vec::new();
+        let mut received = Vec::new();
         for message in answer.iter().flat_map(messages) {
             let body = text(&message["Body"]);
             let times = text(&message["Attributes"]["ApproximateReceiveCount"]);
             let handle = text(&message["ReceiptHandle"]);
             self.handles.entry(body.clone()).or_default().push(handle);
-            all.push(Received { body, times: times.parse().unwrap_or(0) });
+            received.push(Received { body, times: times.parse().unwrap_or(0) });
         }
         self.notes.asked.push(Asked {
             queue: self.names.name(queue.name()),
             failed: answer.is_err(),
             through,
-            bodies: all.iter().map(|received| received.body.clone()).collect(),
+            bodies: received.iter().map(|received| received.body.clone()).collect(),
             began,
             ended: self.stopwatch.elapsed(),
         });
-        answer.map(|_| all)
+        answer.map(|_| received)
     }
 
     /// Receives once, and deletes what was received.
-    pub(super) async fn take(
+    pub(super) async fn receive_and_delete(
         &mut self,
         queue: Queue,
-        most: u64,
+        max_messages: u64,
         wait_seconds: u64,
         contacts: Contacts,
     ) -> Result<Vec<Received>, CallError> {
-        let received = self.ask(queue, most, wait_seconds, contacts).await?;
+        let received = self.receive_once(queue, max_messages, wait_seconds, contacts).await?;
         for message in &received {
             self.delete(queue, &message.body, contacts).await?;
         }

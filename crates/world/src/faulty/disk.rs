@@ -13,7 +13,7 @@ use zonemq_faults::{DiskRule, FaultRules};
 use super::rules::SharedFaultRules;
 use crate::{Disk, DiskFile, OpenMode, Urgency};
 
-/// A disk with rules.
+/// A disk with injected faults.
 #[derive(Clone, Debug)]
 pub struct FaultyDisk<D> {
     inner: D,
@@ -27,7 +27,7 @@ impl<D> FaultyDisk<D> {
     }
 }
 
-/// The writes of all files that a throttled disk has not spent its time on yet.
+/// The bytes written to all files of a throttled disk for which no sync has been delayed yet.
 #[derive(Debug, Default)]
 pub(super) struct Backlog {
     bytes: AtomicU64,
@@ -130,7 +130,7 @@ impl<D: Disk> Disk for FaultyDisk<D> {
     }
 }
 
-/// A file on a disk with rules.
+/// A file on a disk with injected faults.
 #[derive(Debug)]
 pub struct FaultyFile<F> {
     inner: F,

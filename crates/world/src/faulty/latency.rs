@@ -7,9 +7,9 @@ use zonemq_faults::LinkRule;
 use crate::Random;
 
 /// TCP's first retransmission timeout. Each further one is twice as long.
-const RETRANSMISSION: Duration = Duration::from_millis(200);
-/// The timeout stops growing after this many, so that a fault is visible and does not last for minutes.
-const RETRANSMISSIONS: u32 = 6;
+const FIRST_RETRANSMISSION_TIMEOUT: Duration = Duration::from_millis(200);
+/// A packet is retransmitted at most this often, so that a fault is visible and does not last for minutes.
+const MAX_RETRANSMISSIONS: u32 = 6;
 
 /// The delays that a rule causes.
 pub trait Latency {
@@ -30,27 +30,27 @@ impl Latency for LinkRule {
     }
 
     fn delay(&self, random: &impl Random) -> Duration {
-        let late = Duration::from_millis(self.latency_millis);
+        let latency = Duration::from_millis(self.latency_millis);
         if self.jitter_millis == 0 {
-            return late;
+            return latency;
         }
-        let most = Duration::from_millis(self.jitter_millis);
-        late.saturating_add(most.mul_f64(share(random)))
+        let max_jitter = Duration::from_millis(self.jitter_millis);
+        latency.saturating_add(max_jitter.mul_f64(random_fraction(random)))
     }
 
     fn retransmission(&self, random: &impl Random) -> Duration {
-        let mut late = Duration::ZERO;
+        let mut total = Duration::ZERO;
         if self.loss > 0.0 {
-            let mut pause = RETRANSMISSION;
-            for _ in 0..RETRANSMISSIONS {
-                if share(random) >= self.loss {
+            let mut timeout = FIRST_RETRANSMISSION_TIMEOUT;
+            for _ in 0..MAX_RETRANSMISSIONS {
+                if random_fraction(random) >= self.loss {
                     break;
                 }
-                late += pause;
-                pause *= 2;
+                total += timeout;
+                timeout *= 2;
             }
         }
-        late
+        total
     }
 
     fn transmission(&self, bytes: usize) -> Duration {
@@ -59,16 +59,16 @@ impl Latency for LinkRule {
         };
         let length = u32::try_from(bytes).unwrap_or(u32::MAX);
         #[expect(clippy::cast_precision_loss, reason = "a rate need not be exact")]
-        let takes = f64::from(length) / rate.max(1) as f64;
-        Duration::from_secs_f64(takes)
+        let seconds = f64::from(length) / rate.max(1) as f64;
+        Duration::from_secs_f64(seconds)
     }
 }
 
 /// A random number from 0 to 1, without 1.
-fn share(random: &impl Random) -> f64 {
+fn random_fraction(random: &impl Random) -> f64 {
     // The number of bits in the fraction of an f64.
     const BITS: u32 = 53;
     #[expect(clippy::cast_precision_loss, reason = "53 bits fit")]
-    let share = (random.next_u64() >> (u64::BITS - BITS)) as f64 / (1_u64 << BITS) as f64;
-    share
+    let fraction = (random.next_u64() >> (u64::BITS - BITS)) as f64 / (1_u64 << BITS) as f64;
+    fraction
 }

@@ -1,10 +1,10 @@
 //! Wraps a world so that faults can be injected: connections between nodes that lose or delay data, and slow or full
 //! disks. Raft and the log know nothing of it.
 //!
-//! Faults are data ([`FaultRules`](zonemq_faults::FaultRules)), which are changed through the [`SharedFaultRules`]. The node that has opened a
-//! connection knows both ends by the address, so it applies the rules for both directions. Therefore both nodes of a
-//! link need its rules, and the accepting side lets everything pass. Without any rules in force, a read or a write
-//! costs one check of a flag; without fault rules, not even that.
+//! Faults are data ([`FaultRules`](zonemq_faults::FaultRules)), which are changed through the [`SharedFaultRules`]. The
+//! node that opens a connection can tell its peer from the address, so it applies the rules for both directions.
+//! Therefore both nodes of a link need its rules, and the accepting side lets everything pass. Without any rules in
+//! force, a read or a write costs one check of a flag; in a world without [`FaultHooks`], it costs nothing.
 
 mod disk;
 mod latency;
@@ -24,7 +24,7 @@ pub use self::rules::{FaultHooks, SharedFaultRules};
 pub use self::stream::FaultyStream;
 use crate::{Usage, World};
 
-/// A world with rules for its network and its disk.
+/// A world with fault rules for its network and its disk.
 #[derive(Clone, Debug)]
 pub struct FaultyWorld<W: World> {
     inner: W,

@@ -11,7 +11,7 @@ use super::rules::FaultHooks;
 use super::stream::{Ends, FaultyStream};
 use crate::{Address, Listener, Network, Random};
 
-/// A network with rules.
+/// A network with injected faults.
 #[derive(Clone, Debug)]
 pub struct FaultyNetwork<N, C> {
     inner: N,
@@ -61,11 +61,11 @@ impl<N: Network, C: Random> FaultyNetwork<N, C> {
         address: &Address,
         connect: impl Future<Output = io::Result<N::Stream>>,
     ) -> io::Result<FaultyStream<N::Stream, C>> {
-        let known = self.fault_hooks.as_ref().and_then(|fault_hooks| {
+        let link = self.fault_hooks.as_ref().and_then(|fault_hooks| {
             let peer = fault_hooks.faults.node_at(address)?;
             Some((fault_hooks.faults.clone(), fault_hooks.me, peer))
         });
-        let Some((faults, me, peer)) = known else {
+        let Some((faults, me, peer)) = link else {
             return Ok(FaultyStream::plain(connect.await?));
         };
         if !faults.is_calm() {
@@ -78,10 +78,10 @@ impl<N: Network, C: Random> FaultyNetwork<N, C> {
             if faults.read(refuses) {
                 return Err(io::ErrorKind::ConnectionRefused.into());
             }
-            let (there, back) = faults.read(|rules| (rules.link(me, peer), rules.link(peer, me)));
-            let late = there.lateness(&self.random) + back.lateness(&self.random);
-            if !late.is_zero() {
-                tokio::time::sleep(late).await;
+            let (outbound, inbound) = faults.read(|rules| (rules.link(me, peer), rules.link(peer, me)));
+            let delay = outbound.lateness(&self.random) + inbound.lateness(&self.random);
+            if !delay.is_zero() {
+                tokio::time::sleep(delay).await;
             }
         }
         let inner = connect.await?;

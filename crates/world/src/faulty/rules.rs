@@ -24,7 +24,7 @@ struct RulesInForce {
     nodes: RwLock<BTreeMap<Address, u64>>,
 }
 
-/// What a node needs so that faults can be injected.
+/// The fault rules and the node's id, which a node needs so that faults can be injected.
 #[derive(Clone, Debug)]
 pub struct FaultHooks {
     /// The rules, which may change at any time.
@@ -44,7 +44,7 @@ impl Default for SharedFaultRules {
 }
 
 impl SharedFaultRules {
-    /// Creates a book without rules.
+    /// Creates an empty set of rules.
     pub fn new() -> Self {
         Self::default()
     }
@@ -76,14 +76,14 @@ impl SharedFaultRules {
     }
 
     /// Reads the current rules.
-    pub fn read<T>(&self, up: impl FnOnce(&FaultRules) -> T) -> T {
-        up(&self.0.rules.borrow())
+    pub fn read<T>(&self, reader: impl FnOnce(&FaultRules) -> T) -> T {
+        reader(&self.0.rules.borrow())
     }
 
     /// Waits until a condition is true for the rules.
-    pub async fn wait_until(&self, is_so: impl FnMut(&FaultRules) -> bool) {
-        // The sender lives as long as this book.
-        let _ = self.0.rules.subscribe().wait_for(is_so).await;
+    pub async fn wait_until(&self, condition: impl FnMut(&FaultRules) -> bool) {
+        // The sender lives as long as `self`.
+        let _ = self.0.rules.subscribe().wait_for(condition).await;
     }
 
     /// Resolves at the next change after this call, not after the first poll of the future.
@@ -99,13 +99,13 @@ impl SharedFaultRules {
 
     /// Sleeps for the duration that `pause` returns, or until the rules allow a shorter one.
     pub async fn pause(&self, pause: impl Fn(&FaultRules) -> Duration) {
-        let wanted = self.read(&pause);
-        if wanted.is_zero() {
+        let duration = self.read(&pause);
+        if duration.is_zero() {
             return;
         }
         tokio::select! {
-            () = tokio::time::sleep(wanted) => {}
-            () = self.wait_until(|rules| pause(rules) < wanted) => {}
+            () = tokio::time::sleep(duration) => {}
+            () = self.wait_until(|rules| pause(rules) < duration) => {}
         }
     }
 }

@@ -16,16 +16,16 @@ use super::rules::SharedFaultRules;
 use super::transit::{Transit, Wait};
 use crate::Random;
 
-/// As much as the socket buffers of a system. More data blocks the writer.
-const TRANSIT_BYTES: usize = 4 << 20;
+/// The limit for data in transit, about the size of a system's socket buffers. More data blocks the writer.
+const MAX_TRANSIT_BYTES: usize = 4 << 20;
 const READ_BYTES: usize = 16 << 10;
 const WRITE_BYTES: usize = 64 << 10;
 
 /// A connection with or without rules.
 #[derive(Debug)]
 pub struct FaultyStream<S: Send + 'static, C> {
-    /// `None` only while it is dropped.
-    wire: Option<S>,
+    /// `None` only while the stream is being dropped.
+    socket: Option<S>,
     link: Option<Box<Link<C>>>,
 }
 
@@ -53,14 +53,14 @@ struct Link<C> {
 
 impl<S: Send + 'static, C> FaultyStream<S, C> {
     /// A connection without rules.
-    pub(super) fn plain(wire: S) -> Self {
-        FaultyStream { wire: Some(wire), link: None }
+    pub(super) fn plain(socket: S) -> Self {
+        FaultyStream { socket: Some(socket), link: None }
     }
 
     /// A connection that this node has opened.
-    pub(super) fn between(wire: S, ends: Ends<C>) -> Self {
+    pub(super) fn between(socket: S, ends: Ends<C>) -> Self {
         FaultyStream {
-            wire: Some(wire),
+            socket: Some(socket),
             link: Some(Box::new(Link {
                 ends,
                 leaving: Transit::default(),
@@ -83,36 +83,36 @@ impl<C: Random> Link<C> {
     /// The rules for both directions, or an error if one of them resets the connection.
     fn rules(&self) -> io::Result<(LinkRule, LinkRule)> {
         let Ends { me, peer, .. } = self.ends;
-        let (there, back) = self.ends.faults.read(|rules| (rules.link(me, peer), rules.link(peer, me)));
-        if [there.passage, back.passage].contains(&Passage::Refused) {
+        let (outbound, inbound) = self.ends.faults.read(|rules| (rules.link(me, peer), rules.link(peer, me)));
+        if [outbound.passage, inbound.passage].contains(&Passage::Refused) {
             return Err(io::ErrorKind::ConnectionReset.into());
         }
-        Ok((there, back))
+        Ok((outbound, inbound))
     }
 
     /// Writes the data that has passed the link. Returns when the next data will have passed.
     fn deliver<S: AsyncWrite + Unpin>(
         &mut self,
-        wire: &mut S,
-        (there, back): (LinkRule, LinkRule),
+        socket: &mut S,
+        (outbound, inbound): (LinkRule, LinkRule),
         context: &mut Context<'_>,
     ) -> Option<Instant> {
-        match there.passage {
+        match outbound.passage {
             Passage::Open => {}
-            Passage::Swallowed if !self.leaving.is_empty() => self.leaving.swallow(),
+            Passage::Swallowed if !self.leaving.is_empty() => self.leaving.lose_all(),
             Passage::Swallowed | Passage::Held | Passage::Refused => return None,
         }
         while let Some((due, bytes)) = self.leaving.first() {
-            if due > Instant::now() && there != LinkRule::default() {
+            if due > Instant::now() && outbound != LinkRule::default() {
                 return Some(due);
             }
-            match Pin::new(&mut *wire).poll_write(context, bytes) {
+            match Pin::new(&mut *socket).poll_write(context, bytes) {
                 Poll::Pending => return None,
                 Poll::Ready(Ok(count)) => self.leaving.take(count),
                 Poll::Ready(Err(error)) => {
-                    self.leaving.swallow();
+                    self.leaving.lose_all();
                     // Otherwise the peer's reset does not get through either, and the data is lost silently.
-                    if back.passage.is_open() {
+                    if inbound.passage.is_open() {
                         self.broken = Some(error.kind());
                     }
                 }
@@ -122,42 +122,42 @@ impl<C: Random> Link<C> {
     }
 
     /// Reads the data that has reached this node, and queues it until it has passed the link.
-    fn take_arrivals<S: AsyncRead + Unpin>(&mut self, wire: &mut S, back: LinkRule, context: &mut Context<'_>) {
+    fn take_arrivals<S: AsyncRead + Unpin>(&mut self, socket: &mut S, inbound: LinkRule, context: &mut Context<'_>) {
         // Held data stays in the socket buffers, which blocks the sender in the end.
-        while back.passage != Passage::Held && self.end.is_none() && self.arriving.bytes() < TRANSIT_BYTES {
+        while inbound.passage != Passage::Held && self.end.is_none() && self.arriving.bytes() < MAX_TRANSIT_BYTES {
             let mut space = vec![0; READ_BYTES];
             let mut buffer = ReadBuf::new(&mut space);
-            match Pin::new(&mut *wire).poll_read(context, &mut buffer) {
+            match Pin::new(&mut *socket).poll_read(context, &mut buffer) {
                 Poll::Pending => return,
                 Poll::Ready(Err(error)) => self.end = Some(Err(error.kind())),
                 Poll::Ready(Ok(())) if buffer.filled().is_empty() => self.end = Some(Ok(())),
                 Poll::Ready(Ok(())) => {
                     let count = buffer.filled().len();
                     space.truncate(count);
-                    self.arriving.add(space, &back, &self.ends.random);
+                    self.arriving.add(space, &inbound, &self.ends.random);
                 }
             }
-            if back.passage == Passage::Swallowed {
-                self.arriving.swallow();
+            if inbound.passage == Passage::Swallowed {
+                self.arriving.lose_all();
             }
         }
     }
 
     fn poll_read<S: AsyncRead + AsyncWrite + Unpin>(
         &mut self,
-        wire: &mut S,
+        socket: &mut S,
         context: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
         self.reader.arm(&self.ends.faults);
         let rules = self.rules()?;
-        let (_, back) = rules;
-        let delivery = self.deliver(wire, rules, context);
-        self.take_arrivals(wire, back, context);
+        let (_, inbound) = rules;
+        let delivery = self.deliver(socket, rules, context);
+        self.take_arrivals(socket, inbound, context);
         let mut arrival = None;
-        if back.passage.is_open() && !self.arriving.is_dumb() {
+        if inbound.passage.is_open() && !self.arriving.has_lost_data() {
             match (self.arriving.first(), self.end) {
-                (Some((due, _)), _) if due > Instant::now() && back != LinkRule::default() => {
+                (Some((due, _)), _) if due > Instant::now() && inbound != LinkRule::default() => {
                     arrival = Some(due);
                 }
                 (Some((_, bytes)), _) => {
@@ -177,48 +177,48 @@ impl<C: Random> Link<C> {
 
     fn poll_write<S: AsyncWrite + Unpin>(
         &mut self,
-        wire: &mut S,
+        socket: &mut S,
         context: &mut Context<'_>,
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
         self.writer.arm(&self.ends.faults);
         let rules = self.rules()?;
-        let (there, _) = rules;
-        let delivery = self.deliver(wire, rules, context);
+        let (outbound, _) = rules;
+        let delivery = self.deliver(socket, rules, context);
         if let Some(kind) = self.broken {
             return Poll::Ready(Err(kind.into()));
         }
-        if self.leaving.bytes() >= TRANSIT_BYTES {
+        if self.leaving.bytes() >= MAX_TRANSIT_BYTES {
             self.writer.register(delivery, context);
             return Poll::Pending;
         }
         let count = bytes.len().min(WRITE_BYTES);
-        self.leaving.add(bytes[..count].to_vec(), &there, &self.ends.random);
-        if there.passage == Passage::Swallowed {
-            self.leaving.swallow();
+        self.leaving.add(bytes[..count].to_vec(), &outbound, &self.ends.random);
+        if outbound.passage == Passage::Swallowed {
+            self.leaving.lose_all();
         }
-        let delivery = self.deliver(wire, rules, context);
+        let delivery = self.deliver(socket, rules, context);
         self.writer.register(delivery, context);
         Poll::Ready(Ok(count))
     }
 
     fn poll_shutdown<S: AsyncWrite + Unpin>(
         &mut self,
-        wire: &mut S,
+        socket: &mut S,
         context: &mut Context<'_>,
     ) -> Poll<io::Result<()>> {
         self.writer.arm(&self.ends.faults);
         let rules = self.rules()?;
-        let delivery = self.deliver(wire, rules, context);
+        let delivery = self.deliver(socket, rules, context);
         if self.leaving.is_empty() && rules.0.passage.is_open() {
-            return Pin::new(wire).poll_shutdown(context);
+            return Pin::new(socket).poll_shutdown(context);
         }
         self.writer.register(delivery, context);
         Poll::Pending
     }
 }
 
-fn gone() -> io::Error {
+fn not_connected() -> io::Error {
     io::ErrorKind::NotConnected.into()
 }
 
@@ -229,10 +229,10 @@ where
 {
     fn poll_read(self: Pin<&mut Self>, context: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
         let this = self.get_mut();
-        let wire = this.wire.as_mut().ok_or_else(gone)?;
+        let socket = this.socket.as_mut().ok_or_else(not_connected)?;
         match &mut this.link {
-            Some(link) if !link.is_calm() => link.poll_read(wire, context, buffer),
-            _ => Pin::new(wire).poll_read(context, buffer),
+            Some(link) if !link.is_calm() => link.poll_read(socket, context, buffer),
+            _ => Pin::new(socket).poll_read(context, buffer),
         }
     }
 }
@@ -244,25 +244,25 @@ where
 {
     fn poll_write(self: Pin<&mut Self>, context: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
         let this = self.get_mut();
-        let wire = this.wire.as_mut().ok_or_else(gone)?;
+        let socket = this.socket.as_mut().ok_or_else(not_connected)?;
         match &mut this.link {
-            Some(link) if !link.is_calm() => link.poll_write(wire, context, bytes),
-            _ => Pin::new(wire).poll_write(context, bytes),
+            Some(link) if !link.is_calm() => link.poll_write(socket, context, bytes),
+            _ => Pin::new(socket).poll_write(context, bytes),
         }
     }
 
     fn poll_flush(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
         // Data in transit counts as flushed, like data in a socket buffer.
-        let wire = self.get_mut().wire.as_mut().ok_or_else(gone)?;
-        Pin::new(wire).poll_flush(context)
+        let socket = self.get_mut().socket.as_mut().ok_or_else(not_connected)?;
+        Pin::new(socket).poll_flush(context)
     }
 
     fn poll_shutdown(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
         let this = self.get_mut();
-        let wire = this.wire.as_mut().ok_or_else(gone)?;
+        let socket = this.socket.as_mut().ok_or_else(not_connected)?;
         match &mut this.link {
-            Some(link) if !link.is_calm() => link.poll_shutdown(wire, context),
-            _ => Pin::new(wire).poll_shutdown(context),
+            Some(link) if !link.is_calm() => link.poll_shutdown(socket, context),
+            _ => Pin::new(socket).poll_shutdown(context),
         }
     }
 
@@ -272,10 +272,10 @@ where
         buffers: &[io::IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
         let this = self.get_mut();
-        if let Some(wire) = &mut this.wire
+        if let Some(socket) = &mut this.socket
             && this.link.as_ref().is_none_or(|link| link.is_calm())
         {
-            return Pin::new(wire).poll_write_vectored(context, buffers);
+            return Pin::new(socket).poll_write_vectored(context, buffers);
         }
         let first = buffers.iter().find(|buffer| !buffer.is_empty());
         let bytes = first.map_or(&[][..], |buffer| buffer);
@@ -283,14 +283,14 @@ where
     }
 
     fn is_write_vectored(&self) -> bool {
-        self.wire.as_ref().is_some_and(AsyncWrite::is_write_vectored)
+        self.socket.as_ref().is_some_and(AsyncWrite::is_write_vectored)
     }
 }
 
 impl<S: Send + 'static, C> Drop for FaultyStream<S, C> {
     /// If the link is blocked, the peer does not notice the end of the connection.
     fn drop(&mut self) {
-        let (Some(wire), Some(link)) = (self.wire.take(), self.link.take()) else {
+        let (Some(socket), Some(link)) = (self.socket.take(), self.link.take()) else {
             return;
         };
         let Ends { faults, me, peer, .. } = link.ends;
@@ -301,7 +301,7 @@ impl<S: Send + 'static, C> Drop for FaultyStream<S, C> {
         if let Ok(runtime) = tokio::runtime::Handle::try_current() {
             runtime.spawn(async move {
                 faults.wait_until(|rules| !blocks(rules.link(me, peer).passage)).await;
-                drop(wire);
+                drop(socket);
             });
         }
     }

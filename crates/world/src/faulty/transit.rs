@@ -19,7 +19,7 @@ pub(super) struct Transit {
     bytes: usize,
     last_due: Option<Instant>,
     /// Some data was lost, so nothing after it can be delivered.
-    is_dumb: bool,
+    has_lost_data: bool,
 }
 
 #[derive(Debug)]
@@ -32,15 +32,15 @@ struct Packet {
 impl Transit {
     /// Whether no data is in transit and none was lost.
     pub(super) fn is_untouched(&self) -> bool {
-        self.packets.is_empty() && !self.is_dumb
+        self.packets.is_empty() && !self.has_lost_data
     }
 
     pub(super) fn is_empty(&self) -> bool {
         self.packets.is_empty()
     }
 
-    pub(super) fn is_dumb(&self) -> bool {
-        self.is_dumb
+    pub(super) fn has_lost_data(&self) -> bool {
+        self.has_lost_data
     }
 
     pub(super) fn bytes(&self) -> usize {
@@ -49,7 +49,7 @@ impl Transit {
 
     /// Adds data.
     pub(super) fn add(&mut self, bytes: Vec<u8>, rule: &LinkRule, random: &impl Random) {
-        if self.is_dumb {
+        if self.has_lost_data {
             return;
         }
         let now = Instant::now();
@@ -65,10 +65,10 @@ impl Transit {
     }
 
     /// Loses all data in transit, and everything after it.
-    pub(super) fn swallow(&mut self) {
+    pub(super) fn lose_all(&mut self) {
         self.packets.clear();
         self.bytes = 0;
-        self.is_dumb = true;
+        self.has_lost_data = true;
     }
 
     /// The first data that arrives, and when.

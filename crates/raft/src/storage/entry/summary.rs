@@ -265,8 +265,8 @@ mod tests {
 
     #[test]
     fn batches_are_summarized_by_commands_and_message_ids() {
-        let purge = Command::GetQueueUrl { queue: queue() };
-        let seen = EntrySummary::of(&entry_of(vec![send(2), purge, send(1)]));
+        let get_url = Command::GetQueueUrl { queue: queue() };
+        let seen = EntrySummary::of(&entry_of(vec![send(2), get_url, send(1)]));
         assert_eq!((seen.index, seen.term), (9, 3));
         let EntryKind::Batch { commands, message_ids, stamp_millis } = seen.kind else {
             panic!("a batch, not {:?}", seen.kind);

@@ -41,7 +41,7 @@ async fn dial(from: &LinkSecurity, to: &LinkSecurity) -> Result<VerifiedIdentity
             stream.read_exact(&mut answer).await?;
             io::Result::Ok(answer)
         };
-        let server_config = async {
+        let accepting = async {
             let (mut stream, proven) = to.accept(there).await?;
             let mut question = [0; 8];
             stream.read_exact(&mut question).await?;
@@ -50,7 +50,7 @@ async fn dial(from: &LinkSecurity, to: &LinkSecurity) -> Result<VerifiedIdentity
             stream.flush().await?;
             io::Result::Ok(proven)
         };
-        match tokio::join!(dialling, server_config) {
+        match tokio::join!(dialling, accepting) {
             (Ok(answer), Ok(proven)) => {
                 assert_eq!(&answer, b"answer");
                 return Ok(proven);
