@@ -64,30 +64,30 @@ impl From<&Member> for PeerInfo {
 }
 
 impl NodeConfig {
-    /// The addresses for the links in the messages of topics. They lead to the public URL if there is one, else to the
-    /// address at which the subscriber has `called` the service, and else to this node.
-    pub(crate) fn links(&self, called: Option<String>) -> Links {
+    /// The addresses for the links in the messages of topics. The links use the first of these that exists: the public
+    /// URL, the `subscriber_endpoint` at which the subscriber has called the service, and this node's address.
+    pub(crate) fn links(&self, subscriber_endpoint: Option<String>) -> Links {
         let scheme = match self.plain_http {
             PlainHttp::FromAnywhere => "http",
             PlainHttp::FromHere => "https",
         };
-        let own = || Some(format!("{scheme}://{}", self.own()?.api));
+        let own_endpoint = || Some(format!("{scheme}://{}", self.own()?.api));
         Links {
-            endpoint: self.public_url.clone().or(called).or_else(own).unwrap_or_default(),
+            endpoint: self.public_url.clone().or(subscriber_endpoint).or_else(own_endpoint).unwrap_or_default(),
             certificate_host: self.sns_certificate_host.clone(),
         }
     }
 
     /// The settings by which this node admits requests.
     pub(crate) fn door(&self) -> Door {
-        let own = self.own().and_then(|it| match &it.api.host {
+        let own_host = self.own().and_then(|it| match &it.api.host {
             Host::Name(name) => Some(name.clone()),
             Host::Ip(_) => None,
         });
-        let public = self.public_url.as_ref().and_then(|url| Some(url.parse::<Uri>().ok()?.host()?.to_owned()));
+        let public_host = self.public_url.as_ref().and_then(|url| Some(url.parse::<Uri>().ok()?.host()?.to_owned()));
         let origins = OriginCheck {
             host_names: self.host_names.clone(),
-            announced_names: own.into_iter().chain(public).collect(),
+            announced_names: own_host.into_iter().chain(public_host).collect(),
             is_loopback_only: self.api.ip().is_loopback(),
             admin_from: self.admin_from.clone(),
         };
@@ -99,8 +99,8 @@ impl NodeConfig {
         self.faults.as_ref()?.chaos().filter(|it| it.is_awake())
     }
 
-    /// Recommended size of a log file. One is preallocated in a few milliseconds, and filled in a few hundred under full
-    /// load.
+    /// Recommended size of a log file. A file of this size is preallocated in a few milliseconds, and filled in a few
+    /// hundred milliseconds under full load.
     pub const SEGMENT_BYTES: u64 = 16 << 20;
     /// Recommended pause between scrubs: all stored data is read at least once a day.
     pub const SCRUB_PAUSE: Duration = Duration::from_hours(12);
@@ -130,8 +130,8 @@ impl NodeConfig {
     }
 }
 
-/// Which listening addresses the operator has left to the node. There, a member that is known by name also listens on IPv6 once
-/// its name has such an address.
+/// The listening addresses that the node has chosen itself, because the operator gave none. For such an address, a
+/// member that is known by a host name also listens on IPv6 once that name has an IPv6 address.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct ChosenAddresses {
     /// The address for clients.
@@ -194,7 +194,7 @@ pub enum IfUnrecorded {
     Serve,
     /// The node accepts unsigned requests, but none that a router passes on for another machine.
     ServeThisMachine,
-    /// The node makes a new cluster require signatures, and stops in any other.
+    /// The node makes a new cluster require signatures. In an existing cluster, the node stops.
     RecordOrStop,
     /// The node stops.
     Stop,
@@ -345,7 +345,7 @@ pub struct NodeConfig {
     pub clock_command: ClockCommand,
     /// The queue file and init scripts that a server for tests or development processes before it is ready.
     pub setup: Setup,
-    /// Where a local cluster passes requests for other services of AWS.
+    /// The emulator to which a local cluster forwards requests for other AWS services.
     pub other_services: Option<OtherServices>,
     /// Injected faults; `None` if fault injection is disabled.
     pub faults: Option<ActiveFaults>,

@@ -35,8 +35,8 @@ impl Stored {
         let log = OfflineLog::read_with(world, log_options(data, progress.clone())).await?;
         let snapshots = snapshots_folder(data);
         let mut queue_groups = BTreeMap::new();
-        for (id, its_log) in &log.recovered.groups {
-            if *id != GroupId::CLUSTER && is_replica(its_log) {
+        for (id, group_log) in &log.recovered.groups {
+            if *id != GroupId::CLUSTER && is_replica(group_log) {
                 let stored = StoredGroup::read(world, &log, *id, &snapshots, progress).await;
                 queue_groups.insert(id.0, stored);
             }
@@ -52,7 +52,7 @@ impl Stored {
         })
     }
 
-    /// All replicas, that of the cluster's own group first.
+    /// All replicas, beginning with the replica of the cluster's own group.
     pub fn groups(&self) -> impl Iterator<Item = &StoredGroup> {
         std::iter::once(&self.group).chain(self.queue_groups.values())
     }

@@ -50,7 +50,7 @@ pub(crate) struct Endpoints {
     pub(crate) router_leases: Arc<RouterLeases>,
 }
 
-/// Where a request comes from, and what a regional router has said about it.
+/// The source of a request, and the lease and identity that a regional router has sent with it.
 pub(crate) struct Origin {
     caller: SocketAddr,
     is_routed: bool,
@@ -107,8 +107,8 @@ impl Endpoints {
         mut request: Request<RequestBody>,
     ) -> impl Future<Output = ApiResponse> {
         async move {
-            // Only a direct client's send may outlast its connection. A router closes one only if it has given up the
-            // request.
+            // Only a send from a direct client may continue after its connection has closed. A router closes a
+            // connection only if it has abandoned the request.
             let may_be_send = !origin.is_routed && !is_own_path(request.uri().path());
             CloseGuard::keep_if(&mut origin.guard, may_be_send).await;
             let identity = origin.identity.as_ref();
@@ -143,9 +143,9 @@ impl Endpoints {
         }
     }
 
-    /// Applies the special routes of servers for tests. Returns the other emulator if the headers show that the request is
-    /// for it. Otherwise rewrites a probe of `/` to `/health`, and the health check of another emulator to that of
-    /// LocalStack, unless the forwarding should pass it on.
+    /// Applies the special routes of servers for tests. If the headers show that the request is for another AWS
+    /// service, returns the emulator that serves it. Otherwise rewrites a probe of `/` to `/health`, and rewrites the
+    /// health check of another emulator to LocalStack's health check, unless that request should be forwarded.
     fn reroute_for_tests<B>(&self, request: &mut Request<B>) -> Option<Forwarding<'_>> {
         let emulator = self.node.emulator().filter(|it| forwarding::is_for_other_service(it.to, request));
         if emulator.is_none() && self.node.config.setup.is_for_tests {
@@ -167,10 +167,10 @@ fn forbidden(why: &dyn Error) -> ApiResponse {
 
 /// Whether a browser opened the address that `zonemq up` prints, where SQS has nothing to show.
 fn is_browser_at_root<B>(request: &Request<B>) -> bool {
-    let wants = || request.headers().get(ACCEPT);
+    let accept = || request.headers().get(ACCEPT);
     request.method() == Method::GET
         && request.uri() == "/"
-        && wants().is_some_and(|wants| wants.as_bytes().starts_with(b"text/html"))
+        && accept().is_some_and(|accept| accept.as_bytes().starts_with(b"text/html"))
 }
 
 /// Whether a request only asks if the server is up, as `curl --fail` of its address does in loops that wait for it.

@@ -1,5 +1,5 @@
-//! Empty files in the data folder that tell a node what has happened to that folder. They are not in the log, so that an
-//! operator can see them, and delete one on purpose.
+//! Marker files: empty files in the data folder that record an event in the history of that folder, such as the removal
+//! of its node. They are not in the log, so that an operator can see and delete them.
 
 use std::io;
 use std::path::{Path, PathBuf};

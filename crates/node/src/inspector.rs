@@ -80,8 +80,8 @@ impl Inspector {
         parts.await.into_iter().flatten().flatten().next()
     }
 
-    /// A member's `/admin/overview`, with the last `entries` entries of its log. A member that hears another node as its
-    /// leader leaves out the queues, whatever `without_queues` says.
+    /// A member's `/admin/overview`, with the last `entries` entries of its log. A member that follows another node as
+    /// its leader always leaves out the queues, even if `without_queues` is false.
     pub async fn overview(&self, member: &Member, entries: u64, without_queues: bool) -> Answer {
         query_node(&self.0, member, &Inspection::Overview { entries, without_queues }).await
     }

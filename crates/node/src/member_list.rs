@@ -58,7 +58,7 @@ impl MemberList {
     }
 
     /// Returns a stored member with the addresses to use: the configured ones if the stored ones are distrusted or unknown.
-    fn located(&self, stored: Member) -> Member {
+    fn with_usable_addresses(&self, stored: Member) -> Member {
         if !self.is_distrusted() && stored.peer != UNKNOWN.into() {
             return stored;
         }
@@ -85,31 +85,32 @@ impl MemberList {
 
     /// Resolves when the current members differ from `members`.
     pub(crate) async fn changed_from(&self, members: &[Member]) {
-        let mut now = self.members.subscribe();
+        let mut current = self.members.subscribe();
         // The wait cannot fail, because `self` owns the sender.
-        let _ = now.wait_for(|now| **now != *members).await;
+        let _ = current.wait_for(|current| **current != *members).await;
     }
 
     pub(crate) fn ids(&self) -> Vec<u64> {
         self.current().iter().map(|member| member.id).collect()
     }
 
-    /// The ids of all nodes that apply the log: the desired members, and all others in Raft's current membership `served`.
-    pub(crate) fn replicas(&self, served: &GroupMembers) -> BTreeSet<u64> {
-        let mut all = served.all();
+    /// The ids of all nodes that apply the log: the desired members, and all others in Raft's current membership
+    /// `raft_members`.
+    pub(crate) fn replicas(&self, raft_members: &GroupMembers) -> BTreeSet<u64> {
+        let mut all = raft_members.all();
         all.extend(self.ids());
         all
     }
 
     /// Updates the members and the links to them from the replicated state.
     pub(crate) fn update(&self, state: &Members, dispatcher: &Dispatcher) {
-        let served = dispatcher.groups.cluster().members();
-        if let Err(error) = self.try_update(state, &served, &dispatcher.peers) {
+        let raft_members = dispatcher.groups.cluster().members();
+        if let Err(error) = self.try_update(state, &raft_members, &dispatcher.peers) {
             tracing::error!(%error, "the links to the members cannot be set up");
         }
     }
 
-    fn try_update(&self, state: &Members, served: &GroupMembers, peers: &Peers) -> Result<(), LinkKeyError> {
+    fn try_update(&self, state: &Members, raft_members: &GroupMembers, peers: &Peers) -> Result<(), LinkKeyError> {
         if !state.are_known() {
             return Ok(());
         }
@@ -119,7 +120,7 @@ impl MemberList {
         let members = state.nodes().iter();
         let members: Arc<[Member]> = members
             .filter_map(|(id, member)| member_at(*id, &member.addresses))
-            .map(|stored| self.located(stored))
+            .map(|stored| self.with_usable_addresses(stored))
             .collect();
         for member in members.iter() {
             let mut addresses = vec![member.peer.clone()];
@@ -132,13 +133,13 @@ impl MemberList {
             peers.know(member.id, addresses)?;
         }
         // Keep the link to a removed node until it has left Raft's membership, so that it can finish its requests.
-        let served = served.all();
-        for gone in state.removed().filter(|gone| !served.contains(gone)) {
-            peers.forget(gone)?;
+        let raft_members = raft_members.all();
+        for removed in state.removed().filter(|removed| !raft_members.contains(removed)) {
+            peers.forget(removed)?;
         }
         let mut leaving = self.including_leaving();
         let stays = |id: u64| members.iter().any(|member| member.id == id);
-        leaving.retain(|member| served.contains(&member.id) && !stays(member.id));
+        leaving.retain(|member| raft_members.contains(&member.id) && !stays(member.id));
         self.leaving.send_replace(leaving);
         self.members.send_if_modified(|known| {
             let has_changed = *known != members;

@@ -24,10 +24,10 @@ const LINE_RATE: Rate = Rate { burst: 10, refill: Duration::from_mins(1) };
 /// The rate limit of the searches for a similar name, which decide whether a failed `GetQueueUrl` is a mistake.
 const LOOKUP_RATE: Rate = Rate { burst: 100, refill: Duration::from_secs(2) };
 /// How long until a failed lookup is examined again. A queue with a similar name may have been created meanwhile.
-const LOOKUPS_REPEAT: Duration = Duration::from_secs(10);
+const LOOKUP_REPEAT_INTERVAL: Duration = Duration::from_secs(10);
 /// How long until the same kind of dropped message is logged again, if hints are off. Such a server runs for months, so a
 /// single line would be overlooked.
-const DROPS_REPEAT: Duration = Duration::from_mins(10);
+const DROP_REPEAT_INTERVAL: Duration = Duration::from_mins(10);
 /// The maximum number of mistakes that one limiter remembers, and also of those that wait to be logged.
 const MAX_MISTAKES: usize = 1_000;
 /// Names are cut off after this many characters. No valid name is longer.
@@ -159,9 +159,9 @@ struct State {
 impl Mistakes {
     pub(crate) fn new(gives_hints: bool) -> Mistakes {
         let state = State {
-            drops: Limiter::new(LINE_RATE, if gives_hints { Duration::MAX } else { DROPS_REPEAT }),
+            drops: Limiter::new(LINE_RATE, if gives_hints { Duration::MAX } else { DROP_REPEAT_INTERVAL }),
             requests: Limiter::new(LINE_RATE, Duration::MAX),
-            lookups: Limiter::new(LOOKUP_RATE, LOOKUPS_REPEAT),
+            lookups: Limiter::new(LOOKUP_RATE, LOOKUP_REPEAT_INTERVAL),
             has_reported_limit: false,
             waiting: VecDeque::new(),
         };
@@ -210,8 +210,8 @@ impl Mistakes {
                 state.requests.admit(&mistake)
             }
             Mistake::Lookup(named) => {
-                let may_get_line = state.requests.check(&Mistake::Missing(named.clone())) == Admission::New;
-                if !may_get_line || state.lookups.admit(&mistake) != Admission::New {
+                let may_be_logged = state.requests.check(&Mistake::Missing(named.clone())) == Admission::New;
+                if !may_be_logged || state.lookups.admit(&mistake) != Admission::New {
                     return;
                 }
                 Admission::New
@@ -273,7 +273,7 @@ mod tests {
         for expected in [1, 0, 1] {
             mistakes.note(Mistake::NotReturned(Arc::new(queue_key("q"))));
             assert_eq!(lines(&mistakes, "SendMessage", [0]), expected);
-            advance(DROPS_REPEAT / 2).await;
+            advance(DROP_REPEAT_INTERVAL / 2).await;
         }
     }
 

@@ -24,7 +24,8 @@ use crate::status::replicas::contents_in;
 /// The maximum number of queries about groups that run concurrently. Further ones get no answer.
 const MAX_GROUP_QUERIES: usize = 32;
 
-/// Serves queries until `queries` closes. Queries about groups run concurrently, and all others one after the other.
+/// Serves queries until `queries` closes. Queries about groups run concurrently, and all other queries run one after
+/// the other.
 pub(crate) async fn serve(node: Arc<Contexts>, mut queries: mpsc::Receiver<ForwardedRequest>) {
     let mut running = JoinSet::new();
     while let Some(ForwardedRequest { group, request, reply, .. }) = queries.recv().await {
@@ -34,7 +35,7 @@ pub(crate) async fn serve(node: Arc<Contexts>, mut queries: mpsc::Receiver<Forwa
         // An unknown query gets no answer. Dropping `reply` ends the exchange, which the peer sees as an error.
         let answering = async move {
             let answer = match kind {
-                Some(Query::Groups) => of_groups(&node, &request).await,
+                Some(Query::Groups) => answer_group_query(&node, &request).await,
                 Some(Query::Times) => json(&node.slow_zones.own_times()),
                 None => node_queries::answer_to_peer(&node.inspection, &request).await,
             };
@@ -50,7 +51,7 @@ pub(crate) async fn serve(node: Arc<Contexts>, mut queries: mpsc::Receiver<Forwa
     }
 }
 
-async fn of_groups(node: &Contexts, request: &[u8]) -> Option<String> {
+async fn answer_group_query(node: &Contexts, request: &[u8]) -> Option<String> {
     let (groups, query): (Vec<u32>, GroupQuery) = serde_json::from_slice(request).ok()?;
     let inspection = &node.inspection;
     let dispatcher = &node.inspection.dispatcher;
@@ -58,42 +59,46 @@ async fn of_groups(node: &Contexts, request: &[u8]) -> Option<String> {
         return json(&GroupQuery::relay(dispatcher, *groups.first()?, query).await?);
     }
     let replica = |group| dispatcher.groups.get(GroupId(group))?.local_service();
-    let all: Replicas = groups.into_iter().map(replica).collect::<Option<_>>()?;
-    let one = all.first()?.clone();
+    let replicas: Replicas = groups.into_iter().map(replica).collect::<Option<_>>()?;
+    let first_replica = replicas.first()?.clone();
     match query {
-        GroupQuery::Overview => json(&overview::queues_in(&all)),
-        GroupQuery::Queues(query) => json(&queue_list::part_in(inspection, all, &query).await),
-        GroupQuery::QueuesNamed(name) => json(&queue_key::named_in(&all, &name)),
-        GroupQuery::Peek(queue, query) => json(&peek::peek_in(inspection, one, &queue, &query).await),
+        GroupQuery::Overview => json(&overview::queues_in(&replicas)),
+        GroupQuery::Queues(query) => json(&queue_list::part_in(inspection, replicas, &query).await),
+        GroupQuery::QueuesNamed(name) => json(&queue_key::named_in(&replicas, &name)),
+        GroupQuery::Peek(queue, query) => json(&peek::peek_in(inspection, first_replica, &queue, &query).await),
         GroupQuery::InChannels(queue, limit) => {
-            json(&channel_messages::waiting_in(inspection, all, &queue, limit).await)
+            json(&channel_messages::waiting_in(inspection, replicas, &queue, limit).await)
         }
-        GroupQuery::MessageKeys(queue, ids) => json(&chosen_messages::keys_in(&node.admin, one, queue, ids).await),
-        GroupQuery::Message(id) => json(&message_trace::message_in(inspection, all, id).await),
-        GroupQuery::Body(id) => json(&message_trace::body_in(inspection, all, id).await),
-        GroupQuery::Topics => json(&topics::topics_in(&all)),
+        GroupQuery::MessageKeys(queue, ids) => {
+            json(&chosen_messages::keys_in(&node.admin, first_replica, queue, ids).await)
+        }
+        GroupQuery::Message(id) => json(&message_trace::message_in(inspection, replicas, id).await),
+        GroupQuery::Body(id) => json(&message_trace::body_in(inspection, replicas, id).await),
+        GroupQuery::Topics => json(&topics::topics_in(&replicas)),
         GroupQuery::Recipients(message) => {
-            json(&topics::recipients_in(one, &serde_json::from_value(message).ok()?).await)
+            json(&topics::recipients_in(first_replica, &serde_json::from_value(message).ok()?).await)
         }
         GroupQuery::Omissions(message) => {
-            json(&topics::omissions_in(one, &serde_json::from_value(message).ok()?).await)
+            json(&topics::omissions_in(first_replica, &serde_json::from_value(message).ok()?).await)
         }
-        GroupQuery::Contents => json(&contents_in(&all, &inspection.config)),
+        GroupQuery::Contents => json(&contents_in(&replicas, &inspection.config)),
         GroupQuery::Report(queue) => json(&QueueReport::detailed(inspection, &queue).await),
-        GroupQuery::PartitionReport(queue) => json(&QueueReport::detailed_in(inspection, &one, &queue).await),
+        GroupQuery::PartitionReport(queue) => json(&QueueReport::detailed_in(inspection, &first_replica, &queue).await),
         GroupQuery::QueuesOfHomes(homes, query) => {
-            json(&queue_list::part_for_homes(inspection, one, &homes, &query).await)
+            json(&queue_list::part_for_homes(inspection, first_replica, &homes, &query).await)
         }
-        GroupQuery::Catalog => json(&endpoints::catalog_in(&all)),
-        GroupQuery::Correlation(id) => json(&correlation::trace_in(&node.catalog, all, id).await),
-        GroupQuery::Policy(question) => json(&access_keys::explain_in(&one, serde_json::from_value(question).ok()?)),
-        GroupQuery::Preview(queue, query) => json(&preview::preview_in(dispatcher, one, &queue, query).await),
-        GroupQuery::Partitions => json(&readings::read_in(&all)),
-        GroupQuery::SpreadQueues => json(&repair::known_in(dispatcher, one).await),
-        GroupQuery::Settings(queue) => json(&one.group.read(|state| state.settings_of(&queue))),
-        GroupQuery::Names => json(&names_in(dispatcher, all).await),
-        GroupQuery::DeadLetterSources => json(&dead_letter_sources::links_in(&all)),
-        GroupQuery::DeadLetterTopics => json(&dead_letter_sources::topics_in(&all)),
+        GroupQuery::Catalog => json(&endpoints::catalog_in(&replicas)),
+        GroupQuery::Correlation(id) => json(&correlation::trace_in(&node.catalog, replicas, id).await),
+        GroupQuery::Policy(question) => {
+            json(&access_keys::explain_in(&first_replica, serde_json::from_value(question).ok()?))
+        }
+        GroupQuery::Preview(queue, query) => json(&preview::preview_in(dispatcher, first_replica, &queue, query).await),
+        GroupQuery::Partitions => json(&readings::read_in(&replicas)),
+        GroupQuery::SpreadQueues => json(&repair::known_in(dispatcher, first_replica).await),
+        GroupQuery::Settings(queue) => json(&first_replica.group.read(|state| state.settings_of(&queue))),
+        GroupQuery::Names => json(&names_in(dispatcher, replicas).await),
+        GroupQuery::DeadLetterSources => json(&dead_letter_sources::links_in(&replicas)),
+        GroupQuery::DeadLetterTopics => json(&dead_letter_sources::topics_in(&replicas)),
         // A relayed query was answered above, since it needs no local replica.
         GroupQuery::Relayed(_) => None,
     }

@@ -22,7 +22,7 @@ use crate::statistics::queue_samples::{STEP_MILLIS, Standing};
 const QUEUES_PER_READ: usize = 250;
 /// How long a due record waits for an election to end, so that a failover leaves no gap in the history.
 const LEADER_TIMEOUT: Duration = Duration::from_secs(4);
-const LEADER_CHECK: Duration = Duration::from_millis(100);
+const LEADER_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The current state of one queue. `None` if it does not exist.
 pub(crate) fn read_queue(leader: &LeaderService, queue: &QueueKey) -> Option<QueueReading> {
@@ -103,8 +103,8 @@ pub(crate) async fn keep_history(leader: Arc<LeaderService>, has_led: Arc<Notify
             let term = leader.group.leadership().borrow().term;
             leader.queue_history.note_due(at, term);
             let elected = async {
-                while !leader.knows_its_queues() {
-                    sleep(LEADER_CHECK).await;
+                while !leader.has_current_counts() {
+                    sleep(LEADER_CHECK_INTERVAL).await;
                 }
             };
             let _ = timeout(LEADER_TIMEOUT, elected).await;
@@ -161,13 +161,13 @@ impl LeaderService {
     }
 
     fn note_term(&self) {
-        let now = *self.group.leadership().borrow();
-        let leads = now.leader == Some(self.group.me());
-        self.queue_history.note_term(now.term, leads, self.group.time().now());
+        let leadership = *self.group.leadership().borrow();
+        let leads = leadership.leader == Some(self.group.me());
+        self.queue_history.note_term(leadership.term, leads, self.group.time().now());
     }
 
     /// Whether the counts of this replica are current.
-    fn knows_its_queues(&self) -> bool {
+    fn has_current_counts(&self) -> bool {
         let status = self.group.status();
         status.has_working_leader()
             && status.knows_committed
@@ -177,7 +177,7 @@ impl LeaderService {
     /// Records all queues for the time `at`. Returns whether this node has led since the previous record.
     fn record_queues(&self, at: Millis, is_last: bool) -> bool {
         let standing = Standing {
-            has_leader: self.knows_its_queues(),
+            has_leader: self.has_current_counts(),
             applied: self.group.applied_index(),
             lacks_partitions: self.partition_readings.uncounted_groups() > 0,
             is_last,

@@ -33,13 +33,13 @@ use zonemq_world::{AnyStream, Random, World};
 use crate::api::handler::ApiResponse;
 use crate::endpoints::{Endpoints, Origin};
 
-/// A part of a large body waits while this many bytes are unwritten, so that small responses pass it.
-const PARTS_AHEAD_BYTES: usize = 128 << 10;
-/// How long a stopping node leaves it to the router to close the link. If the node closed the link itself, its last
-/// frames could be lost.
+/// The next part of a large body waits while this many bytes are unwritten, so that small responses can overtake it.
+const MAX_UNWRITTEN_BYTES_FOR_PARTS: usize = 128 << 10;
+/// How long a stopping node waits for the router to close the link. If the node closed the link itself, its last frames
+/// could be lost.
 const LINGER: Duration = Duration::from_millis(200);
 /// The limit for a response of another emulator, which gets the operations that SQS and SNS do not know.
-const MAX_FOREIGN_BYTES: usize = 8 << 20;
+const MAX_EMULATOR_RESPONSE_BYTES: usize = 8 << 20;
 
 /// Serves the links until the HTTP server has stopped, and they have ended.
 pub(crate) async fn serve(
@@ -90,10 +90,10 @@ async fn serve_one(
     ended
 }
 
-/// The router asks for more of a large body.
+/// A request of the router for up to `window` more bytes of a large body.
 struct Pull {
     window: usize,
-    /// Where the next pull arrives.
+    /// Receives the next pull.
     next: oneshot::Receiver<Pull>,
 }
 
@@ -132,10 +132,10 @@ impl Link {
             Kind::Pull => {
                 if let Some(signal) = self.open.lock().get_mut(&frame.call) {
                     let window = frame::read_window(frame.content);
-                    let (to, next) = oneshot::channel();
+                    let (pull_sender, next) = oneshot::channel();
                     // An error means that the call has just stopped sending its body. The call reports that to the
                     // router itself.
-                    let _ = std::mem::replace(signal, to).send(Pull { window, next });
+                    let _ = std::mem::replace(signal, pull_sender).send(Pull { window, next });
                 }
             }
             Kind::Ping => {
@@ -159,8 +159,8 @@ impl Link {
         let request = request.map(RequestBody::Whole);
         // Boxed, because tokio copies a future several times when it spawns it.
         let mut answering = Box::pin(self.endpoints.clone().answer_from(origin, request));
-        let (to, mut signal) = oneshot::channel();
-        self.open.lock().insert(call, to);
+        let (pull_sender, mut signal) = oneshot::channel();
+        self.open.lock().insert(call, pull_sender);
         let link = self.clone();
         let running = self.running.subscribe();
         tokio::spawn(async move {
@@ -180,12 +180,12 @@ impl Link {
         Some(())
     }
 
-    /// Sends the response of a call. Returns `None` if it is given up.
+    /// Sends the response of a call. Returns `None` if the response is abandoned.
     async fn respond(&self, call: u64, response: ApiResponse, pulled: oneshot::Receiver<Pull>) -> Option<()> {
         let (head, body) = response.into_parts();
         let body = match body {
             Either::Left(whole) => whole.into_inner().unwrap_or_default(),
-            Either::Right(stream) => Box::pin(to_bytes(stream, MAX_FOREIGN_BYTES)).await.ok()?,
+            Either::Right(stream) => Box::pin(to_bytes(stream, MAX_EMULATOR_RESPONSE_BYTES)).await.ok()?,
         };
         let mut response = Response::from_parts(head, body);
         if response.status() == StatusCode::SERVICE_UNAVAILABLE && *self.stopping.borrow() {
@@ -214,7 +214,7 @@ impl Link {
             };
             let (window, later) = rest.split_at(pull.window.min(rest.len()));
             for part in window.chunks(frame::small_bytes()) {
-                self.outbox.until_less_than(PARTS_AHEAD_BYTES).await;
+                self.outbox.until_less_than(MAX_UNWRITTEN_BYTES_FOR_PARTS).await;
                 self.outbox.send(Kind::Part, call, |it| it.extend_from_slice(part));
             }
             rest = later;

@@ -55,7 +55,7 @@ pub(crate) struct Authenticator {
     cluster: Arc<Group>,
     /// The cache of the derived signing keys of recent callers.
     signing_keys: Mutex<SigningKeys>,
-    logged: LogThrottle,
+    log_throttle: LogThrottle,
 }
 
 /// Signing keys by their credential scope and the creation time of their access key.
@@ -107,7 +107,7 @@ impl Authenticator {
             clock,
             cluster,
             signing_keys: Mutex::default(),
-            logged: LogThrottle::default(),
+            log_throttle: LogThrottle::default(),
         }
     }
 
@@ -121,8 +121,8 @@ impl Authenticator {
         self.requirement.holds()
     }
 
-    /// Reads who claims to make this request, and when, from its headers. If signatures are required, a caller that names
-    /// an unknown or disabled key is rejected here, before its body is read.
+    /// Reads the access key and the time that a request claims, from its headers. If signatures are required, a caller
+    /// that names an unknown or disabled key is rejected here, before its body is read.
     pub(crate) async fn caller_claim(
         &self,
         head: &Request<Bytes>,
@@ -136,15 +136,15 @@ impl Authenticator {
             }
             caught_up?;
         }
-        if !self.advises() && !self.requires_signatures() {
+        if !self.is_advisory_mode() && !self.requires_signatures() {
             return self.check_routed(head).map(|()| CallerClaim::Unchecked);
         }
         match self.find_caller_claim(head, dispatcher, self.now()).await {
-            Ok(CallerClaim::Unsigned(_)) if self.advises() => {
+            Ok(CallerClaim::Unsigned(_)) if self.is_advisory_mode() => {
                 self.log_rejection("It is not signed.");
                 Ok(CallerClaim::Unchecked)
             }
-            Err(Denied { why, .. }) if self.advises() => {
+            Err(Denied { why, .. }) if self.is_advisory_mode() => {
                 self.log_rejection(&why);
                 Ok(CallerClaim::Unchecked)
             }
@@ -152,7 +152,7 @@ impl Authenticator {
         }
     }
 
-    fn advises(&self) -> bool {
+    fn is_advisory_mode(&self) -> bool {
         self.requirement.mode == Authentication::Advise
     }
 
@@ -179,7 +179,7 @@ impl Authenticator {
             // An unsigned request is not rejected here, because a policy may allow anonymous callers.
             CallerClaim::Unsigned(now) => Ok(self.console_operator(request, now).unwrap_or(Identity::Anonymous)),
             CallerClaim::Signed(caller_claim) => match self.check(*caller_claim, request) {
-                checked if !self.advises() => checked,
+                checked if !self.is_advisory_mode() => checked,
                 checked => {
                     if let Err(Denied { why, .. }) = checked {
                         self.log_rejection(&why);
@@ -193,7 +193,7 @@ impl Authenticator {
     /// With `--auth advise`, logs why `--auth on` would reject a request. Repetitions are throttled.
     fn log_rejection(&self, why: &str) {
         let why = why.lines().next().unwrap_or_default();
-        if self.logged.admits(why) {
+        if self.log_throttle.admits(why) {
             tracing::warn!(reason = ?why, "with --auth on, a request would be refused");
         }
     }
@@ -388,8 +388,8 @@ pub(crate) fn verified_caller(identity: Identity, transport: Transport, defaults
 /// Waits until this node's replica is complete, and has applied the entries that its log holds now. Until then, a node that
 /// has just started may have outdated access keys. Fails after [`CATCH_UP_TIMEOUT`], or a shorter request timeout.
 async fn catch_up(group: &Group, config: &NodeConfig) -> Result<(), Denied> {
-    let had = group.status().last_log_index;
-    let applied = group.wait_for(|now| now.copy == CopyState::Complete && now.applied_index >= had);
+    let last_log_index = group.status().last_log_index;
+    let applied = group.wait_for(|status| status.copy == CopyState::Complete && status.applied_index >= last_log_index);
     let in_time = timeout(CATCH_UP_TIMEOUT.min(config.request_timeout), applied).await;
     in_time.map(drop).map_err(|_| try_again("this node is catching up, or reaches no majority"))
 }

@@ -18,9 +18,9 @@ pub(crate) async fn log_in(
     request: Request,
 ) -> Response {
     if node.door.admit(RequestKind::ConsoleLogin, caller.ip(), &request).is_err() {
-        let sentence = "over plain HTTP, others on the network could take over the console session: use https:// in \
+        let message = "over plain HTTP, others on the network could take over the console session: use https:// in \
                         the link if the node has a certificate, or connect through `ssh -L`\n";
-        return (StatusCode::FORBIDDEN, sentence).into_response();
+        return (StatusCode::FORBIDDEN, message).into_response();
     }
     let mut pairs = request.uri().query().unwrap_or_default().split('&');
     let pass = pairs.find_map(|pair| pair.strip_prefix("pass="));
@@ -28,6 +28,6 @@ pub(crate) async fn log_in(
     if let Some(cookie) = pass.and_then(|pass| console.open(pass, node.authenticator.now())) {
         return ([(SET_COOKIE, cookie)], Redirect::to("/console")).into_response();
     }
-    let sentence = "this link has expired, or belongs to another cluster: `zonemq console` prints a new one\n";
-    (StatusCode::FORBIDDEN, sentence).into_response()
+    let message = "this link has expired, or belongs to another cluster: `zonemq console` prints a new one\n";
+    (StatusCode::FORBIDDEN, message).into_response()
 }

@@ -22,15 +22,15 @@ pub(crate) struct ConsoleSessions {
 
 impl ConsoleSessions {
     pub(crate) fn new(keys: &[ClusterKey]) -> ConsoleSessions {
-        let passes = |what| keys.iter().map(|key| Passes::new(key, what)).collect();
+        let passes = |purpose| keys.iter().map(|key| Passes::new(key, purpose)).collect();
         ConsoleSessions { links: passes(TokenPurpose::ConsoleLink), cookies: passes(TokenPurpose::Console) }
     }
 
     /// Returns the `Set-Cookie` value for a browser that presents the pass of a login link, if that pass is valid.
     pub(crate) fn open(&self, link: &str, now: Now) -> Option<String> {
-        let is_good = |now| admits(&self.links, link, now);
-        let now = now.when(|now| is_good(now.0));
-        let cookies = self.cookies.first().filter(|_| is_good(now.0))?;
+        let is_valid = |now| admits(&self.links, link, now);
+        let now = now.when(|now| is_valid(now.0));
+        let cookies = self.cookies.first().filter(|_| is_valid(now.0))?;
         let pass = cookies.issue(now.0 + COOKIE_SECONDS);
         Some(format!("{COOKIE_NAME}={pass}; Path=/; Max-Age={COOKIE_SECONDS}; HttpOnly; SameSite=Strict"))
     }
@@ -38,8 +38,8 @@ impl ConsoleSessions {
     /// Whether a page of the console made this call, with a valid cookie. The origin is checked too, because pages on other
     /// ports of the same host also send the cookie.
     pub(crate) fn is_call(&self, headers: &HeaderMap, now: Now) -> bool {
-        let page = text(headers, ORIGIN.as_str()).and_then(|page| page.split_once("://"));
-        let is_own_page = page.is_some_and(|(_, host)| text(headers, HOST.as_str()) == Some(host));
+        let page = header_text(headers, ORIGIN.as_str()).and_then(|page| page.split_once("://"));
+        let is_own_page = page.is_some_and(|(_, host)| header_text(headers, HOST.as_str()) == Some(host));
         is_own_page && self.has_cookie(headers, now)
     }
 
@@ -47,19 +47,19 @@ impl ConsoleSessions {
     /// request changes nothing. Pages of other sites cannot read the response, and their requests are rejected if the
     /// browser marks them in `Sec-Fetch-Site`, unless they are navigations.
     pub(crate) fn is_read(&self, method: &Method, headers: &HeaderMap, now: Now) -> bool {
-        let is_navigation = text(headers, "sec-fetch-mode") == Some("navigate");
-        let site = text(headers, "sec-fetch-site");
-        let is_own = is_navigation || matches!(site, None | Some("same-origin" | "none"));
-        method == Method::GET && !headers.contains_key(ORIGIN) && is_own && self.has_cookie(headers, now)
+        let is_navigation = header_text(headers, "sec-fetch-mode") == Some("navigate");
+        let site = header_text(headers, "sec-fetch-site");
+        let is_allowed_site = is_navigation || matches!(site, None | Some("same-origin" | "none"));
+        method == Method::GET && !headers.contains_key(ORIGIN) && is_allowed_site && self.has_cookie(headers, now)
     }
 
     fn has_cookie(&self, headers: &HeaderMap, now: Now) -> bool {
-        let cookies = text(headers, COOKIE.as_str()).unwrap_or_default();
+        let cookies = header_text(headers, COOKIE.as_str()).unwrap_or_default();
         let mut cookies = cookies.split("; ");
         let pass = cookies.find_map(|cookie| cookie.strip_prefix(COOKIE_NAME)?.strip_prefix('='));
         pass.is_some_and(|pass| {
-            let is_good = |now| admits(&self.cookies, pass, now);
-            is_good(now.when(|now| is_good(now.0)).0)
+            let is_valid = |now| admits(&self.cookies, pass, now);
+            is_valid(now.when(|now| is_valid(now.0)).0)
         })
     }
 }
@@ -68,7 +68,7 @@ fn admits(passes: &[Passes], pass: &str, now: u64) -> bool {
     passes.iter().any(|passes| passes.admits(pass, now))
 }
 
-fn text<'h>(headers: &'h HeaderMap, name: &str) -> Option<&'h str> {
+fn header_text<'h>(headers: &'h HeaderMap, name: &str) -> Option<&'h str> {
     headers.get(name)?.to_str().ok()
 }
 

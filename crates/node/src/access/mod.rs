@@ -1,4 +1,5 @@
-//! Authentication: who makes a request, and who may use each of the node's own paths.
+//! Authentication and access control: identifies the caller of a request, and decides which callers may use each of the
+//! node's own paths.
 
 pub(crate) mod authentication;
 pub(crate) mod console_login;

@@ -38,8 +38,8 @@ impl Now {
 
     /// Returns queue time if the condition holds only for it, and the machine's time otherwise.
     pub(crate) fn when(self, condition: impl Fn(UnixSeconds) -> bool) -> UnixSeconds {
-        let is_right = |time: &UnixSeconds| !condition(self.machine) && condition(*time);
-        self.queue_time.filter(is_right).unwrap_or(self.machine)
+        let is_only_match = |time: &UnixSeconds| !condition(self.machine) && condition(*time);
+        self.queue_time.filter(is_only_match).unwrap_or(self.machine)
     }
 }
 

@@ -1,4 +1,5 @@
-//! Decides whether clients must sign their requests: by the node's options, or else by what its cluster has recorded.
+//! Decides whether clients must sign their requests: by the node's options, or else by the setting that was recorded
+//! when the cluster was created.
 //!
 //! The record is in the replicated state, which a node knows only once it has applied its log. So a node on a network
 //! requires signatures from its start, and stops if it turns out that its cluster does not.

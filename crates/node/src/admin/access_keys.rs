@@ -30,8 +30,8 @@ use crate::cluster_query::group_queries::GroupQuery;
 use crate::leader::service::LeaderService;
 use crate::secrets::cluster_secrets::ensure_key;
 
-const KEYS: &str = "/admin/keys";
-const POLICY: &str = "/admin/policy";
+const KEYS_PATH: &str = "/admin/keys";
+const POLICY_PATH: &str = "/admin/policy";
 /// The maximum length of a key's id, user name, account or encrypted secret.
 const MAX_FIELD_BYTES: usize = 512;
 /// The maximum length of an access key's policy, as in IAM.
@@ -39,14 +39,14 @@ const MAX_POLICY_BYTES: usize = 6_144;
 
 /// How long a request that creates or enables a key waits for the queue groups to learn of it. That is long enough for a
 /// detour around a cut link and a transfer of leadership, and shorter than the timeout of `zonemq keys`.
-const SPREAD_TIMEOUT: Duration = Duration::from_secs(13);
+const PROPAGATION_TIMEOUT: Duration = Duration::from_secs(13);
 
 fn queue_of(question: &PolicyQuestion) -> QueueKey {
     QueueKey { account: question.queue_account.clone(), region: question.region.clone(), name: question.queue.clone() }
 }
 
 pub(crate) fn routes(node: &Arc<AdminContext>) -> Router {
-    Router::new().route(KEYS, any(answer)).route(POLICY, post(explain)).with_state(node.clone())
+    Router::new().route(KEYS_PATH, any(answer)).route(POLICY_PATH, post(explain)).with_state(node.clone())
 }
 
 /// `POST /admin/policy`: whether a caller may perform an action on a queue, and which statement decides it.
@@ -57,8 +57,8 @@ async fn explain(
     let question: PolicyQuestion = serde_json::from_slice(request.body()).map_err(Refusal::bad_request)?;
     let route = node.groups.route_to_queue(&queue_of(&question));
     let query = GroupQuery::Policy(serde_json::json!(question));
-    let here = |it: Arc<LeaderService>| ready(explain_in(&it, question.clone()));
-    let explanation = query.ask(&node.dispatcher, route, here).await?;
+    let explain_locally = |it: Arc<LeaderService>| ready(explain_in(&it, question.clone()));
+    let explanation = query.ask(&node.dispatcher, route, explain_locally).await?;
     Ok(explanation.ok_or_else(|| Refusal::not_found("there is no such queue"))? + "\n")
 }
 
@@ -113,8 +113,8 @@ async fn change(node: &AdminContext, body: &Bytes) -> Result<StatusCode, Refusal
     let command = match change_request {
         KeyChange::Create { id, user, account, sealed_secret, policy } => {
             let lengths = [id.len(), user.len(), account.len(), sealed_secret.len()];
-            let is_possible = |length: &usize| (1..=MAX_FIELD_BYTES).contains(length);
-            if !lengths.iter().all(is_possible) {
+            let is_valid_length = |length: &usize| (1..=MAX_FIELD_BYTES).contains(length);
+            if !lengths.iter().all(is_valid_length) {
                 return Err(Refusal::bad_request("a field is empty or too long"));
             }
             if !id.bytes().all(|byte| byte.is_ascii_graphic() && byte != b',') {
@@ -146,22 +146,22 @@ async fn change(node: &AdminContext, body: &Bytes) -> Result<StatusCode, Refusal
 }
 
 /// Stores a change, and waits for the queue groups to learn of it. A deletion or disabling fails if they do not confirm it.
-/// Any other change succeeds anyway, after at most [`SPREAD_TIMEOUT`] of waiting.
+/// Any other change succeeds anyway, after at most [`PROPAGATION_TIMEOUT`] of waiting.
 async fn execute(node: &AdminContext, command: AccessKeyCommand) -> Result<(), Refusal> {
     let revokes = matches!(
         command,
         AccessKeyCommand::Delete { .. } | AccessKeyCommand::SetStatus { status: KeyStatus::Inactive, .. }
     );
-    let deadline = Instant::now() + SPREAD_TIMEOUT;
+    let deadline = Instant::now() + PROPAGATION_TIMEOUT;
     let command = Command::AccessKey(Box::new(command));
     node.dispatcher.execute(command, None).await??;
-    let spreading = node.dispatcher.spread_cluster_changes();
+    let propagation = node.dispatcher.spread_cluster_changes();
     if !revokes {
         // A timeout is no error here: the new key exists even if a group is down, and the client must show its secret.
-        let _ = timeout_at(deadline, spreading).await;
+        let _ = timeout_at(deadline, propagation).await;
         return Ok(());
     }
-    spreading.await.map_err(|why| {
+    propagation.await.map_err(|why| {
         Refusal::unavailable(format!(
             "the change is stored, but not all groups have confirmed that they know it: {why}"
         ))

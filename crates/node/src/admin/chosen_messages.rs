@@ -65,10 +65,10 @@ struct PartialSearch {
 impl PartialSearch {
     /// The 503 response for a partial result. Status 200 would say that the queue does not hold the other messages.
     /// Repeating the request is harmless.
-    fn refusal(&self, verb: &str, done: u64) -> Refusal {
+    fn refusal(&self, verb: &str, count: u64) -> Refusal {
         let PartialSearch { not_found, left_out } = self;
         let why = format!(
-            "messages {verb}: {done}. Not found: {not_found}, but the queue may still hold them, because {left_out}. \
+            "messages {verb}: {count}. Not found: {not_found}, but the queue may still hold them, because {left_out}. \
              Repeat the request when all partitions are available"
         );
         Refusal::unavailable(why)
@@ -122,9 +122,9 @@ impl Chosen {
         let ids = ids.collect::<Result<BTreeSet<_>, _>>()?;
         let queue = queue_named(&node.dispatcher, &node.config, name, uri).await?;
         let question = GroupQuery::MessageKeys(queue.clone(), ids.clone());
-        let here = |replica| keys_in(node, replica, queue.clone(), ids.clone());
+        let find_locally = |replica| keys_in(node, replica, queue.clone(), ids.clone());
         let routes = node.groups.routes_to_partitions(&queue);
-        let parts = join_all(routes.iter().map(|route| question.ask(&node.dispatcher, route, &here))).await;
+        let parts = join_all(routes.iter().map(|route| question.ask(&node.dispatcher, route, &find_locally))).await;
         let mut messages = Vec::new();
         let mut left_out = LeftOut::none_of(routes.len());
         for (route, part) in routes.iter().zip(parts) {

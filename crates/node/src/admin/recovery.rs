@@ -21,16 +21,16 @@ use super::context::AdminContext;
 use crate::membership::destroyed;
 use crate::status::survey;
 
-const RECOVER: &str = "/admin/recover";
+const RECOVER_PATH: &str = "/admin/recover";
 /// A response header that tells programs that no recovery is needed: this node has all data (`complete`), or a leader is
 /// sending it (`being-filled`).
-const NOTHING_LOST: &str = "zonemq-nothing-lost";
+const NOTHING_LOST_HEADER: &str = "zonemq-nothing-lost";
 
 pub(crate) fn routes(node: &Arc<AdminContext>) -> Router {
     Router::new()
         .route("/admin/diagnosis", get(diagnosis))
         .route("/admin/recovery", post(recover_cluster))
-        .route(RECOVER, post(recover))
+        .route(RECOVER_PATH, post(recover))
         .with_state(node.clone())
 }
 
@@ -39,8 +39,8 @@ async fn diagnosis(State(node): State<Arc<AdminContext>>) -> Json<Diagnosis> {
     Json(diagnose(&survey::ask_all(&node.status).await))
 }
 
-/// `POST /admin/recovery`: returns what is to be done, and on request does as much of it as is possible now. The caller
-/// repeats the request until all groups serve.
+/// `POST /admin/recovery`: returns the recovery plan. If the request has `execute`, also carries out the steps that are
+/// possible now. The caller repeats the request until all groups serve.
 async fn recover_cluster(State(node): State<Arc<AdminContext>>, Json(request): Json<RecoveryRequest>) -> Response {
     let mut plan = match plan_recovery(&survey::ask_all(&node.status).await, &request) {
         Ok(plan) => plan,
@@ -62,8 +62,8 @@ async fn execute(node: &AdminContext, plan: &RecoveryPlan) -> Vec<String> {
     let has_leader = plan.diagnosis.groups.first().is_some_and(|own| own.state.serves());
     let due = plan.continued.iter().filter(|it| has_leader || it.group == 0);
     let orders = due.cloned().map(|Continued { group, node: from, how, .. }| async move {
-        let done = node.dispatcher.continue_group(group, from, how).await;
-        done.map_err(|why| format!("{}: {why}", group_name(group)))
+        let result = node.dispatcher.continue_group(group, from, how).await;
+        result.map_err(|why| format!("{}: {why}", group_name(group)))
     });
     let removal = async {
         if has_leader && !plan.removed.is_empty() {
@@ -89,13 +89,13 @@ async fn recover(State(node): State<Arc<AdminContext>>, Json(RecoverFrom { from 
         node.placement.recovery.send_replace(Some((Instant::now(), from)));
     }
     // Report one result for all groups: a real error before a success, and a success before "nothing was lost".
-    let gravest = results.into_iter().max_by_key(|result| match result {
+    let most_severe = results.into_iter().max_by_key(|result| match result {
         Err(RecoveryError::Whole) => 0,
         Err(RecoveryError::Led(_)) => 1,
         Ok(()) => 2,
         Err(_) => 3,
     });
-    let Some(Err(refused)) = gravest else {
+    let Some(Err(refused)) = most_severe else {
         return StatusCode::NO_CONTENT.into_response();
     };
     let status = match &refused {
@@ -111,7 +111,7 @@ async fn recover(State(node): State<Arc<AdminContext>>, Json(RecoverFrom { from 
         RecoveryError::Led(_) => Some("being-filled"),
         _ => None,
     };
-    let header = nothing_lost.map(|state| [(NOTHING_LOST, state)]);
+    let header = nothing_lost.map(|state| [(NOTHING_LOST_HEADER, state)]);
     (status, header, format!("{refused}\n")).into_response()
 }
 

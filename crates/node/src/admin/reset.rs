@@ -1,6 +1,8 @@
 //! `/admin/reset`: deletes all queues and topics, so that each test finds an empty cluster. With `?recreate`, the
-//! queues and topics of the node's queue file are then created again. With `?other-services`, the other emulator is
-//! reset too.
+//! queues and topics of the node's queue file (`--queues`) are then created again.
+//!
+//! A node for tests can forward calls of other AWS services to another emulator, such as LocalStack
+//! (`--other-services`). With `?other-services`, that emulator is reset too.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -29,12 +31,14 @@ use crate::config::ClockCommand;
 use crate::fault_injection::endpoints::FAULTS_ARE_OFF;
 use crate::mistakes::Mistake;
 
-const RESET: &str = "/admin/reset";
-/// The path at which the bridge to `MiniStack` drops the events that it has not delivered yet.
-const RESET_OF_BRIDGE: &str = "/_zonemq/reset";
+const RESET_PATH: &str = "/admin/reset";
+/// The reset path of the bridge, which connects zonemq to the emulator `MiniStack`. A request to this path drops the
+/// events that the bridge has not delivered yet.
+const BRIDGE_RESET_PATH: &str = "/_zonemq/reset";
 const RETRY_PAUSE: Duration = Duration::from_millis(20);
-const SCRIPTS_DO_NOT_RUN: &str = "a reset has deleted the queues and topics of the init scripts, and does not run these again, \
-                                  whatever /_localstack/init says: ?recreate creates only those of --queues";
+const INIT_SCRIPTS_WARNING: &str = "a reset has deleted the queues and topics of the init scripts, and does not run \
+                                    these again, whatever /_localstack/init says: ?recreate creates only those of \
+                                    --queues";
 
 /// The route of the reset. It is allowed on the same test nodes that allow advancing the clock.
 pub(crate) fn routes(node: &Arc<ApiContext>) -> Router {
@@ -42,7 +46,7 @@ pub(crate) fn routes(node: &Arc<ApiContext>) -> Router {
         ClockCommand::FromHere | ClockCommand::FromAnywhere => post(reset),
         ClockCommand::Refused => any(async || (StatusCode::FORBIDDEN, FAULTS_ARE_OFF)),
     };
-    Router::new().route(RESET, path).with_state(node.clone())
+    Router::new().route(RESET_PATH, path).with_state(node.clone())
 }
 
 /// `POST`. Responds with the numbers of deleted queues and topics.
@@ -52,12 +56,12 @@ async fn reset(
     uri: Uri,
     headers: HeaderMap,
 ) -> Response {
-    // Browsers add this header to requests of a page, and any page could send such a request.
+    // Browsers add `Origin` to the requests of web pages. These are refused, since any page could send one.
     if headers.contains_key(ORIGIN) {
-        let sentence = "only programs can delete all queues and topics, not web pages\n";
-        return (StatusCode::FORBIDDEN, sentence).into_response();
+        let message = "only programs can delete all queues and topics, not web pages\n";
+        return (StatusCode::FORBIDDEN, message).into_response();
     }
-    let _turn = node.resets.lock().await;
+    let _reset_lock = node.resets.lock().await;
     let is_set = |name| text_in(&uri, name).is_some_and(|value| value != "false");
     if is_set("other-services")
         && let Err(refusal) = reset_other_services(&node, caller).await
@@ -68,8 +72,8 @@ async fn reset(
         node.readiness.until_file_applied().await?;
         let deleted = delete_all(&node).await?;
         // Reset the bridge while no queue exists, so that no earlier event reaches a newly created queue.
-        let of_bridge = match node.bridge() {
-            Some(bridge) => bridge.ask(Method::POST, RESET_OF_BRIDGE).await,
+        let bridge_reset = match node.bridge() {
+            Some(bridge) => bridge.ask(Method::POST, BRIDGE_RESET_PATH).await,
             None => Ok(None),
         };
         if let Some(chaos) = node.config.chaos() {
@@ -78,13 +82,13 @@ async fn reset(
         if is_set("recreate") {
             recreate(&node).await?;
         }
-        of_bridge.map(|_| deleted)
+        bridge_reset.map(|_| deleted)
     };
     match resetting.await {
         Ok((queues, topics)) => {
             let mut result = serde_json::json!({ "queues": queues, "topics": topics });
             if !node.readiness.progress.borrow().scripts.is_empty() {
-                node.groups.of_cluster().mistakes.note(Mistake::Other(SCRIPTS_DO_NOT_RUN));
+                node.groups.of_cluster().mistakes.note(Mistake::Other(INIT_SCRIPTS_WARNING));
             }
             let mut parameters = form_urlencoded::parse(uri.query().unwrap_or_default().as_bytes());
             if let Some((name, _)) = parameters.find(|(it, _)| it != "recreate" && it != "other-services") {
@@ -135,14 +139,14 @@ async fn delete_all(node: &ApiContext) -> Result<(usize, usize), String> {
     let mut queues = Vec::<QueueKey>::new();
     let mut topics = Vec::<TopicKey>::new();
     for part in GroupQuery::Names.ask_all(&node.dispatcher, |replicas| names_in(&node.dispatcher, replicas)).await {
-        let (its_queues, its_topics) = part.map_err(|unanswered| unanswered.to_string())??;
-        queues.extend(its_queues);
-        topics.extend(its_topics);
+        let (group_queues, group_topics) = part.map_err(|unanswered| unanswered.to_string())??;
+        queues.extend(group_queues);
+        topics.extend(group_topics);
     }
     let count = (queues.len(), topics.len());
-    let of_topic = |topic| execute(Command::Topic(Box::new(TopicCommand::Delete { topic })));
-    run_all(topics.into_iter().map(of_topic).collect()).await?;
-    let of_queue = |queue| execute(Command::DeleteQueue { queue });
-    run_all(queues.into_iter().map(of_queue).collect()).await?;
+    let delete_topic = |topic| execute(Command::Topic(Box::new(TopicCommand::Delete { topic })));
+    run_all(topics.into_iter().map(delete_topic).collect()).await?;
+    let delete_queue = |queue| execute(Command::DeleteQueue { queue });
+    run_all(queues.into_iter().map(delete_queue).collect()).await?;
     Ok(count)
 }

@@ -25,7 +25,7 @@ use crate::cluster_query::queue_key::queue_named;
 use crate::placement::planner;
 use crate::routing::dispatcher::Unavailable;
 
-const GROUPS_ARE_CREATED: &str = "the queue groups are still being created, which needs all nodes";
+const GROUPS_BEING_CREATED: &str = "the queue groups are still being created, which needs all nodes";
 
 pub(crate) fn routes(node: &Arc<AdminContext>) -> Router {
     Router::new()
@@ -34,7 +34,7 @@ pub(crate) fn routes(node: &Arc<AdminContext>) -> Router {
         .with_state(node.clone())
 }
 
-fn accepted(node: &AdminContext, result: Result<Reply, Unavailable>) -> Result<(), Refusal> {
+fn check_accepted(node: &AdminContext, result: Result<Reply, Unavailable>) -> Result<(), Refusal> {
     // While groups are created on slow disks, a commit can take longer than a request may.
     if result.is_err() && node.groups.serves(node.groups.route(GroupId::CLUSTER)) {
         return Err(in_progress(node, "the change waits for its commit"));
@@ -47,17 +47,17 @@ fn accepted(node: &AdminContext, result: Result<Reply, Unavailable>) -> Result<(
 }
 
 /// The error response for a change that is still in progress. It says how many queue groups have a leader.
-fn in_progress(node: &AdminContext, what: &str) -> Refusal {
+fn in_progress(node: &AdminContext, progress: &str) -> Refusal {
     let groups = node.groups.queue_groups().iter();
-    let led = groups.filter(|it| it.leadership.borrow().leader.is_some());
-    let led = led.count();
-    let all = node.groups.members().placement().len();
-    Refusal::unavailable(format!("{what}; {led} of {all} queue groups have a leader"))
+    let with_leader = groups.filter(|it| it.leadership.borrow().leader.is_some());
+    let with_leader = with_leader.count();
+    let total = node.groups.members().placement().len();
+    Refusal::unavailable(format!("{progress}; {with_leader} of {total} queue groups have a leader"))
         .with_code(RefusalCode::InProgress, [])
 }
 
 /// Brings this node's replica up to date.
-async fn prepare(node: &AdminContext) -> Result<(), Refusal> {
+async fn catch_up(node: &AdminContext) -> Result<(), Refusal> {
     node.dispatcher.until_bootstrapped().await;
     Ok(node.dispatcher.until_cluster_is_current().await?)
 }
@@ -67,14 +67,14 @@ async fn scale(
     State(node): State<Arc<AdminContext>>,
     OperatorRequest(request): OperatorRequest,
 ) -> Result<Json<Scale>, Refusal> {
-    let asked: ScaleRequest = serde_json::from_slice(request.body()).map_err(Refusal::bad_request)?;
-    if asked.queue_groups.is_some_and(|count| !(1..=MAX_QUEUE_GROUPS).contains(&count)) {
+    let scale_request: ScaleRequest = serde_json::from_slice(request.body()).map_err(Refusal::bad_request)?;
+    if scale_request.queue_groups.is_some_and(|count| !(1..=MAX_QUEUE_GROUPS).contains(&count)) {
         let why = format!("a cluster can have 1 to {MAX_QUEUE_GROUPS} queue groups");
         return Err(Refusal::bad_request(why));
     }
-    prepare(&node).await?;
+    catch_up(&node).await?;
     let members = node.groups.members();
-    match (members.placement().len(), asked.queue_groups) {
+    match (members.placement().len(), scale_request.queue_groups) {
         _ if !members.are_known() => {
             return Err(Refusal::unavailable(MemberError::NotBootstrapped));
         }
@@ -82,19 +82,19 @@ async fn scale(
             let command =
                 planner::bootstrap_command(&node.placement, &members, count.unwrap_or(DEFAULT_QUEUE_GROUPS)).await;
             let command = command.map_err(Refusal::conflict)?;
-            accepted(&node, node.dispatcher.execute(command, None).await)?;
+            check_accepted(&node, node.dispatcher.execute(command, None).await)?;
         }
-        (has, Some(count)) if has != count as usize => {
-            let why = format!("the cluster has {has} queue groups, and their number cannot change");
+        (existing, Some(count)) if existing != count as usize => {
+            let why = format!("the cluster has {existing} queue groups, and their number cannot change");
             return Err(Refusal::conflict(why));
         }
         _ => {}
     }
-    let spread_queues = asked.spread_queues.unwrap_or(Spreading::Busy);
+    let spread_queues = scale_request.spread_queues.unwrap_or(Spreading::Busy);
     let command = Command::Group(Box::new(GroupCommand::SetSpreading(spread_queues)));
-    accepted(&node, node.dispatcher.execute(command, None).await)?;
+    check_accepted(&node, node.dispatcher.execute(command, None).await)?;
     if timeout(node.config.request_timeout, node.groups.until_directory()).await.is_err() {
-        return Err(in_progress(&node, GROUPS_ARE_CREATED));
+        return Err(in_progress(&node, GROUPS_BEING_CREATED));
     }
     Ok(Json(Scale { queue_groups: node.groups.queue_groups().len(), spread_queues, is_large: node.groups.is_large() }))
 }
@@ -106,11 +106,11 @@ async fn spread(
     OperatorRequest(request): OperatorRequest,
 ) -> Result<Json<SpreadQueue>, Refusal> {
     if !node.groups.is_sharded() {
-        prepare(&node).await?;
+        catch_up(&node).await?;
     }
     if node.groups.members().is_bootstrapping() {
         let created = timeout(node.config.request_timeout, node.groups.until_directory()).await;
-        created.map_err(|_| in_progress(&node, GROUPS_ARE_CREATED))?;
+        created.map_err(|_| in_progress(&node, GROUPS_BEING_CREATED))?;
     }
     if !node.groups.is_sharded() {
         let why = "the cluster has no queue groups: `zonemq scale` turns them on";
@@ -127,10 +127,10 @@ async fn spread(
             format!(" in {} groups", ends.len())
         });
         let missing = missing.unwrap_or_default();
-        let what = format!("the partitions of {name} are still being created{missing}");
-        return Err(in_progress(&node, &what));
+        let progress = format!("the partitions of {name} are still being created{missing}");
+        return Err(in_progress(&node, &progress));
     }
-    accepted(&node, result)?;
+    check_accepted(&node, result)?;
     let groups = node.groups.directory().partitions_of(&queue);
     Ok(Json(SpreadQueue { queue: name, groups: groups.map(|group| group.0).collect() }))
 }

@@ -26,13 +26,13 @@ pub(super) async fn resolve(node: &ApiContext, command: &mut Command) -> Result<
     // Any account but the default one may create its own queue of such a name later, so its ARNs are left alone.
     let owner = owner.filter(|account| **account != node.defaults.account);
     for queue in queues {
-        let of_file = node.default_queue(&queue.name);
-        if *queue == of_file || owner == Some(&queue.account) || !is_found_by_name(node, queue) {
+        let file_queue = node.default_queue(&queue.name);
+        if *queue == file_queue || owner == Some(&queue.account) || !is_found_by_name(node, queue) {
             continue;
         }
         let lookup = Command::GetQueueUrl { queue: queue.clone() };
         if node.dispatcher.execute(lookup, None).await? == Err(CommandError::QueueDoesNotExist) {
-            *queue = of_file;
+            *queue = file_queue;
         }
     }
     Ok(())

@@ -130,7 +130,7 @@ impl Call<'_> {
     }
 
     /// Counts an opportunity for `behaviour` in the ledger, and returns whether that behaviour is active.
-    fn chance(&self, behaviour: Behaviour) -> bool {
+    fn count_opportunity(&self, behaviour: Behaviour) -> bool {
         self.chaos.locked().ledger.counts(behaviour).chances += 1;
         self.behaviour == Some(behaviour)
     }
@@ -152,7 +152,9 @@ impl Call<'_> {
     /// Executes a batch of sends or publishes, and may fail one entry. That is always the last entry, so that a client
     /// which sends it again keeps the order of a FIFO queue.
     async fn batch(&self, command: &Command) -> Executed {
-        if !self.chance(self.request.failing_entries()) || !self.chaos.locked().ledger.fail_last_entry(&self.request) {
+        if !self.count_opportunity(self.request.failing_entries())
+            || !self.chaos.locked().ledger.fail_last_entry(&self.request)
+        {
             return self.execute(command).await;
         }
         let mut rest = command.clone();
@@ -172,8 +174,8 @@ impl Call<'_> {
             rest => rest,
         };
         let executed = self.execute(&rest).await;
-        let is_told = matches!(executed, Ok(Ok(_)));
-        self.chaos.locked().ledger.settle_failed_entry(&self.request, is_told);
+        let reports_failure = matches!(executed, Ok(Ok(_)));
+        self.chaos.locked().ledger.settle_failed_entry(&self.request, reports_failure);
         Ok(executed?.map(|outcome| {
             let mut entries = if let Outcome::Sent(entries) = outcome { entries } else { Vec::new() };
             entries.push(Err(CommandError::RequestAbandoned));
@@ -185,7 +187,7 @@ impl Call<'_> {
     async fn receive(&self, queue: &QueueKey, command: &Command, identity: Option<&RequestIdentity>) -> Executed {
         if let &Command::ReceiveMessages { wait_time, .. } = command
             && wait_time.is_none_or(|time| time == Seconds(0))
-            && self.chance(Behaviour::EmptyPoll)
+            && self.count_opportunity(Behaviour::EmptyPoll)
             && let Some(description) = self.describe(queue).await
             && wait_time.unwrap_or(description.attributes.receive_message_wait_time) == Seconds(0)
             && description.visible > 0
@@ -207,11 +209,11 @@ impl Call<'_> {
         };
         let first = messages.iter().find(|it| it.message.receive_count == 1).cloned();
         if let Some(first) = &first
-            && self.chance(Behaviour::Reorder)
+            && self.count_opportunity(Behaviour::Reorder)
         {
             messages.reverse();
             if messages.len() == 1
-                && let Some(other) = self.overtaker(queue, first, visibility_timeout).await
+                && let Some(other) = self.receive_overtaking_message(queue, first, visibility_timeout).await
             {
                 messages = vec![other];
             }
@@ -220,15 +222,15 @@ impl Call<'_> {
             }
         }
         let is_full = messages.len() == usize::from(max_messages);
-        let has_chance = first.is_some() && max_messages > 1;
-        let duplicates = has_chance && self.chance(Behaviour::Duplicate);
-        let has_room = !is_full || (duplicates && self.make_room(queue, &mut messages, visibility_timeout).await);
+        let could_duplicate = first.is_some() && max_messages > 1;
+        let should_duplicate = could_duplicate && self.count_opportunity(Behaviour::Duplicate);
+        let has_room = !is_full || (should_duplicate && self.make_room(queue, &mut messages, visibility_timeout).await);
         for delivered in &mut messages {
             let ledger = &mut self.chaos.locked().ledger;
             ledger.hide_own_receive(&mut delivered.message);
             ledger.delivered(&delivered.message);
         }
-        if let Some(mut copy) = first.filter(|_| duplicates && has_room) {
+        if let Some(mut copy) = first.filter(|_| should_duplicate && has_room) {
             let original = copy.message.receipt_handle;
             copy.message.receipt_handle.receive_count |= DUPLICATE_BIT;
             let example = self.request.example(Some(copy.message.id));
@@ -283,7 +285,7 @@ impl Call<'_> {
     }
 
     /// Receives another message to deliver instead of `held`, and releases `held`. Returns `None` if that is not possible.
-    async fn overtaker(
+    async fn receive_overtaking_message(
         &self,
         queue: &QueueKey,
         held: &Notified,
@@ -311,19 +313,19 @@ impl Call<'_> {
     /// Deletes messages. Under the behaviour `redelivery`, a message may be made visible again instead after its first
     /// delivery, while the client is told that the delete succeeded.
     async fn delete(&self, queue: &QueueKey, handles: &[ReceiptHandle]) -> Executed {
-        let may_return = self.behaviour == Some(Behaviour::Redelivery)
+        let may_redeliver = self.behaviour == Some(Behaviour::Redelivery)
             && self
                 .describe(queue)
                 .await
                 .is_some_and(|description| allows_deliveries(&description, RECEIVES_IF_REDELIVERED));
-        let decide = |handle| self.chaos.locked().ledger.deleted(handle, may_return);
-        let mut returning: Vec<_> = handles.iter().map(decide).collect();
-        if returning.iter().any(Option::is_some) {
-            let chosen = handles.iter().zip(&returning).filter(|(_, id)| id.is_some());
+        let decide = |handle| self.chaos.locked().ledger.deleted(handle, may_redeliver);
+        let mut redelivered: Vec<_> = handles.iter().map(decide).collect();
+        if redelivered.iter().any(Option::is_some) {
+            let chosen = handles.iter().zip(&redelivered).filter(|(_, id)| id.is_some());
             let released = self.release(queue, chosen.map(|(handle, _)| *handle).collect()).await?;
             let mut released = if let Ok(Outcome::Each(each)) = released { each } else { Vec::new() }.into_iter();
             // A message that was not in flight, or whose handle is wrong, gets the result of a real delete.
-            for id in returning.iter_mut().filter(|id| id.is_some()) {
+            for id in redelivered.iter_mut().filter(|id| id.is_some()) {
                 *id = id.filter(|_| released.next() == Some(Ok(())));
                 if id.is_some() {
                     self.chaos.locked().ledger.acted(Behaviour::Redelivery, self.request.example(*id));
@@ -331,7 +333,7 @@ impl Call<'_> {
             }
         }
         let others: Vec<_> =
-            handles.iter().zip(&returning).filter(|(_, id)| id.is_none()).map(|(handle, _)| *handle).collect();
+            handles.iter().zip(&redelivered).filter(|(_, id)| id.is_none()).map(|(handle, _)| *handle).collect();
         let mut results = if others.is_empty() {
             Vec::new()
         } else {
@@ -340,7 +342,7 @@ impl Call<'_> {
                 other => return Ok(other),
             }
         };
-        for (position, _) in returning.iter().enumerate().filter(|(_, id)| id.is_some()) {
+        for (position, _) in redelivered.iter().enumerate().filter(|(_, id)| id.is_some()) {
             results.insert(position, Ok(()));
         }
         Ok(Ok(Outcome::Each(results)))

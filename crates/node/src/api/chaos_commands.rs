@@ -19,17 +19,17 @@ fn target(is_topic: bool, account: &str, name: &str) -> Target {
 
 /// Describes a command for the ledger. Returns `None` if chaos never changes such a command.
 pub(super) fn request_of(command: &Command, operation: &'static str) -> Option<Request> {
-    let of_queue = |queue: &QueueKey| target(false, &queue.account, &queue.name);
+    let queue_target = |queue: &QueueKey| target(false, &queue.account, &queue.name);
     let body = |message: &NewMessage| fingerprint(&message.content.body);
     let (target, bodies) = match command {
-        Command::SendMessages { queue, messages } => (of_queue(queue), messages.iter().map(body).collect()),
+        Command::SendMessages { queue, messages } => (queue_target(queue), messages.iter().map(body).collect()),
         Command::Publish { topic, messages } => {
             let bodies = messages.iter().filter(|it| it.is_message()).map(|it| body(&it.message));
             (target(true, &topic.account, &topic.name), bodies.collect())
         }
         Command::ReceiveMessages { queue, .. }
         | Command::DeleteMessages { queue, .. }
-        | Command::ChangeMessageVisibilities { queue, .. } => (of_queue(queue), Vec::new()),
+        | Command::ChangeMessageVisibilities { queue, .. } => (queue_target(queue), Vec::new()),
         _ => return None,
     };
     Some(Request { target, command: command.name(), operation, bodies })
@@ -39,7 +39,7 @@ pub(super) fn request_of(command: &Command, operation: &'static str) -> Option<R
 pub(super) fn deleted_by(command: &Command) -> Option<Target> {
     match command {
         Command::DeleteQueue { queue } => Some(target(false, &queue.account, &queue.name)),
-        Command::Topic(about) => match &**about {
+        Command::Topic(topic_command) => match &**topic_command {
             TopicCommand::Delete { topic } => Some(target(true, &topic.account, &topic.name)),
             _ => None,
         },

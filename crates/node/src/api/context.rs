@@ -54,7 +54,8 @@ impl ApiContext {
 }
 
 impl ApiContext {
-    /// The forwarding to the other emulator, or `None` if none is configured.
+    /// Forwards calls to the emulator of other AWS services (`--other-services`). `None` if no such emulator is
+    /// configured.
     pub(crate) fn emulator(&self) -> Option<Forwarding<'_>> {
         Some(Forwarding {
             to: self.config.other_services.as_ref()?,

@@ -151,7 +151,7 @@ pub(super) async fn answer_in(
         return Err(Box::new(Missed { queue, call, error }));
     }
     if let Ok(Err(error)) = &reply
-        && let Some(named) = other_missing(&mut command, error)
+        && let Some(named) = missing_topic_or_dead_letter_queue(&mut command, error)
     {
         node.groups.of_cluster().mistakes.note_missing(call.operation(), named);
     }
@@ -187,8 +187,8 @@ async fn encode(node: &ApiContext, mut call: Call, reply: Reply, request_id: &st
         None => None,
     };
     match (&reply, &mut call) {
-        // Single messages compute their MD5 sums together with other receives. A receive with several messages computes
-        // their sums side by side without that.
+        // A receive of a single message computes its MD5 sums in a batch with other receives. A receive of several
+        // messages is a batch by itself.
         (Ok(Outcome::Received(messages)), Call::Queues(call)) if messages.len() == 1 => {
             call.share_sums_of(messages, &node.body_sums);
             // The other receives of the same log entry are ready to run. Let them add their messages first.
@@ -208,7 +208,7 @@ async fn encode(node: &ApiContext, mut call: Call, reply: Reply, request_id: &st
 }
 
 /// The topic or dead-letter queue whose absence has made a command fail.
-fn other_missing(command: &mut Command, error: &CommandError) -> Option<Named> {
+fn missing_topic_or_dead_letter_queue(command: &mut Command, error: &CommandError) -> Option<Named> {
     match error {
         CommandError::DeadLetterQueueDoesNotExist => Some(Named::queue(arn_lookup::named_by_arn(command).1.first()?)),
         CommandError::Topic(error) if **error == TopicError::DoesNotExist => command.topic().map(Named::topic),

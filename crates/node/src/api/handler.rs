@@ -301,7 +301,8 @@ async fn answer(
         return answered.await.unwrap_or_else(|missed| missed.into_response(request_id));
     }
     let mode = Mode::of(node, routed);
-    // The first attempt may have executed a second command for the queue that it has found, without the router's id.
+    // If the first attempt found the queue by `queue_lookup`, it may have executed a second command without the
+    // router's request id. So a repeat does not look the queue up.
     if let Some(kept) = kept.filter(|_| !routed.is_some_and(RequestIdentity::is_repeat_of_other)) {
         let answering = queue_lookup::answer(mode, node, caller, call, by, &kept, request_id);
         return Box::pin(answering).await;

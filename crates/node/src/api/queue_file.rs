@@ -51,7 +51,7 @@ struct Refusal {
 }
 
 impl Refusal {
-    fn of(self, what: String) -> ApplyError {
+    fn into_error(self, what: String) -> ApplyError {
         let why = self.message;
         ApplyError::Refused { what, why }
     }
@@ -63,10 +63,10 @@ pub(crate) async fn apply(node: &ApiContext) -> Result<(), ApplyError> {
     let Some(file) = &node.config.setup.file else {
         return Ok(());
     };
-    let of_queue = |name: &str, refusal: Refusal| refusal.of(format!("queue {name}"));
+    let queue_error = |name: &str, refusal: Refusal| refusal.into_error(format!("queue {name}"));
     let checks = file.queues.iter().map(|(name, queue)| async move {
         let stored = attributes_of(node, name).await;
-        let stored = stored.map_err(|it| of_queue(name, it))?;
+        let stored = stored.map_err(|it| queue_error(name, it))?;
         let check = |stored| check_retention(name, stored, &queue.attributes);
         stored.as_ref().map(check).transpose()?;
         Ok(stored)
@@ -75,17 +75,17 @@ pub(crate) async fn apply(node: &ApiContext) -> Result<(), ApplyError> {
     let queues = file.queues.iter().zip(existing).map(|((name, queue), stored)| async move {
         let queue = &mut queue.clone();
         queue.attributes.remove(REDRIVE);
-        let done = match &stored {
+        let result = match &stored {
             Some(stored) => update_queue(node, name, queue, stored).await,
             None => create_queue(node, name, queue).await,
         };
-        done.map_err(|it| of_queue(name, it))
+        result.map_err(|it| queue_error(name, it))
     });
     run_all(queues.collect()).await?;
     // Redrive policies are set when all dead-letter queues exist.
     let policies = file.queues.iter().map(|(name, queue)| async move {
         let set = set_dead_letters(node, name, queue).await;
-        set.map_err(|it| of_queue(name, it))
+        set.map_err(|it| queue_error(name, it))
     });
     run_all(policies.collect()).await?;
     apply_topics(node, &file.topics).await
@@ -110,7 +110,7 @@ pub(crate) async fn create_on_demand(
         set_dead_letters(node, name, template).await
     };
     let created: Result<(), Refusal> = creating.await;
-    created.map_err(|refusal| refusal.of(format!("queue {name}")))
+    created.map_err(|refusal| refusal.into_error(format!("queue {name}")))
 }
 
 fn check_retention(name: &str, stored: &Value, wanted: &Attributes) -> Result<(), ApplyError> {
@@ -158,11 +158,11 @@ async fn update_queue(node: &ApiContext, name: &str, queue: &QueueDefinition, st
 }
 
 async fn set_dead_letters(node: &ApiContext, name: &str, queue: &QueueDefinition) -> Result<(), Refusal> {
-    let of_table = queue.dead_letters.as_ref().map(|(target, max_receive_count)| {
+    let dead_letter_policy = queue.dead_letters.as_ref().map(|(target, max_receive_count)| {
         let target = arn_of_queue(&node.default_queue(target));
         json!({ "deadLetterTargetArn": target, "maxReceiveCount": max_receive_count }).to_string()
     });
-    let Some(policy) = of_table.as_ref().or(queue.attributes.get(REDRIVE)) else {
+    let Some(policy) = dead_letter_policy.as_ref().or(queue.attributes.get(REDRIVE)) else {
         return Ok(());
     };
     let input = json!({ "QueueUrl": name, "Attributes": { REDRIVE: policy } });
@@ -181,18 +181,18 @@ async fn apply_topics(node: &ApiContext, topics: &BTreeMap<String, TopicDefiniti
     for (name, topic) in topics {
         creations.push(async move {
             let created = create_topic(node, &key(name), &topic.attributes).await;
-            created.map_err(|it| it.of(format!("topic {name}")))
+            created.map_err(|it| it.into_error(format!("topic {name}")))
         });
         for (subscriber, attributes) in &topic.subscribers {
             subscriptions.push(async move {
-                let done = subscribe(node, &arn_of_topic(&key(name)), subscriber, attributes).await;
+                let result = subscribe(node, &arn_of_topic(&key(name)), subscriber, attributes).await;
                 let shown = zonemq_sns::without_password(subscriber);
-                done.map_err(|it| it.of(format!("subscription of {shown} to the topic {name}")))
+                result.map_err(|it| it.into_error(format!("subscription of {shown} to the topic {name}")))
             });
         }
         confirmations.push(async move {
             let confirmed = confirm_endpoints(node, &key(name), topic).await;
-            confirmed.map_err(|it| it.of(format!("subscriptions to the topic {name}")))
+            confirmed.map_err(|it| it.into_error(format!("subscriptions to the topic {name}")))
         });
     }
     run_all(creations).await?;
@@ -226,7 +226,7 @@ async fn subscribe(node: &ApiContext, topic: &str, subscriber: &str, attributes:
             let subscription = ("SubscriptionArn", arn.as_str());
             set_each(node, "SetSubscriptionAttributes", subscription, attributes).await
         }
-        done => done.map(drop),
+        result => result.map(drop),
     }
 }
 
@@ -342,7 +342,8 @@ async fn call(node: &ApiContext, request: request::Builder, body: String) -> Res
     };
     let response = match service_call::decode(&request, &defaults, &identity) {
         Ok(mut call) => {
-            // That is how `webhooks` tells the file's subscriptions from those of clients, and asks for no confirmation.
+            // The missing address is how `webhooks` tells the file's subscriptions from those of clients. It asks for
+            // no confirmation of the file's subscriptions.
             if let Call::Topics(call) = &mut call {
                 call.forget_called_address();
             }

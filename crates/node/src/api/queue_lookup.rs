@@ -1,5 +1,6 @@
-//! Finds the queue that a request means, if the one that it names does not exist. A request normally goes to the queue that
-//! it names first, so only requests that miss pay for the search. A request is then repeated in two cases.
+//! Finds the intended queue of a request whose named queue does not exist. A request normally goes to the named queue
+//! first, so only requests for missing queues pay for the search. The request is then repeated for another queue in two
+//! cases.
 //!
 //! If a configuration file of ElasticMQ defines a queue of that name, the request means that queue, in the default account
 //! and region. If the request has no signature and no region in its URL, it means the account's only queue of that name, in
@@ -53,15 +54,15 @@ pub(super) fn may_be_needed(node: &ApiContext, call: &Call) -> bool {
     };
     let is_unknown = |queue| {
         let replica = node.groups.route_to_queue(queue).local_service();
-        let has_it = |state: &State| state.visibility_timeout(queue).is_some();
-        !replica.is_some_and(|it| it.group.read(has_it))
+        let has_queue = |state: &State| state.visibility_timeout(queue).is_some();
+        !replica.is_some_and(|it| it.group.read(has_queue))
     };
     elasticmq_file(node).is_some()
         || (!call.names_region() && call.command().and_then(Command::queue).is_some_and(is_unknown))
 }
 
-/// Executes a call, and repeats it for the queue that it means if the named queue does not exist. Only the
-/// identity of a receive covers the second execution too.
+/// Executes a call, and repeats it for the intended queue if the named queue does not exist. The request id from a
+/// regional router applies to the second execution only if the call is a receive.
 pub(super) async fn answer(
     mode: Mode<'_>,
     node: &ApiContext,
@@ -78,8 +79,8 @@ pub(super) async fn answer(
         (Some(_), Some(Command::CreateQueue { queue, .. }))
             if queue.account == defaults.account && defaults.found_by_name.contains(&queue.name) =>
         {
-            let of_file = kept.decode_for(node, &node.default_queue(&queue.name));
-            call = of_file.unwrap_or(call);
+            let file_call = kept.decode_for(node, &node.default_queue(&queue.name));
+            call = file_call.unwrap_or(call);
         }
         (Some(_), Some(list @ Command::ListQueues { account, region, .. }))
             if *account == defaults.account && *region != defaults.region =>
@@ -95,8 +96,8 @@ pub(super) async fn answer(
         Ok(response) => return response,
         Err(missed) => *missed,
     };
-    let is_region_open = zonemq_sqs::leaves_region_open(&kept.request, defaults);
-    let call = match intended_queue(node, &missed.queue, is_region_open).await {
+    let names_no_region = zonemq_sqs::leaves_region_open(&kept.request, defaults);
+    let call = match intended_queue(node, &missed.queue, names_no_region).await {
         Ok(Some(queue)) => kept.decode_for(node, &queue),
         Ok(None) => return explain(node, missed, request_id).await,
         Err(why) => return missed.call.unavailable(&why, request_id),
@@ -122,17 +123,17 @@ pub(super) async fn answer(
     })
 }
 
-/// Returns the queue to try instead of `named`, which was not found. `is_region_open` says that the request names no
+/// Returns the queue to try instead of `named`, which was not found. `names_no_region` says that the request names no
 /// region. The error says why the search is not possible at the moment.
 pub(crate) async fn intended_queue(
     node: &ApiContext,
     named: &QueueKey,
-    is_region_open: bool,
+    names_no_region: bool,
 ) -> Result<Option<QueueKey>, String> {
     if arn_lookup::is_found_by_name(node, named) {
         return Ok(Some(node.default_queue(&named.name)));
     }
-    if !is_region_open {
+    if !names_no_region {
         return Ok(None);
     }
     // Catch up with the leaders first, since the queue may just have been created through another node.
@@ -177,19 +178,21 @@ async fn queues_named(node: &ApiContext, name: &str) -> Vec<Result<Vec<QueueKey>
 
 /// Lists one page of the queues in the caller's region, merged with the ElasticMQ file's queues in the default region.
 async fn list_with_file(node: &ApiContext, list: &Command) -> Result<Reply, Unavailable> {
-    let mut of_file = list.clone();
+    let mut file_listing = list.clone();
     let mut page_size = 0;
-    if let Command::ListQueues { region, limit, .. } = &mut of_file {
+    if let Command::ListQueues { region, limit, .. } = &mut file_listing {
         region.clone_from(&node.defaults.region);
         page_size = usize::from(std::mem::replace(limit, u16::MAX));
     }
-    let own = node.dispatcher.execute_borrowed(list, None).await?;
-    let of_file = node.dispatcher.execute(of_file, None).await?;
-    let (Ok(Outcome::Queues { names, more }), Ok(Outcome::Queues { names: others, .. })) = (&own, &of_file) else {
-        return Ok(own);
+    let own_listing = node.dispatcher.execute_borrowed(list, None).await?;
+    let file_listing = node.dispatcher.execute(file_listing, None).await?;
+    let (Ok(Outcome::Queues { names, more }), Ok(Outcome::Queues { names: file_names, .. })) =
+        (&own_listing, &file_listing)
+    else {
+        return Ok(own_listing);
     };
-    let others = others.iter().filter(|name| node.defaults.found_by_name.contains(name));
-    let all: BTreeSet<&String> = names.iter().chain(others).collect();
+    let file_names = file_names.iter().filter(|name| node.defaults.found_by_name.contains(name));
+    let all: BTreeSet<&String> = names.iter().chain(file_names).collect();
     Ok(Ok(Outcome::Queues {
         more: *more || all.len() > page_size,
         names: all.into_iter().take(page_size).cloned().collect(),

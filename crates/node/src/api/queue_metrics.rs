@@ -105,17 +105,17 @@ impl MetricsRequest<'_> {
         }
         let mut members: Vec<Member> = self.node.member_list.including_leaving();
         members.retain(|member| member.id != self.node.config.id);
-        let mut all = BTreeMap::new();
+        let mut samples_by_queue = BTreeMap::new();
         for queues in readable.chunks(CONCURRENT_QUERIES) {
-            let asked = queues.iter().map(|(queue, (_, seconds))| self.samples_of(queue, *seconds, &members));
-            let answers = join_all(asked).await;
+            let queries = queues.iter().map(|(queue, (_, seconds))| self.samples_of(queue, *seconds, &members));
+            let answers = join_all(queries).await;
             for ((_, wanted), (samples, silent)) in queues.iter().zip(answers) {
                 // Stop asking peers that did not answer, since they would delay the remaining queues as well.
                 members.retain(|member| !silent.contains(&member.id));
-                all.insert(wanted.clone(), samples);
+                samples_by_queue.insert(wanted.clone(), samples);
             }
         }
-        Ok(all)
+        Ok(samples_by_queue)
     }
 
     /// Returns the samples of one queue in periods of `seconds`, and the ids of the peers that have not answered.

@@ -44,25 +44,25 @@ pub(super) async fn take(node: &BackupContext) -> Result<Cut, String> {
 
 async fn attempt(node: &BackupContext) -> Result<Cut, String> {
     let routes = node.groups.directory().all_groups().map(|group| node.groups.route(group));
-    let sources = routes.map(|route| source_of(node, route).map_err(|why| about(route.id.0, &why)));
+    let sources = routes.map(|route| source_of(node, route).map_err(|why| read_error(route.id.0, &why)));
     let mut sources: Vec<BackupSource> = sources.collect::<Result<_, _>>()?;
-    let mut before = round(&mut sources).await?;
+    let mut previous = round(&mut sources).await?;
     if is_injected(Bug::BackupOfDifferentMoments) {
-        return Ok(sources.into_iter().zip(before).collect());
+        return Ok(sources.into_iter().zip(previous).collect());
     }
     for _ in 0..MAX_ROUNDS {
-        let now = round(&mut sources).await?;
+        let current = round(&mut sources).await?;
         let is_same = |(one, other): (&Captured, &Captured)| one.exchanges == other.exchanges;
-        if before.iter().zip(&now).all(is_same) {
-            if now.first().map(|own| own.groups as usize) != Some(sources.len()) {
+        if previous.iter().zip(&current).all(is_same) {
+            if current.first().map(|own| own.groups as usize) != Some(sources.len()) {
                 return Err("this node does not know all queue groups yet".to_owned());
             }
             let released = try_join_all(sources.iter_mut().map(BackupSource::release_channels));
             let released = timeout(ROUND_TIMEOUT, released).await;
             released.map_err(|_| "a leader does not respond")?.map_err(|error| error.to_string())?;
-            return Ok(sources.into_iter().zip(now).collect());
+            return Ok(sources.into_iter().zip(current).collect());
         }
-        before = now;
+        previous = current;
         sleep(ROUND_PAUSE).await;
     }
     Err("messages keep moving between the groups".to_owned())
@@ -81,13 +81,13 @@ fn source_of(node: &BackupContext, route: &Route) -> Result<BackupSource, String
 async fn round(sources: &mut [BackupSource]) -> Result<Vec<Captured>, String> {
     let captures = (0..).zip(sources).map(|(group, source)| async move {
         let captured = timeout(ROUND_TIMEOUT, source.capture()).await;
-        let captured = captured.map_err(|_| about(group, &"its leader does not respond"))?;
-        captured.map_err(|error| about(group, &error))
+        let captured = captured.map_err(|_| read_error(group, &"its leader does not respond"))?;
+        captured.map_err(|error| read_error(group, &error))
     });
     try_join_all(captures).await
 }
 
 /// Formats the error message for a group that cannot be read.
-pub(super) fn about(group: u32, why: &impl std::fmt::Display) -> String {
+pub(super) fn read_error(group: u32, why: &impl std::fmt::Display) -> String {
     format!("{} cannot be read: {why}", group_name(group))
 }

@@ -44,7 +44,7 @@ pub(crate) fn routes(node: &Arc<BackupContext>) -> Router {
 /// `POST /admin/backup`: streams a backup file. A failure after the response has begun is written as the file's last
 /// record.
 async fn backup(State(node): State<Arc<BackupContext>>) -> Result<Response, Refusal> {
-    let Ok(turn) = node.backups.clone().try_acquire_owned() else {
+    let Ok(permit) = node.backups.clone().try_acquire_owned() else {
         let why = format!("this node is making {MAX_AT_ONCE} backups already: wait until one has ended");
         return Err(Refusal::new(StatusCode::TOO_MANY_REQUESTS, why));
     };
@@ -55,25 +55,25 @@ async fn backup(State(node): State<Arc<BackupContext>>) -> Result<Response, Refu
         cut = cut::take(&node) => cut,
     };
     let cut = cut.map_err(Refusal::unavailable)?;
-    let (to, mut file) = mpsc::channel(1);
+    let (sender, mut receiver) = mpsc::channel(1);
     tokio::spawn(async move {
-        let _turn = turn;
+        let _permit = permit;
         let mut writer = BackupWriter::default();
         let written = tokio::select! {
             biased;
             _ = stopping.wait_for(|it| *it) => Err("the node is stopping".to_owned()),
-            written = write(header_of(&node, &cut), cut, &mut writer, &to) => written,
+            written = write(header_of(&node, &cut), cut, &mut writer, &sender) => written,
         };
         match written {
             Ok(()) => tracing::info!("a backup was made"),
             Err(why) => {
                 tracing::warn!(why, "a backup has failed");
                 // If this cannot be sent, the file still lacks its end record, and is recognized as incomplete.
-                let _ = send(&to, || writer.failure(why)).await;
+                let _ = send(&sender, || writer.failure(why)).await;
             }
         }
     });
-    let body = stream::poll_fn(move |context| file.poll_recv(context).map(|it| it.map(Ok::<_, Infallible>)));
+    let body = stream::poll_fn(move |context| receiver.poll_recv(context).map(|it| it.map(Ok::<_, Infallible>)));
     let headers = [(header::CONTENT_TYPE, "application/octet-stream")];
     Ok((headers, Body::from_stream(body)).into_response())
 }
@@ -102,27 +102,27 @@ async fn write(
     header: BackupHeader,
     cut: Cut,
     writer: &mut BackupWriter,
-    to: &mpsc::Sender<Bytes>,
+    sender: &mpsc::Sender<Bytes>,
 ) -> Result<(), String> {
-    send(to, || writer.header(header)).await?;
+    send(sender, || writer.header(header)).await?;
     for (group, (mut source, _)) in (0..).zip(cut) {
         loop {
             let part = timeout(STALL_TIMEOUT, source.next_part()).await;
-            let part = part.map_err(|_| cut::about(group, &"its node does not respond"))?;
-            match part.map_err(|error| cut::about(group, &error))? {
-                Some(part) => send(to, || writer.part(part)).await?,
+            let part = part.map_err(|_| cut::read_error(group, &"its node does not respond"))?;
+            match part.map_err(|error| cut::read_error(group, &error))? {
+                Some(part) => send(sender, || writer.part(part)).await?,
                 None => break,
             }
         }
     }
-    send(to, || writer.end()).await
+    send(sender, || writer.end()).await
 }
 
 /// Waits for room in the channel, and only then encodes the record. Checksums are chained, so a record that was encoded but
 /// not sent would invalidate the next one.
-async fn send(to: &mpsc::Sender<Bytes>, record: impl FnOnce() -> Bytes) -> Result<(), String> {
-    let room = timeout(STALL_TIMEOUT, to.reserve()).await.ok().and_then(Result::ok);
-    room.ok_or("the caller does not read it")?.send(record());
+async fn send(sender: &mpsc::Sender<Bytes>, record: impl FnOnce() -> Bytes) -> Result<(), String> {
+    let permit = timeout(STALL_TIMEOUT, sender.reserve()).await.ok().and_then(Result::ok);
+    permit.ok_or("the caller does not read it")?.send(record());
     Ok(())
 }
 

@@ -105,15 +105,16 @@ impl GroupQuery {
         }
     }
 
-    /// Answers the query for one group: by calling `here` if this node has a replica, and otherwise by asking another node.
+    /// Answers the query for one group: by calling `answer_locally` if this node has a replica, and otherwise by asking
+    /// another node.
     pub(crate) async fn ask<T: DeserializeOwned, F: Future<Output = T>>(
         &self,
         dispatcher: &Dispatcher,
         route: &Route,
-        here: impl Fn(Arc<LeaderService>) -> F,
+        answer_locally: impl Fn(Arc<LeaderService>) -> F,
     ) -> Result<T, Unanswered> {
         match route.local_service() {
-            Some(replica) => Ok(here(replica).await),
+            Some(replica) => Ok(answer_locally(replica).await),
             None => self.ask_node(dispatcher, self.holder(dispatcher, route), &[route]).await,
         }
     }
@@ -124,7 +125,7 @@ impl GroupQuery {
         &self,
         dispatcher: &Dispatcher,
         route: &Route,
-        here: impl Fn(Arc<LeaderService>) -> F,
+        answer_locally: impl Fn(Arc<LeaderService>) -> F,
     ) -> Result<T, Unanswered> {
         if let Some(via) = dispatcher.groups.relay_to(route) {
             let relayed = GroupQuery::Relayed(json!(self));
@@ -132,7 +133,7 @@ impl GroupQuery {
                 return Ok(answer);
             }
         }
-        self.ask(dispatcher, route, here).await
+        self.ask(dispatcher, route, answer_locally).await
     }
 
     /// Passes a [relayed](GroupQuery::Relayed) query on to the group's leader, and returns the answer.
@@ -148,13 +149,13 @@ impl GroupQuery {
         &self,
         dispatcher: &Dispatcher,
         homes: &[u32],
-        here: impl Fn(Arc<LeaderService>) -> F,
+        answer_locally: impl Fn(Arc<LeaderService>) -> F,
     ) -> Option<T> {
         let others = dispatcher.groups.queue_groups().iter();
         let mut others: Vec<&Route> = others.filter(|it| !homes.contains(&it.id.0)).collect();
         others.sort_by_cached_key(|it| (!dispatcher.groups.serves(it), it.local_service().is_none()));
         for route in others.into_iter().take(MAX_STAND_INS) {
-            if let Ok(Some(answer)) = self.ask(dispatcher, route, &here).await {
+            if let Ok(Some(answer)) = self.ask(dispatcher, route, &answer_locally).await {
                 return Some(answer);
             }
         }
@@ -162,30 +163,30 @@ impl GroupQuery {
     }
 
     /// Asks about all groups that hold queues, and returns one answer for each node that was chosen for some of them.
-    /// `here` answers for this node, and for a silent node whose groups all have local replicas.
+    /// `answer_locally` answers for this node, and for a silent node whose groups all have local replicas.
     pub(crate) async fn ask_all<T: DeserializeOwned, F: Future<Output = T>>(
         &self,
         dispatcher: &Dispatcher,
-        here: impl Fn(Replicas) -> F,
+        answer_locally: impl Fn(Replicas) -> F,
     ) -> Vec<Result<T, Unanswered>> {
         let mut by_holder: BTreeMap<Option<u64>, Vec<&Route>> = BTreeMap::new();
         for route in dispatcher.groups.routes_to_queues() {
             by_holder.entry(self.holder(dispatcher, route)).or_default().push(route);
         }
-        let mut asked = Vec::new();
+        let mut pending = Vec::new();
         for (holder, routes) in by_holder {
-            let here = &here;
-            asked.push(async move {
+            let answer_locally = &answer_locally;
+            pending.push(async move {
                 let other = holder.filter(|holder| *holder != dispatcher.me);
                 let unanswered = match self.ask_node(dispatcher, other, &routes).await {
                     Ok(answer) => return Ok(answer),
                     Err(unanswered) => unanswered,
                 };
                 let replicas: Option<Replicas> = routes.into_iter().map(Route::local_service).collect();
-                Ok(here(replicas.ok_or(unanswered)?).await)
+                Ok(answer_locally(replicas.ok_or(unanswered)?).await)
             });
         }
-        join_all(asked).await
+        join_all(pending).await
     }
 
     /// Chooses the node to ask about a group: this node if it has a replica, or the leader, or else any running voter. With
@@ -193,28 +194,28 @@ impl GroupQuery {
     fn holder(&self, dispatcher: &Dispatcher, route: &Route) -> Option<u64> {
         let has_leader = route.id == GroupId::CLUSTER || route.current_report().is_some();
         let leader = route.leader().filter(|_| has_leader);
-        let here = route.local_service().map(|_| dispatcher.me);
+        let this_node = route.local_service().map(|_| dispatcher.me);
         let any_voter = || {
             let report = route.last_report()?;
             let running = dispatcher.reports.disks();
             report.members.all_voters().into_iter().find(|it| running.contains_key(it))
         };
         let asks_leader = self.is_for_leaders() && dispatcher.groups.is_sharded();
-        if asks_leader { leader.or(here) } else { here.or(leader) }.or_else(any_voter)
+        if asks_leader { leader.or(this_node) } else { this_node.or(leader) }.or_else(any_voter)
     }
 
     async fn ask_node<T: DeserializeOwned>(
         &self,
         dispatcher: &Dispatcher,
         holder: Option<u64>,
-        asked: &[&Route],
+        routes: &[&Route],
     ) -> Result<T, Unanswered> {
-        let groups: Vec<u32> = asked.iter().map(|route| route.id.0).collect();
+        let groups: Vec<u32> = routes.iter().map(|route| route.id.0).collect();
         let answer = async {
             let holder = holder?;
             let request = serde_json::to_vec(&(&groups, self)).ok()?;
-            let asked = dispatcher.peers.inspect(holder, Query::Groups.id(), request.into());
-            serde_json::from_slice(&timeout(self.timeout(), asked).await.ok()?.ok()?).ok()
+            let response = dispatcher.peers.inspect(holder, Query::Groups.id(), request.into());
+            serde_json::from_slice(&timeout(self.timeout(), response).await.ok()?.ok()?).ok()
         };
         let answer = answer.await;
         answer.ok_or(Unanswered(groups))

@@ -32,11 +32,11 @@ pub(crate) async fn run(peers: Peers, replica: Arc<LeaderService>, has_led: Arc<
 
 /// Completes the current records, and tries for [`STOP_TIMEOUT`] to pass them to the other voters before this node stops.
 pub(crate) async fn before_stop(dispatcher: &Dispatcher) {
-    let each = dispatcher.groups.replicas().map(async |replica| {
+    let exchanges = dispatcher.groups.replicas().map(async |replica| {
         replica.end_history();
         exchange(&dispatcher.peers, &replica).await;
     });
-    let _ = timeout(STOP_TIMEOUT, join_all(each)).await;
+    let _ = timeout(STOP_TIMEOUT, join_all(exchanges)).await;
 }
 
 async fn exchange(peers: &Peers, replica: &LeaderService) {
@@ -49,9 +49,9 @@ async fn exchange_with(peers: &Peers, replica: &LeaderService, node: u64) -> Opt
     let mut offer = replica.queue_history.exchange(None);
     for _ in 0..MAX_OFFERS {
         let query = Inspection::OfferHistory(replica.group.id().0, offer);
-        let theirs: Offer = query_link(peers, node, &query).await?;
-        let may_have_more = theirs.has_records();
-        offer = replica.queue_history.exchange(Some(theirs));
+        let peer_offer: Offer = query_link(peers, node, &query).await?;
+        let may_have_more = peer_offer.has_records();
+        offer = replica.queue_history.exchange(Some(peer_offer));
         if !may_have_more && !offer.has_records() {
             break;
         }

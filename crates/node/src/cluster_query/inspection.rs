@@ -80,8 +80,8 @@ impl Inspection {
             }
             Inspection::Queues(query) => {
                 let mut parameters = vec![THIS_NODE];
-                let of_query = query.parameters();
-                parameters.extend(of_query.iter().map(|(name, value)| (*name, value.as_str())));
+                let query_parameters = query.parameters();
+                parameters.extend(query_parameters.iter().map(|(name, value)| (*name, value.as_str())));
                 with_query("/admin/queues", &parameters)
             }
             Inspection::Queue(queue) => path_of(queue, "", &[]),

@@ -1,5 +1,6 @@
-//! Counts the views that can be large, such as the messages of a queue, in the memory for responses. Their size is not
-//! known before they are built, so each waits for a fixed amount, and keeps it until the client has the response.
+//! Limits the memory of views, which are responses of the admin API that can be large, such as the messages of a queue.
+//! Their size is not known before they are built, so each view reserves a fixed amount of the memory for responses, and
+//! keeps it until the client has the response.
 
 use std::time::Duration;
 
@@ -19,7 +20,7 @@ use zonemq_queue::message::Content;
 /// 768 MiB, it builds one at a time.
 const VIEW_BYTES: u64 = 24 << 20;
 /// How long a view waits for its memory.
-const TURN_TIMEOUT: Duration = Duration::from_secs(20);
+const MEMORY_WAIT_TIMEOUT: Duration = Duration::from_secs(20);
 /// The memory of a message attribute in a view, besides its text.
 const ATTRIBUTE_BYTES: usize = 512;
 
@@ -36,7 +37,7 @@ pub(crate) fn as_text(element: &impl Serialize) -> Box<RawValue> {
 
 /// The middleware for the routes of large views.
 pub(crate) async fn in_turn(State(memory): State<BodyMemory>, request: Request, next: Next) -> Response {
-    let Ok(reserved) = timeout(TURN_TIMEOUT, memory.reserve_escaped(VIEW_BYTES)).await else {
+    let Ok(reserved) = timeout(MEMORY_WAIT_TIMEOUT, memory.reserve_escaped(VIEW_BYTES)).await else {
         return Refusal::unavailable("other large views hold the memory for responses: try again").into_response();
     };
     let (head, body) = next.run(request).await.into_parts();

@@ -18,10 +18,10 @@ use crate::routing::dispatcher::Dispatcher;
 /// How long a search for a similar name waits for a group. An error response may be waiting for the result.
 const SEARCH_TIMEOUT: Duration = Duration::from_secs(1);
 /// If the longer of two names has at least this many characters, two typos are allowed.
-const LONG_NAME: usize = 10;
+const MIN_LENGTH_FOR_TWO_TYPOS: usize = 10;
 /// If the longer of two names has fewer characters than this, no typo is allowed. Among shorter names, too many would be
 /// one typo apart.
-const SHORTEST_NAME: usize = 4;
+const MIN_LENGTH_FOR_ONE_TYPO: usize = 4;
 
 /// The queues and topics of some groups, including all that were created before this call.
 pub(crate) async fn names_in(
@@ -46,12 +46,12 @@ pub(crate) async fn names_in(
 pub(crate) async fn nearest(dispatcher: &Dispatcher, wanted: &Named, except: Option<&Named>) -> Option<Named> {
     // Each group is asked on its own, because a node answers for all groups of a query at once.
     let question = GroupQuery::Names;
-    let mut asked = Vec::new();
+    let mut pending = Vec::new();
     for route in dispatcher.groups.routes_to_queues() {
         let names = question.ask(dispatcher, route, |replica| names_in(dispatcher, vec![replica]));
-        asked.push(timeout(SEARCH_TIMEOUT, names));
+        pending.push(timeout(SEARCH_TIMEOUT, names));
     }
-    let parts = join_all(asked).await;
+    let parts = join_all(pending).await;
     let parts = parts.iter().flatten().flatten().flatten();
     nearest_of(
         wanted,
@@ -74,9 +74,9 @@ pub(crate) fn did_you_mean(wanted: &Named, found: &Named) -> Option<String> {
     (wanted != found).then(|| format!("Did you mean {}{}?", found.name, place.concat()))
 }
 
-fn nearest_of(wanted: &Named, all: impl Iterator<Item = Named>) -> Option<Named> {
+fn nearest_of(wanted: &Named, candidates: impl Iterator<Item = Named>) -> Option<Named> {
     let spelling = normalized(&wanted.name);
-    let rated = all.filter(|it| it.kind == wanted.kind).filter_map(|it| {
+    let rated = candidates.filter(|it| it.kind == wanted.kind).filter_map(|it| {
         let typos = typos(&spelling, &normalized(&it.name))?;
         Some((typos, it.name != wanted.name, it.account != wanted.account, it.region != wanted.region, it))
     });
@@ -97,8 +97,8 @@ fn normalized(name: &str) -> String {
 /// taken to differ on purpose.
 fn typos(one: &str, other: &str) -> Option<usize> {
     let allowed = match one.len().max(other.len()) {
-        ..SHORTEST_NAME => 0,
-        SHORTEST_NAME..LONG_NAME => 1,
+        ..MIN_LENGTH_FOR_ONE_TYPO => 0,
+        MIN_LENGTH_FOR_ONE_TYPO..MIN_LENGTH_FOR_TWO_TYPOS => 1,
         _ => 2,
     };
     let [digits, other_digits] = [one, other].map(|it| it.bytes().filter(u8::is_ascii_digit));

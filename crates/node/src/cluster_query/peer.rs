@@ -49,10 +49,10 @@ impl PeerClient {
             Inspection::Recording { .. } => RECORDING_TIMEOUT,
             _ => RESPONSE_TIMEOUT,
         };
-        let Ok(asked) = timeout(limit, self.query_remote(member, query)).await else {
+        let Ok(response) = timeout(limit, self.query_remote(member, query)).await else {
             return Err("it does not answer".to_owned());
         };
-        let answer = asked?;
+        let answer = response?;
         serde_json::from_slice::<IgnoredAny>(&answer)
             .ok()
             .and_then(|_| String::from_utf8(answer.into()).ok())
@@ -62,7 +62,7 @@ impl PeerClient {
     async fn query_remote(&self, member: &Member, query: &Inspection) -> Result<Bytes, String> {
         let question = serde_json::to_vec(query).map_err(|error| error.to_string())?;
         let link = self.peers.inspect(member.id, GroupId::CLUSTER, question.into());
-        let at_its_address = async {
+        let over_http = async {
             let Some(path) = query.path().filter(|_| member.api.is_loopback()) else {
                 return Err("its link does not respond".to_owned());
             };
@@ -75,7 +75,7 @@ impl PeerClient {
         };
         tokio::select! {
             Ok(answer) = link => Ok(answer),
-            Ok(answer) = at_its_address => Ok(answer),
+            Ok(answer) = over_http => Ok(answer),
             else => Err("it does not answer".to_owned()),
         }
     }
@@ -93,6 +93,6 @@ impl PeerClient {
 
 /// Sends a query over the link only. Returns `None` if the node is silent, or runs a release without that query.
 pub(crate) async fn query_link<T: DeserializeOwned>(peers: &Peers, node: u64, query: &Inspection) -> Option<T> {
-    let asked = peers.inspect(node, GroupId::CLUSTER, serde_json::to_vec(query).ok()?.into());
-    serde_json::from_slice(&timeout(LINK_TIMEOUT, asked).await.ok()?.ok()?).ok()
+    let response = peers.inspect(node, GroupId::CLUSTER, serde_json::to_vec(query).ok()?.into());
+    serde_json::from_slice(&timeout(LINK_TIMEOUT, response).await.ok()?.ok()?).ok()
 }

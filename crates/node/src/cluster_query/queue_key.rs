@@ -20,7 +20,7 @@ use crate::leader::service::LeaderService;
 use crate::mistakes::Named;
 use crate::routing::dispatcher::Dispatcher;
 
-/// How long a node waits to catch up with a leader, before it answers from its own replicas as they are.
+/// How long a node waits to catch up with a leader, before it answers from its own replicas, which may be stale.
 pub(crate) const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Finds the queue that a request means by `name`. The parameters `account` and `region` narrow the search. The default
@@ -40,10 +40,10 @@ pub(crate) async fn queue_named(
     };
     let route = dispatcher.groups.route_to_queue(&preferred);
     let question = GroupQuery::QueuesNamed(name.to_owned());
-    let has_it = |state: &State| state.statistics_of(&preferred).is_some();
+    let has_preferred = |state: &State| state.statistics_of(&preferred).is_some();
     let exists = match route.local_service() {
         Some(replica) => {
-            (replica.group.read(has_it) && !preferred.is_outbox())
+            (replica.group.read(has_preferred) && !preferred.is_outbox())
                 || lacks_partition(&dispatcher.groups, &replica, &preferred)
         }
         None => question
@@ -68,8 +68,8 @@ pub(crate) async fn queue_named(
         return Ok(preferred);
     }
     let mut found = complete(parts)?.concat();
-    let is_or_any = |wanted: &Option<String>, value: &String| wanted.as_ref().is_none_or(|wanted| wanted == value);
-    found.retain(|key| is_or_any(&account, &key.account) && is_or_any(&region, &key.region));
+    let matches_filter = |wanted: &Option<String>, value: &String| wanted.as_ref().is_none_or(|wanted| wanted == value);
+    found.retain(|key| matches_filter(&account, &key.account) && matches_filter(&region, &key.region));
     match found.len() {
         0 if route.local_service().is_some_and(|it| !it.group.status().knows_committed) => {
             let why = format!(
@@ -105,6 +105,6 @@ pub(crate) async fn queue_named(
 
 /// The queues of this name in some groups.
 pub(crate) fn named_in(replicas: &[Arc<LeaderService>], name: &str) -> Vec<QueueKey> {
-    let of_replica = |it: &Arc<LeaderService>| it.group.read(|state| state.queues_named(name));
-    replicas.iter().flat_map(of_replica).collect()
+    let queues_in_replica = |it: &Arc<LeaderService>| it.group.read(|state| state.queues_named(name));
+    replicas.iter().flat_map(queues_in_replica).collect()
 }

@@ -50,13 +50,13 @@ pub(crate) enum Show {
     DeadLetters,
 }
 
-const SHOWN: [(&str, Show); 4] =
+const SHOW_NAMES: [(&str, Show); 4] =
     [("all", Show::All), ("attention", Show::Attention), ("busy", Show::Busy), ("dead-letters", Show::DeadLetters)];
 
 impl QueueQuery {
     pub(crate) fn of(uri: &Uri) -> Result<QueueQuery, Refusal> {
         let named = text_in(uri, "show").unwrap_or_else(|| "all".to_owned());
-        let show = SHOWN.iter().find(|(name, _)| *name == named);
+        let show = SHOW_NAMES.iter().find(|(name, _)| *name == named);
         let (_, show) = show.ok_or_else(|| {
             let why = "show is one of all, attention, busy and dead-letters";
             Refusal::bad_request(why)
@@ -70,7 +70,7 @@ impl QueueQuery {
     }
 
     pub(crate) fn parameters(&self) -> [(&'static str, String); 4] {
-        let named = SHOWN.iter().find(|(_, show)| *show == self.show);
+        let named = SHOW_NAMES.iter().find(|(_, show)| *show == self.show);
         [
             ("show", named.map_or("all", |(name, _)| name).to_owned()),
             ("search", self.search.clone()),

@@ -14,7 +14,7 @@ pub type Attributes = BTreeMap<String, String>;
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[expect(clippy::struct_excessive_bools, reason = "independent settings")]
 pub struct Setup {
-    /// Whether the node also accepts what only ElasticMQ, LocalStack and moto accept.
+    /// Whether the node also accepts requests that AWS rejects, but ElasticMQ, LocalStack and moto accept.
     pub is_for_tests: bool,
     /// Whether the node belongs to a server for development or tests, which accepts settings that have no effect.
     #[serde(default)]

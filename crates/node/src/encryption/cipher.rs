@@ -54,7 +54,7 @@ struct EncryptionKey {
     number: u128,
     key: Arc<DataKey>,
     /// How many more bodies this key may encrypt.
-    texts_left: u32,
+    encryptions_left: u32,
     until: Instant,
 }
 
@@ -96,12 +96,12 @@ impl Cipher {
     pub(super) fn encrypt<'c>(
         &self,
         cluster_master_key: &MasterKey,
-        named: &str,
+        key_name: &str,
         comparable: Comparable,
-        by: ComparedBy,
+        compared_by: ComparedBy,
         contents: impl ExactSizeIterator<Item = &'c mut Content>,
     ) -> Result<(), MasterKeyError> {
-        let name = master_key_name(named);
+        let name = master_key_name(key_name);
         let master = self.master_keys(name, cluster_master_key)?;
         let master = master.first().ok_or(MasterKeyError::NotFound)?;
         // Get the nonces of all bodies with one system call.
@@ -112,7 +112,7 @@ impl Cipher {
             let (data_key, key) = self.data_key(name, master);
             let is_compared = comparable == Comparable::Yes && content.deduplication_id.is_none();
             let compared = is_compared.then_some(&*content.body);
-            let digests = by.digests(cluster_master_key, compared);
+            let digests = compared_by.digests(cluster_master_key, compared);
             let header = BodyHeader::new(name, data_key, nonce, digests);
             let mut body = header.write(content.body.len());
             let header_bytes = body.len();
@@ -145,17 +145,21 @@ impl Cipher {
         let now = Instant::now();
         if let Some(encrypting) = data_keys.encrypting.get_mut(name)
             && encrypting.until > now
-            && encrypting.texts_left > 0
+            && encrypting.encryptions_left > 0
         {
-            encrypting.texts_left -= 1;
+            encrypting.encryptions_left -= 1;
             return (encrypting.number, encrypting.key.clone());
         }
         // Before a new key is created, remove all expired ones, including those of idle queues.
         data_keys.encrypting.retain(|_, it| it.until > now);
         let number = self.random.next_u128();
         let key = Arc::new(master.data_key(number));
-        let encrypting =
-            EncryptionKey { number, key: key.clone(), texts_left: MAX_ENCRYPTIONS - 1, until: now + DATA_KEY_LIFETIME };
+        let encrypting = EncryptionKey {
+            number,
+            key: key.clone(),
+            encryptions_left: MAX_ENCRYPTIONS - 1,
+            until: now + DATA_KEY_LIFETIME,
+        };
         data_keys.encrypting.insert(name.to_owned(), encrypting);
         (number, key)
     }
@@ -166,21 +170,21 @@ impl Cipher {
         body: &EncryptedBody<'_>,
     ) -> Result<Vec<u8>, MasterKeyError> {
         let header = body.header;
-        let read = |key: &DataKey| key.decrypt(header.nonce, body.header_bytes, body.encrypted);
+        let decrypt_with = |key: &DataKey| key.decrypt(header.nonce, body.header_bytes, body.encrypted);
         let master_keys = self.master_keys(header.master_key, cluster_master_key)?;
-        let known = self.data_keys.lock().decrypting.get(&header.data_key).cloned();
-        if let Some(text) = known.and_then(|key| read(&key).ok()) {
-            return Ok(text);
+        let cached = self.data_keys.lock().decrypting.get(&header.data_key).cloned();
+        if let Some(plaintext) = cached.and_then(|key| decrypt_with(&key).ok()) {
+            return Ok(plaintext);
         }
         for master in master_keys {
             let key = master.data_key(header.data_key);
-            if let Ok(text) = read(&key) {
+            if let Ok(plaintext) = decrypt_with(&key) {
                 let decrypting = &mut self.data_keys.lock().decrypting;
                 if decrypting.len() >= MAX_CACHED {
                     decrypting.clear();
                 }
                 decrypting.insert(header.data_key, Arc::new(key));
-                return Ok(text);
+                return Ok(plaintext);
             }
         }
         Err(MasterKeyError::NotFound)

@@ -58,8 +58,8 @@ impl Keyring {
     pub(crate) fn fingerprints(&self) -> Vec<String> {
         let wrapped_keys = self.wrapped_keys();
         let keys = self.cluster.iter().zip(&self.fingerprints);
-        let fitting = keys.filter(|(sealer, _)| unwraps(sealer, &wrapped_keys));
-        fitting.map(|(_, fingerprint)| fingerprint.clone()).collect()
+        let working_keys = keys.filter(|(sealer, _)| unwraps(sealer, &wrapped_keys));
+        working_keys.map(|(_, fingerprint)| fingerprint.clone()).collect()
     }
 
     /// Returns `Some` if the data is encrypted with a cluster key that this node should have, but lacks. `last` is the
@@ -80,7 +80,8 @@ impl Keyring {
         is_missing.then(|| MissingKey { fingerprint: last.cloned() })
     }
 
-    /// Like [`Self::missing_key`], unless the operator has given that key up. While it is `Some`, the node serves no clients.
+    /// Like [`Self::missing_key`], but `None` if the operator has declared that key lost. While this returns `Some`,
+    /// the node serves no clients.
     pub(crate) fn needed_key(&self, config: &NodeConfig) -> Option<MissingKey> {
         let last = config.last_key.as_ref();
         self.may_need_key(config).then(|| self.missing_key(last))?
@@ -164,8 +165,9 @@ impl Keyring {
     }
 
     fn key_in(&self, wrapped_keys: &[Vec<u8>]) -> Option<Secret<Vec<u8>>> {
-        let mut both = wrapped_keys.iter().flat_map(|seal| self.cluster.iter().map(move |sealer| (seal, sealer)));
-        both.find_map(|(seal, sealer)| sealer.open(KEY_NAME, seal).ok())
+        let mut pairs =
+            wrapped_keys.iter().flat_map(|wrapped_key| self.cluster.iter().map(move |sealer| (wrapped_key, sealer)));
+        pairs.find_map(|(wrapped_key, sealer)| sealer.open(KEY_NAME, wrapped_key).ok())
     }
 
     /// Generates a secrets key, and returns the command that stores it. `None` if this node has no cluster key.

@@ -19,8 +19,9 @@ use super::cipher::{Cipher, Comparable, ComparedBy};
 use super::keyring::Keyring;
 use crate::config::{BodyEncryption, NodeConfig};
 
-/// How long new bodies also get a fingerprint after a start (see [`ComparedBy`]), so that they can be compared with stored
-/// bodies that have no SHA-256: the five minutes of deduplication, and one more for messages in transit.
+/// How long after a start new bodies also get a fingerprint (see [`ComparedBy`]), so that they can be compared with
+/// stored bodies that have no SHA-256. This is the five minutes of deduplication, plus one minute for messages in
+/// transit.
 const FINGERPRINT_PERIOD: Seconds = Seconds(360);
 
 /// Encrypts and decrypts bodies on this node. Clones share the keys.
@@ -79,14 +80,14 @@ impl Encryption {
             ),
             _ => return Ok(()),
         };
-        let Some(named) = master_key else {
+        let Some(key_name) = master_key else {
             return Ok(());
         };
         // A FIFO queue or topic may derive deduplication ids from bodies.
         let comparable = if is_fifo { Comparable::Yes } else { Comparable::No };
-        let by = self.compared_by(group);
+        let compared_by = self.compared_by(group);
         let bodies = bodies.into_iter();
-        self.cipher.encrypt(cluster_master_key, &named, comparable, by, bodies)
+        self.cipher.encrypt(cluster_master_key, &key_name, comparable, compared_by, bodies)
     }
 
     /// Chooses the digests for new bodies.

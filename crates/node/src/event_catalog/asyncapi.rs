@@ -131,9 +131,9 @@ impl<'s> Ids<'s> {
 }
 
 fn channel_of_topic(topic: &TopicDetails, id: &str) -> Value {
-    let is = |name: &str| topic.attributes.get(name).is_some_and(|it| it == "true");
+    let is_enabled = |name: &str| topic.attributes.get(name).is_some_and(|it| it == "true");
     let ordering = if topic.key.is_fifo() {
-        json!({"type": "FIFO", "contentBasedDeduplication": is("ContentBasedDeduplication")})
+        json!({"type": "FIFO", "contentBasedDeduplication": is_enabled("ContentBasedDeduplication")})
     } else {
         json!({"type": "standard"})
     };
@@ -208,12 +208,12 @@ fn operation(subscriber: &Subscriber, topic: &str) -> Value {
 /// The field name for a filter policy. The SNS binding supports only lists of strings and objects as rules, so other
 /// policies go into an extension field.
 fn filter_field_name(filter_policy: &Value) -> &'static str {
-    let is_known = |rule: &Value| match rule {
+    let is_supported = |rule: &Value| match rule {
         Value::Array(values) => values.iter().all(Value::is_string),
         rule => rule.is_object(),
     };
     let mut rules = filter_policy.as_object().into_iter().flatten();
-    if rules.all(|(_, rule)| is_known(rule)) { "filterPolicy" } else { "x-filterPolicy" }
+    if rules.all(|(_, rule)| is_supported(rule)) { "filterPolicy" } else { "x-filterPolicy" }
 }
 
 fn channel_of_queue(key: &QueueKey, description: &QueueDescription) -> Value {

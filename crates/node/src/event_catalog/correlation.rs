@@ -93,12 +93,12 @@ async fn add_events(node: &CatalogContext, group: &Group, trace: &mut Correlatio
         }
         is_found
     };
-    let past = group.search_sent_messages(SEARCHED_ENTRIES, MAX_EVENTS, is_wanted).await;
-    let LogSearch { found, since } = past.map_err(|error| error.to_string())?;
-    let places = found.iter().map(|sent| sent.location).collect();
+    let log_search = group.search_sent_messages(SEARCHED_ENTRIES, MAX_EVENTS, is_wanted).await;
+    let LogSearch { found, since } = log_search.map_err(|error| error.to_string())?;
+    let locations = found.iter().map(|sent| sent.location).collect();
     // Search a clone of the state, so that requests are not blocked. Cloning is cheap, since clones share their memory.
     let state = group.read(Clone::clone);
-    let holders = node.world.compute(move || state.holders(&places)).await;
+    let holders = node.world.compute(move || state.holders(&locations)).await;
     let mut holders = holders.ok_or("the search for queues failed")?;
     trace.events.extend(found.into_iter().map(|sent| {
         let held_by = holders.remove(&sent.location).unwrap_or_default();

@@ -19,15 +19,15 @@ use crate::cluster_query::group_queries::{GroupQuery, complete};
 use crate::cluster_query::large_views::in_turn;
 use crate::leader::service::LeaderService;
 
-const EVENTS: &str = "/admin/events";
-const RECIPIENTS: &str = "/admin/topics/recipients";
-const CORRELATION: &str = "/admin/correlations/{id}";
+const EVENTS_PATH: &str = "/admin/events";
+const RECIPIENTS_PATH: &str = "/admin/topics/recipients";
+const CORRELATION_PATH: &str = "/admin/correlations/{id}";
 
 pub(crate) fn routes(node: &Arc<CatalogContext>) -> Router {
     Router::new()
-        .route(EVENTS, get(events))
-        .route(RECIPIENTS, post(topics::recipients))
-        .route(CORRELATION, get(correlation::trace))
+        .route(EVENTS_PATH, get(events))
+        .route(RECIPIENTS_PATH, post(topics::recipients))
+        .route(CORRELATION_PATH, get(correlation::trace))
         .route_layer(from_fn_with_state(node.dispatcher.responses.clone(), in_turn))
         .with_state(node.clone())
 }
@@ -58,8 +58,8 @@ pub(crate) fn catalog_in(replicas: &[Arc<LeaderService>]) -> (Vec<TopicDetails>,
     // Read clones of the states, so that requests are not blocked. Cloning is cheap, since clones share their memory.
     for state in replicas.iter().map(|it| it.group.read(Clone::clone)) {
         topics.extend(state.topics().details());
-        let of_clients = state.queues().filter(|(key, _)| !key.is_outbox() && !state.is_guest(key));
-        queues.extend(of_clients.map(|(key, description)| (key.clone(), description)));
+        let client_queues = state.queues().filter(|(key, _)| !key.is_outbox() && !state.is_guest(key));
+        queues.extend(client_queues.map(|(key, description)| (key.clone(), description)));
     }
     (topics, queues)
 }

@@ -93,13 +93,13 @@ struct SubscriberInfo {
 impl SubscriberInfo {
     fn of(subscriber: Subscriber, waiting: u64, has_queue: bool, traffic: &TopicTraffic) -> SubscriberInfo {
         let pending = !subscriber.is_confirmed();
-        let own = traffic.subscriptions.get(&subscriber.id);
+        let own_traffic = traffic.subscriptions.get(&subscriber.id);
         let (reason, needs_attention) = if subscriber.is_email() {
             (Omission::Email.to_string(), false)
         } else if pending {
             (Omission::NotConfirmed.to_string(), traffic.published.total > 0)
         } else {
-            own.and_then(|it| it.reason(subscriber.subscription.filter.as_ref(), has_queue)).unwrap_or_default()
+            own_traffic.and_then(|it| it.reason(subscriber.subscription.filter.as_ref(), has_queue)).unwrap_or_default()
         };
         let subscription = subscriber.subscription;
         let server = subscriber.http_endpoint.as_ref();
@@ -113,7 +113,7 @@ impl SubscriberInfo {
             queue_arn: server.is_none().then(|| subscription.queue.arn()),
             raw: subscription.form == DeliveryFormat::Raw,
             pending,
-            counts: own.map_or_default(|it| it.counts),
+            counts: own_traffic.map_or_default(|it| it.counts),
             reason,
             needs_attention,
             waiting,
@@ -206,9 +206,9 @@ struct TopicName {
 impl TestMessage {
     /// Refuses a number that a publish would refuse, since no subscription would receive that message.
     fn check_numbers(&self) -> Result<(), Refusal> {
-        let is_wrong =
+        let is_invalid_number =
             |(data_type, value): &(String, String)| data_type.split('.').next() == Some("Number") && !is_number(value);
-        match self.attributes.iter().find(|(_, it)| is_wrong(it)) {
+        match self.attributes.iter().find(|(_, it)| is_invalid_number(it)) {
             Some((name, _)) => {
                 Err(Refusal::bad_request(format!("the attribute {name} is no number, so a publish would be refused")))
             }
@@ -249,24 +249,24 @@ pub(super) struct Recipients {
 /// `POST /admin/topics/recipients`: which subscriptions would receive a message. Nothing is published.
 pub(super) async fn recipients(
     State(node): State<Arc<CatalogContext>>,
-    Json(event): Json<TestMessage>,
+    Json(message): Json<TestMessage>,
 ) -> Result<Json<Recipients>, Refusal> {
-    event.check_numbers()?;
-    let route = node.groups.route_to_topic(&event.topic.key());
-    let question = GroupQuery::Recipients(json!(event));
-    let found = question.ask(&node.dispatcher, route, |it| recipients_in(it, &event));
+    message.check_numbers()?;
+    let route = node.groups.route_to_topic(&message.topic.key());
+    let query = GroupQuery::Recipients(json!(message));
+    let found = query.ask(&node.dispatcher, route, |it| recipients_in(it, &message));
     let missing = || Refusal::not_found("there is no such topic");
     let recipients = found.await?.ok_or_else(missing)?;
     // The recipients are of use even without the reasons.
-    let question = GroupQuery::Omissions(json!(event));
-    let omissions = question.ask(&node.dispatcher, route, |it| omissions_in(it, &event)).await;
+    let query = GroupQuery::Omissions(json!(message));
+    let omissions = query.ask(&node.dispatcher, route, |it| omissions_in(it, &message)).await;
     Ok(Json(Recipients { recipients, omissions: omissions.unwrap_or_default() }))
 }
 
 /// The ids of the subscriptions that would receive a message, or `None` if the topic does not exist.
-pub(crate) async fn recipients_in(replica: Arc<LeaderService>, event: &TestMessage) -> Option<Vec<String>> {
-    let topic = event.topic.key();
-    let content = event.content();
+pub(crate) async fn recipients_in(replica: Arc<LeaderService>, message: &TestMessage) -> Option<Vec<String>> {
+    let topic = message.topic.key();
+    let content = message.content();
     let state = replica.group.read(Clone::clone);
     let bytes = content.size_bytes();
     let evaluate = move || state.recipients_of(&topic, &content);
@@ -274,9 +274,9 @@ pub(crate) async fn recipients_in(replica: Arc<LeaderService>, event: &TestMessa
     Some(recipients.iter().map(ToString::to_string).collect())
 }
 
-pub(crate) async fn omissions_in(replica: Arc<LeaderService>, event: &TestMessage) -> BTreeMap<String, String> {
-    let topic = event.topic.key();
-    let content = event.content();
+pub(crate) async fn omissions_in(replica: Arc<LeaderService>, message: &TestMessage) -> BTreeMap<String, String> {
+    let topic = message.topic.key();
+    let content = message.content();
     let state = replica.group.read(Clone::clone);
     let bytes = content.size_bytes();
     let evaluate = move || state.omissions_of(&topic, &content);

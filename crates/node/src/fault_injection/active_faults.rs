@@ -29,7 +29,7 @@ pub(crate) async fn remove_expired(injected: Option<ActiveFaults>) {
 pub struct ActiveFaults {
     me: u64,
     shared_rules: SharedFaultRules,
-    posted: Arc<Mutex<BTreeMap<u64, InjectedFault>>>,
+    faults: Arc<Mutex<BTreeMap<u64, InjectedFault>>>,
     /// Wakes the task that ends faults, because the earliest end may have changed.
     changed: Arc<Notify>,
     /// Records the begin and end of faults. Set when the node starts.
@@ -57,7 +57,7 @@ impl ActiveFaults {
         ActiveFaults {
             me,
             shared_rules,
-            posted: Arc::default(),
+            faults: Arc::default(),
             changed: Arc::default(),
             recorder: Arc::default(),
             chaos: None,
@@ -80,7 +80,7 @@ impl ActiveFaults {
     }
 
     pub(crate) fn failing_services(&self) -> FailingServices {
-        FailingServices::of(self.posted.lock().values().flat_map(|it| &it.effects))
+        FailingServices::of(self.faults.lock().values().flat_map(|it| &it.effects))
     }
 
     /// The faults that routers act on: the failing services, and whether chaos is on.
@@ -88,7 +88,8 @@ impl ActiveFaults {
         (self.failing_services(), self.chaos().is_some_and(Chaos::is_on))
     }
 
-    /// Returns these faults for a router's probe, and wakes the requests that wait until a router has learned of their change.
+    /// Returns the failing services and whether chaos is on, for a router's probe. Also wakes the requests that wait
+    /// until a router has learned of a change.
     pub(crate) fn for_probe(&self) -> (FailingServices, bool) {
         self.probes.note();
         self.for_routers()
@@ -109,12 +110,12 @@ impl ActiveFaults {
     }
 
     pub(crate) fn forbid_detours(&self) -> bool {
-        self.posted.lock().values().any(|it| it.forbids_detours)
+        self.faults.lock().values().any(|it| it.forbids_detours)
     }
 
     /// Whether an active fault forbids that leadership moves away from a slow zone.
     pub(crate) fn keep_leaders(&self) -> bool {
-        self.posted.lock().values().any(|it| it.keeps_leaders)
+        self.faults.lock().values().any(|it| it.keeps_leaders)
     }
 
     /// Checks that a new fault leaves each queue with at most one behaviour of chaos.
@@ -123,7 +124,9 @@ impl ActiveFaults {
         for (behaviour, queue) in new.effects.iter().filter_map(Effect::chaos) {
             self.chaos().ok_or(FaultError::ChaosNotAllowed)?;
             let overlaps = |other: &Option<String>| queue.is_none() || other.is_none() || *other == queue;
-            if let Some((other, _)) = active.iter().find(|(other, only)| *other != behaviour && overlaps(only)) {
+            if let Some((other, _)) =
+                active.iter().find(|(other, other_queue)| *other != behaviour && overlaps(other_queue))
+            {
                 return Err(FaultError::OtherBehaviour(*other));
             }
             active.push((behaviour, queue));
@@ -137,9 +140,9 @@ impl ActiveFaults {
         let _ = self.recorder.set(recorder.clone());
     }
 
-    fn record(&self, what: EventKind) {
+    fn record(&self, event: EventKind) {
         if let Some(recorder) = self.recorder.get() {
-            recorder.record(what);
+            recorder.record(event);
         }
     }
 
@@ -149,15 +152,15 @@ impl ActiveFaults {
         if !self.has_other_services && !FailingServices::of(fault.effects.iter()).is_empty() {
             return Err(FaultError::NoOtherServices);
         }
-        let mut posted = self.posted.lock();
+        let mut faults = self.faults.lock();
         let number = match fault.number {
-            0 => posted.keys().next_back().map_or(1, |last| last + 1),
+            0 => faults.keys().next_back().map_or(1, |last| last + 1),
             number => number,
         };
-        if posted.len() >= MAX_FAULTS && !posted.contains_key(&number) {
+        if faults.len() >= MAX_FAULTS && !faults.contains_key(&number) {
             return Err(FaultError::TooMany);
         }
-        let others = posted.iter().filter(|(other, _)| **other != number);
+        let others = faults.iter().filter(|(other, _)| **other != number);
         self.check_chaos(&fault, others.map(|(_, other)| other))?;
         tracing::warn!(number, fault = fault.words, "a fault starts");
         self.record(EventKind::FaultBegan {
@@ -173,16 +176,16 @@ impl ActiveFaults {
             keeps_leaders: fault.keeps_leaders,
             forbids_detours: fault.forbids_detours,
         };
-        posted.insert(number, fault);
-        self.apply_effects(&posted);
+        faults.insert(number, fault);
+        self.apply_effects(&faults);
         Ok(number)
     }
 
     /// Makes an active fault end `left` from now. Returns `false` if there is none with this number. A client that may
     /// crash posts short faults, and renews them as long as it runs.
     pub(crate) fn renew(&self, number: u64, left: Duration) -> bool {
-        let mut posted = self.posted.lock();
-        let Some(fault) = posted.get_mut(&number) else {
+        let mut faults = self.faults.lock();
+        let Some(fault) = faults.get_mut(&number) else {
             return false;
         };
         fault.until = Some(Instant::now() + left);
@@ -192,27 +195,27 @@ impl ActiveFaults {
 
     /// Removes a fault; `false` if there is none with this number.
     pub(crate) fn undo(&self, number: u64) -> bool {
-        let mut posted = self.posted.lock();
-        let Some(fault) = posted.remove(&number) else {
+        let mut faults = self.faults.lock();
+        let Some(fault) = faults.remove(&number) else {
             return false;
         };
         tracing::warn!(number, fault = fault.words, "fault removed");
         self.record(EventKind::FaultEnded(number));
-        self.apply_effects(&posted);
+        self.apply_effects(&faults);
         true
     }
 
     /// Removes all faults.
     pub(crate) fn heal(&self) {
-        let mut posted = self.posted.lock();
-        if !posted.is_empty() {
-            tracing::warn!(faults = posted.len(), "all faults removed");
+        let mut faults = self.faults.lock();
+        if !faults.is_empty() {
+            tracing::warn!(faults = faults.len(), "all faults removed");
         }
-        for number in posted.keys() {
+        for number in faults.keys() {
             self.record(EventKind::FaultEnded(*number));
         }
-        posted.clear();
-        self.apply_effects(&posted);
+        faults.clear();
+        self.apply_effects(&faults);
     }
 
     /// Active faults in the order of their numbers.
@@ -222,7 +225,7 @@ impl ActiveFaults {
             let left = until.saturating_duration_since(now).as_millis();
             u64::try_from(left).unwrap_or(u64::MAX)
         };
-        self.posted
+        self.faults
             .lock()
             .iter()
             .map(|(number, fault)| Fault {
@@ -251,7 +254,7 @@ impl ActiveFaults {
     /// Ends each fault when its time is over.
     async fn run(self) {
         loop {
-            let next = self.posted.lock().values().filter_map(|fault| fault.until).min();
+            let next = self.faults.lock().values().filter_map(|fault| fault.until).min();
             let is_over = async {
                 match next {
                     Some(until) => sleep_until(until).await,
@@ -267,21 +270,21 @@ impl ActiveFaults {
 
     fn remove_expired(&self) {
         let now = Instant::now();
-        let mut posted = self.posted.lock();
-        posted.retain(|number, fault| {
-            let lasts = fault.until.is_none_or(|until| until > now);
-            if !lasts {
+        let mut faults = self.faults.lock();
+        faults.retain(|number, fault| {
+            let is_active = fault.until.is_none_or(|until| until > now);
+            if !is_active {
                 tracing::warn!(number, fault = fault.words, "over by itself");
                 self.record(EventKind::FaultEnded(*number));
             }
-            lasts
+            is_active
         });
-        self.apply_effects(&posted);
+        self.apply_effects(&faults);
     }
 
-    fn apply_effects(&self, posted: &BTreeMap<u64, InjectedFault>) {
+    fn apply_effects(&self, faults: &BTreeMap<u64, InjectedFault>) {
         let mut rules = FaultRules::default();
-        for effect in posted.values().flat_map(|fault| &fault.effects) {
+        for effect in faults.values().flat_map(|fault| &fault.effects) {
             match *effect {
                 Effect::Link { from, to, rule } if [from, to].contains(&self.me) => {
                     rules.add_link(from, to, rule);
@@ -301,7 +304,7 @@ impl ActiveFaults {
         }
         self.shared_rules.set(rules);
         if let Some(chaos) = self.chaos() {
-            chaos.set(posted.values().flat_map(|fault| &fault.effects).filter_map(Effect::chaos).collect());
+            chaos.set(faults.values().flat_map(|fault| &fault.effects).filter_map(Effect::chaos).collect());
         }
         self.changed.notify_one();
     }

@@ -7,17 +7,17 @@ use super::active_faults::ActiveFaults;
 
 /// Delays a client's request as the injected faults demand.
 pub(crate) async fn apply_request_faults(injected: Option<&ActiveFaults>) {
-    get_through(injected, |rules| rules.clients.requests).await;
+    wait_for_passage(injected, |rules| rules.clients.requests).await;
 }
 
 /// Delays the response to a client as the injected faults demand.
 pub(crate) async fn apply_response_faults(injected: Option<&ActiveFaults>) {
-    get_through(injected, |rules| rules.clients.answers).await;
+    wait_for_passage(injected, |rules| rules.clients.answers).await;
 }
 
 /// Waits while the faults hold back the traffic that `passage` selects. If they drop it, waits until the client
 /// disconnects.
-async fn get_through(injected: Option<&ActiveFaults>, passage: impl Fn(&FaultRules) -> Passage) {
+async fn wait_for_passage(injected: Option<&ActiveFaults>, passage: impl Fn(&FaultRules) -> Passage) {
     let Some(shared_rules) = injected.map(ActiveFaults::shared_rules).filter(|shared_rules| !shared_rules.is_calm())
     else {
         return;

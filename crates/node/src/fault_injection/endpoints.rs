@@ -15,9 +15,9 @@ use zonemq_faults::{Fault, FaultError, MAX_MILLIS};
 use super::active_faults::ActiveFaults;
 use super::chaos::Chaos;
 
-const ALL: &str = "/admin/faults";
-const ONE: &str = "/admin/faults/{number}";
-const CHAOS: &str = "/admin/chaos";
+const FAULTS_PATH: &str = "/admin/faults";
+const FAULT_PATH: &str = "/admin/faults/{number}";
+const CHAOS_PATH: &str = "/admin/chaos";
 /// Response of a node without fault injection.
 pub const FAULTS_ARE_OFF: &str = "faults are off on this node: start it with --enable-faults, as `zonemq up` does\n";
 
@@ -28,13 +28,16 @@ pub(crate) fn routes(
 ) -> Router {
     let Some(injected) = injected else {
         let refuse = any(async || (StatusCode::FORBIDDEN, FAULTS_ARE_OFF));
-        return Router::new().route(ALL, refuse.clone()).route(ONE, refuse.clone()).route(CHAOS, refuse);
+        return Router::new()
+            .route(FAULTS_PATH, refuse.clone())
+            .route(FAULT_PATH, refuse.clone())
+            .route(CHAOS_PATH, refuse);
     };
     let post = move |State(injected), Json(fault)| post(injected, fault, requires_signatures());
     Router::new()
-        .route(ALL, get(list).post(post).delete(heal))
-        .route(ONE, axum::routing::post(renew).delete(undo))
-        .route(CHAOS, get(chaos_report))
+        .route(FAULTS_PATH, get(list).post(post).delete(heal))
+        .route(FAULT_PATH, axum::routing::post(renew).delete(undo))
+        .route(CHAOS_PATH, get(chaos_report))
         .with_state(injected.clone())
 }
 
@@ -73,19 +76,19 @@ async fn renew(
     Json(renewal): Json<Renewal>,
 ) -> Response {
     let left = Duration::from_millis(renewal.left_millis.min(MAX_MILLIS));
-    done(number, injected.renew(number, left))
+    no_content_or_not_found(number, injected.renew(number, left))
 }
 
 async fn undo(State(injected): State<ActiveFaults>, Path(number): Path<u64>) -> Response {
-    done(number, injected.change(|| injected.undo(number)).await)
+    no_content_or_not_found(number, injected.change(|| injected.undo(number)).await)
 }
 
-fn done(number: u64, is_there: bool) -> Response {
-    if is_there {
+fn no_content_or_not_found(number: u64, exists: bool) -> Response {
+    if exists {
         StatusCode::NO_CONTENT.into_response()
     } else {
-        let sentence = format!("no fault {number} is active on this node\n");
-        (StatusCode::NOT_FOUND, sentence).into_response()
+        let message = format!("no fault {number} is active on this node\n");
+        (StatusCode::NOT_FOUND, message).into_response()
     }
 }
 
@@ -126,17 +129,17 @@ mod tests {
     async fn a_fault_is_injected_listed_and_removed() {
         let shared_rules = SharedFaultRules::new();
         let here = routes(Some(&ActiveFaults::new(1, shared_rules.clone())), || false);
-        let (status, text) = ask(&here, "POST", ALL, CUT).await;
+        let (status, text) = ask(&here, "POST", FAULTS_PATH, CUT).await;
         assert_eq!((status, text.as_str()), (StatusCode::OK, r#"{"number":1}"#));
         assert!(!shared_rules.read(|rules| rules.can_connect(1, 2)));
-        let (_, list) = ask(&here, "GET", ALL, "").await;
+        let (_, list) = ask(&here, "GET", FAULTS_PATH, "").await;
         assert!(list.contains(r#""number":1,"words":"cut n1->n2""#), "{list}");
         assert_eq!(ask(&here, "DELETE", "/admin/faults/1", "").await.0, StatusCode::NO_CONTENT);
         assert!(shared_rules.is_calm());
         let (status, text) = ask(&here, "DELETE", "/admin/faults/1", "").await;
         assert_eq!(status, StatusCode::NOT_FOUND, "{text}");
-        assert_eq!(ask(&here, "DELETE", ALL, "").await.0, StatusCode::NO_CONTENT);
-        let (status, _) = ask(&here, "POST", ALL, r#"{"words": "", "effects": []}"#).await;
+        assert_eq!(ask(&here, "DELETE", FAULTS_PATH, "").await.0, StatusCode::NO_CONTENT);
+        let (status, _) = ask(&here, "POST", FAULTS_PATH, r#"{"words": "", "effects": []}"#).await;
         assert_eq!(status, StatusCode::BAD_REQUEST);
     }
 
@@ -146,14 +149,14 @@ mod tests {
         let chaos = r#"{"words": "chaos", "effects": [{"on": "chaos", "behaviour": "reorder"}]}"#;
         for (must_sign, status) in [(true, StatusCode::FORBIDDEN), (false, StatusCode::OK)] {
             let here = routes(Some(&faults), move || must_sign);
-            assert_eq!(ask(&here, "POST", ALL, chaos).await.0, status);
+            assert_eq!(ask(&here, "POST", FAULTS_PATH, chaos).await.0, status);
             assert_eq!(faults.chaos().unwrap().is_awake(), !must_sign);
         }
     }
 
     #[tokio::test]
     async fn a_node_without_fault_injection_says_how_to_enable_it() {
-        for (method, path) in [("GET", ALL), ("POST", ALL), ("DELETE", "/admin/faults/1")] {
+        for (method, path) in [("GET", FAULTS_PATH), ("POST", FAULTS_PATH), ("DELETE", "/admin/faults/1")] {
             let (status, text) = ask(&routes(None, || false), method, path, CUT).await;
             assert_eq!(status, StatusCode::FORBIDDEN);
             assert!(text.contains("--enable-faults"), "{text}");

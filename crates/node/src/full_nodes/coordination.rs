@@ -63,15 +63,15 @@ impl Coordinator {
         let mut leadership = self.group.leadership();
         let mut disk = self.disk_monitor.disk.subscribe();
         let mut levels = self.service.memory.levels.subscribe();
-        let mut lead = LeaderRecord::default();
+        let mut record = LeaderRecord::default();
         loop {
             let leader = leadership.borrow_and_update().leader;
             let is_full = disk.borrow_and_update().is_full;
-            let seen = levels.borrow_and_update().clone();
+            let seen_levels = levels.borrow_and_update().clone();
             let pause = match leader {
-                Some(leader) if leader == self.me => self.lead(&mut lead).await,
+                Some(leader) if leader == self.me => self.lead(&mut record).await,
                 Some(leader) => {
-                    lead = LeaderRecord::default();
+                    record = LeaderRecord::default();
                     self.follow(leader).await
                 }
                 None => {
@@ -84,42 +84,42 @@ impl Coordinator {
                 () = self.disk_monitor.refresh.notified() => {}
                 Ok(()) = leadership.changed() => {}
                 Ok(_) = disk.wait_for(|disk| disk.is_full != is_full) => {}
-                Ok(_) = levels.wait_for(|now| now.is_any_high() && *now != seen) => {}
+                Ok(_) = levels.wait_for(|current| current.is_any_high() && *current != seen_levels) => {}
             }
         }
     }
 
     /// One round on the leader: queries the other nodes, decides, and enforces the decision. Returns the pause until the
     /// next round.
-    async fn lead(&self, lead: &mut LeaderRecord) -> Duration {
+    async fn lead(&self, record: &mut LeaderRecord) -> Duration {
         let members = self.group.members();
         // Unresponsive nodes would only delay the decision. A new leader does not know yet which nodes respond.
-        let is_new = lead.disks.is_empty();
-        let answers = |node: &u64| *node == self.me || self.group.answers(*node);
+        let is_new = record.disks.is_empty();
+        let responds = |node: &u64| *node == self.me || self.group.answers(*node);
         let others = members.all().into_iter().filter(|node| *node != self.me);
-        let others = others.filter(|node| is_new || answers(node));
+        let others = others.filter(|node| is_new || responds(node));
         let responses = others.map(async |node| Some((node, self.ask(node).await?)));
         let mut reports: BTreeMap<u64, Report> = join_all(responses).await.into_iter().flatten().collect();
         self.collect_memory(&mut reports);
         let answering = members.all().into_iter();
-        let answering = answering.filter(|node| reports.contains_key(node) || answers(node));
+        let answering = answering.filter(|node| reports.contains_key(node) || responds(node));
         let answering: Vec<u64> = answering.collect();
-        lead.disks.extend(reports.into_iter().filter_map(|(node, it)| Some((node, it.disk?))));
-        lead.disks.insert(self.me, self.disk_monitor.disk());
-        lead.disks.retain(|node, _| members.all().contains(node));
+        record.disks.extend(reports.into_iter().filter_map(|(node, it)| Some((node, it.disk?))));
+        record.disks.insert(self.me, self.disk_monitor.disk());
+        record.disks.retain(|node, _| members.all().contains(node));
 
         let free_space = answering.into_iter().map(|node| {
-            let disk = lead.disks.get(&node);
+            let disk = record.disks.get(&node);
             (node, disk.map_or(FreeSpace::Ample, |disk| FreeSpace::from(*disk)))
         });
         let free_space = free_space.collect();
-        let plan = lead.enforcement.run(&self.service, &self.peers, free_space, |_| true).await;
+        let plan = record.enforcement.run(&self.service, &self.peers, free_space, |_| true).await;
         if self.group.led_term().is_none() {
             return CHECK_PAUSES[1];
         }
         let refuses_sends = plan.refuses_sends;
         let has_paused_followers = !plan.paused.is_empty();
-        let full = lead.disks.iter().filter(|(_, disk)| disk.is_full);
+        let full = record.disks.iter().filter(|(_, disk)| disk.is_full);
         let decision = LeaderDecision {
             refuses_sends,
             full_disks: full.map(|(node, _)| *node).collect(),
@@ -134,8 +134,8 @@ impl Coordinator {
                 tracing::info!("sends are accepted again");
             }
         }
-        let looks = lead.disks.values().map(|disk| check_pause(*disk));
-        looks.min().unwrap_or(CHECK_PAUSES[0])
+        let pauses = record.disks.values().map(|disk| check_pause(*disk));
+        pauses.min().unwrap_or(CHECK_PAUSES[0])
     }
 
     /// Stores the memory report of each node about itself. The last report of a silent node is kept for its return.
@@ -179,10 +179,10 @@ impl Coordinator {
         CHECK_PAUSES[0]
     }
 
-    fn copy_memory(&self, mut of_leader: MemoryReports) {
+    fn copy_memory(&self, mut leader_reports: MemoryReports) {
         let mut known = self.service.memory.reports.lock();
-        of_leader.extend(known.remove_entry(&self.me));
-        *known = of_leader;
+        leader_reports.extend(known.remove_entry(&self.me));
+        *known = leader_reports;
     }
 
     /// Pauses replication to the nodes with full disks, in case this node is the next leader. A new leader sends entries as

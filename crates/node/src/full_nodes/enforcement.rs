@@ -39,10 +39,10 @@ impl Enforcement {
             && group.led_term().is_some()
             && self.failed_to_hand_over.is_none_or(|at| at.elapsed() >= HAND_OVER_PAUSE)
         {
-            let what = if plan.refuses_sends { "disk" } else { "memory" };
+            let resource = if plan.refuses_sends { "disk" } else { "memory" };
             tracing::info!(
                 group = group.id().0,
-                "the {what} of this node is full: handing over leadership to a node with free space"
+                "the {resource} of this node is full: handing over leadership to a node with free space"
             );
             if !group.hand_over_to(|node| plan.successors.contains(&node)).await {
                 self.failed_to_hand_over = Some(Instant::now());

@@ -28,16 +28,16 @@ use crate::space::memory_levels::{Level, Levels, Thresholds};
 /// the time in which a node could reach the warning level at this rate, within the bounds of `CHECK_PAUSES`.
 const MAX_BYTES_PER_MILLISECOND: u64 = 200_000;
 /// From this level on, the source queues of a refused dead-letter queue are refused too.
-const SOURCES_PERCENT: u64 = 90;
+const REFUSE_SOURCES_PERCENT: u64 = 90;
 /// Memory that is reserved for future dead letters raises a node's level only up to this percentage. There, the largest
 /// queue is no longer slowed down, but refused.
 const RESERVES_END_PERCENT: u64 = SLOWDOWN_END_PERCENT + 1;
-/// The latest entries that stay in memory while a group gets no new ones.
-const CACHE_AT_REST_BYTES: usize = 1 << 20;
+/// The size to which the cache of a group's latest log entries shrinks while the group gets no new entries.
+const IDLE_CACHE_BYTES: usize = 1 << 20;
 /// How many of the largest queues are shown to operators.
-const NAMED_QUEUES: usize = 5;
+const MAX_SHOWN_QUEUES: usize = 5;
 /// The maximum number of refused queues that are reported to other nodes.
-const REPORTED_QUEUES: usize = 256;
+const MAX_REPORTED_QUEUES: usize = 256;
 
 /// Checks once immediately, and returns a future that keeps checking until it is dropped.
 pub(crate) fn run(dispatcher: Dispatcher, budget: MemoryBudget) -> impl Future<Output = ()> + Send {
@@ -74,23 +74,24 @@ fn largest(
     topics: &[(TopicKey, u64, u64)],
     groups: &[Arc<Group>],
 ) -> Vec<LargeQueue> {
-    let named = |account: &str, region: &str, name, bytes| LargeQueue {
+    let large_queue = |account: &str, region: &str, name, bytes| LargeQueue {
         account: account.to_owned(),
         region: region.to_owned(),
         name,
         bytes,
         subscription: None,
     };
-    let queues = queues.iter().take(NAMED_QUEUES);
+    let queues = queues.iter().take(MAX_SHOWN_QUEUES);
     let queues = queues.map(|(key, it)| LargeQueue {
         subscription: subscription_of(key, groups),
-        ..named(&key.account, &key.region, key.name.clone(), it.bytes)
+        ..large_queue(&key.account, &key.region, key.name.clone(), it.bytes)
     });
     let topics = topics.iter().filter(|(_, bytes, _)| *bytes > 0);
-    let topics = topics.map(|(key, bytes, _)| named(&key.account, &key.region, format!("topic {}", key.name), *bytes));
+    let topics =
+        topics.map(|(key, bytes, _)| large_queue(&key.account, &key.region, format!("topic {}", key.name), *bytes));
     let mut all: Vec<LargeQueue> = queues.chain(topics).collect();
     all.sort_by_key(|it| Reverse(it.bytes));
-    all.truncate(NAMED_QUEUES);
+    all.truncate(MAX_SHOWN_QUEUES);
     all
 }
 
@@ -148,9 +149,9 @@ impl Check {
         let sizes: Vec<(u64, u64)> = sizes.collect();
         for (group, bytes) in groups.iter().zip(with_reserves(&sizes, own.capacity_bytes)) {
             let sizes = self.sizes.entry(group.id()).or_default();
-            if sizes.is_at_rest(group.applied_index()) {
+            if sizes.is_idle(group.applied_index()) {
                 // The cache serves followers and receivers that are a moment behind. Later ones read the files.
-                group.limit_log_cache(cache_bytes.min(CACHE_AT_REST_BYTES));
+                group.limit_log_cache(cache_bytes.min(IDLE_CACHE_BYTES));
             }
             sizes.add(bytes, group.applied_index(), group.status().snapshot_index);
             own.group_bytes.insert(group.id().0, bytes);
@@ -164,10 +165,10 @@ impl Check {
     /// one, because the other replica will reach that size when it has caught up.
     fn level(&self, node: u64, report: &MemoryReport, groups: &[Arc<Group>]) -> Level {
         let percent = |size: fn(&SizeHistory) -> u64| {
-            let mut each = report.group_bytes.clone();
+            let mut bytes_by_group = report.group_bytes.clone();
             let shared = groups.iter().filter(|it| it.members().all().contains(&node));
-            each.extend(shared.map(|it| (it.id().0, self.sizes.get(&it.id()).map_or(0, size))));
-            (each.values().sum::<u64>() + report.unwritten_bytes) * 100 / report.capacity_bytes.max(1)
+            bytes_by_group.extend(shared.map(|it| (it.id().0, self.sizes.get(&it.id()).map_or(0, size))));
+            (bytes_by_group.values().sum::<u64>() + report.unwritten_bytes) * 100 / report.capacity_bytes.max(1)
         };
         Level {
             now: percent(|it| it.now),
@@ -185,8 +186,9 @@ impl Check {
         paused.collect()
     }
 
-    /// Fills `refused` and `usage` with the queues, topics and groups that take no more messages. In a cluster with queue
-    /// groups, returns up to [`REPORTED_QUEUES`] refused queues that this node leads, for its report to the other nodes.
+    /// Fills `refused` and `usage` with the queues, topics and groups that take no more messages. In a cluster with
+    /// queue groups, returns up to [`MAX_REPORTED_QUEUES`] refused queues that this node leads, for its report to the
+    /// other nodes.
     fn choose(
         &self,
         groups: &[Arc<Group>],
@@ -226,7 +228,7 @@ impl Check {
         topics.retain(|(_, bytes, level)| is_refused(*bytes, *level));
         refused.topics = topics.into_iter().map(|(key, ..)| key).collect();
         queues.retain(|(_, it)| is_refused(it.bytes, it.level));
-        let nearly_full = queues.iter().filter(|(_, it)| it.level >= SOURCES_PERCENT);
+        let nearly_full = queues.iter().filter(|(_, it)| it.level >= REFUSE_SOURCES_PERCENT);
         refused.with_sources = nearly_full.map(|(key, _)| key.clone()).collect();
         let with_room = queues.iter().filter(|(_, it)| it.level < SLOWDOWN_END_PERCENT);
         refused.with_room = with_room.map(|(key, _)| key.clone()).collect();
@@ -234,7 +236,7 @@ impl Check {
         usage.refuses_all = !refused.groups.is_empty();
         let is_sharded = self.dispatcher.groups.is_sharded();
         let reported = queues.iter().filter(|(_, it)| is_sharded && it.is_led_here);
-        let reported = reported.take(REPORTED_QUEUES).map(|(key, _)| key.clone()).collect();
+        let reported = reported.take(MAX_REPORTED_QUEUES).map(|(key, _)| key.clone()).collect();
         refused.queues.extend(queues.into_iter().map(|(key, _)| key));
         reported
     }
@@ -251,17 +253,17 @@ impl Check {
     /// Logs when memory becomes short, and when it is sufficient again. Refusals begin and end many times a second while
     /// consumers work, so only the first of each shortage is logged.
     fn log(&mut self, usage: &MemoryUse) {
-        let due = match (usage.refuses_sends(), usage.percent() >= WARNING_PERCENT) {
+        let severity = match (usage.refuses_sends(), usage.percent() >= WARNING_PERCENT) {
             (true, _) => Logged::Refusal,
             (false, true) => Logged::Warning,
             (false, false) => Logged::Nothing,
         };
-        if due > self.logged {
+        if severity > self.logged {
             tracing::warn!("{}", MemoryUse::warnings([(self.dispatcher.me, usage)]).join(" "));
-            self.logged = due;
-        } else if due == Logged::Nothing && self.logged > due && !self.monitor.levels.borrow().is_any_high() {
+            self.logged = severity;
+        } else if severity == Logged::Nothing && self.logged > severity && !self.monitor.levels.borrow().is_any_high() {
             tracing::info!("there is enough memory for messages again");
-            self.logged = due;
+            self.logged = severity;
         }
     }
 }
@@ -306,7 +308,7 @@ struct SizeHistory {
 
 impl SizeHistory {
     /// Whether the group has applied nothing since the last check.
-    fn is_at_rest(&self, applied_index: u64) -> bool {
+    fn is_idle(&self, applied_index: u64) -> bool {
         applied_index == self.applied_index
     }
 

@@ -17,13 +17,13 @@ pub(crate) async fn run(dispatcher: Dispatcher, service: Arc<LeaderService>) {
     let mut levels = service.memory.levels.subscribe();
     let mut enforcement = Enforcement::default();
     loop {
-        let goes_on = *is_any_full.borrow_and_update() || levels.borrow().is_any_high();
+        let is_shortage = *is_any_full.borrow_and_update() || levels.borrow().is_any_high();
         let disks = dispatcher.reports.disks().into_iter();
         let disks = disks.map(|(id, it)| (id, it.into())).collect();
         let can_serve = |node| dispatcher.reports.is_ready_to_lead(node, service.group.id());
         let plan = enforcement.run(&service, &dispatcher.peers, disks, can_serve).await;
         service.lacks_disk_space.store(plan.refuses_sends, Relaxed);
-        if goes_on {
+        if is_shortage {
             sleep(CHECK_PAUSES[1]).await;
         } else {
             // The waits cannot fail, because the senders live as long as the node.

@@ -12,7 +12,7 @@ const THRESHOLD_MILLIS: u64 = 30_000;
 /// A backlog counts as growing only if sends exceed deletes by this factor, so that fluctuations do not count.
 const GROWTH_FACTOR: f64 = 1.05;
 /// Rates below this many messages per second count as zero.
-const LEAST_RATE: f64 = 0.05;
+const MIN_RATE: f64 = 0.05;
 
 /// The facts about a queue from which the reason for its backlog is derived.
 #[derive(Clone, Copy, Debug, Default)]
@@ -123,7 +123,7 @@ impl Backlog {
             return Reason::DeadLetters;
         }
         // A second receive is a normal retry, so only a third counts.
-        let redelivered = (self.first_receive_count > 2 && deleted < LEAST_RATE)
+        let redelivered = (self.first_receive_count > 2 && deleted < MIN_RATE)
             .then_some(Reason::Redelivered(self.first_receive_count));
         if self.visible == 0 {
             return if self.in_flight > 0 {
@@ -139,17 +139,17 @@ impl Backlog {
         if let Some(idle) = self.idle_millis.map(|idle| idle.min(self.oldest_age_millis))
             && idle >= THRESHOLD_MILLIS
             && self.waiting_receivers == 0
-            && received < LEAST_RATE
+            && received < MIN_RATE
         {
             return Reason::NobodyReceives(idle);
         }
-        if received >= LEAST_RATE && deleted < LEAST_RATE && self.is_old() {
+        if received >= MIN_RATE && deleted < MIN_RATE && self.is_old() {
             return Reason::NobodyDeletes(self.rates);
         }
-        if sent > deleted * GROWTH_FACTOR + LEAST_RATE && self.is_old() {
+        if sent > deleted * GROWTH_FACTOR + MIN_RATE && self.is_old() {
             return Reason::Grows(self.rates);
         }
-        if deleted >= LEAST_RATE {
+        if deleted >= MIN_RATE {
             return Reason::Shrinks(self.rates);
         }
         redelivered.unwrap_or(if self.is_old() { Reason::Unknown } else { Reason::New })

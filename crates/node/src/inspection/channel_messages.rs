@@ -48,8 +48,8 @@ pub(crate) async fn waiting_in(
         let queue = queue.clone();
         let now = group.time().now();
         let search = move || overdue(&state, &queue, now).take(limit).collect::<Vec<_>>();
-        for (mut message, place) in node.world.compute(search).await.unwrap_or_default() {
-            let content = replica.content_of(place).await.ok();
+        for (mut message, location) in node.world.compute(search).await.unwrap_or_default() {
+            let content = replica.content_of(location).await.ok();
             message.body = content.map(|it| String::from_utf8_lossy(&it.body).chars().take(BODY_CHARS).collect());
             all.push(message);
         }

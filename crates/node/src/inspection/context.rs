@@ -27,6 +27,6 @@ pub(crate) struct InspectionContext {
     pub(crate) recorder: Recorder,
     pub(crate) queue_readings: QueueReadings,
     pub(crate) functions: FunctionReports,
-    /// The start of the node. Its earlier events of messages were only in memory, and are lost.
+    /// When the node started. Message events from before this time were only in memory, and are lost.
     pub(crate) started: Millis,
 }

@@ -54,7 +54,7 @@ pub(super) async fn elsewhere(node: &InspectionContext) -> Arc<Sources> {
 
 /// The dead-letter queues in other groups to which the queues of these replicas refer.
 pub(crate) fn links_in(replicas: &[Arc<LeaderService>]) -> Links {
-    let of_group = |replica: &Arc<LeaderService>| {
+    let links_of_replica = |replica: &Arc<LeaderService>| {
         replica.group.read(|state| {
             let mut links: BTreeMap<&QueueKey, Vec<QueueKey>> = BTreeMap::new();
             for (queue, source) in state.dead_letter_queues_elsewhere() {
@@ -70,7 +70,7 @@ pub(crate) fn links_in(replicas: &[Arc<LeaderService>]) -> Links {
             links.map(|(queue, sources)| (queue.clone(), sources)).collect::<Links>()
         })
     };
-    replicas.iter().flat_map(of_group).collect()
+    replicas.iter().flat_map(links_of_replica).collect()
 }
 
 /// The dead-letter queues of the subscriptions in these replicas, each with the topic of its subscription.

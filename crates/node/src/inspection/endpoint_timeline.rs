@@ -10,7 +10,8 @@ use super::subscriber_names::SubscriberNames;
 use crate::statistics::endpoint_events::{AttemptEnd, GiveUpCause};
 use crate::statistics::message_events::EventKind;
 
-/// An event of the endpoint behind `outbox`, as part of the timeline of the message `id`. `None` for other kinds of events.
+/// Describes an event of the endpoint that `outbox` delivers to, for the timeline of the message `id`. An outbox is the
+/// internal queue of an endpoint's pending messages. Returns `None` for other kinds of events.
 pub(super) fn described(
     id: MessageId,
     (at, outbox, kind): (Millis, &QueueKey, &EventKind),
@@ -33,8 +34,8 @@ pub(super) fn described(
                 (Some(status), _) => format!("it answered {status}"),
                 (None, why) => why.as_deref().unwrap_or("there was no response").to_owned(),
             };
-            let failed = |then: &str| {
-                let says = format!("attempt {number} at {name} failed: {result}. {then}");
+            let failed = |next_step: &str| {
+                let says = format!("attempt {number} at {name} failed: {result}. {next_step}");
                 event("attempt_failed", Some(CopyOutcome::Waiting), says)
             };
             let mut attempt = Attempt { number: *number, status: status.map(|it| it.as_u16()), next_at_millis: None };

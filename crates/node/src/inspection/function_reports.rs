@@ -18,7 +18,7 @@ use zonemq_queue::time::Millis;
 /// How long a function's state is kept without a new report. That is three missed reports.
 const STATE_LIFETIME: Duration = Duration::from_secs(16);
 const MAX_FUNCTIONS: usize = 1_000;
-/// The memory for calls. The oldest are dropped to make room for new ones.
+/// The memory limit for calls. The oldest calls are dropped to make room for new ones.
 const MAX_CALLS_BYTES: usize = 2 << 20;
 /// The maximum length of each reported text. A trigger cuts errors to 300 characters and an ellipsis; names are shorter.
 const MAX_CHARACTERS: usize = 301;
@@ -46,14 +46,14 @@ struct KeptCall {
     messages: Vec<MessageId>,
 }
 
-fn bounded(text: &str) -> String {
+fn truncated(text: &str) -> String {
     text.chars().take(MAX_CHARACTERS).collect()
 }
 
 impl KeptCall {
     fn of(call: &ReportedCall, now: Millis) -> KeptCall {
-        let function = title(&bounded(&call.function));
-        let error = bounded(&call.error);
+        let function = title(&truncated(&call.function));
+        let error = truncated(&call.error);
         let ids = call.message_ids.iter();
         let failed = |end: &str| {
             let says = format!("failed in the {function}{end}: {error}");
@@ -62,9 +62,9 @@ impl KeptCall {
         let (event, says) = match &call.end {
             CallEnd::Failed if call.is_dropped => failed(" for the last time, and dropped"),
             CallEnd::Failed => failed(""),
-            CallEnd::KeptIn(place) => failed(&format!(" for the last time, and sent to {}", bounded(place))),
+            CallEnd::KeptIn(place) => failed(&format!(" for the last time, and sent to {}", truncated(place))),
             CallEnd::Handled => ("handled", format!("handled by the {function}")),
-            CallEnd::PassedOn(target) => ("handled", format!("passed on to {} by the {function}", bounded(target))),
+            CallEnd::PassedOn(target) => ("handled", format!("passed on to {} by the {function}", truncated(target))),
             CallEnd::Filtered => ("filtered", format!("dropped, because it matches no filter of the {function}")),
         };
         let outcome = match &call.end {
@@ -76,7 +76,7 @@ impl KeptCall {
         };
         KeptCall {
             at: Millis(now.0.saturating_sub(call.millis_ago)),
-            queue: bounded(call.queue_arn.rsplit(':').next().unwrap_or_default()),
+            queue: truncated(call.queue_arn.rsplit(':').next().unwrap_or_default()),
             function,
             event,
             outcome,
@@ -94,45 +94,45 @@ impl KeptCall {
 
 impl FunctionReports {
     pub(super) fn add(&self, report: &FunctionReport, now: Millis) {
-        let mut all = self.0.lock();
-        all.states.retain(|_, (_, at)| at.elapsed() < STATE_LIFETIME);
+        let mut reported = self.0.lock();
+        reported.states.retain(|_, (_, at)| at.elapsed() < STATE_LIFETIME);
         for function in &report.functions {
             let state = FunctionState {
-                name: bounded(&function.name),
-                queue_arn: bounded(&function.queue_arn),
-                paused: function.paused.as_deref().map(bounded),
-                failing: function.failing.as_deref().map(bounded),
+                name: truncated(&function.name),
+                queue_arn: truncated(&function.queue_arn),
+                paused: function.paused.as_deref().map(truncated),
+                failing: function.failing.as_deref().map(truncated),
                 failed_calls: function.failed_calls,
-                recent_error: function.recent_error.as_deref().map(bounded),
+                recent_error: function.recent_error.as_deref().map(truncated),
             };
             let key = (state.queue_arn.clone(), state.name.clone());
-            if all.states.len() < MAX_FUNCTIONS || all.states.contains_key(&key) {
-                all.states.insert(key, (state, Instant::now()));
+            if reported.states.len() < MAX_FUNCTIONS || reported.states.contains_key(&key) {
+                reported.states.insert(key, (state, Instant::now()));
             }
         }
         for call in &report.calls {
             let call = KeptCall::of(call, now);
-            all.calls_bytes += call.bytes();
-            all.calls.push_back(call);
-            while all.calls_bytes > MAX_CALLS_BYTES
-                && let Some(oldest) = all.calls.pop_front()
+            reported.calls_bytes += call.bytes();
+            reported.calls.push_back(call);
+            while reported.calls_bytes > MAX_CALLS_BYTES
+                && let Some(oldest) = reported.calls.pop_front()
             {
-                all.calls_bytes -= oldest.bytes();
+                reported.calls_bytes -= oldest.bytes();
             }
         }
     }
 
     pub(super) fn states(&self) -> Vec<FunctionState> {
-        let all = self.0.lock();
-        let states = all.states.values();
+        let reported = self.0.lock();
+        let states = reported.states.values();
         let current = states.filter(|(_, at)| at.elapsed() < STATE_LIFETIME);
         current.map(|(state, _)| state.clone()).collect()
     }
 
     /// The calls that included this message, as events of its timeline.
     pub(super) fn timeline_of(&self, id: MessageId) -> Vec<TimelineEvent> {
-        let all = self.0.lock();
-        let calls = all.calls.iter().filter(|it| it.messages.contains(&id));
+        let reported = self.0.lock();
+        let calls = reported.calls.iter().filter(|it| it.messages.contains(&id));
         let event = |call: &KeptCall| TimelineEvent {
             at_millis: call.at.0,
             event: call.event.to_owned(),

@@ -11,22 +11,22 @@ use zonemq_queue::time::Millis;
 /// The maximum number of groups that are listed for one partition.
 const MAX_GROUPS: usize = 100;
 
-/// The groups among up to `most` messages after the key `after`. `None` if the queue does not exist.
+/// The groups among up to `max_messages` messages after the key `after`. `None` if the queue does not exist.
 pub(super) fn count(
     state: &State,
     queue: &QueueKey,
     after: Option<MessageKey>,
-    most: usize,
+    max_messages: usize,
     now: Millis,
 ) -> Option<Tally> {
-    let mut messages = state.peek(queue, after, most + 1)?;
-    let is_complete = messages.len() <= most;
-    messages.truncate(most);
+    let mut messages = state.peek(queue, after, max_messages + 1)?;
+    let is_complete = messages.len() <= max_messages;
+    messages.truncate(max_messages);
     let mut groups = Vec::new();
-    let mut places = BTreeMap::new();
+    let mut positions = BTreeMap::new();
     for message in &messages {
         let name = message.message_group.as_deref().unwrap_or_default();
-        let place = *places.entry(name).or_insert_with(|| {
+        let position = *positions.entry(name).or_insert_with(|| {
             groups.push(MessageGroup {
                 name: name.to_owned(),
                 first: message.id.to_string(),
@@ -34,7 +34,7 @@ pub(super) fn count(
             });
             groups.len() - 1
         });
-        let group = &mut groups[place];
+        let group = &mut groups[position];
         group.messages += 1;
         if let MessageState::InFlightUntil(until) = message.state.at(now) {
             group.in_flight.push(message.id.to_string());
@@ -46,7 +46,7 @@ pub(super) fn count(
         messages: messages.len(),
         is_complete,
         matching: 0,
-        more_groups: places.len() - groups.len(),
+        more_groups: positions.len() - groups.len(),
         message_groups: groups,
     })
 }

@@ -23,15 +23,16 @@ impl Search {
     }
 
     pub(super) fn matches(&self, message: &InspectedMessage, content: Option<&Content>) -> bool {
-        let has = |text: &str| self.is_in(text);
-        let is_named = has(&message.id.to_string()) || message.message_group.as_deref().is_some_and(has);
-        is_named
+        let is_found_in = |text: &str| self.is_in(text);
+        let matches_id_or_group =
+            is_found_in(&message.id.to_string()) || message.message_group.as_deref().is_some_and(is_found_in);
+        matches_id_or_group
             || content.is_some_and(|content| {
                 let mut attributes = content.attributes.iter();
-                has(&String::from_utf8_lossy(&content.body))
+                is_found_in(&String::from_utf8_lossy(&content.body))
                     || attributes.any(|(name, attribute)| match &attribute.value {
-                        AttributeContent::Text(text) => has(name) || has(text),
-                        AttributeContent::Binary(bytes) => has(name) || has(&STANDARD.encode(bytes)),
+                        AttributeContent::Text(text) => is_found_in(name) || is_found_in(text),
+                        AttributeContent::Binary(bytes) => is_found_in(name) || is_found_in(&STANDARD.encode(bytes)),
                     })
             })
     }

@@ -23,15 +23,15 @@ fn event_at(at: Millis, event: &str, queue: &QueueKey, says: String) -> Timeline
 }
 
 /// Turns the recorded events of a message into its timeline. The end of a visibility timeout is not recorded, so it is
-/// inferred. After the last event, that is done only if a queue still holds the message at the time `held_at`:
-/// otherwise it may have been purged or have expired while it was hidden.
+/// inferred. After the last event, the end is inferred only if a queue still holds the message at the time `held_at`.
+/// Otherwise the message may have been purged or have expired while it was hidden.
 pub(super) fn timeline_of(
     id: MessageId,
     history: &MessageHistory,
     held_at: Option<Millis>,
     names: &SubscriberNames,
 ) -> Vec<TimelineEvent> {
-    let mut life = Vec::new();
+    let mut timeline = Vec::new();
     // When the current visibility timeout ends, and in which queue.
     let mut hidden: Option<(Millis, &QueueKey)> = None;
     let mut was_sent = false;
@@ -39,7 +39,7 @@ pub(super) fn timeline_of(
     for event in &history.events {
         let MessageEvent { at, queue, kind } = event;
         let Some(queue) = queue.as_deref() else {
-            life.extend(of_topic(*at, kind));
+            timeline.extend(topic_event(*at, kind));
             continue;
         };
         // A receive is recorded a moment after its timeout has begun, so the next delivery may seem to come too early.
@@ -50,28 +50,28 @@ pub(super) fn timeline_of(
             EventKind::Moved(_) => true,
             _ => false,
         };
-        if let Some((until, by)) = hidden.take_if(|(until, _)| was_visible || *until <= *at) {
-            life.push(returned(until.min(*at), by));
+        if let Some((until, hidden_in)) = hidden.take_if(|(until, _)| was_visible || *until <= *at) {
+            timeline.push(returned(until.min(*at), hidden_in));
         }
         match kind {
             EventKind::Sent(_) if was_sent => {
                 let says = "sent again, and dropped as a duplicate".to_owned();
-                life.push(TimelineEvent { is_duplicate: true, ..event_at(*at, "sent", queue, says) });
+                timeline.push(TimelineEvent { is_duplicate: true, ..event_at(*at, "sent", queue, says) });
             }
-            EventKind::Copied { original, copy, is_dead_letter } => life.push(if *original == id {
+            EventKind::Copied { original, copy, is_dead_letter } => timeline.push(if *original == id {
                 copied(*at, queue, *copy, *is_dead_letter, names)
             } else {
                 arrived(*at, queue, *original, *is_dead_letter)
             }),
-            EventKind::NotCopied { why, .. } => life.push(not_copied(*at, queue, why, names)),
+            EventKind::NotCopied { why, .. } => timeline.push(not_copied(*at, queue, why, names)),
             EventKind::Attempted { .. } | EventKind::DeadLettered { .. } | EventKind::Dropped { .. } => {
-                life.extend(endpoint_timeline::described(id, (*at, queue, kind), names));
+                timeline.extend(endpoint_timeline::described(id, (*at, queue, kind), names));
             }
             EventKind::Published { .. } | EventKind::PublishedAgain(_) => {}
             EventKind::Sent(_) => {
                 was_sent = true;
                 let says = format!("sent to {}, and committed", queue.name);
-                life.push(event_at(*at, "sent", queue, says));
+                timeline.push(event_at(*at, "sent", queue, says));
             }
             EventKind::Received { receive_count, timeout, .. } => {
                 // With a visibility timeout of zero, the message stays visible.
@@ -80,41 +80,41 @@ pub(super) fn timeline_of(
                 let until =
                     timeout.map_or_else(String::new, |timeout| format!(", and hidden for {}", seconds(timeout)));
                 let says = format!("received, delivery {receive_count}{until}");
-                life.push(event_at(*at, "received", queue, says));
+                timeline.push(event_at(*at, "received", queue, says));
             }
             EventKind::Hidden { timeout, .. } if timeout.0 == 0 => {
                 hidden = None;
                 let says = "returned to the queue by its consumer".to_owned();
-                life.push(event_at(*at, "returned", queue, says));
+                timeline.push(event_at(*at, "returned", queue, says));
             }
             EventKind::Hidden { timeout, .. } => {
                 hidden = Some((*at + *timeout, queue));
                 let says = format!("hidden for {} more", seconds(*timeout));
-                life.push(event_at(*at, "hidden", queue, says));
+                timeline.push(event_at(*at, "hidden", queue, says));
             }
             EventKind::Deleted(_) => {
                 hidden = None;
-                life.push(event_at(*at, "deleted", queue, "deleted".to_owned()));
+                timeline.push(event_at(*at, "deleted", queue, "deleted".to_owned()));
             }
             EventKind::DeletedById(_) => {
                 hidden = None;
                 let says = "deleted by an operator".to_owned();
-                life.push(event_at(*at, "deleted", queue, says));
+                timeline.push(event_at(*at, "deleted", queue, says));
             }
             EventKind::Moved(moved) => {
                 hidden = None;
-                life.push(moved_event(*at, queue, id, moved));
+                timeline.push(moved_event(*at, queue, id, moved));
             }
         }
     }
-    if let Some((until, by)) = hidden.filter(|(until, _)| Some(*until) <= held_at) {
-        life.push(returned(until, by));
+    if let Some((until, hidden_in)) = hidden.filter(|(until, _)| Some(*until) <= held_at) {
+        timeline.push(returned(until, hidden_in));
     }
-    life
+    timeline
 }
 
 /// An event that concerns no queue.
-fn of_topic(at: Millis, kind: &EventKind) -> Option<TimelineEvent> {
+fn topic_event(at: Millis, kind: &EventKind) -> Option<TimelineEvent> {
     match kind {
         EventKind::Published { topic, subscriptions, is_taken, .. } => {
             Some(published(at, topic, *subscriptions, *is_taken))
@@ -130,12 +130,12 @@ fn moved_event(at: Millis, queue: &QueueKey, id: MessageId, moved: &Moved) -> Ti
         let says = format!("moved to {to} as a dead letter, after the maximum receives of {from}");
         return event_at(at, "moved", queue, says);
     }
-    let (other, whose) = if moved.message == id {
+    let (other, id_note) = if moved.message == id {
         (moved.now, "where it has a new id")
     } else {
         (moved.message, "and had another id before")
     };
-    let says = format!("moved from {from} back to {to}, {whose}");
+    let says = format!("moved from {from} back to {to}, {id_note}");
     TimelineEvent { other_id: Some(other.to_string()), ..event_at(at, "moved", queue, says) }
 }
 

@@ -76,9 +76,9 @@ async fn find(
 ) -> Option<(Arc<LeaderService>, QueueKey, InspectedMessage)> {
     let states: Vec<_> = replicas.iter().map(|it| it.group.read(Clone::clone)).collect();
     let mut states = states.into_iter().enumerate();
-    let search = move || states.find_map(|(at, state)| Some((at, state.find_message(id)?)));
-    let (at, (queue, message)) = node.world.compute(search).await??;
-    Some((replicas.into_iter().nth(at)?, queue, message))
+    let search = move || states.find_map(|(position, state)| Some((position, state.find_message(id)?)));
+    let (position, (queue, message)) = node.world.compute(search).await??;
+    Some((replicas.into_iter().nth(position)?, queue, message))
 }
 
 /// The message with its content, the ARN of its queue and the number of its group as JSON, if a queue of these groups holds
@@ -107,28 +107,28 @@ pub(crate) async fn body_in(
     Some(content.map(|content| String::from_utf8_lossy(&content.body).into_owned()))
 }
 
-/// What this node knows of a message that no queue holds under its id.
+/// The places where this node finds a message that no queue holds under its id.
 #[derive(Default)]
-struct Elsewhere {
+struct OtherLocations {
     /// The replica and the index of the log entry that contain the message's content.
     entry: Option<(Arc<LeaderService>, u64)>,
     copies: Vec<String>,
     on_its_way_to: Vec<String>,
 }
 
-async fn elsewhere(node: &InspectionContext, id: MessageId) -> Elsewhere {
-    let mut found = Elsewhere::default();
+async fn find_other_locations(node: &InspectionContext, id: MessageId) -> OtherLocations {
+    let mut found = OtherLocations::default();
     for service in node.groups.with_queues() {
         let group = &service.group;
-        let past = group.search_sent_messages(MAX_RECENT_ENTRIES, MAX_DELIVERIES, |sent, _| sent == id);
-        let sent = past.await.map_or_default(|past| past.found);
+        let log_search = group.search_sent_messages(MAX_RECENT_ENTRIES, MAX_DELIVERIES, |sent, _| sent == id);
+        let sent = log_search.await.map_or_default(|log_search| log_search.found);
         // A message that was moved back from a dead-letter queue also shares its content, but is not a copy.
         let published = sent.iter().filter(|it| matches!(it.to, Destination::Topic(_)));
-        let places: BTreeSet<ContentLocation> = published.map(|it| it.location).collect();
+        let locations: BTreeSet<ContentLocation> = published.map(|it| it.location).collect();
         let mut index = sent.iter().rfind(|it| !it.is_from_channel).map(|it| it.location.index);
         let state = group.read(Clone::clone);
         let search = move || {
-            let holders = if places.is_empty() { BTreeMap::new() } else { state.holders(&places) };
+            let holders = if locations.is_empty() { BTreeMap::new() } else { state.holders(&locations) };
             let waiting = state.in_channels().filter(|it| it.id() == id);
             let waiting = waiting.flat_map(|it| it.destinations().map(move |to| (it.content(), to.name.clone())));
             (holders, waiting.collect::<Vec<_>>())
@@ -156,11 +156,11 @@ async fn elsewhere(node: &InspectionContext, id: MessageId) -> Elsewhere {
 /// The state of the message on this node. Indexes are those of its group.
 pub(super) async fn trace_of(node: &InspectionContext, id: MessageId) -> Trace {
     let found = find(node, node.groups.with_queues(), id).await;
-    let Elsewhere { entry, copies, on_its_way_to } = match &found {
+    let OtherLocations { entry, copies, on_its_way_to } = match &found {
         Some((service, _, message)) => {
-            Elsewhere { entry: Some((service.clone(), message.content.index)), ..Elsewhere::default() }
+            OtherLocations { entry: Some((service.clone(), message.content.index)), ..OtherLocations::default() }
         }
-        None => elsewhere(node, id).await,
+        None => find_other_locations(node, id).await,
     };
     let (service, index) = entry.unzip();
     let service = service.unwrap_or_else(|| node.groups.of_cluster().clone());
@@ -198,16 +198,17 @@ pub(super) async fn trace_of(node: &InspectionContext, id: MessageId) -> Trace {
 /// They include the calls of functions that were reported to this node.
 async fn events_in_all_groups(node: &InspectionContext, id: MessageId, is_held: bool) -> NodeEvents {
     let replicas = node.groups.with_queues();
-    // The states are read before the events. So if a message has left an outbox, the event that says why is found.
+    // The states are read before the events, so that if a message has left an outbox, the event with the reason is
+    // found.
     let states: Vec<_> = replicas.iter().map(|it| it.group.read(Clone::clone)).collect();
     let search = move || {
         let names = SubscriberNames::in_all(&states);
-        let waits_in = |outbox: &&_| !is_held && states.iter().any(|it| has_copy(it, outbox, id));
-        let waits_for = names.outboxes().filter(waits_in).map(|it| names.of(it)).collect();
+        let is_waiting_in = |outbox: &&_| !is_held && states.iter().any(|it| has_copy(it, outbox, id));
+        let waits_for = names.outboxes().filter(is_waiting_in).map(|it| names.of(it)).collect();
         (names, waits_for)
     };
     let (names, waits_for) = node.world.compute(search).await.unwrap_or_default();
-    let mut life = Vec::new();
+    let mut timeline = Vec::new();
     let mut since = node.started;
     for replica in replicas {
         let group = &replica.group;
@@ -215,20 +216,20 @@ async fn events_in_all_groups(node: &InspectionContext, id: MessageId, is_held: 
         let history = message_counters.events.of(id);
 
         let held_at = is_held.then(|| group.time().now());
-        life.extend(timeline_of(id, &history, held_at, &names));
+        timeline.extend(timeline_of(id, &history, held_at, &names));
         since = since.max(history.since.unwrap_or(since));
     }
-    life.extend(node.functions.timeline_of(id));
-    NodeEvents { life: TimelineEvent::merged(life, None), life_since_millis: Some(since.0), waits_for }
+    timeline.extend(node.functions.timeline_of(id));
+    NodeEvents { life: TimelineEvent::merged(timeline, None), life_since_millis: Some(since.0), waits_for }
 }
 
 /// Whether an outbox holds a copy of the published message with this id.
 fn has_copy(state: &zonemq_queue::state::State, outbox: &QueueKey, id: MessageId) -> bool {
     let mut after = None;
-    while let Some(step) = state.peek(outbox, after, SEARCH_STEP)
-        && let Some(last) = step.last()
+    while let Some(page) = state.peek(outbox, after, SEARCH_STEP)
+        && let Some(last) = page.last()
     {
-        if step.iter().flat_map(|it| &it.notification).any(|it| it.id == id) {
+        if page.iter().flat_map(|it| &it.notification).any(|it| it.id == id) {
             return true;
         }
         after = Some(last.key);
@@ -250,10 +251,10 @@ pub(super) async fn body(
         return Err(Refusal::not_found(format!("no queue holds the message {id}")));
     };
     let body = body.map_err(Refusal::not_found)?;
-    let saved = format!("attachment; filename=\"{id}.txt\"");
+    let disposition = format!("attachment; filename=\"{id}.txt\"");
     let headers = [
         (header::CONTENT_TYPE, "application/octet-stream"),
-        (header::CONTENT_DISPOSITION, saved.as_str()),
+        (header::CONTENT_DISPOSITION, disposition.as_str()),
         (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
     ];
     Ok((headers, body).into_response())
@@ -263,11 +264,11 @@ pub(super) async fn body(
 async fn entry_that_sent(group: &Group, id: MessageId) -> Option<u64> {
     let id = id.to_string();
     let entries = group.last_entries(MAX_RECENT_ENTRIES).await.ok()?;
-    let sent_it = |kind: &EntryKind| match kind {
+    let has_sent_message = |kind: &EntryKind| match kind {
         EntryKind::Batch { message_ids, .. } => message_ids.contains(&id),
         EntryKind::Blank | EntryKind::Membership { .. } | EntryKind::Unreadable { .. } => false,
     };
-    let entry = entries.iter().find(|entry| sent_it(&entry.kind));
+    let entry = entries.iter().find(|entry| has_sent_message(&entry.kind));
     entry.map(|entry| entry.index)
 }
 

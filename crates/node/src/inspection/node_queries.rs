@@ -77,11 +77,11 @@ pub(super) async fn answer_of_leader(
     let members = node.member_list.current();
     let mut others = members.iter();
     let leader = others.find(|it| Some(it.id) == leader && it.id != node.config.id);
-    let of_leader = match leader.filter(|_| text_in(uri, NODE_PARAMETER).is_none()) {
+    let leader_answer = match leader.filter(|_| text_in(uri, NODE_PARAMETER).is_none()) {
         Some(leader) => query_node(node, leader, query).await.ok(),
         None => None,
     };
-    let json = match of_leader {
+    let json = match leader_answer {
         Some(json) => Some(json),
         None => answer(node, query).await,
     };

@@ -152,7 +152,7 @@ fn first_queues(service: &LeaderService) -> Vec<OverviewEntry> {
     let queues = all.take(MAX_QUEUES + 1).map(|(key, description)| {
         let policy = description.attributes.redrive_policy;
         let target = policy.map(|policy| policy.dead_letter_queue);
-        let holds = service.with_other_partitions(key, state.statistics_of(key).unwrap_or_default());
+        let statistics = service.with_other_partitions(key, state.statistics_of(key).unwrap_or_default());
         let mut counts = message_counters.counts(key);
         for other in service.other_partitions(key) {
             counts.add(other.reading.moved);
@@ -162,13 +162,13 @@ fn first_queues(service: &LeaderService) -> Vec<OverviewEntry> {
             account: key.account.clone(),
             region: key.region.clone(),
             fifo: key.is_fifo(),
-            visible: holds.visible,
-            in_flight: holds.in_flight,
-            delayed: holds.delayed,
-            oldest_age_seconds: holds.oldest_sent_at.map(|sent_at| now.millis_since(sent_at) / 1000),
+            visible: statistics.visible,
+            in_flight: statistics.in_flight,
+            delayed: statistics.delayed,
+            oldest_age_seconds: statistics.oldest_sent_at.map(|sent_at| now.millis_since(sent_at) / 1000),
             waiting_receivers: waiting.get(key).copied().unwrap_or(0),
             counts,
-            noisy_groups: holds.noisy_groups,
+            noisy_groups: statistics.noisy_groups,
             dead_letter_queue: target.as_ref().map(|target| target.name.clone()),
             dead_letter_sources: Vec::new(),
         };

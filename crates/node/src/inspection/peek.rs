@@ -27,12 +27,12 @@ use crate::leader::service::LeaderService;
 const DEFAULT_MESSAGES: usize = 20;
 const MAX_MESSAGES: usize = 100;
 /// Once the listed messages of one partition have this size, its further messages are listed without their bodies.
-const BODIES_BYTES: usize = 2 << 20;
+const MAX_BODIES_BYTES: usize = 2 << 20;
 /// A search, or a count of message groups, stops after this many messages of one partition. The next request can continue
 /// from there.
 const MAX_SEARCHED: usize = 10_000;
 /// A search also stops after it has read this many bytes of one partition.
-const SEARCHED_BYTES: usize = 64 << 20;
+const MAX_SEARCHED_BYTES: usize = 64 << 20;
 const NOT_INCLUDED: &str = "not included: the response has reached its size limit";
 
 /// `GET /admin/queues/{name}/messages?limit=N`. Add `&region=REGION&account=ACCOUNT` if there are several queues of this
@@ -68,14 +68,14 @@ async fn peek_all(node: &InspectionContext, queue: &QueueKey, query: &PeekQuery)
     let mut routes = node.groups.routes_to_partitions(queue);
     let first = query.after.and_then(MessageKey::partition);
     let first = routes.iter().position(|it| first.is_some_and(|first| it.id.0 == first.0));
-    let mut all = None::<Value>;
-    let mut rest = query.clone();
+    let mut merged = None::<Value>;
+    let mut remaining_query = query.clone();
     let mut left_out = LeftOut::none_of(routes.len());
     let mut tally = None::<Tally>;
     let mut routes = routes.split_off(first.unwrap_or(0)).into_iter();
     for route in routes.by_ref() {
-        let question = GroupQuery::Peek(queue.clone(), rest.clone());
-        let part = question.ask(&node.dispatcher, route, |replica| peek_in(node, replica, queue, &rest));
+        let question = GroupQuery::Peek(queue.clone(), remaining_query.clone());
+        let part = question.ask(&node.dispatcher, route, |replica| peek_in(node, replica, queue, &remaining_query));
         let is_current =
             || node.groups.serves(route) && route.local_service().is_none_or(|it| it.has_applied_its_log());
         let mut part = match part.await {
@@ -93,35 +93,35 @@ async fn peek_all(node: &InspectionContext, queue: &QueueKey, query: &PeekQuery)
                 None => tally = Some(next),
             }
         }
-        rest.limit -= found.len().min(rest.limit);
+        remaining_query.limit -= found.len().min(remaining_query.limit);
         let searched = |it: &Value| it["searched"].as_u64().unwrap_or(0);
-        let before = all.as_ref().map_or(0, searched);
-        let all = all.get_or_insert_with(|| part.clone());
-        if let Some(messages) = all["messages"].as_array_mut() {
+        let searched_before = merged.as_ref().map_or(0, searched);
+        let merged = merged.get_or_insert_with(|| part.clone());
+        if let Some(messages) = merged["messages"].as_array_mut() {
             messages.extend(found);
         }
-        all["searched"] = json!(before + searched(&part));
-        all["more"] = part["more"].take();
-        all["last"] = part["last"].take();
+        merged["searched"] = json!(searched_before + searched(&part));
+        merged["more"] = part["more"].take();
+        merged["last"] = part["last"].take();
         // The position in this partition is before all keys of the next one.
-        rest.after = all["last"].as_u64().map(MessageKey);
-        if all["more"] == true {
+        remaining_query.after = merged["last"].as_u64().map(MessageKey);
+        if merged["more"] == true {
             break;
         }
     }
-    if let Some((all, mut tally)) = all.as_mut().zip(tally) {
+    if let Some((merged, mut tally)) = merged.as_mut().zip(tally) {
         tally.is_complete &= routes.next().is_none() && left_out.groups.is_empty();
-        all["tally"] = json!(tally);
+        merged["tally"] = json!(tally);
     }
     if left_out.groups.is_empty() {
-        return Ok(all);
+        return Ok(merged);
     }
-    let Some(mut all) = all else {
+    let Some(mut merged) = merged else {
         return Err(Unanswered(Vec::from_iter(left_out.groups)));
     };
-    all["incomplete"] = json!(left_out.to_string());
-    all["skipped_groups"] = json!(left_out.groups);
-    Ok(Some(all))
+    merged["incomplete"] = json!(left_out.to_string());
+    merged["skipped_groups"] = json!(left_out.groups);
+    Ok(Some(merged))
 }
 
 /// Peeks at one local replica. Returns `None` if the queue does not exist, or this replica does not know its partition yet.
@@ -141,7 +141,7 @@ pub(crate) async fn peek_in(
     let applied_index = group.status().applied_index;
     let now = group.time().now();
     let now = group.read(|state| state.queue_time(now));
-    let next = |after, limit| group.read(|state| state.peek(queue, after, limit));
+    let peek_page = |after, limit| group.read(|state| state.peek(queue, after, limit));
     let links = query.envelope.then(|| node.config.links(None));
     let mut messages = Vec::new();
     let mut tally = Tally::default();
@@ -149,14 +149,14 @@ pub(crate) async fn peek_in(
     let mut read_bytes = 0;
     let mut body_bytes_shown = 0;
     // A search goes on when its page is full, to count the other matches.
-    let most = search.as_ref().map_or(limit, |_| MAX_SEARCHED);
+    let max_examined = search.as_ref().map_or(limit, |_| MAX_SEARCHED);
     let mut counted_until = last;
-    'all: while tally.messages < most {
-        let seen = next(counted_until, MAX_MESSAGES.min(most - tally.messages))?;
-        if seen.is_empty() {
+    'all: while tally.messages < max_examined {
+        let page = peek_page(counted_until, MAX_MESSAGES.min(max_examined - tally.messages))?;
+        if page.is_empty() {
             break;
         }
-        for message in seen {
+        for message in page {
             tally.messages += 1;
             counted_until = Some(message.key);
             let is_on_page = messages.len() < limit;
@@ -164,29 +164,29 @@ pub(crate) async fn peek_in(
                 searched = tally.messages;
                 last = counted_until;
             }
-            let mut content = if body_bytes_shown < BODIES_BYTES || search.is_some() {
+            let mut content = if body_bytes_shown < MAX_BODIES_BYTES || search.is_some() {
                 replica.content_of(message.content).await
             } else {
                 Err(NOT_INCLUDED.to_owned())
             };
             let size = content.as_ref().map_or(0, bytes_in_view);
             read_bytes += size;
-            let is_found = |search: &Search| search.matches(&message, content.as_ref().ok());
-            let is_found = search.as_ref().is_none_or(is_found);
-            tally.matching += usize::from(is_found);
-            if is_found && is_on_page {
-                if body_bytes_shown >= BODIES_BYTES {
+            let is_match = |search: &Search| search.matches(&message, content.as_ref().ok());
+            let is_match = search.as_ref().is_none_or(is_match);
+            tally.matching += usize::from(is_match);
+            if is_match && is_on_page {
+                if body_bytes_shown >= MAX_BODIES_BYTES {
                     content = Err(NOT_INCLUDED.to_owned());
                 }
                 body_bytes_shown += size;
                 messages.push(with_content(now, &message, content, links.as_ref()));
             }
-            if read_bytes >= SEARCHED_BYTES {
+            if read_bytes >= MAX_SEARCHED_BYTES {
                 break 'all;
             }
         }
     }
-    tally.is_complete = next(counted_until, 1)?.is_empty();
+    tally.is_complete = peek_page(counted_until, 1)?.is_empty();
     let tally = if search.is_some() {
         Some(tally)
     } else if queue.is_fifo() {
@@ -199,7 +199,7 @@ pub(crate) async fn peek_in(
         None
     };
     Some(json!(Peeked {
-        more: !next(last, 1)?.is_empty(),
+        more: !peek_page(last, 1)?.is_empty(),
         tally,
         queue: queue.name.clone(),
         node: node.config.id,

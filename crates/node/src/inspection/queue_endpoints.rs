@@ -51,9 +51,9 @@ pub(super) async fn list(State(node): State<Arc<InspectionContext>>, uri: Uri) -
         return Err(Refusal::bad_request(why));
     }
     // Any one node may hold all queues up to the end of the page, so each is asked for that many.
-    let first = QueueQuery { offset: 0, limit: query.offset + query.limit, ..query.clone() };
-    let question = GroupQuery::Queues(first.clone());
-    let parts = question.ask_all(&node.dispatcher, |replicas| part_in(&node, replicas, &first));
+    let merged_query = QueueQuery { offset: 0, limit: query.offset + query.limit, ..query.clone() };
+    let question = GroupQuery::Queues(merged_query.clone());
+    let parts = question.ask_all(&node.dispatcher, |replicas| part_in(&node, replicas, &merged_query));
     let parts = parts.await;
     let homes = parts.iter().flat_map(|part| match part {
         Ok(part) => &part.starting,
@@ -65,9 +65,9 @@ pub(super) async fn list(State(node): State<Arc<InspectionContext>>, uri: Uri) -
         incomplete.get_or_insert_with(|| {
             format!("group {home} has had no leader since its node started: see `zonemq status`")
         });
-        let question = GroupQuery::QueuesOfHomes(homes.clone(), first.clone());
-        let here = |replica| part_for_homes(&node, replica, &homes, &first);
-        parts.extend(question.ask_stand_in(&node.dispatcher, &homes, here).await);
+        let question = GroupQuery::QueuesOfHomes(homes.clone(), merged_query.clone());
+        let answer_locally = |replica| part_for_homes(&node, replica, &homes, &merged_query);
+        parts.extend(question.ask_stand_in(&node.dispatcher, &homes, answer_locally).await);
     }
     let mut page = page_of(node.config.id, parts, query.offset, query.limit);
     page.incomplete = incomplete;
@@ -87,8 +87,8 @@ pub(super) async fn report(
         return answer;
     }
     // The leader has not answered, so ask any replica of the queue's group.
-    let here = async |_| QueueReport::detailed(&node, &queue).await;
-    let report = GroupQuery::Report(queue.clone()).ask(&node.dispatcher, route, here).await;
+    let answer_locally = async |_| QueueReport::detailed(&node, &queue).await;
+    let report = GroupQuery::Report(queue.clone()).ask(&node.dispatcher, route, answer_locally).await;
     let is_home_down = report.is_err() || !node.groups.serves(route);
     match report {
         Ok(Some(report)) => Ok(Json(report).into_response()),
@@ -96,10 +96,10 @@ pub(super) async fn report(
             let node = &*node;
             let queue = &queue;
             let homes = [route.id.0];
-            let here =
+            let answer_locally =
                 |replica: Arc<LeaderService>| async move { QueueReport::detailed_in(node, &replica, queue).await };
             let question = GroupQuery::PartitionReport(queue.clone());
-            let report = question.ask_stand_in(&node.dispatcher, &homes, here).await;
+            let report = question.ask_stand_in(&node.dispatcher, &homes, answer_locally).await;
             Ok(Json(report.ok_or_else(|| Unanswered(homes.into()))?).into_response())
         }
         Ok(None) => answer,
@@ -126,38 +126,38 @@ pub(super) async fn history(
     let route = node.groups.route_to_queue(&queue);
     // Without a replica of the queue's group, use the cluster's own group, which gives a window with empty curves.
     let service = route.local_service().unwrap_or_else(|| node.groups.of_cluster().clone());
-    let own = &service.queue_history;
+    let local_history = &service.queue_history;
     let intervals = number_in(&uri, "intervals", DEFAULT_INTERVALS)?.clamp(1, MAX_INTERVALS);
-    let mut window = own.window(service.group.time().now(), intervals);
+    let mut window = local_history.window(service.group.time().now(), intervals);
     window.from_millis = number_in(&uri, "from_millis", window.from_millis)?;
     window.interval_millis = number_in(&uri, "interval_millis", window.interval_millis)?.max(1);
-    let mut curves = curves_here(&node, &queue, window).unwrap_or_else(|| own.curves(&queue, window));
+    let mut curves = curves_here(&node, &queue, window).unwrap_or_else(|| local_history.curves(&queue, window));
     if text_in(&uri, NODE_PARAMETER).is_some() {
         return Ok(Json(curves).into_response());
     }
     let query = Inspection::QueueHistory(queue.clone(), window);
     let leader = route.leader().unwrap_or(node.config.id);
-    let mut asked = Vec::new();
+    let mut tasks = Vec::new();
     for member in node.member_list.current().iter().cloned() {
         let node = node.clone();
         let query = query.clone();
         let id = member.id;
-        let asking = tokio::spawn(async move { query_node(&node, &member, &query).await });
-        asked.push((id, asking));
+        let task = tokio::spawn(async move { query_node(&node, &member, &query).await });
+        tasks.push((id, task));
     }
-    for (id, asking) in asked {
+    for (id, task) in tasks {
         // A node that does not answer adds nothing.
-        let Ok(Ok(answer)) = asking.await else {
+        let Ok(Ok(answer)) = task.await else {
             continue;
         };
-        let Ok(others) = serde_json::from_str::<Curves>(&answer) else {
+        let Ok(node_curves) = serde_json::from_str::<Curves>(&answer) else {
             continue;
         };
         if id != node.config.id {
-            curves.add(&others);
+            curves.add(&node_curves);
         }
         if id == leader {
-            curves.visible = others.visible;
+            curves.visible = node_curves.visible;
         }
     }
     Ok(Json(QueueCurves { window, curves }).into_response())

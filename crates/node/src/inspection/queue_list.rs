@@ -23,9 +23,10 @@ use crate::queue_readings::{read_all_queues, read_queue};
 use crate::statistics::queue_history::{Curves, QueueReading, Window};
 
 /// How long the ranking of all queues is cached, so that its cost does not depend on the number of open consoles.
-const READ_PAUSE: Duration = Duration::from_secs(1);
-/// The ranking is cached for one [`READ_PAUSE`] for each this many queues, so that it takes a constant share of CPU time.
-const QUEUES_PER_PAUSE: usize = 2_500;
+const CACHE_LIFETIME: Duration = Duration::from_secs(1);
+/// The ranking is cached for one [`CACHE_LIFETIME`] per this many queues, so that it takes a constant share of CPU
+/// time.
+const QUEUES_PER_LIFETIME: usize = 2_500;
 /// The number of points in the small curve of each listed queue.
 const CURVE_INTERVALS: usize = 24;
 
@@ -78,8 +79,8 @@ struct WithCondition {
     condition: Condition,
 }
 
-fn ranked(replica: &LeaderService, reading: QueueReading, elsewhere: &Sources) -> Ranked {
-    let backlog = backlog_of(replica, &reading, elsewhere);
+fn ranked(replica: &LeaderService, reading: QueueReading, remote_sources: &Sources) -> Ranked {
+    let backlog = backlog_of(replica, &reading, remote_sources);
     let rates = backlog.rates;
     let is_busy = rates.sent + rates.received + rates.deleted > 0.0;
     let rank = if backlog.needs_attention() {
@@ -101,42 +102,43 @@ fn ranked(replica: &LeaderService, reading: QueueReading, elsewhere: &Sources) -
 }
 
 /// All queues of clients in this node's replicas, in the order in which they are listed. The result is cached.
-fn all_queues(node: &InspectionContext, elsewhere: &Sources) -> Arc<Vec<Ranked>> {
+fn all_queues(node: &InspectionContext, remote_sources: &Sources) -> Arc<Vec<Ranked>> {
     let mut latest = node.queue_readings.ranked.lock();
-    if let Some((at, all)) = &*latest
-        && at.elapsed() < READ_PAUSE * u32::try_from(all.len().div_ceil(QUEUES_PER_PAUSE)).unwrap_or(u32::MAX)
+    if let Some((at, ranking)) = &*latest
+        && at.elapsed()
+            < CACHE_LIFETIME * u32::try_from(ranking.len().div_ceil(QUEUES_PER_LIFETIME)).unwrap_or(u32::MAX)
     {
-        return Arc::clone(all);
+        return Arc::clone(ranking);
     }
     let readings = read_all_queues(&node.groups.with_queues()).into_iter();
-    let of_clients = readings.filter(|reading| !reading.key.is_outbox());
-    let ranked = of_clients.filter_map(|reading| {
+    let client_queues = readings.filter(|reading| !reading.key.is_outbox());
+    let ranked = client_queues.filter_map(|reading| {
         let replica = node.groups.route_to_queue(&reading.key).local_service()?;
-        Some(ranked(&replica, reading, elsewhere))
+        Some(ranked(&replica, reading, remote_sources))
     });
-    let mut all: Vec<Ranked> = ranked.collect();
+    let mut ranking: Vec<Ranked> = ranked.collect();
     // The sort is stable, so queues of equal rank stay ordered by account, region and name.
-    all.sort_by_key(|queue| (queue.rank, !queue.is_urgent));
-    let all = Arc::new(all);
-    *latest = Some((Instant::now(), Arc::clone(&all)));
-    all
+    ranking.sort_by_key(|queue| (queue.rank, !queue.is_urgent));
+    let ranking = Arc::new(ranking);
+    *latest = Some((Instant::now(), Arc::clone(&ranking)));
+    ranking
 }
 
 /// The queues of some groups that a query asks for, as this node sees them.
 pub(crate) async fn part_in(node: &InspectionContext, replicas: Replicas, query: &QueueQuery) -> PagePart {
-    let elsewhere = dead_letter_sources::elsewhere(node).await;
-    let here = all_queues(node, &elsewhere);
+    let remote_sources = dead_letter_sources::elsewhere(node).await;
+    let local_queues = all_queues(node, &remote_sources);
     let directory = node.groups.directory();
-    let all = here.iter().filter_map(|queue| {
+    let queues = local_queues.iter().filter_map(|queue| {
         let group = directory.group_of_queue(&queue.reading.key);
         Some((queue, replicas.iter().find(|it| it.group.id().0 == group.0)?))
     });
     let starting = replicas.iter().filter(|it| !it.has_applied_its_log());
     let starting: Vec<u32> = starting.map(|it| it.group.id().0).collect();
-    let all = all.filter(|(queue, replica)| {
+    let queues = queues.filter(|(queue, replica)| {
         !(starting.contains(&replica.group.id().0) && is_spread(&node.groups, &queue.reading.key))
     });
-    let part = part_of(node, &all.collect::<Vec<_>>(), query, &elsewhere);
+    let part = part_of(node, &queues.collect::<Vec<_>>(), query, &remote_sources);
     PagePart { starting, ..part }
 }
 
@@ -151,36 +153,36 @@ pub(crate) async fn part_for_homes(
     if !replica.has_applied_its_log() {
         return None;
     }
-    let elsewhere = dead_letter_sources::elsewhere(node).await;
+    let remote_sources = dead_letter_sources::elsewhere(node).await;
     let state = replica.group.read(Clone::clone);
     let directory = node.groups.directory();
     let queues = state.spread_queues().map(|(queue, _)| queue);
     let queues = queues.filter(|queue| homes.contains(&directory.group_of_queue(queue).0));
-    let queues = queues.filter_map(|queue| Some(ranked(&replica, read_queue(&replica, queue)?, &elsewhere)));
+    let queues = queues.filter_map(|queue| Some(ranked(&replica, read_queue(&replica, queue)?, &remote_sources)));
     let mut queues: Vec<Ranked> = queues.collect();
     queues.sort_by_key(|queue| (queue.rank, !queue.is_urgent));
     let all: Vec<_> = queues.iter().map(|queue| (queue, &replica)).collect();
-    Some(part_of(node, &all, query, &elsewhere))
+    Some(part_of(node, &all, query, &remote_sources))
 }
 
 /// Selects the queues that a query asks for from a ranking, and reads the report of each from its replica.
 fn part_of(
     node: &InspectionContext,
-    all: &[(&Ranked, &Arc<LeaderService>)],
+    ranking: &[(&Ranked, &Arc<LeaderService>)],
     query: &QueueQuery,
-    elsewhere: &Sources,
+    remote_sources: &Sources,
 ) -> PagePart {
-    let count = |show| all.iter().filter(|(queue, _)| queue.is_shown(show)).count();
-    let matching = || all.iter().filter(|(it, _)| it.is_shown(query.show) && it.matches(&query.search));
+    let count = |show| ranking.iter().filter(|(queue, _)| queue.is_shown(show)).count();
+    let matching = || ranking.iter().filter(|(it, _)| it.is_shown(query.show) && it.matches(&query.search));
     // Take the window from the cluster's own group, whose history began when the node started.
-    let own = node.groups.of_cluster();
-    let window = own.queue_history.window(own.group.time().now(), CURVE_INTERVALS);
+    let cluster_replica = node.groups.of_cluster();
+    let window = cluster_replica.queue_history.window(cluster_replica.group.time().now(), CURVE_INTERVALS);
     let queues = matching().skip(query.offset).take(query.limit);
     // The order may be some seconds old, but the numbers are current.
     let queues = queues.filter_map(|(queue, replica)| {
         let reading = read_queue(replica, &queue.reading.key)?;
         let listed = ListedQueue {
-            report: QueueReport::of(replica, &reading, elsewhere),
+            report: QueueReport::of(replica, &reading, remote_sources),
             curve: replica.queue_history.curves(&reading.key, window).visible,
         };
         Some((queue.rank, reading.key, as_text(&listed)))
@@ -189,7 +191,7 @@ fn part_of(
         queues: queues.collect(),
         starting: Vec::new(),
         counts: QueueCounts {
-            all: all.len(),
+            all: ranking.len(),
             attention: count(Show::Attention),
             busy: count(Show::Busy),
             dead_letters: count(Show::DeadLetters),
@@ -198,11 +200,12 @@ fn part_of(
     }
 }
 
-/// What the replicas on this node have recorded of a queue. `None` if none of them holds a partition of it.
+/// The history that the replicas on this node have recorded for a queue. `None` if none of them holds a partition of
+/// it.
 pub(super) fn curves_here(node: &InspectionContext, queue: &QueueKey, window: Window) -> Option<Curves> {
     let routes = node.groups.routes_to_partitions(queue).into_iter();
-    let each = routes.filter_map(|route| Some(route.local_service()?.queue_history.curves(queue, window)));
-    each.reduce(|mut all, other| {
+    let per_partition = routes.filter_map(|route| Some(route.local_service()?.queue_history.curves(queue, window)));
+    per_partition.reduce(|mut all, other| {
         all.add(&other);
         all
     })

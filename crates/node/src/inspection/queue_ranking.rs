@@ -34,7 +34,7 @@ pub(super) struct Sources {
 pub(crate) struct SourceTopic {
     pub(super) name: String,
     pub(super) arn: String,
-    /// Why the subscription has not got its latest messages, if the leader knows that.
+    /// Why the subscription has not received its latest messages, if the leader knows the reason.
     pub(super) reason: Option<String>,
 }
 

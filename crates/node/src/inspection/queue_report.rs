@@ -29,7 +29,7 @@ pub(crate) struct QueueReport {
     fifo: bool,
     /// The Raft group that holds the queue, or the home group of a spread queue. 0 is the cluster's own group.
     group: u32,
-    /// The partitions of a spread queue, beginning with that in `group`. Empty for other queues.
+    /// The partitions of a spread queue, beginning with the partition in `group`. Empty for other queues.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     partitions: Vec<PartitionReport>,
     visible: u64,
@@ -68,17 +68,18 @@ struct PartitionReport {
     uncounted: bool,
 }
 
-/// Gathers the facts that explain a queue's backlog. `elsewhere` has the sources that its replica lacks.
-pub(super) fn backlog_of(leader: &LeaderService, reading: &QueueReading, elsewhere: &Sources) -> Backlog {
+/// Gathers the facts that explain a queue's backlog. `remote_sources` has the sources of dead letters that the queue's
+/// replica cannot look up.
+pub(super) fn backlog_of(leader: &LeaderService, reading: &QueueReading, remote_sources: &Sources) -> Backlog {
     let key = &reading.key;
-    let holds = reading.holds;
+    let statistics = reading.holds;
     let now = leader.group.time().now();
     let status = leader.group.status();
     let mut backlog = Backlog {
         is_unavailable: !status.has_working_leader(),
-        visible: holds.visible,
-        in_flight: holds.in_flight,
-        delayed: holds.delayed,
+        visible: statistics.visible,
+        in_flight: statistics.in_flight,
+        delayed: statistics.delayed,
         oldest_age_millis: reading.oldest_age_millis.unwrap_or(0),
         rates: leader.queue_history.rates(key),
         ..Backlog::default()
@@ -97,7 +98,7 @@ pub(super) fn backlog_of(leader: &LeaderService, reading: &QueueReading, elsewhe
     let waiting = others.clone().map(|it| it.waiting_nodes);
     backlog.waiting_receivers = waiting.fold(leader.waiters.at(key), usize::max);
     // Most queues are empty, and the remaining facts do not matter for those.
-    if holds.messages() == 0 {
+    if statistics.messages() == 0 {
         return backlog;
     }
     let first = leader.group.read(|state| state.peek(key, None, 1)?.pop());
@@ -106,29 +107,29 @@ pub(super) fn backlog_of(leader: &LeaderService, reading: &QueueReading, elsewhe
     let last_receive = last_receives.fold(leader.message_counters.last_receive(key), Option::max);
     let since = last_receive.max(leader.queue_history.leads_since());
     backlog.idle_millis = since.map(|since| now.millis_since(since));
-    let is_locked = key.is_fifo() && holds.visible > 0 && !others.clone().any(|it| it.can_receive);
+    let is_locked = key.is_fifo() && statistics.visible > 0 && !others.clone().any(|it| it.can_receive);
     let readiness = is_locked.then(|| leader.readiness(key));
-    backlog.is_dead_letter_queue = elsewhere.queues.contains_key(key)
-        || elsewhere.topics.contains_key(key)
+    backlog.is_dead_letter_queue = remote_sources.queues.contains_key(key)
+        || remote_sources.topics.contains_key(key)
         || leader.group.read(|state| state.is_dead_letter_queue(key));
-    if let Some(Readiness::At(free)) = readiness {
-        backlog.locked_millis = Some(free.millis_since(now));
+    if let Some(Readiness::At(unlocked_at)) = readiness {
+        backlog.locked_millis = Some(unlocked_at.millis_since(now));
     }
     backlog
 }
 
 impl QueueReport {
-    pub(super) fn of(replica: &LeaderService, reading: &QueueReading, elsewhere: &Sources) -> QueueReport {
+    pub(super) fn of(replica: &LeaderService, reading: &QueueReading, remote_sources: &Sources) -> QueueReport {
         let key = &reading.key;
-        let holds = reading.holds;
-        let backlog = backlog_of(replica, reading, elsewhere);
+        let statistics = reading.holds;
+        let backlog = backlog_of(replica, reading, remote_sources);
         let DeadLetterLinks { target, mut sources } =
             replica.group.read(|state| state.dead_letter_links(key, MAX_SOURCES));
-        sources.extend(elsewhere.queues.get(key).into_iter().flatten().cloned());
+        sources.extend(remote_sources.queues.get(key).into_iter().flatten().cloned());
         sources.sort();
         sources.dedup();
         sources.truncate(MAX_SOURCES);
-        let topics = elsewhere.topics.get(key).cloned().unwrap_or_default();
+        let topics = remote_sources.topics.get(key).cloned().unwrap_or_default();
         let others = replica.other_partitions(key).into_iter().map(|it| PartitionReport {
             group: it.group,
             messages: it.reading.holds.messages(),
@@ -153,9 +154,9 @@ impl QueueReport {
             fifo: key.is_fifo(),
             group: home,
             partitions,
-            visible: holds.visible,
-            in_flight: holds.in_flight,
-            delayed: holds.delayed,
+            visible: statistics.visible,
+            in_flight: statistics.in_flight,
+            delayed: statistics.delayed,
             oldest_age_seconds: reading.oldest_age_millis.map(|age| age / 1000),
             waiting_receivers: backlog.waiting_receivers,
             rates: backlog.rates,
@@ -184,10 +185,10 @@ impl QueueReport {
         if lacks_partition(&node.groups, replica, queue) {
             return None;
         }
-        let elsewhere = dead_letter_sources::elsewhere(node).await;
+        let remote_sources = dead_letter_sources::elsewhere(node).await;
         let reading = read_queue(replica, queue)?;
-        let mut report = QueueReport::of(replica, &reading, &elsewhere);
-        if let Reason::Locked(_) = backlog_of(replica, &reading, &elsewhere).reason()
+        let mut report = QueueReport::of(replica, &reading, &remote_sources);
+        if let Reason::Locked(_) = backlog_of(replica, &reading, &remote_sources).reason()
             && let Some(locked) = locked_groups(&replica.group, queue)
         {
             report.reason = locked;

@@ -1,4 +1,4 @@
-//! `/admin/recording`: what this node did during the last minute.
+//! `/admin/recording`: the events that this node has recorded during the last minute.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -10,7 +10,7 @@ use zonemq_queue::time::Millis;
 use zonemq_sqs::shared::{Links, arn_of_topic, envelope};
 
 /// Bodies are truncated to this many bytes.
-const BODY_BYTES: usize = 256 << 10;
+const MAX_BODY_BYTES: usize = 256 << 10;
 
 /// Describes a message as of `now`. A delay or visibility timeout that has ended counts as visible, even if the queue has
 /// not recorded that yet.
@@ -50,7 +50,7 @@ fn shown_attribute(attribute: AttributeValue) -> ShownAttribute {
 }
 
 fn shown_body(body: &Bytes) -> ShownBody {
-    let mut end = body.len().min(BODY_BYTES);
+    let mut end = body.len().min(MAX_BODY_BYTES);
     // Cut between characters: continuation bytes begin with the bits 10.
     while end > 0 && body.get(end).is_some_and(|byte| byte & 0xc0 == 0x80) {
         end -= 1;
@@ -98,9 +98,9 @@ mod tests {
 
     #[test]
     fn a_long_body_is_truncated_between_characters() {
-        let long = Bytes::from("é".repeat(BODY_BYTES));
-        let odd = Bytes::from(format!("x{}", "é".repeat(BODY_BYTES)));
-        for (body, body_bytes_shown) in [(long, BODY_BYTES), (odd, BODY_BYTES - 1)] {
+        let long = Bytes::from("é".repeat(MAX_BODY_BYTES));
+        let odd = Bytes::from(format!("x{}", "é".repeat(MAX_BODY_BYTES)));
+        for (body, body_bytes_shown) in [(long, MAX_BODY_BYTES), (odd, MAX_BODY_BYTES - 1)] {
             let shown = shown_body(&body);
             let text = shown.body.unwrap();
             assert_eq!((text.len(), shown.body_is_truncated), (body_bytes_shown, true));

@@ -22,8 +22,8 @@ const MAX_LISTED: usize = 100;
 #[derive(Default)]
 struct Sums {
     topics: BTreeMap<Arc<TopicKey>, Undelivered>,
-    /// The latest publish, which the events of its subscribers follow: its id, its topic, and whether any subscriber took
-    /// it.
+    /// The latest publish: its id, its topic, and whether any subscriber took it. The events of its subscribers follow
+    /// it directly.
     current: Option<(MessageId, Arc<TopicKey>, bool)>,
 }
 
@@ -43,14 +43,14 @@ impl Sums {
             (EventKind::NotCopied { original, why }, Some(queue), Some((id, topic, is_taken))) if original == id => {
                 let sum = self.topics.entry(topic.clone()).or_default();
                 let name = names.of(queue).name;
-                let says = not_delivered(&name, why);
+                let explanation = not_delivered(&name, why);
                 if !is_taken && sum.why_untaken.len() < MAX_LISTED {
-                    sum.why_untaken.push(says.clone());
+                    sum.why_untaken.push(explanation.clone());
                 }
                 if sum.subscribers.len() < MAX_LISTED || sum.subscribers.contains_key(&name) {
                     let missed: &mut MissedCopies = sum.subscribers.entry(name).or_default();
                     missed.count += 1;
-                    missed.last = says;
+                    missed.last = explanation;
                 }
             }
             _ => {}

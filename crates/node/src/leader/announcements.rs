@@ -1,9 +1,9 @@
 //! Tells a waiting receiver of a [spread queue](zonemq_queue::spread) about a send before that send is committed. The
 //! receive then follows the send into the log, instead of beginning after its commit.
 //!
-//! A receive in the log cannot be taken back, so that receiver depends on this group until the commit, and misses the
-//! messages of other partitions. Each queue therefore has one announcement at a time, for one receiver, and a group
-//! that has stalled makes none for a minute.
+//! A receive in the log cannot be withdrawn, so that receiver depends on this group until the commit, and misses the
+//! messages of other partitions meanwhile. Each queue therefore has only one announcement at a time, for one receiver,
+//! and a group that has stalled makes no announcements for a minute.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -30,42 +30,42 @@ struct OpenAnnouncements {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Stage {
-    Made,
+    Announced,
     /// A waiting node was told of the send.
-    Told,
+    NodeNotified,
     /// A receive has followed the send.
-    Followed,
+    ReceiveProposed,
 }
 
 /// An open announcement. The leader drops it when the send has a reply.
 #[derive(Debug)]
 pub(crate) struct Announcement {
-    all: Announcements,
+    announcements: Announcements,
     queue: QueueKey,
-    made: Instant,
+    made_at: Instant,
 }
 
 impl Announcements {
     /// Announces a send that is about to be proposed, if that is allowed now.
     pub(crate) fn make(&self, queue: &QueueKey) -> Option<Announcement> {
-        let made = Instant::now();
+        let made_at = Instant::now();
         let mut open = self.0.lock();
-        if open.by_queue.contains_key(queue) || open.paused_until.is_some_and(|it| made < it) {
+        if open.by_queue.contains_key(queue) || open.paused_until.is_some_and(|it| made_at < it) {
             return None;
         }
-        open.by_queue.insert(queue.clone(), Stage::Made);
-        Some(Announcement { all: self.clone(), queue: queue.clone(), made })
+        open.by_queue.insert(queue.clone(), Stage::Announced);
+        Some(Announcement { announcements: self.clone(), queue: queue.clone(), made_at })
     }
 
     /// Claims the announcement of this queue for a waiting node. Returns `true` for the first caller only.
-    pub(crate) fn tell(&self, queue: &QueueKey) -> bool {
-        self.advance(queue, Stage::Made, Stage::Told)
+    pub(crate) fn claim_for_node(&self, queue: &QueueKey) -> bool {
+        self.advance(queue, Stage::Announced, Stage::NodeNotified)
     }
 
     /// Claims the right to propose a receive behind the announced send. Returns `true` only once, after
-    /// [`tell`](Self::tell).
+    /// [`claim_for_node`](Self::tell).
     pub(crate) fn follow(&self, queue: &QueueKey) -> bool {
-        self.advance(queue, Stage::Told, Stage::Followed)
+        self.advance(queue, Stage::NodeNotified, Stage::ReceiveProposed)
     }
 
     fn advance(&self, queue: &QueueKey, from: Stage, to: Stage) -> bool {
@@ -78,10 +78,10 @@ impl Announcements {
 impl Drop for Announcement {
     fn drop(&mut self) {
         let now = Instant::now();
-        let mut open = self.all.0.lock();
+        let mut open = self.announcements.0.lock();
         let stage = open.by_queue.remove(&self.queue);
         debug_assert!(stage.is_some(), "an announcement stays open until it is dropped");
-        if now - self.made >= STALL_THRESHOLD {
+        if now - self.made_at >= STALL_THRESHOLD {
             open.paused_until = Some(now + PAUSE_AFTER_STALL);
         }
     }
@@ -104,10 +104,10 @@ mod tests {
         let first = all.make(queue);
         assert!(first.is_some() && all.make(queue).is_none());
         assert!(!all.follow(queue), "nobody was told yet");
-        assert_eq!([all.tell(queue), all.tell(queue)], [true, false]);
+        assert_eq!([all.claim_for_node(queue), all.claim_for_node(queue)], [true, false]);
         assert_eq!([all.follow(queue), all.follow(queue)], [true, false]);
         drop(first);
-        assert!(!all.tell(queue) && all.make(queue).is_some());
+        assert!(!all.claim_for_node(queue) && all.make(queue).is_some());
     }
 
     #[tokio::test(start_paused = true)]

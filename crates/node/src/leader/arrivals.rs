@@ -27,7 +27,7 @@ type Ends = BTreeMap<GroupId, u64>;
 pub(crate) const LONGEST_WAIT: Duration = Duration::from_secs(1);
 
 /// How long a change of a spread queue waits until all partitions have a copy of it. This is enough for an election.
-const LONGEST_WAIT_FOR_COPIES: Duration = Duration::from_secs(3);
+const COPIES_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The channels from one group. Clones share them.
 #[derive(Clone, Debug)]
@@ -78,10 +78,10 @@ impl Arrivals {
         channels.clone().for_each(|(_, it, _)| it.appended.notify_one());
         let mut passed_on = Ends::new();
         for (to, channel, end) in channels {
-            let is_over = |now: &Progress| now.end >= end || is_futile(to, now);
+            let is_done = |progress: &Progress| progress.end >= end || is_futile(to, progress);
             // The sender lives as long as `self`.
-            if let Ok(now) = channel.progress.subscribe().wait_for(is_over).await {
-                for (to, end) in &now.passed_on {
+            if let Ok(progress) = channel.progress.subscribe().wait_for(is_done).await {
+                for (to, end) in &progress.passed_on {
                     let known = passed_on.entry(*to).or_default();
                     *known = (*known).max(*end);
                 }
@@ -92,28 +92,28 @@ impl Arrivals {
 
     /// Waits up to [`LONGEST_WAIT`] until the items before `ends` have arrived, except in channels that are stalled.
     pub(super) async fn wait_for(&self, ends: &Ends) {
-        let all = async {
-            let is_stalled = |_, now: &Progress| now.is_stalled;
+        let waiting = async {
+            let is_stalled = |_, progress: &Progress| progress.is_stalled;
             let passed_on = self.until_left(ends, is_stalled).await;
             self.until_left(&passed_on, is_stalled).await;
         };
         // A timeout is harmless: the items are durable, and arrive later.
-        let _ = timeout(LONGEST_WAIT, all).await;
+        let _ = timeout(LONGEST_WAIT, waiting).await;
     }
 
     /// Waits until all queue groups have acknowledged the items before `ends`. Returns `false` after a timeout.
     pub(super) async fn wait_for_copies(&self, ends: &Ends) -> bool {
-        let all = async {
+        let waiting = async {
             self.wait_for(ends).await;
             self.until_left(ends, |to, _| to == GroupId::CLUSTER).await;
         };
-        timeout(LONGEST_WAIT_FOR_COPIES, all).await.is_ok()
+        timeout(COPIES_TIMEOUT, waiting).await.is_ok()
     }
 
     /// Waits until the items before `ends` have left their channels. A purge does not wait for a group whose disks are
     /// full, because the purge is what frees them.
     pub(super) async fn wait_without_limit(&self, ends: &Ends, is_purge: bool) {
-        self.until_left(ends, |_, now| is_purge && now.is_refused).await;
+        self.until_left(ends, |_, progress| is_purge && progress.is_refused).await;
     }
 
     pub(super) fn note_appended(&self, to: GroupId) {
@@ -125,7 +125,7 @@ impl Arrivals {
     /// Waits until an item is appended to an empty channel, which no longer counts as stalled. Returns at once if
     /// something was appended since the last call.
     pub(crate) async fn until_appended(&self, to: GroupId) {
-        self.change(to, |now| now.is_stalled = false);
+        self.change(to, |progress| progress.is_stalled = false);
         match self.channels.get(&to) {
             Some(channel) => channel.appended.notified().await,
             None => std::future::pending().await,
@@ -135,10 +135,10 @@ impl Arrivals {
     /// Records that the items before `end` have left a channel. Any progress ends a stall. `passed_on` returns the ends
     /// of the channels into which they may have been passed on.
     pub(crate) fn note_left(&self, to: GroupId, end: u64, passed_on: impl FnOnce() -> Option<Ends>) {
-        self.change(to, |now| {
-            if end > now.end {
-                let before = std::mem::take(&mut now.passed_on);
-                *now = Progress { end, passed_on: passed_on().unwrap_or(before), ..Progress::default() };
+        self.change(to, |progress| {
+            if end > progress.end {
+                let before = std::mem::take(&mut progress.passed_on);
+                *progress = Progress { end, passed_on: passed_on().unwrap_or(before), ..Progress::default() };
             }
         });
     }
@@ -149,11 +149,11 @@ impl Arrivals {
     }
 
     pub(crate) fn note_stalled(&self, to: GroupId) {
-        self.change(to, |now| now.is_stalled = true);
+        self.change(to, |progress| progress.is_stalled = true);
     }
 
     pub(crate) fn note_refused(&self, to: GroupId, is_refused: bool) {
-        self.change(to, |now| now.is_refused = is_refused);
+        self.change(to, |progress| progress.is_refused = is_refused);
     }
 
     /// Counts the messages that the events of an entry report as dropped, and logs those that should have returned to

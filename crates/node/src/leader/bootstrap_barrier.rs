@@ -30,10 +30,10 @@ impl BootstrapBarrier {
     pub(crate) async fn wait(&self, group: &Group) {
         if group.read(State::is_new) {
             let mut barrier = self.0.clone();
-            let is_late = timeout(MAX_WAIT, barrier.wait_for(|is_so| *is_so)).await.is_err();
+            let is_late = timeout(MAX_WAIT, barrier.wait_for(|is_open| *is_open)).await.is_err();
             if is_late && are_all_registered(group) {
                 // On a timeout, the rules are upgraded later.
-                let _ = timeout(MAX_UPGRADE_WAIT, barrier.wait_for(|is_so| *is_so)).await;
+                let _ = timeout(MAX_UPGRADE_WAIT, barrier.wait_for(|is_open| *is_open)).await;
             }
         }
     }

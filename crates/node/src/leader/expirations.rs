@@ -21,17 +21,17 @@ use super::service::LeaderService;
 const PAUSE: Duration = Duration::from_millis(500);
 /// With very many queues, the pause is this many times as long as a check.
 const PAUSE_FACTOR: u32 = 100;
-/// The most queues that one check updates. The next check finds the others.
+/// The maximum number of queues that one check updates. The next check finds the remaining queues.
 const MAX_QUEUES_PER_CHECK: usize = 1_000;
-/// The most topics that one check updates. It is lower than for queues, because a publish lists the topic's
-/// subscriptions.
+/// The maximum number of topics that one check updates. It is lower than for queues, because a publish lists the
+/// topic's subscriptions.
 const MAX_TOPICS_PER_CHECK: usize = 100;
 
 /// Runs until the group ends.
 pub(crate) async fn run(me: u64, ticks: Ticks, service: Arc<LeaderService>) {
     let group = &service.group;
     let mut leadership = group.leadership();
-    let leads = |now: &Leadership| now.leader == Some(me);
+    let leads = |current: &Leadership| current.leader == Some(me);
     while leadership.wait_for(leads).await.is_ok() {
         let began = Instant::now();
         let now = group.time().now();

@@ -4,14 +4,15 @@ use std::sync::Arc;
 
 use tokio::sync::{RwLock, RwLockReadGuard};
 
-/// Changes of filter policies pass this gate before they are proposed, and publishes that are tried again hold it. Each group
-/// has its own, so that a group without a majority holds up no other.
+/// A lock between changes of filter policies and retried publishes. A change passes the gate before it is proposed, and
+/// a retried publish holds the gate closed. Each group has its own gate, so that a group without a majority blocks no
+/// other group.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct FilterGate(Arc<RwLock<()>>);
 
 impl FilterGate {
     /// Keeps further changes of policies out of the log while the guard lives. Otherwise, clients that keep changing
-    /// policies could outdate each try of a publish.
+    /// policies could invalidate each attempt of a publish.
     pub(super) async fn hold_changes(&self) -> RwLockReadGuard<'_, ()> {
         self.0.read().await
     }

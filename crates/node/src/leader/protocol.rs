@@ -78,7 +78,8 @@ pub(crate) struct LongPoll {
     pub(crate) node: u64,
     /// How long the receiver has already waited, here or at earlier leaders.
     pub(crate) waited_millis: u64,
-    /// Whether the receiver's node is shutting down, and only asks for what an earlier attempt may have received.
+    /// Whether the receiver's node is shutting down, and only asks for the messages that an earlier attempt may have
+    /// received.
     pub(crate) is_last: bool,
 }
 

@@ -25,14 +25,14 @@ use super::pace::Pace;
 use super::protocol::{LeaderReply, LongPoll, WaitingReceiver};
 use super::service::LeaderService;
 
-/// The most waiting receivers that one send or publish takes off their lists, in order to propose their receives in its
-/// own entry. Further receivers are woken after its commit.
+/// The maximum number of waiting receivers that one send or publish removes from their wait lists, in order to propose
+/// their receives in its own log entry. Further receivers are woken after that entry is committed.
 const MAX_OFFERS: usize = 128;
 /// A long poll that has already waited this long may be a retry: nodes and routers pause longer before they retry at
 /// one leader.
 const REPEATED_AFTER_MILLIS: u64 = 10;
-/// How long a long poll that ends empty waits for others, with which it shares the confirmation of leadership. So
-/// thousands of idle receivers cause at most 50 rounds of heartbeats per second.
+/// How long a long poll that ends empty waits for other such polls, so that they share one confirmation of leadership.
+/// Thousands of idle receivers therefore cause at most 50 rounds of heartbeats per second.
 const EMPTY_POLL_DELAY: Duration = Duration::from_millis(20);
 
 /// Why a receiver has stopped waiting.
@@ -53,7 +53,7 @@ impl LeaderService {
             return Ok(LeaderReply::nothing());
         };
         let (queue, wait_time) = (queue.clone(), self.wait_time(queue, *wait_time));
-        let is_long = wait_time > Seconds(0);
+        let is_long_poll = wait_time > Seconds(0);
         // The receivers of a spread queue wait on their own nodes, which do not know its settings.
         let nothing_yet = || {
             if is_partition { LeaderReply::NothingWithin(wait_time) } else { LeaderReply::NothingYet }
@@ -64,24 +64,24 @@ impl LeaderService {
             Readiness::Now | Readiness::NoQueue => true,
             Readiness::At(_) | Readiness::Empty => {
                 let is_at_limit = || self.group.read(|state| state.is_at_in_flight_limit(&queue));
-                self.has_reply(request.id) || follows_send || (!is_long && is_at_limit())
+                self.has_reply(request.id) || follows_send || (!is_long_poll && is_at_limit())
             }
         };
         if attempt_id.is_none() && !must_be_logged() {
             // Before it answers "empty", a new leader must have applied everything that its predecessor acknowledged.
-            if is_long {
+            if is_long_poll {
                 self.ensure_current().await?;
             } else {
                 self.confirm_leadership().await?;
             }
             if !must_be_logged() {
-                return Ok(if is_long { nothing_yet() } else { LeaderReply::nothing() });
+                return Ok(if is_long_poll { nothing_yet() } else { LeaderReply::nothing() });
             }
         }
         let reply = self.group.propose_unread(self.with_byte_limit(request)).await;
         let reply = self.after_receive(&queue, reply).await?;
-        // A long poll that finds nothing was overtaken by another receiver, and waits on.
-        Ok(if is_long && is_empty(&reply) { nothing_yet() } else { LeaderReply::Done(reply) })
+        // A long poll that finds nothing was overtaken by another receiver, and continues to wait.
+        Ok(if is_long_poll && is_empty(&reply) { nothing_yet() } else { LeaderReply::Done(reply) })
     }
 
     /// Waits for messages, and receives them.
@@ -98,7 +98,7 @@ impl LeaderService {
         }
         let (queue, deadline) = (queue.clone(), self.deadline(queue, *wait_time, poll.waited_millis));
         let is_repeated = poll.waited_millis >= REPEATED_AFTER_MILLIS;
-        let logged_before = is_repeated.then(|| self.group.status().last_log_index);
+        let last_index_at_retry = is_repeated.then(|| self.group.status().last_log_index);
         let offer = Arc::new(Offer { poll, deadline, lease: Lease::current() });
         let LongPoll { request, node, is_last, .. } = &offer.poll;
         let mut waiter = self.waiters.join(&queue, Some(offer.clone()));
@@ -132,7 +132,7 @@ impl LeaderService {
             waiter.rejoin();
         }
         // An attempt whose connection broke may be in the log, and take messages when that commits.
-        if let Some(index) = logged_before.filter(|it| self.group.applied_index() < *it) {
+        if let Some(index) = last_index_at_retry.filter(|it| self.group.applied_index() < *it) {
             Box::pin(self.group.until_applied(index)).await;
         }
         let reply = self.after_deadline(&queue).await?;
@@ -213,11 +213,11 @@ impl LeaderService {
 
     /// Whether all messages that a command adds to this queue have a delay.
     fn is_delayed(&self, command: &Command, queue: &QueueKey) -> bool {
-        let of_queue = self.group.read(|state| state.delay(queue));
-        let delays = |own: Option<Seconds>| own.or(of_queue) > Some(Seconds(0));
+        let queue_delay = self.group.read(|state| state.delay(queue));
+        let has_delay = |message_delay: Option<Seconds>| message_delay.or(queue_delay) > Some(Seconds(0));
         match command {
-            Command::SendMessages { messages, .. } => messages.iter().all(|it| delays(it.delay)),
-            _ => delays(None),
+            Command::SendMessages { messages, .. } => messages.iter().all(|it| has_delay(it.delay)),
+            _ => has_delay(None),
         }
     }
 
@@ -231,9 +231,9 @@ impl LeaderService {
         node: Option<u64>,
     ) -> Result<WaitEnd, ProposeError> {
         let mut leadership = self.group.leadership();
-        let known = *leadership.borrow_and_update();
-        if known.leader != Some(self.group.me()) {
-            return Err(ProposeError::NotLeader { leader: known.leader });
+        let initial = *leadership.borrow_and_update();
+        if initial.leader != Some(self.group.me()) {
+            return Err(ProposeError::NotLeader { leader: initial.leader });
         }
         loop {
             if node.is_some() && self.spread_of(queue).is_some() && !is_injected(Bug::HomeKeepsReceivers) {
@@ -246,14 +246,16 @@ impl LeaderService {
                 Readiness::Empty => {}
             }
             tokio::select! {
-                wakeup = waiter.woken() => if wakeup.is_some() || (node.is_none() && self.waiters.announcements.tell(queue)) {
-                    return Ok(WaitEnd::Message(wakeup));
+                wakeup = waiter.woken() => {
+                    if wakeup.is_some() || (node.is_none() && self.waiters.announcements.claim_for_node(queue)) {
+                        return Ok(WaitEnd::Message(wakeup));
+                    }
                 },
                 () = sleep_until(deadline) => {
                     return Ok(waiter.leave().map_or(WaitEnd::Deadline, |reply| WaitEnd::Message(Some(reply))));
                 }
-                changed = leadership.wait_for(|now| *now != known) => {
-                    return Err(ProposeError::NotLeader { leader: changed.ok().and_then(|now| now.leader) });
+                changed = leadership.wait_for(|current| *current != initial) => {
+                    return Err(ProposeError::NotLeader { leader: changed.ok().and_then(|current| current.leader) });
                 }
             }
             let may_be_gone = Lease::current().is_some_and(|it| !it.is_valid());
@@ -338,7 +340,8 @@ impl LeaderService {
     }
 
     /// Advances the id of a [resumable](RequestId::is_resumable) receive past the ids under which it has found nothing,
-    /// since those stored replies would be repeated for ever. Each attempt arrives with its first id.
+    /// since the stored empty replies of those ids would be repeated forever. Each attempt arrives with the receive's
+    /// first id.
     pub(super) async fn choose_id(&self, request: &mut Request) -> Result<(), ProposeError> {
         self.ensure_current().await?;
         while self.group.read(|state| state.has_found_nothing(request.id)) {
@@ -368,9 +371,9 @@ impl LeaderService {
     }
 
     fn deadline(&self, queue: &QueueKey, wait_time: Option<Seconds>, waited_millis: u64) -> Instant {
-        let already = Duration::from_millis(waited_millis);
+        let already_waited = Duration::from_millis(waited_millis);
         let wait_time = Duration::from_secs(self.wait_time(queue, wait_time).0.into());
-        Instant::now() + wait_time.saturating_sub(already)
+        Instant::now() + wait_time.saturating_sub(already_waited)
     }
 
     fn wait_time(&self, queue: &QueueKey, requested: Option<Seconds>) -> Seconds {

@@ -21,7 +21,7 @@ const BUSY_SENDS: u32 = 64;
 const BYTES_PER_SEND: usize = 8 << 10;
 /// A queue is spread after this many busy periods in a row.
 const BUSY_PERIODS: u32 = 10;
-/// The most queues that are spread in one period.
+/// The maximum number of queues that are spread in one period.
 const MAX_SPREADS: usize = 256;
 
 /// The total time that the sends to each standard queue of a group have waited in this period.
@@ -68,29 +68,29 @@ impl SendLoad {
 #[derive(Debug, Default)]
 pub(crate) struct Streaks {
     by_queue: BTreeMap<QueueKey, u32>,
-    together: u32,
+    combined_streak: u32,
 }
 
 impl Streaks {
-    /// Returns the queues to spread after a period. With `together`, the queues that are not busy alone are also judged
-    /// by their sum. That is for the cluster's own group, which every node stores. A period without commits, as during
-    /// an election, does not count.
-    pub(crate) fn judge(&mut self, waited: BTreeMap<QueueKey, Duration>, together: bool) -> Vec<QueueKey> {
+    /// Returns the queues to spread after a period. With `judges_sum`, the queues that are not busy alone are also
+    /// judged by their sum. That is for the cluster's own group, which every node stores. A period without commits, as
+    /// during an election, does not count.
+    pub(crate) fn judge(&mut self, waited: BTreeMap<QueueKey, Duration>, judges_sum: bool) -> Vec<QueueKey> {
         if waited.is_empty() {
             return Vec::new();
         }
         let is_busy = |waited: Duration| waited >= PERIOD * BUSY_SENDS;
         let (busy, others): (Vec<_>, Vec<_>) = waited.into_iter().partition(|it| is_busy(it.1));
-        let are_busy = together && is_busy(others.iter().map(|it| it.1).sum());
-        self.together = if are_busy { self.together + 1 } else { 0 };
+        let are_busy = judges_sum && is_busy(others.iter().map(|it| it.1).sum());
+        self.combined_streak = if are_busy { self.combined_streak + 1 } else { 0 };
         let before = std::mem::take(&mut self.by_queue);
         for (queue, _) in busy {
             let streak = before.get(&queue).map_or(1, |streak| streak + 1);
             self.by_queue.insert(queue, streak);
         }
-        let alone = self.by_queue.iter().filter(|it| *it.1 >= BUSY_PERIODS);
-        let others = others.into_iter().filter(|_| self.together >= BUSY_PERIODS);
-        let all = alone.map(|it| it.0.clone()).chain(others.map(|it| it.0));
+        let busy_alone = self.by_queue.iter().filter(|it| *it.1 >= BUSY_PERIODS);
+        let others = others.into_iter().filter(|_| self.combined_streak >= BUSY_PERIODS);
+        let all = busy_alone.map(|it| it.0.clone()).chain(others.map(|it| it.0));
         all.take(MAX_SPREADS).collect()
     }
 }

@@ -12,12 +12,13 @@ use zonemq_queue::topics::contract::Mode;
 use zonemq_sns::{ContractViolation, Contracts};
 use zonemq_world::{AnyWorld, World};
 
-/// The most validations at one time. The limit leaves processors to other requests while large messages are checked.
+/// The maximum number of concurrent validations. The limit leaves processors to other requests while large messages are
+/// checked.
 const MAX_CONCURRENT: usize = 4;
 /// The number of recent violations that are kept for each topic.
 const MAX_RECORDED: usize = 10;
-/// The most topics with recorded violations. Messages of further topics are validated, but their violations are not
-/// recorded.
+/// The maximum number of topics with recorded violations. Messages of further topics are validated, but their
+/// violations are not recorded.
 const MAX_TOPICS: usize = 10_000;
 
 /// Validates messages, and records violations while this node leads. Clones share the records.
@@ -81,9 +82,9 @@ impl ContractChecker {
         let first = breaches.first()?.clone();
         let mut by_topic = self.by_topic.lock();
         if by_topic.len() < MAX_TOPICS || by_topic.contains_key(topic) {
-            let of_topic = by_topic.entry(topic.clone()).or_default();
+            let violations = by_topic.entry(topic.clone()).or_default();
             for breach in breaches {
-                of_topic.add(breach);
+                violations.add(breach);
             }
         }
         let ContractViolation { version, mode, why } = first;

@@ -25,13 +25,14 @@ impl CatchUp {
     /// Records the leader's last log index `length`, and `durable`, the pairs of a node id and its durable index.
     pub(crate) fn record(&mut self, now: Instant, length: u64, durable: &[(u64, u64)]) {
         self.log_lengths.push_back((now, length));
-        let is_old = |mark: &(Instant, u64)| now.duration_since(mark.0) >= MAX_LAG;
+        let is_old = |sample: &(Instant, u64)| now.duration_since(sample.0) >= MAX_LAG;
         while self.log_lengths.get(1).is_some_and(is_old) {
             self.log_lengths.pop_front();
         }
         // On a new leader, the oldest sample is younger than `MAX_LAG`, and is used all the same.
-        let due = self.log_lengths.front().map_or(length, |(_, length)| *length);
-        let keeps_up = |node: &u64| durable.iter().any(|(it, has)| it == node && *has >= due);
+        let required_index = self.log_lengths.front().map_or(length, |(_, length)| *length);
+        let keeps_up =
+            |node: &u64| durable.iter().any(|(it, durable_index)| it == node && *durable_index >= required_index);
         self.keeps_up_since.retain(|node, _| keeps_up(node));
         for (node, _) in durable.iter().filter(|(node, _)| keeps_up(node)) {
             self.keeps_up_since.entry(*node).or_insert(now);

@@ -27,28 +27,28 @@ use crate::routing::route::Route;
 use crate::status::node_status::status_of;
 use crate::status::survey;
 
-const MEMBERS: &str = "/admin/members";
+const MEMBERS_PATH: &str = "/admin/members";
 /// The maximum length of a zone's name, as in `zonemq node`.
 const MAX_ZONE_LENGTH: usize = 32;
 
 pub(crate) fn routes(node: &Arc<MembershipContext>) -> Router {
-    Router::new().route(MEMBERS, get(list).post(change)).with_state(node.clone())
+    Router::new().route(MEMBERS_PATH, get(list).post(change)).with_state(node.clone())
 }
 
 async fn list(
     State(node): State<Arc<MembershipContext>>,
     OperatorRequest(_): OperatorRequest,
 ) -> Json<Vec<MemberInfo>> {
-    let seen = query_members(&node).await;
+    let member_statuses = query_members(&node).await;
     let members = node.groups.cluster().members();
     let desired = node.groups.members();
     let queue_groups = |id: u64| {
         let reports = node.groups.queue_groups().iter().filter_map(Route::last_report);
         reports.filter(|it| it.members.is_voter(id)).map(|it| it.group).collect()
     };
-    let statuses = seen.iter().filter_map(|(.., status)| status.as_ref());
+    let statuses = member_statuses.iter().filter_map(|(.., status)| status.as_ref());
     let last_log_index = statuses.map(|it| it.last_log_index).max().unwrap_or(0);
-    let listed = seen.into_iter().map(|(member, wanted, status)| MemberInfo {
+    let listed = member_statuses.into_iter().map(|(member, wanted, status)| MemberInfo {
         id: member.id,
         zone: member.zone,
         api: member.api.to_string(),
@@ -92,12 +92,12 @@ async fn query_members(node: &Arc<MembershipContext>) -> Vec<(Member, NodeRole, 
     let known = node.groups.members();
     // Update the list first, so that it includes nodes that have just joined.
     node.member_list.update(&known, &node.dispatcher);
-    let mut asking = JoinSet::new();
+    let mut queries = JoinSet::new();
     for member in node.member_list.current().iter().cloned() {
         let wanted = known.nodes().get(&member.id);
         let wanted = wanted.map_or(NodeRole::Voter, |known| known.wanted);
         let node = node.clone();
-        asking.spawn(async move {
+        queries.spawn(async move {
             let status = if member.id == node.config.id {
                 Some(status_of(&node.status))
             } else {
@@ -110,9 +110,9 @@ async fn query_members(node: &Arc<MembershipContext>) -> Vec<(Member, NodeRole, 
             (member, wanted, status)
         });
     }
-    let mut seen = asking.join_all().await;
-    seen.sort_by_key(|(member, ..)| member.id);
-    seen
+    let mut member_statuses = queries.join_all().await;
+    member_statuses.sort_by_key(|(member, ..)| member.id);
+    member_statuses
 }
 
 async fn change(
@@ -124,7 +124,8 @@ async fn change(
         return rejoin(&node, *id, zone).await;
     }
     // Wait for a leader and a complete replica, since an election may be in progress.
-    let is_served = node.groups.cluster().wait_for(|now| now.has_working_leader() && now.copy == CopyState::Complete);
+    let is_served =
+        node.groups.cluster().wait_for(|status| status.has_working_leader() && status.copy == CopyState::Complete);
     if timeout(node.config.request_timeout, is_served).await.is_err() {
         let (code, why) = if node.groups.cluster().status().hears_leader == Some(true) {
             let why = "this node is still receiving its data, and does not know all members yet: send the request to another node";
@@ -161,8 +162,8 @@ async fn change(
 
 /// Lets a member that has lost its disk join again under its id: checks the request, and responds with the other members.
 async fn rejoin(node: &Arc<MembershipContext>, id: u64, zone: &str) -> Result<Response, Refusal> {
-    let seen = query_members(node).await;
-    let Some((known, _, status)) = seen.iter().find(|(member, ..)| member.id == id) else {
+    let member_statuses = query_members(node).await;
+    let Some((known, _, status)) = member_statuses.iter().find(|(member, ..)| member.id == id) else {
         let why = format!("n{id} is no node of this cluster: without --id, this one gets a new id");
         return Err(Refusal::not_found(why).with_code(RefusalCode::UnknownNode, [id]));
     };
@@ -188,9 +189,9 @@ async fn join(node: &Arc<MembershipContext>, new_node: NewNode) -> Result<Respon
     if zone.is_empty() || zone.len() > MAX_ZONE_LENGTH || !zone.bytes().all(is_plain) {
         return Err(Refusal::bad_request("a zone's name has 1 to 32 letters, digits, hyphens or underscores"));
     }
-    let is_wrong = |address: &&String| address.parse::<Address>().is_err();
-    if let Some(wrong) = [&addresses.api, &addresses.peer].into_iter().find(is_wrong) {
-        let why = format!("{wrong:?} is not an address with a port");
+    let is_invalid = |address: &&String| address.parse::<Address>().is_err();
+    if let Some(invalid) = [&addresses.api, &addresses.peer].into_iter().find(is_invalid) {
+        let why = format!("{invalid:?} is not an address with a port");
         return Err(Refusal::bad_request(why));
     }
     if let Some((id, address)) = address_conflict(node, disk, &addresses).await {
@@ -216,7 +217,7 @@ async fn join(node: &Arc<MembershipContext>, new_node: NewNode) -> Result<Respon
 /// Finds a running member that uses an address of the new node, and returns its id and that address. A member that is down
 /// is no conflict, since it may have moved.
 async fn address_conflict(node: &MembershipContext, disk: u128, addresses: &NodeAddresses) -> Option<(u64, Address)> {
-    let own = [&addresses.api, &addresses.peer].map(|address| address.parse::<Address>().ok());
+    let new_addresses = [&addresses.api, &addresses.peer].map(|address| address.parse::<Address>().ok());
     let is_same_disk = |id: &u64| {
         node.groups.cluster().read(|state| {
             let known = state.members().nodes().get(id);
@@ -225,7 +226,7 @@ async fn address_conflict(node: &MembershipContext, disk: u128, addresses: &Node
     };
     for member in node.member_list.current().iter() {
         let mut in_use = [&member.api, &member.peer].into_iter();
-        if let Some(address) = in_use.find(|at| own.contains(&Some((*at).clone())))
+        if let Some(address) = in_use.find(|at| new_addresses.contains(&Some((*at).clone())))
             && !is_same_disk(&member.id)
             && node.peer_client.responds(member, &Inspection::NODE_STATE).await
         {
@@ -245,8 +246,8 @@ fn join_response(node: &MembershipContext, id: u64) -> Response {
 /// Plans a change, and records the desired members.
 async fn apply_change(node: &Arc<MembershipContext>, change: Change) -> Result<AcceptedChange, Refusal> {
     let revision = node.groups.members().revision();
-    let seen = query_members(node).await.into_iter();
-    let seen: Vec<MemberStatus> = seen
+    let member_statuses = query_members(node).await.into_iter();
+    let member_statuses: Vec<MemberStatus> = member_statuses
         .map(|(member, wanted, status)| MemberStatus {
             id: member.id,
             zone: member.zone,
@@ -254,13 +255,13 @@ async fn apply_change(node: &Arc<MembershipContext>, change: Change) -> Result<A
             answers: status.is_some(),
         })
         .collect();
-    let Plan { wanted, voters } = plan(&seen, change).map_err(|error| match error {
+    let Plan { wanted, voters } = plan(&member_statuses, change).map_err(|error| match error {
         PlanError::Unknown(id) => Refusal::not_found(error).with_code(RefusalCode::UnknownNode, [id]),
         PlanError::NoMajority { .. } => Refusal::conflict(error).with_code(RefusalCode::NoMajority, []),
         _ => Refusal::conflict(error).with_code(RefusalCode::ImpossibleChange, []),
     })?;
     let is_new = |node: &&u64| {
-        let before = seen.iter().find(|it| it.id == **node);
+        let before = member_statuses.iter().find(|it| it.id == **node);
         before.is_some_and(|it| it.wanted != NodeRole::Voter)
     };
     let new_voters = voters.iter().filter(is_new).copied().collect();

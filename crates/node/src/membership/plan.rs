@@ -144,11 +144,11 @@ pub(super) fn plan(nodes: &[MemberStatus], change: Change) -> Result<Plan, PlanE
 
 /// The role changes that remove destroyed nodes and give their votes to others, however few nodes are left.
 pub(super) fn without_destroyed(nodes: &[MemberStatus], destroyed: &BTreeSet<u64>) -> Vec<(u64, Option<NodeRole>)> {
-    let left: Vec<&MemberStatus> = nodes.iter().filter(|it| !destroyed.contains(&it.id)).collect();
-    let mut eligible = left.clone();
+    let surviving: Vec<&MemberStatus> = nodes.iter().filter(|it| !destroyed.contains(&it.id)).collect();
+    let mut eligible = surviving.clone();
     eligible.retain(|it| it.wanted != NodeRole::Drained);
     if eligible.is_empty() {
-        eligible = left;
+        eligible = surviving;
     }
     let voters = || nodes.iter().filter(|it| it.wanted == NodeRole::Voter);
     let mut count = voters().count().min(eligible.len());
@@ -159,8 +159,8 @@ pub(super) fn without_destroyed(nodes: &[MemberStatus], destroyed: &BTreeSet<u64
     debug_assert!(after.iter().all(|it| !destroyed.contains(&it.id)), "a destroyed node gets no vote");
     let mut wanted = difference(nodes, &after, None, Change::Grow).wanted;
     wanted.retain(|(id, _)| !destroyed.contains(id));
-    let gone = nodes.iter().filter(|it| destroyed.contains(&it.id));
-    wanted.extend(gone.map(|it| (it.id, None)));
+    let removed = nodes.iter().filter(|it| destroyed.contains(&it.id));
+    wanted.extend(removed.map(|it| (it.id, None)));
     wanted
 }
 
@@ -223,8 +223,8 @@ fn choose<'n>(eligible: &[&'n MemberStatus], count: usize, prefer: Prefer) -> Ve
     let mut chosen: Vec<&MemberStatus> = Vec::new();
     let mut in_zone: BTreeMap<&str, usize> = BTreeMap::new();
     while chosen.len() < count {
-        let left = eligible.iter().filter(|node| chosen.iter().all(|it| it.id != node.id));
-        let next = left.min_by_key(|node| {
+        let remaining = eligible.iter().filter(|node| chosen.iter().all(|it| it.id != node.id));
+        let next = remaining.min_by_key(|node| {
             let voters_in_zone = in_zone.get(node.zone.as_str()).copied().unwrap_or(0);
             let is_new = node.wanted != NodeRole::Voter;
             let comes_last = is_new && prefer == Prefer::Voters;

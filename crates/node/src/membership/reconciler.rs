@@ -109,15 +109,15 @@ impl Reconciler {
             return Round::Idle;
         }
         let now = Instant::now();
-        let seen = members.nodes().iter().map(|(id, member)| MemberStatus {
+        let statuses = members.nodes().iter().map(|(id, member)| MemberStatus {
             id: *id,
             zone: member.addresses.zone.clone(),
             wanted: member.wanted,
             answers: *id == node.config.id || self.catch_up.has_kept_up(now, *id),
         });
-        let seen: Vec<MemberStatus> = seen.collect();
+        let statuses: Vec<MemberStatus> = statuses.collect();
         // The plan fails if too few nodes respond, and then nothing changes automatically.
-        let Ok(Plan { wanted, .. }) = plan(&seen, Change::Grow) else {
+        let Ok(Plan { wanted, .. }) = plan(&statuses, Change::Grow) else {
             return Round::Idle;
         };
         if wanted.is_empty() {
@@ -177,12 +177,12 @@ fn changed_address(node: &MembershipContext, members: &Members) -> Option<Member
 }
 
 fn desired_members(members: &Members) -> WantedMembers {
-    let those = |is_voter: bool| {
+    let ids_where_voter = |is_voter: bool| {
         let nodes = members.nodes().iter();
-        let those = nodes.filter(move |(_, it)| (it.wanted == NodeRole::Voter) == is_voter);
-        those.map(|(id, _)| *id).collect()
+        let selected = nodes.filter(move |(_, it)| (it.wanted == NodeRole::Voter) == is_voter);
+        selected.map(|(id, _)| *id).collect()
     };
-    WantedMembers { voters: those(true), learners: those(false) }
+    WantedMembers { voters: ids_where_voter(true), learners: ids_where_voter(false) }
 }
 
 /// A step, described for the log.

@@ -40,18 +40,18 @@ impl RulesUpgrade {
     /// Registers this node's release, and raises the rules version when that is due. Runs until the node stops.
     pub(crate) async fn run(self, node: Arc<MembershipContext>) {
         let mut pause = SHORTEST_PAUSE;
-        let mut last = None;
+        let mut last_command = None;
         loop {
-            let next = self.next(&node);
-            if let Some(command) = next.clone() {
+            let next_command = self.next(&node);
+            if let Some(command) = next_command.clone() {
                 // If this fails, the next round tries again.
                 let _ = node.dispatcher.execute(command, None).await;
             }
             // Hurry only after a new command. A node that lags behind repeats its command until it sees the effect.
-            if next.is_some() && next != last {
+            if next_command.is_some() && next_command != last_command {
                 pause = SHORTEST_PAUSE;
             }
-            last = next;
+            last_command = next_command;
             node.dispatcher.peers.ticks().sleep(pause).await;
             pause = LONGEST_PAUSE.min(pause * 2);
         }
@@ -61,10 +61,10 @@ impl RulesUpgrade {
     fn next(&self, node: &MembershipContext) -> Option<Command> {
         let group = node.groups.cluster();
         let now = group.time().now();
-        let (cluster, is_new, are_known, cluster_id) = group.read(|state| {
-            let are_known = state.members().are_known();
+        let (cluster, is_new, are_members_known, cluster_id) = group.read(|state| {
+            let are_members_known = state.members().are_known();
             let cluster_id = state.access_keys().cluster_id();
-            (state.cluster().clone(), state.is_new(), are_known, cluster_id)
+            (state.cluster().clone(), state.is_new(), are_members_known, cluster_id)
         });
         if let Some(cluster_id) = cluster_id {
             node.dispatcher.peers.know_cluster_id(cluster_id);
@@ -78,31 +78,31 @@ impl RulesUpgrade {
             return Some(Command::RegisterNode { node: self.me, build: self.build.clone() });
         }
         let replicas = node.member_list.replicas(&group.members());
-        let raised = self.raised(&cluster, &replicas, is_new, now);
+        let due_version = self.raised(&cluster, &replicas, is_new, now);
         let are_registered = replicas.iter().all(|node| cluster.nodes.contains_key(node));
         // The key is part of the initial data, so that bodies are encrypted from the first message on.
         let keyring = node.encryption.keyring_without_key();
-        let has_initial_data = keyring.is_none() && are_known;
-        let is_settled = raised.is_none() && (are_registered || !is_new) && has_initial_data;
+        let has_initial_data = keyring.is_none() && are_members_known;
+        let is_settled = due_version.is_none() && (are_registered || !is_new) && has_initial_data;
         self.settled.send_if_modified(|known| std::mem::replace(known, is_settled) != is_settled);
-        let leads = group.status().role == Role::Leader;
-        if let Some(keyring) = keyring.filter(|_| leads) {
+        let is_leader = group.status().role == Role::Leader;
+        if let Some(keyring) = keyring.filter(|_| is_leader) {
             let command = keyring.new_key(node.world.random())?;
             return Some(Command::AccessKey(Box::new(command)));
         }
         // The cluster id is recorded before any node can join, because new nodes read it from the state.
         if cluster_id.is_none()
-            && leads
+            && is_leader
             && let Some(cluster_id) = node.dispatcher.peers.cluster_id()
         {
             let command = AccessKeyCommand::set_cluster_id(cluster_id);
             return Some(Command::AccessKey(Box::new(command)));
         }
-        if !are_known && leads {
+        if !are_members_known && is_leader {
             let initial_members = initial_members(&node.config.members);
             return Some(Command::Member(Box::new(initial_members)));
         }
-        let to = raised.filter(|_| leads)?;
+        let to = due_version.filter(|_| is_leader)?;
         tracing::info!(rules = to.0, "all nodes support the next rules: they are put in force");
         Some(Command::RaiseRules { to })
     }
@@ -114,11 +114,12 @@ impl RulesUpgrade {
         if holding_back > 0 && !(is_injected(Bug::RaisedByMajority) && is_minority()) {
             return None;
         }
-        let latest = cluster.nodes.values().map(|node| node.since).max()?;
-        let known_for = Duration::from_millis(now.millis_since(latest));
+        let last_registration = cluster.nodes.values().map(|node| node.since).max()?;
+        let known_for = Duration::from_millis(now.millis_since(last_registration));
         let is_due = is_new || self.raise_after.is_some_and(|after| known_for >= after);
-        let known = replicas.iter().filter_map(|node| cluster.nodes.get(node)).map(|it| it.build.knows).min()?;
-        is_due.then(|| cluster.rules.step_towards(known))
+        let common_version =
+            replicas.iter().filter_map(|node| cluster.nodes.get(node)).map(|it| it.build.knows).min()?;
+        is_due.then(|| cluster.rules.step_towards(common_version))
     }
 }
 

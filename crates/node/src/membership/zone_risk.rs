@@ -38,12 +38,12 @@ pub fn zone_risk<'a>(nodes: impl IntoIterator<Item = &'a str>) -> Option<ZoneRis
     let names = |zones: &[(&str, usize)]| zones.iter().map(|(zone, _)| (*zone).to_owned()).collect();
 
     // The smallest number of zones that can contain a majority of the nodes.
-    let mut held = 0;
-    let holds_one = |(_, count): &(&str, usize)| {
-        held += count;
-        held >= majority
+    let mut nodes_so_far = 0;
+    let reaches_majority = |(_, count): &(&str, usize)| {
+        nodes_so_far += count;
+        nodes_so_far >= majority
     };
-    let fewest = fullest.iter().position(holds_one)? + 1;
+    let fewest = fullest.iter().position(reaches_majority)? + 1;
     if fewest <= fullest.len() / 2 {
         return Some(ZoneRisk::Crowded { zones: names(&fullest[..fewest]), of: fullest.len() });
     }
@@ -57,14 +57,14 @@ impl fmt::Display for ZoneRisk {
         match self {
             ZoneRisk::Crowded { zones, of } => {
                 let count = zones.len();
-                let (named, have, them) = match &zones[..] {
+                let (subject, verb, pronoun) = match &zones[..] {
                     [zone] => (format!("zone {zone}"), "has", "it"),
                     zones => (format!("zones {}", zones.join(", ")), "have", "them"),
                 };
                 write!(
                     f,
-                    "{named} {have} too many nodes: a majority of all, in {count} of {of} zones, so that \
-                     what is acknowledged could be lost with {them}; give each zone as many nodes as \
+                    "{subject} {verb} too many nodes: a majority of all, in {count} of {of} zones, so that \
+                     what is acknowledged could be lost with {pronoun}; give each zone as many nodes as \
                      the others"
                 )
             }

@@ -46,11 +46,11 @@ pub(crate) async fn metrics(State(node): State<Arc<MetricsContext>>, RawQuery(qu
 async fn text(node: Arc<MetricsContext>, named: NamedQueues) -> Result<Bytes, ScrapeError> {
     let diagnosis = node.status.diagnosis.get(2 * survey::RESPONSE_TIMEOUT).await;
     let context = node.clone();
-    let make = move |named: &NamedQueues| {
+    let render = move |named: &NamedQueues| {
         let faults = context.config.faults.as_ref();
         let faults = faults.map_or(0, |faults| faults.active().len());
         let usage = context.world.usage();
         context.metrics.render(&context.groups, diagnosis.as_deref(), named, faults, usage.as_ref())
     };
-    node.metrics.scrapes.render(&node.world, named, make).await
+    node.metrics.scrapes.render(&node.world, named, render).await
 }

@@ -19,7 +19,7 @@ pub(super) struct ProcessMetrics {
 
 impl ProcessMetrics {
     /// Registers the metrics. `registry` must have no prefix, and `started` is the time since the Unix epoch.
-    pub(super) fn new(registry: &mut Registry, started: Duration, most_open_files: usize) -> ProcessMetrics {
+    pub(super) fn new(registry: &mut Registry, started: Duration, max_open_files: usize) -> ProcessMetrics {
         let help = "CPU time of all threads";
         let cpu = metric_in(Unit::Seconds, registry, "process_cpu", help);
         let help = "Resident memory of the process";
@@ -27,7 +27,7 @@ impl ProcessMetrics {
         let help = "Open file descriptors, including connections";
         let open_files = metric(registry, "process_open_fds", help);
         let limit: Gauge = metric(registry, "process_max_fds", "Limit of open file descriptors");
-        limit.set(gauge_value(most_open_files as u64));
+        limit.set(gauge_value(max_open_files as u64));
         let help = "Start time of the node since the Unix epoch";
         let start: Gauge = metric_in(Unit::Seconds, registry, "process_start_time", help);
         start.set(gauge_value(started.as_secs()));

@@ -31,7 +31,7 @@ const MAX_QUEUES: usize = 20_000;
 /// with few topics, and few queues that hold messages, the text stays below 1 MB.
 const MAX_SERIES_BYTES: usize = 850_000;
 /// The number of series of each queue.
-const SERIES: usize = 8;
+const SERIES_PER_QUEUE: usize = 8;
 /// The length of all series of one queue in the text, without its account, region, name and values.
 const EMPTY_SERIES_BYTES: usize = 492;
 
@@ -78,7 +78,7 @@ impl Queue {
         let states = self.holds.by_state().into_iter().map(|(_, count)| count);
         let values = states.chain([self.holds.noisy_groups, self.oldest_seconds]).chain(moved);
         let digits = values.map(|value| value.checked_ilog10().unwrap_or(0) as usize + 1);
-        EMPTY_SERIES_BYTES + SERIES * labels + digits.sum::<usize>()
+        EMPTY_SERIES_BYTES + SERIES_PER_QUEUE * labels + digits.sum::<usize>()
     }
 }
 
@@ -132,16 +132,16 @@ impl QueueMetrics {
         for counts in groups.replicas().map(|it| it.message_counters.total()) {
             moved.add(counts);
         }
-        let read = Snapshot::of(all.collect(), named, MAX_SERIES_BYTES, moved);
+        let snapshot = Snapshot::of(all.collect(), named, MAX_SERIES_BYTES, moved);
         let uncounted_groups = groups.of_cluster().partition_readings.uncounted_groups() as u64;
-        *self.0.lock() = Snapshot { uncounted_groups, ..read };
+        *self.0.lock() = Snapshot { uncounted_groups, ..snapshot };
     }
 }
 
 impl Collector for QueueMetrics {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
-        let read = self.0.lock();
-        let mut series = SeriesEncoder { encoder: &mut encoder, shown: &read.shown };
+        let snapshot = self.0.lock();
+        let mut series = SeriesEncoder { encoder: &mut encoder, shown: &snapshot.shown };
         series.messages()?;
         series.gauge(
             "noisy_groups",
@@ -166,7 +166,7 @@ impl Collector for QueueMetrics {
             |queue| queue.moved.received,
         )?;
         series.counter("messages_deleted", "Messages deleted while this node led", |queue| queue.moved.deleted)?;
-        read.encode_sums(&mut encoder)
+        snapshot.encode_sums(&mut encoder)
     }
 }
 

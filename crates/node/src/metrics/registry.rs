@@ -99,15 +99,16 @@ fn request_buckets() -> Histogram {
 }
 
 impl Metrics {
-    /// Registers all metrics. `shown` is the TLS certificate, if any, and `started` the start time since the Unix epoch.
-    pub(crate) fn new(config: &NodeConfig, shown: Option<&ShownCertificate>, started: Duration) -> Metrics {
-        let mut all = Registry::default();
-        let process = ProcessMetrics::new(&mut all, started, config.open_files);
-        let registry = all.sub_registry_with_prefix(PREFIX);
+    /// Registers all metrics. `certificate` is the TLS certificate, if any, and `started` the start time since the Unix
+    /// epoch.
+    pub(crate) fn new(config: &NodeConfig, certificate: Option<&ShownCertificate>, started: Duration) -> Metrics {
+        let mut root = Registry::default();
+        let process = ProcessMetrics::new(&mut root, started, config.open_files);
+        let registry = root.sub_registry_with_prefix(PREFIX);
         let release = ("release", config.build.release.clone());
         registry.register("build", "Release of this node", Info::new(vec![release]));
-        if let Some(shown) = shown {
-            registry.register_collector(Box::new(CertificateCollector(shown.clone())));
+        if let Some(certificate) = certificate {
+            registry.register_collector(Box::new(CertificateCollector(certificate.clone())));
         }
         let help = "SQS and SNS requests, by operation and outcome (OK, or the error code)";
         let requests = metric(registry, "requests", help);
@@ -176,7 +177,7 @@ impl Metrics {
             ),
             remembered_replies: metric(registry, "remembered_replies", "Replies kept for requests that may be retried"),
             snapshot_index: metric(registry, "raft_snapshot_index", "The last entry in the snapshot"),
-            registry: all,
+            registry: root,
             requests,
             seconds,
             process,

@@ -78,12 +78,12 @@ impl ScrapeLimiter {
         named: NamedQueues,
         make: impl FnOnce(&NamedQueues) -> String + Send + 'static,
     ) -> Result<Bytes, ScrapeError> {
-        let asked = Instant::now();
+        let requested_at = Instant::now();
         let waiting = self.waiting.try_acquire();
         let _waiting = waiting.map_err(|_| ScrapeError::TooManyCallers)?;
         let mut last = self.last.lock().await;
         if let Some(rendered) = &last.text
-            && rendered.begun >= asked
+            && rendered.begun >= requested_at
             && rendered.named == named
         {
             return Ok(rendered.text.clone());

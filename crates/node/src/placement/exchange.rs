@@ -20,10 +20,10 @@ const DETOUR_PAUSE: Duration = Duration::from_millis(500);
 
 /// Sends reports to all other nodes, until this node stops.
 pub(super) async fn run(node: Arc<PlacementContext>) {
-    let mut news = node.groups.news.subscribe();
+    let mut group_changes = node.groups.news.subscribe();
     let mut placed = node.groups.placed.subscribe();
     loop {
-        news.mark_unchanged();
+        group_changes.mark_unchanged();
         placed.mark_unchanged();
         let encoded = node.dispatcher.reports.encoded();
         node.dispatcher.reports.store(&encoded, false);
@@ -39,7 +39,7 @@ pub(super) async fn run(node: Arc<PlacementContext>) {
         tokio::select! {
             () = send_to_all => {}
             () = sleep(pause) => {}
-            _ = news.changed() => sleep(SHORTEST_PAUSE).await,
+            _ = group_changes.changed() => sleep(SHORTEST_PAUSE).await,
             _ = placed.changed() => {}
         }
     }

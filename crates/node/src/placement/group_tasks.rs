@@ -41,10 +41,11 @@ pub(crate) fn start(
     tasks.spawn(busy_queues::run(dispatcher.clone(), service.clone()));
 }
 
-/// Notes who leads each term, until the group ends.
+/// Records the leader of each term, until the group ends.
 async fn note_terms(me: u64, world: AnyWorld, service: Arc<LeaderService>) {
     let mut leadership = service.group.leadership();
-    // Another leader that is known at the start comes from the disk, which does not say when its term began.
+    // If another node is known as the leader at the start, that comes from the disk, which does not say when its term
+    // began. So that term is not recorded.
     let stored = Some(*leadership.borrow()).filter(|it| it.leader.is_some_and(|it| it != me));
     loop {
         let known = *leadership.borrow_and_update();

@@ -32,7 +32,7 @@ pub(super) async fn run(node: Arc<PlacementContext>, service: Arc<LeaderService>
         dispatcher: &node.dispatcher,
         slow_zones: &node.slow_zones,
         group: &service.group,
-        handed_over: Mutex::default(),
+        last_hand_over: Mutex::default(),
     };
     service.while_leading(node.dispatcher.me, || mover.lead()).await;
 }
@@ -41,7 +41,7 @@ struct Mover<'m> {
     dispatcher: &'m Dispatcher,
     slow_zones: &'m Arc<SlowZonesContext>,
     group: &'m Group,
-    handed_over: Mutex<Option<Instant>>,
+    last_hand_over: Mutex<Option<Instant>>,
 }
 
 impl Mover<'_> {
@@ -75,7 +75,7 @@ impl Mover<'_> {
                     continue;
                 }
                 Some((_, Step::WaitFor(_))) => {}
-                Some((_, step)) => self.take(step, members.revision()).await,
+                Some((_, step)) => self.execute_step(step, members.revision()).await,
             }
             sleep(PAUSE).await;
         }
@@ -83,22 +83,22 @@ impl Mover<'_> {
 
     fn next_step(&self, members: &Members, keeps_up: impl Fn(u64) -> bool) -> Step {
         let me = self.dispatcher.me;
-        let now = self.group.members();
+        let current = self.group.members();
         let placed: BTreeSet<u64> = wanted_voters(members, self.group.id()).iter().copied().collect();
         let zone_of = |id| Some(members.nodes().get(&id)?.addresses.zone.as_str());
         let is_silent = |id| id != me && !self.group.answers(id);
-        let mut voters = next_voters(&now.all_voters(), &placed, zone_of, is_silent);
-        if is_injected(Bug::RemovedBeforeAdded) && !placed.is_superset(&now.all_voters()) {
-            voters.retain(|id| now.is_voter(*id));
+        let mut voters = next_voters(&current.all_voters(), &placed, zone_of, is_silent);
+        if is_injected(Bug::RemovedBeforeAdded) && !placed.is_superset(&current.all_voters()) {
+            voters.retain(|id| current.is_voter(*id));
         }
         let learners = placed.difference(&voters).copied().collect();
         // A leaving replica is never waited for: its node can serve its clients without it, so it has nothing to finish.
-        Step::next(me, &now, &WantedMembers { voters, learners }, keeps_up, |_| true)
+        Step::next(me, &current, &WantedMembers { voters, learners }, keeps_up, |_| true)
     }
 
     /// Takes a step that was planned from `revision` of the placement. First checks that this is still the latest revision,
     /// because this node's replica of the cluster's own group may lag.
-    async fn take(&self, step: Step, revision: u64) {
+    async fn execute_step(&self, step: Step, revision: u64) {
         let dispatcher = self.dispatcher;
         let id = self.group.id().0;
         if !matches!(step, Step::EndJoint(_)) {
@@ -115,7 +115,7 @@ impl Mover<'_> {
     }
 
     fn may_hand_over(&self) -> bool {
-        let mut last = self.handed_over.lock();
+        let mut last = self.last_hand_over.lock();
         let is_due = last.is_none_or(|at| at.elapsed() >= HAND_OVER_PAUSE);
         if is_due {
             *last = Some(Instant::now());

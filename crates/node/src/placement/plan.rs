@@ -37,14 +37,14 @@ pub(super) fn plan(before: &Placement, nodes: &[Candidate<'_>], voters: usize) -
         }
     }
     // Both loops end, because each change makes zones less crowded, or else loads more even.
-    while let Some((group, at, node)) = plan.better_replica() {
+    while let Some((group, position, node)) = plan.best_move() {
         debug_assert!(!plan.groups[group].contains(&node), "a node holds at most one replica of a group");
-        plan.groups[group][at] = node;
+        plan.groups[group][position] = node;
     }
     while let Some(chain) = nodes.iter().find_map(|node| plan.leader_transfers(node.id)) {
-        for (group, at) in chain {
-            debug_assert!(at > 0, "each transfer changes the leader, or this loop would not end");
-            plan.groups[group].swap(0, at);
+        for (group, position) in chain {
+            debug_assert!(position > 0, "each transfer changes the leader, or this loop would not end");
+            plan.groups[group].swap(0, position);
         }
     }
     debug_assert!(
@@ -54,29 +54,29 @@ pub(super) fn plan(before: &Placement, nodes: &[Candidate<'_>], voters: usize) -
     plan.groups
 }
 
-/// The voters after the next move from `now` towards `wanted`. One voter is exchanged at a time, so the others stay a
-/// majority. Voters for which `is_urgent` holds are replaced first. If voters are only to be added, or only to be removed,
-/// that is done in one move.
+/// The voters after the next move from `current` towards `wanted`. One voter is exchanged at a time, so the others stay
+/// a majority. Voters for which `is_urgent` holds are replaced first. If voters are only to be added, or only to be
+/// removed, that is done in one move.
 pub(super) fn next_voters<'z>(
-    now: &BTreeSet<u64>,
+    current: &BTreeSet<u64>,
     wanted: &BTreeSet<u64>,
     zone_of: impl Fn(u64) -> Option<&'z str>,
     is_urgent: impl Fn(u64) -> bool,
 ) -> BTreeSet<u64> {
-    let surplus = now.difference(wanted).copied();
+    let surplus = current.difference(wanted).copied();
     let Some(leaving) = surplus.min_by_key(|node| !is_urgent(*node)) else {
         return wanted.clone();
     };
-    let mut next = now.clone();
+    let mut next = current.clone();
     // A group with too few voters, as after a recovery, only gains one and loses none.
-    if now.len() >= wanted.len() {
+    if current.len() >= wanted.len() {
         next.remove(&leaving);
     }
     let voters_in_zone = |node: &u64| next.iter().filter(|it| zone_of(**it) == zone_of(*node)).count();
-    match wanted.difference(now).copied().min_by_key(voters_in_zone) {
-        Some(coming) => {
-            next.insert(coming);
-            debug_assert!(next.len() >= now.len(), "an exchange of voters never shrinks a group");
+    match wanted.difference(current).copied().min_by_key(voters_in_zone) {
+        Some(joining) => {
+            next.insert(joining);
+            debug_assert!(next.len() >= current.len(), "an exchange of voters never shrinks a group");
             next
         }
         None => wanted.clone(),
@@ -98,24 +98,24 @@ impl Plan<'_> {
         leaders.filter(|it| **it == node).count()
     }
 
-    /// The number of a group's voters in a zone, not counting the node `without`.
-    fn voters_in_zone(&self, group: usize, zone: &str, without: u64) -> usize {
-        let others = self.inside(group).filter(|it| it.id != without);
+    /// The number of a group's voters in a zone, not counting the node `excluded`.
+    fn voters_in_zone(&self, group: usize, zone: &str, excluded: u64) -> usize {
+        let others = self.voters_of(group).filter(|it| it.id != excluded);
         others.filter(|it| it.zone == zone).count()
     }
 
-    fn inside(&self, group: usize) -> impl Iterator<Item = &Candidate<'_>> {
+    fn voters_of(&self, group: usize) -> impl Iterator<Item = &Candidate<'_>> {
         let voters = self.groups[group].iter();
         voters.filter_map(|id| self.nodes.iter().find(|node| node.id == *id))
     }
 
-    fn outside(&self, group: usize) -> impl Iterator<Item = &Candidate<'_>> {
+    fn non_voters_of(&self, group: usize) -> impl Iterator<Item = &Candidate<'_>> {
         let nodes = self.nodes.iter();
         nodes.filter(move |node| !self.groups[group].contains(&node.id))
     }
 
     fn best_addition(&self, group: usize) -> Option<u64> {
-        let best = self.outside(group).min_by_key(|node| {
+        let best = self.non_voters_of(group).min_by_key(|node| {
             let voters_in_zone = self.voters_in_zone(group, node.zone, node.id);
             (voters_in_zone, !node.is_ready, self.replicas_on(node.id))
         });
@@ -123,20 +123,20 @@ impl Plan<'_> {
     }
 
     /// The move that helps most: a group, the position of a voter in it, and the node that replaces it.
-    fn better_replica(&self) -> Option<(usize, usize, u64)> {
+    fn best_move(&self) -> Option<(usize, usize, u64)> {
         let loads: Vec<(u64, usize)> = self.nodes.iter().map(|it| (it.id, self.replicas_on(it.id))).collect();
         let load = |id: u64| loads.iter().find(|it| it.0 == id).map_or(0, |it| it.1);
         let mut best = None;
         for group in 0..self.groups.len() {
-            for (at, from) in self.inside(group).enumerate() {
-                for to in self.outside(group).filter(|node| node.is_ready) {
+            for (position, from) in self.voters_of(group).enumerate() {
+                for to in self.non_voters_of(group).filter(|node| node.is_ready) {
                     let voters_in_zone = |node: &Candidate<'_>| self.voters_in_zone(group, node.zone, from.id);
-                    let Some(safer) = voters_in_zone(from).checked_sub(voters_in_zone(to)) else {
+                    let Some(zone_gain) = voters_in_zone(from).checked_sub(voters_in_zone(to)) else {
                         continue;
                     };
-                    let gain = (safer, load(from.id).saturating_sub(load(to.id) + 1));
+                    let gain = (zone_gain, load(from.id).saturating_sub(load(to.id) + 1));
                     if gain > best.map_or((0, 0), |(gain, _)| gain) {
-                        best = Some((gain, (group, at, to.id)));
+                        best = Some((gain, (group, position, to.id)));
                     }
                 }
             }
@@ -144,20 +144,21 @@ impl Plan<'_> {
         best.map(|(_, change)| change)
     }
 
-    /// Finds the shortest chain of leadership transfers from node `busy` to a node that leads at least two groups fewer.
-    /// The nodes in between keep their number of groups. Each transfer is a group and the position of its next leader.
-    fn leader_transfers(&self, busy: u64) -> Option<Vec<(usize, usize)>> {
-        let most = self.led_by(busy).checked_sub(2)?;
-        let mut reached = BTreeSet::from([busy]);
-        let mut chains = VecDeque::from([(busy, Vec::new())]);
+    /// Finds the shortest chain of leadership transfers from node `source` to a node that leads at least two groups
+    /// fewer. The nodes in between keep their number of groups. Each transfer is a group and the position of its next
+    /// leader.
+    fn leader_transfers(&self, source: u64) -> Option<Vec<(usize, usize)>> {
+        let max_led = self.led_by(source).checked_sub(2)?;
+        let mut reached = BTreeSet::from([source]);
+        let mut chains = VecDeque::from([(source, Vec::new())]);
         while let Some((node, chain)) = chains.pop_front() {
-            if self.led_by(node) <= most {
+            if self.led_by(node) <= max_led {
                 return Some(chain);
             }
             let led = self.groups.iter().enumerate().filter(|(_, it)| it.first() == Some(&node));
             for (group, voters) in led {
-                for (at, next) in voters.iter().enumerate().filter(|(_, it)| reached.insert(**it)) {
-                    chains.push_back((*next, [&chain[..], &[(group, at)]].concat()));
+                for (position, next) in voters.iter().enumerate().filter(|(_, it)| reached.insert(**it)) {
+                    chains.push_back((*next, [&chain[..], &[(group, position)]].concat()));
                 }
             }
         }

@@ -1,5 +1,6 @@
-//! Maintains the placement of queue groups, which is stored in the cluster's own group. Every node publishes it to its
-//! local tasks. The leader of the cluster's own group updates it when nodes come and go. Any node may create the first one.
+//! Maintains the placement of queue groups (which nodes hold their replicas), which is stored in the cluster's own
+//! group. Every node publishes the placement to its local tasks. The leader of the cluster's own group updates it when
+//! nodes come and go. Any node may create the first placement.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -51,12 +52,12 @@ pub(crate) async fn run(node: Arc<PlacementContext>) {
 fn publish(node: &PlacementContext, members: &Members) -> bool {
     let groups = members.placement().len();
     let wanted = node.config.queue_groups as usize;
-    let before = node.groups.placed.borrow().revision();
+    let previous_revision = node.groups.placed.borrow().revision();
     // Compare the contents, because a recovery can bring back an earlier revision number.
     if groups == 0 || **node.groups.placed.borrow() == *members {
         return false;
     }
-    if before == 0 && wanted > 0 && wanted != groups {
+    if previous_revision == 0 && wanted > 0 && wanted != groups {
         tracing::warn!(
             "the cluster has {groups} queue groups, and their number cannot change: --queue-groups {wanted} has no \
              effect"
@@ -99,13 +100,13 @@ async fn next(node: &PlacementContext, members: &Members, warnings: &LogThrottle
         // Check that a node responds, because its last report stays valid for a while after it has failed.
         let responds = |id| id == node.config.id || node.groups.cluster().answers(id);
         let is_ready = |id| responds(id) && node.dispatcher.reports.is_ready_for_replicas(id);
-        let placement = placed(members.placement(), members, is_ready);
+        let placement = plan_placement(members.placement(), members, is_ready);
         (placement != *members.placement()).then_some(placement)?
     };
-    Some(place(members, placement))
+    Some(place_command(members, placement))
 }
 
-fn place(members: &Members, placement: Placement) -> Command {
+fn place_command(members: &Members, placement: Placement) -> Command {
     let revision = members.revision();
     Command::Member(Box::new(MemberCommand::Place { revision, placement }))
 }
@@ -116,26 +117,26 @@ pub(crate) async fn bootstrap_command(
     members: &Members,
     groups: u32,
 ) -> Result<Command, String> {
-    let all = node.member_list.current();
-    let asked = all.iter().map(|it| node.peer_client.responds(it, &Inspection::Status));
-    let answers = join_all(asked).await;
-    if let Some((silent, _)) = all.iter().zip(answers).find(|(_, responds)| !responds) {
+    let nodes = node.member_list.current();
+    let probes = nodes.iter().map(|it| node.peer_client.responds(it, &Inspection::Status));
+    let answers = join_all(probes).await;
+    if let Some((silent, _)) = nodes.iter().zip(answers).find(|(_, responds)| !responds) {
         return Err(format!(
             "queue groups can be created only while all nodes run, and n{} does not answer",
             silent.id
         ));
     }
-    let placement = placed(&vec![Vec::new(); groups as usize], members, |_| true);
-    Ok(place(members, placement))
+    let placement = plan_placement(&vec![Vec::new(); groups as usize], members, |_| true);
+    Ok(place_command(members, placement))
 }
 
 /// Plans the placement for the current members. A queue group gets as many voters as the zones justify, but no more than
 /// the cluster's own group has.
-fn placed(before: &Placement, members: &Members, is_ready: impl Fn(u64) -> bool) -> Placement {
+fn plan_placement(before: &Placement, members: &Members, is_ready: impl Fn(u64) -> bool) -> Placement {
     let all = members.nodes();
     let voters = all.values().filter(|it| it.wanted == NodeRole::Voter).count();
-    // With fewer than three voters, learners get no replicas: each further node with data would be one more that must not
-    // fail.
+    // With fewer than three voters, learners get no replicas, because the failure of any further node with data would
+    // then stop its groups.
     let eligible = all.iter().filter(|(_, it)| match it.wanted {
         NodeRole::Voter => true,
         NodeRole::Learner => voters >= 3,

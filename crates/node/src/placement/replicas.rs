@@ -80,7 +80,7 @@ impl ReplicaSupervisor {
 
     async fn run(self, mut log: RecoveredGroup) -> StopReason {
         loop {
-            match self.hold(log).await {
+            match self.run_until_removed(log).await {
                 Ok(removed) => log = removed,
                 Err(ended) => return ended,
             }
@@ -89,11 +89,11 @@ impl ReplicaSupervisor {
 
     /// Waits until the group belongs here, runs its replica until the group has moved away, and removes the replica.
     /// Returns what is left of its log.
-    async fn hold(&self, log: RecoveredGroup) -> Result<RecoveredGroup, StopReason> {
+    async fn run_until_removed(&self, log: RecoveredGroup) -> Result<RecoveredGroup, StopReason> {
         let node = &self.node;
         let route = self.route();
         let (events, applied) = mpsc::channel(WAITING_EVENTS);
-        let group = tokio::select! { biased; group = self.start_or_begin_anew(log, events) => Arc::new(group?),
+        let group = tokio::select! { biased; group = self.start_or_start_empty(log, events) => Arc::new(group?),
             never = self.publish_leader(None) => match never {},
         };
         let service = node.groups.of_cluster().for_queue_group(group.clone(), route.session.clone());
@@ -122,7 +122,7 @@ impl ReplicaSupervisor {
     /// Starts the replica: immediately if it has data, and otherwise once it is wanted here. A replica that returns to this
     /// node needs a peer's snapshot. If the group's data is lost for good, there is none, so a recovery can order it to
     /// start empty.
-    async fn start_or_begin_anew(
+    async fn start_or_start_empty(
         &self,
         log: RecoveredGroup,
         events: mpsc::Sender<EntryEvents>,
@@ -209,11 +209,12 @@ impl ReplicaSupervisor {
             // Use only a current report. An old one may be from a lost group, which this replica is starting anew.
             let report = self.route().current_report();
             if let Some(report) = report.filter(|it| it.members.standing(me).is_none()) {
-                let own = group.status();
+                let local_status = group.status();
                 let placed = self.node.groups.placed.borrow().clone();
-                let is_later = report.term >= own.term && report.committed_index >= own.last_log_index;
+                let is_up_to_date =
+                    report.term >= local_status.term && report.committed_index >= local_status.last_log_index;
                 let is_placed = wanted_voters(&placed, self.id).contains(&me);
-                if is_later && !is_placed && report.settled_at >= Some(placed.revision()) {
+                if is_up_to_date && !is_placed && report.settled_at >= Some(placed.revision()) {
                     return report.committed_index;
                 }
             }
@@ -227,20 +228,20 @@ impl ReplicaSupervisor {
     /// no longer a member.
     async fn publish_leader(&self, replica: Option<&Group>) -> ! {
         let mut reports = self.route().report.subscribe();
-        let (_none, unknown) = watch::channel(Leadership::default());
-        let mut own = replica.map_or(unknown, Group::leadership);
+        let (_sender, unknown) = watch::channel(Leadership::default());
+        let mut local = replica.map_or(unknown, Group::leadership);
         loop {
             let reported = reports
                 .borrow_and_update()
                 .as_ref()
                 .map(|(_, report)| Leadership { term: report.term, leader: Some(report.leader) });
-            let known = reported.into_iter().chain([*own.borrow_and_update()]);
+            let known = reported.into_iter().chain([*local.borrow_and_update()]);
             let latest = known.max_by_key(|it| (it.term, it.leader.is_some()));
             let latest = latest.unwrap_or_default();
-            self.leader.send_if_modified(|now| std::mem::replace(now, latest) != latest);
+            self.leader.send_if_modified(|published| std::mem::replace(published, latest) != latest);
             tokio::select! {
                 _ = reports.changed() => {}
-                Ok(()) = own.changed() => self.node.groups.news.send_replace(()),
+                Ok(()) = local.changed() => self.node.groups.news.send_replace(()),
             }
         }
     }

@@ -175,17 +175,17 @@ impl Authorizer {
             resource: &requested.resource,
             context: &|key| context.value(requested, key),
         };
-        let says = |kind, text: &str, age, action: &str| match self.read(kind, text, age) {
+        let evaluate = |kind, text: &str, age, action: &str| match self.read(kind, text, age) {
             Some(policy) => policy.evaluate(&Request { action, ..request }),
             // An invalid policy counts as a deny, since it might have been meant to deny the request.
             None => PolicyDecision::Deny(None),
         };
         let age = requested.of.map_or(Age::Current, |of| age_of(state, of));
         let identity_decision = |key_policy: AttachedPolicy<'_>| {
-            let own_decision = says(Kind::Identity, key_policy.text, key_policy.age, &requested.action);
+            let own_decision = evaluate(Kind::Identity, key_policy.text, key_policy.age, &requested.action);
             match requested.legacy_action {
                 Some(action) if own_decision == PolicyDecision::Nothing && key_policy.age == Age::Legacy => {
-                    says(Kind::Identity, key_policy.text, key_policy.age, action)
+                    evaluate(Kind::Identity, key_policy.text, key_policy.age, action)
                 }
                 _ => own_decision,
             }
@@ -193,7 +193,7 @@ impl Authorizer {
         let results = PolicyResults {
             resource: requested
                 .policy
-                .map_or(PolicyDecision::Nothing, |text| says(Kind::Resource, text, age, &requested.action)),
+                .map_or(PolicyDecision::Nothing, |text| evaluate(Kind::Resource, text, age, &requested.action)),
             identity: key_policy.map(identity_decision),
         };
         let is_owner = **who != VerifiedIdentity::Anonymous && by.account == requested.owner;
@@ -257,7 +257,7 @@ impl Authorizer {
         key_policy: Option<AttachedPolicy<'_>>,
     ) -> String {
         let (decision, PolicyResults { resource, identity }) = self.decide(requested, context, key_policy);
-        let named = |sid: Option<String>| match sid {
+        let statement_name = |sid: Option<String>| match sid {
             Some(sid) => format!("the statement {sid:?}"),
             None => "a statement without a Sid".to_owned(),
         };
@@ -271,23 +271,23 @@ impl Authorizer {
                 "allowed: the operator can always repair a policy".to_owned()
             }
             (Decision::Allowed, PolicyDecision::Allow(sid) | PolicyDecision::AllowAccount(sid), _) => {
-                format!("allowed: {} allows it", named(sid))
+                format!("allowed: {} allows it", statement_name(sid))
             }
             (Decision::Allowed, PolicyDecision::Nothing, Some(PolicyDecision::Allow(sid))) => {
-                format!("allowed: {} of the access key's policy allows it", named(sid))
+                format!("allowed: {} of the access key's policy allows it", statement_name(sid))
             }
             (Decision::Allowed, PolicyDecision::Nothing, _) => {
                 "allowed: the queue is of the same account, and no statement denies it".to_owned()
             }
             (Decision::Denied(Kind::Resource), PolicyDecision::Deny(sid), _) => {
                 match parse_error(Kind::Resource, requested.policy) {
-                    None => format!("denied: {} denies it", named(sid)),
+                    None => format!("denied: {} denies it", statement_name(sid)),
                     Some(why) => format!("denied: the policy is invalid: {why}"),
                 }
             }
             (Decision::Denied(_), _, Some(PolicyDecision::Deny(sid))) => {
                 match parse_error(Kind::Identity, key_policy) {
-                    None => format!("denied: {} of the access key's policy denies it", named(sid)),
+                    None => format!("denied: {} of the access key's policy denies it", statement_name(sid)),
                     Some(why) => {
                         format!("denied: the policy of the access key is invalid: {why}")
                     }
@@ -327,8 +327,8 @@ impl Authorizer {
 }
 
 /// The suffix of an explanation. It names the condition keys in either policy that are never present in a request.
-fn absent_keys(of_resource: Option<&str>, of_access_key: Option<&str>) -> String {
-    let policies = [(Kind::Resource, of_resource), (Kind::Identity, of_access_key)];
+fn absent_keys(resource_policy: Option<&str>, key_policy: Option<&str>) -> String {
+    let policies = [(Kind::Resource, resource_policy), (Kind::Identity, key_policy)];
     let policies = policies.map(|(kind, text)| Policy::read(kind, text?).ok());
     let keys: BTreeSet<&str> = policies.iter().flatten().flat_map(Policy::absent_keys).collect();
     keys.iter().fold(String::new(), |mut text, key| {

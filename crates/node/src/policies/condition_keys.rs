@@ -22,7 +22,7 @@ pub(super) const SNS_PRINCIPAL: &str = "sns.amazonaws.com";
 /// Value of `aws:PrincipalAccount` and `aws:userid` for unsigned requests.
 const ANONYMOUS: &str = "anonymous";
 /// Header values are cut off after this many bytes.
-const HEADER_BYTES: usize = 1_024;
+const MAX_HEADER_BYTES: usize = 1_024;
 
 /// The facts about a client's request to which the conditions of a policy can refer.
 #[derive(Clone, Copy)]
@@ -124,7 +124,7 @@ pub(super) fn arn(by: &Requester, who: &VerifiedIdentity, requested: &RequestedA
 pub(crate) fn with_headers(by: Requester, headers: &HeaderMap) -> Requester {
     let value = |name| {
         let value = headers.get(name)?.as_bytes();
-        let value = &value[..value.len().min(HEADER_BYTES)];
+        let value = &value[..value.len().min(MAX_HEADER_BYTES)];
         Some(String::from_utf8_lossy(value).into_owned())
     };
     Requester { user_agent: value(USER_AGENT), referer: value(REFERER), ..by }
@@ -181,12 +181,12 @@ fn common_value(
 /// exact match wins, and otherwise exactly one tag must match in another case.
 fn tag_value(tags: &Tags, key: &str) -> Option<ContextValue> {
     let exact = tags.get(key);
-    let mut alike = tags.iter().filter(|(tag, _)| tag.eq_ignore_ascii_case(key));
-    let only = match (alike.next(), alike.next()) {
+    let mut ignoring_case = tags.iter().filter(|(tag, _)| tag.eq_ignore_ascii_case(key));
+    let only_match = match (ignoring_case.next(), ignoring_case.next()) {
         (Some((_, value)), None) => Some(value),
         _ => None,
     };
-    exact.or(only).map(|value| value.clone().into())
+    exact.or(only_match).map(|value| value.clone().into())
 }
 
 fn request_tags(command: &Command) -> Option<&Tags> {

@@ -11,18 +11,18 @@ const MAX_WARNINGS: usize = 20;
 
 /// Returns a warning for each action in a policy that matches no request to zonemq, up to twenty.
 pub fn unknown_actions(policy: &str) -> Vec<String> {
-    let of_queues = zonemq_sqs::OperationName::ALL.iter().map(|it| format!("sqs:{}", it.as_str()));
-    let of_topics = zonemq_sns::Operation::ALL.iter().map(|it| format!("sns:{it}"));
+    let queue_actions = zonemq_sqs::OperationName::ALL.iter().map(|it| format!("sqs:{}", it.as_str()));
+    let topic_actions = zonemq_sns::Operation::ALL.iter().map(|it| format!("sns:{it}"));
     // Batch operations are not actions: they need the action of their entries. `sns:Receive` is in AWS's default topic
     // policy.
-    let operations = of_queues.chain(of_topics).filter(|it| !it.ends_with("Batch"));
+    let operations = queue_actions.chain(topic_actions).filter(|it| !it.ends_with("Batch"));
     let known: Vec<String> = operations.chain(["sns:Receive", "sts:GetCallerIdentity"].map(str::to_owned)).collect();
     let sentence = |action: String| {
         let hint = if action.to_ascii_lowercase().starts_with("cloudwatch:") {
             ": metrics need sqs:GetQueueAttributes and sqs:ListQueues".to_owned()
         } else {
-            let meant = likely_meant(&action, known.iter().map(String::as_str));
-            meant.map_or_else(String::new, |it| format!(": did you mean {it}?"))
+            let suggestion = likely_meant(&action, known.iter().map(String::as_str));
+            suggestion.map_or_else(String::new, |it| format!(": did you mean {it}?"))
         };
         format!("the action {action:.80} matches no request to zonemq{hint}")
     };

@@ -38,22 +38,22 @@ pub(super) fn requested_actions<'r>(
         }],
         // Moving messages requires the permissions to receive, delete and send them.
         Command::StartMessageMoveTask { source, destination, .. } => {
-            let taken = ["ReceiveMessage", "DeleteMessage", "GetQueueAttributes"];
-            let taken = taken.map(|action| (source, action));
+            let source_actions = ["ReceiveMessage", "DeleteMessage", "GetQueueAttributes"];
+            let source_actions = source_actions.map(|action| (source, action));
             let others = destination.as_deref().map(|queue| (queue, "SendMessage"));
-            let each = taken.into_iter().chain(others);
-            each.filter_map(|(queue, action)| RequestedAction::of_queue(state, queue, action)).collect()
+            let all_actions = source_actions.into_iter().chain(others);
+            all_actions.filter_map(|(queue, action)| RequestedAction::of_queue(state, queue, action)).collect()
         }
-        Command::Topic(on_topic) => match &**on_topic {
+        Command::Topic(topic_command) => match &**topic_command {
             TopicCommand::Create { topic, tags, .. } if !tags.is_empty() => vec![RequestedAction {
                 legacy_action: Some("sns:CreateTopic"),
                 ..RequestedAction::in_account(by, "sns:TagResource", topic.arn())
             }],
             // Only queues of this Raft group are checked here. Every other queue is checked by its own group.
-            on_topic => {
+            topic_command => {
                 let queues = command.referenced_queues().into_iter();
                 let queues = queues.filter(|queue| state.is_home_of(queue));
-                let to_deliver = |queue| Some(RequestedAction::to_deliver(state, on_topic.topic()?, queue));
+                let to_deliver = |queue| Some(RequestedAction::to_deliver(state, topic_command.topic()?, queue));
                 queues.filter_map(to_deliver).collect()
             }
         },
@@ -88,8 +88,8 @@ fn main_action<'r>(state: &'r State, by: &'r Requester, command: &'r Command) ->
             return Some(RequestedAction::in_account(by, "sqs:CreateQueue", queue.arn()));
         }
         Command::ListQueues { account, region, .. } => {
-            let all = format!("arn:{}:sqs:{region}:{account}:", partition_of(region));
-            return Some(RequestedAction::in_account(by, "sqs:ListQueues", all));
+            let all_queues_arn = format!("arn:{}:sqs:{region}:{account}:", partition_of(region));
+            return Some(RequestedAction::in_account(by, "sqs:ListQueues", all_queues_arn));
         }
         Command::Topic(topic) => return RequestedAction::of_topics(state, by, topic),
         Command::Publish { topic, .. } => {
@@ -178,8 +178,8 @@ impl<'r> RequestedAction<'r> {
             }
             TopicCommand::List { account, region, .. }
             | TopicCommand::ListSubscriptions { of: SubscriptionsOf::Account { account, region }, .. } => {
-                let all = format!("arn:{}:sns:{region}:{account}:*", partition_of(region));
-                Some(RequestedAction::in_account(by, &action, all))
+                let all_topics_arn = format!("arn:{}:sns:{region}:{account}:*", partition_of(region));
+                Some(RequestedAction::in_account(by, &action, all_topics_arn))
             }
             TopicCommand::ListSubscriptions { of: SubscriptionsOf::Topic(topic), .. } => {
                 RequestedAction::of_topic(state, topic, "sns:ListSubscriptionsByTopic".to_owned())

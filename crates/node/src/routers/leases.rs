@@ -51,12 +51,12 @@ impl RouterLeases {
 
     /// Renews the lease that a grant names, and returns it.
     pub(crate) fn renew(&self, grant: RouterGrant) -> Lease {
-        let mut all = self.by_number.lock();
-        if !all.contains_key(&grant.lease) {
+        let mut leases = self.by_number.lock();
+        if !leases.contains_key(&grant.lease) {
             // Before adding a lease, remove the leases that no request holds any more.
-            all.retain(|_, lease| lease.is_shared());
+            leases.retain(|_, lease| lease.is_shared());
         }
-        let lease = all.entry(grant.lease).or_insert_with(|| self.begin());
+        let lease = leases.entry(grant.lease).or_insert_with(|| self.begin());
         self.renew_this(lease, grant);
         lease.clone()
     }

@@ -72,12 +72,12 @@ async fn certificate(
     RawQuery(query): RawQuery,
 ) -> Result<Json<SealedCertificate>, Refusal> {
     let query = query.unwrap_or_default();
-    let asked = form_urlencoded::parse(query.as_bytes()).take(MAX_NAMES).map(|(_, name)| name.into_owned());
-    let of_members = node.config.members.iter().filter_map(|it| match &it.api.host {
+    let requested = form_urlencoded::parse(query.as_bytes()).take(MAX_NAMES).map(|(_, name)| name.into_owned());
+    let member_names = node.config.members.iter().filter_map(|it| match &it.api.host {
         Host::Name(name) => Some(name.clone()),
         Host::Ip(_) => None,
     });
-    let names = asked.chain(of_members).chain(routed.map(|it| it.peer.ip().to_canonical().to_string())).collect();
+    let names = requested.chain(member_names).chain(routed.map(|it| it.peer.ip().to_canonical().to_string())).collect();
     let pem = issue_for_router(&node, names).await?;
     Ok(Json(SealedCertificate::seal(pem.expose(), &node.config.cluster_keys, || nonce(node.world.random()))))
 }

@@ -37,8 +37,8 @@ impl Dispatcher {
             return Ok(());
         }
         let index = self.catch_up(self.groups.route(GroupId::CLUSTER), 0).await?;
-        let each = self.groups.routes_to_queues().map(|it| self.catch_up(it, index));
-        join_all(each).await.into_iter().try_for_each(|it| it.map(drop))
+        let catch_ups = self.groups.routes_to_queues().map(|it| self.catch_up(it, index));
+        join_all(catch_ups).await.into_iter().try_for_each(|it| it.map(drop))
     }
 
     /// Waits until this node's replica of a group has applied all that was committed before this call. Fails if the

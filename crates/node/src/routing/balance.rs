@@ -39,13 +39,14 @@ pub(super) fn crowded(groups: &[Group], disks: &BTreeMap<u64, DiskSpace>) -> BTr
     }
     let backlog = |group: &Group| group.voters.iter().map(|it| stored[it]).max().unwrap_or(0);
     let space = |group: &Group| {
-        let own = group.voters.iter().filter_map(|it| disks.get(it));
-        own.map(|it| it.free_bytes.saturating_sub(it.reserve_bytes)).fold(AMPLE_BYTES, u64::min)
+        let voter_disks = group.voters.iter().filter_map(|it| disks.get(it));
+        voter_disks.map(|it| it.free_bytes.saturating_sub(it.reserve_bytes)).fold(AMPLE_BYTES, u64::min)
     };
     let most_space = groups.iter().map(space).max().unwrap_or(0);
     let has_space = |group: &&Group| space(group) >= most_space / 2;
-    let least = groups.iter().filter(has_space).map(backlog).min().unwrap_or(0);
-    let is_crowded = |group: &&Group| !has_space(group) || backlog(group) > least + least / 10 + TOLERATED_MESSAGES;
+    let min_backlog = groups.iter().filter(has_space).map(backlog).min().unwrap_or(0);
+    let is_crowded =
+        |group: &&Group| !has_space(group) || backlog(group) > min_backlog + min_backlog / 10 + TOLERATED_MESSAGES;
     let ids: BTreeSet<u32> = groups.iter().filter(is_crowded).map(|it| it.id).collect();
     debug_assert!(groups.is_empty() || ids.len() < groups.len(), "at least one group is not crowded");
     ids

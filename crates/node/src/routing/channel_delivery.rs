@@ -78,8 +78,8 @@ async fn find_missing_queues(dispatcher: &Dispatcher, service: &LeaderService) {
             missing.map(|(key, named)| (key.clone(), named)).collect()
         });
         for (queue, is_named) in missing {
-            let question = Command::GetQueueUrl { queue: queue.clone() };
-            if !is_named || matches!(dispatcher.execute(question, None).await, Ok(Ok(_))) {
+            let lookup = Command::GetQueueUrl { queue: queue.clone() };
+            if !is_named || matches!(dispatcher.execute(lookup, None).await, Ok(Ok(_))) {
                 // If this fails, the queue is still missing at the next search.
                 let _ = service.maintain(GroupCommand::QueueFound(queue)).await;
             }
@@ -183,8 +183,8 @@ impl Channel<'_> {
         unreadable_since: &mut Option<Instant>,
     ) -> Result<Option<Acknowledgement>, Stalled> {
         self.from.group.until_channels_are_free().await;
-        let places: Vec<ContentLocation> = delivery.contents().copied().collect();
-        let contents = self.from.group.contents(&places).await;
+        let locations: Vec<ContentLocation> = delivery.contents().copied().collect();
+        let contents = self.from.group.contents(&locations).await;
         let since = unreadable_since.unwrap_or_else(Instant::now);
         *unreadable_since = contents.contains(&None).then_some(since);
         if unreadable_since.is_some()

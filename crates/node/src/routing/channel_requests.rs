@@ -63,31 +63,33 @@ impl Dispatcher {
     /// with queues, and for a send those of the lagging groups. Groups that this node cannot reach are skipped, so that
     /// they do not block the queue.
     pub(super) async fn await_channels(&self, command: &Command) -> Result<(), Unavailable> {
-        let (queue, routes, groups) = match command {
+        let (queue, routes, message_groups) = match command {
             Command::SendMessages { queue, messages } => {
-                let groups = messages.iter().filter_map(|it| it.message_group.clone());
-                (queue, self.groups.lagging_routes(), Some(groups.collect::<Vec<_>>()))
+                let message_groups = messages.iter().filter_map(|it| it.message_group.clone());
+                (queue, self.groups.lagging_routes(), Some(message_groups.collect::<Vec<_>>()))
             }
             Command::PurgeQueue { queue, .. } => (queue, self.groups.routes_to_queues().collect(), None),
             _ => return Ok(()),
         };
-        let groups = groups.as_deref();
-        try_join_all(routes.into_iter().map(|it| self.await_channels_of(it, queue, groups, false))).await.map(drop)
+        let message_groups = message_groups.as_deref();
+        try_join_all(routes.into_iter().map(|it| self.await_channels_of(it, queue, message_groups, false)))
+            .await
+            .map(drop)
     }
 
-    /// Waits until the messages for a queue, or for some of its message `groups`, have left the channels of the Raft
-    /// group `route`. Unless that group `is_needed`, the wait ends when this node does not reach it.
+    /// Waits until the messages for a queue, or for some of its `message_groups`, have left the channels of the Raft
+    /// group `route`. Unless `is_needed` is set, the wait also ends when this node cannot reach that group.
     pub(super) async fn await_channels_of(
         &self,
         route: &Route,
         queue: &QueueKey,
-        groups: Option<&[String]>,
+        message_groups: Option<&[String]>,
         is_needed: bool,
     ) -> Result<(), Unavailable> {
         if is_injected(Bug::OwnerNotAwaited) {
             return Ok(());
         }
-        let request = RoutedRequest::AwaitChannels(queue, groups);
+        let request = RoutedRequest::AwaitChannels(queue, message_groups);
         tokio::select! {
             biased;
             reply = self.until_done(route, &request) => match reply {

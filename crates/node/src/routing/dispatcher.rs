@@ -180,9 +180,9 @@ impl Dispatcher {
             // The leader may know more than this node: that the queue is spread, or that there are queue groups.
             match (Spread::from_reply(&reply), directory.is_in_force()) {
                 (Some(spread), true) => {
-                    let again =
+                    let second_reply =
                         Box::pin(self.execute_outside_home(command, requester, identity, spread, since)).await?;
-                    return if has_stored(&reply) { Unavailable::if_throttled(again) } else { Ok(again) };
+                    return if has_stored(&reply) { Unavailable::if_throttled(second_reply) } else { Ok(second_reply) };
                 }
                 (None, is_in_force) if is_in_force || !matches!(reply, Err(CommandError::NeedsDirectory)) => {
                     return Ok(reply);

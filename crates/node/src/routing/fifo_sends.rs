@@ -26,13 +26,13 @@ impl Partitions<'_> {
     /// be down, because the accepted parts would be deduplicated for only five minutes.
     pub(super) async fn send_to_owners(self, command: &Command, messages: &[NewMessage]) -> Result<Reply, Unavailable> {
         let groups = &self.dispatcher.groups;
-        let owner_of = |at: usize| {
-            let group = messages[at].message_group.as_deref();
+        let owner_of = |position: usize| {
+            let group = messages[position].message_group.as_deref();
             groups.directory().owner_of(group.unwrap_or_default())
         };
-        let mut each = vec![Err(CommandError::IsSpread(Box::new(self.spread))); messages.len()];
+        let mut results = vec![Err(CommandError::IsSpread(Box::new(self.spread))); messages.len()];
         let without_id = messages.iter().filter(|it| it.content.deduplication_id.is_none());
-        let asked: Vec<&Route> = if self.spread.deduplicates_across_partitions {
+        let routes_to_check: Vec<&Route> = if self.spread.deduplicates_across_partitions {
             self.all().collect()
         } else if (1..messages.len()).contains(&without_id.count()) {
             // Only some messages have deduplication ids. If the queue requires them, no part of the batch may be
@@ -41,14 +41,14 @@ impl Partitions<'_> {
         } else {
             Vec::new()
         };
-        let checks = asked.into_iter().map(|it| self.dispatcher.check(it, command, self.by));
-        let all: Vec<usize> = (0..messages.len()).collect();
-        for known in try_join_all(checks).await? {
-            if let Err(error) = merge_results(&mut each, &all, known) {
+        let checks = routes_to_check.into_iter().map(|it| self.dispatcher.check(it, command, self.by));
+        let all_positions: Vec<usize> = (0..messages.len()).collect();
+        for checked in try_join_all(checks).await? {
+            if let Err(error) = merge_results(&mut results, &all_positions, checked) {
                 return Ok(Err(error));
             }
         }
-        let parts = split(without_result(&each).into_iter(), owner_of);
+        let parts = split(positions_without_result(&results).into_iter(), owner_of);
         let mut needed: Vec<&Route> = parts.keys().map(|it| groups.route(*it)).collect();
         needed.extend(self.spread.is_handing_over.then(|| self.home()));
         if parts.len() > 1
@@ -60,13 +60,13 @@ impl Partitions<'_> {
         let replies = self.send_parts(&owners.collect::<Vec<_>>()).await?;
         let is_stored_in_part = replies.iter().any(has_stored);
         for (reply, positions) in replies.into_iter().zip(parts.values()) {
-            match merge_results(&mut each, positions, reply) {
+            match merge_results(&mut results, positions, reply) {
                 Err(error) if is_stored_in_part => return Unavailable::if_throttled(Err(error)),
                 Err(error) => return Ok(Err(error)),
                 Ok(()) => {}
             }
         }
-        Ok(Ok(Outcome::Sent(each)))
+        Ok(Ok(Outcome::Sent(results)))
     }
 
     /// Sends each part of a batch to its owner. Under overload, one partition may accept its part while another
@@ -77,14 +77,14 @@ impl Partitions<'_> {
         if parts.len() > 1 && unfinished.exist_for(self.queue) {
             return Ok(vec![Err(CommandError::Overloaded)]);
         }
-        let end = Instant::now() + self.dispatcher.request_timeout / 2;
+        let deadline = Instant::now() + self.dispatcher.request_timeout / 2;
         let refused = &AtomicUsize::new(0);
         let sends = parts.iter().map(|(owner, messages)| async move {
             loop {
                 let reply = self.send_to_owner(owner, messages.clone()).await?;
                 if reply != Err(CommandError::Overloaded)
                     || refused.fetch_add(1, Relaxed) + 1 == parts.len()
-                    || Instant::now() >= end
+                    || Instant::now() >= deadline
                 {
                     return Ok(reply);
                 }
@@ -105,19 +105,19 @@ impl Partitions<'_> {
         if !self.spread.is_handing_over || owner.id == self.home().id {
             return self.execute(owner, &send(messages)).await;
         }
-        let mut each = match self.execute(self.home(), &send(messages.clone())).await? {
-            Ok(Outcome::Sent(each)) => each,
+        let mut results = match self.execute(self.home(), &send(messages.clone())).await? {
+            Ok(Outcome::Sent(results)) => results,
             other => return Ok(other),
         };
-        let passed_on = without_result(&each);
+        let passed_on = positions_without_result(&results);
         if passed_on.is_empty() {
-            return Ok(Ok(Outcome::Sent(each)));
+            return Ok(Ok(Outcome::Sent(results)));
         }
         let mut reply = self.execute(owner, &send(pick(&messages, &passed_on))).await?;
-        if each.iter().any(Result::is_ok) {
+        if results.iter().any(Result::is_ok) {
             reply = Unavailable::if_throttled(reply)?;
         }
-        Ok(merge_results(&mut each, &passed_on, reply).map(|()| Outcome::Sent(each)))
+        Ok(merge_results(&mut results, &passed_on, reply).map(|()| Outcome::Sent(results)))
     }
 }
 
@@ -126,16 +126,16 @@ fn lacks_result(sent: &SendResult) -> bool {
 }
 
 /// The positions of the messages without a result.
-fn without_result(each: &[SendResult]) -> Vec<usize> {
-    (0..each.len()).filter(|at| lacks_result(&each[*at])).collect()
+fn positions_without_result(results: &[SendResult]) -> Vec<usize> {
+    (0..results.len()).filter(|position| lacks_result(&results[*position])).collect()
 }
 
-/// Copies the results of `reply` to these `positions` of `each`, except where a message already has a result.
-fn merge_results(each: &mut [SendResult], positions: &[usize], reply: Reply) -> Result<(), CommandError> {
+/// Copies the results of `reply` to these `positions` of `merged`, except where a message already has a result.
+fn merge_results(merged: &mut [SendResult], positions: &[usize], reply: Reply) -> Result<(), CommandError> {
     if let Outcome::Sent(results) = reply? {
-        for (at, result) in positions.iter().zip(results) {
-            if lacks_result(&each[*at]) {
-                each[*at] = result;
+        for (position, result) in positions.iter().zip(results) {
+            if lacks_result(&merged[*position]) {
+                merged[*position] = result;
             }
         }
     }

@@ -30,21 +30,21 @@ enum ForwardReply {
     },
 }
 
-/// Makes one attempt to have a request served by the `leader` of a group, directly or through at most `relays` other
-/// nodes. After an error, the dispatcher retries.
+/// Makes one attempt to have a request served by the `leader` of a group, directly or through at most `max_relays`
+/// other nodes. After an error, the dispatcher retries.
 pub(super) async fn to_leader(
     (groups, peers): (&Groups, &Peers),
     route: &Route,
     leader: Option<u64>,
     request: LeaderRequest,
-    relays: u8,
+    max_relays: u8,
 ) -> Result<LeaderReply, String> {
     Lease::until_valid().await.map_err(|error| error.to_string())?;
-    // Use a detour if there is one, and the request may pass another node.
-    let relay = groups.relay_to(route).zip(relays.checked_sub(1));
-    let (node, to, encoded) = match (relay, leader) {
-        (Some((via, relays)), _) => {
-            let encoded = codec::encode(&(route.id.0, relays, request));
+    // Use a detour (a route to the leader through another node) if there is one and `max_relays` allows it.
+    let relay = groups.relay_to(route).zip(max_relays.checked_sub(1));
+    let (node, target_id, encoded) = match (relay, leader) {
+        (Some((via, max_relays)), _) => {
+            let encoded = codec::encode(&(route.id.0, max_relays, request));
             (via, Forwarded::Relay.id(), encoded)
         }
         // There is no leader to try. The caller waits for a change.
@@ -55,17 +55,17 @@ pub(super) async fn to_leader(
         }
         (None, Some(node)) => (node, route.id, codec::encode(&request)),
     };
-    let reply = Box::pin(peers.forward(node, to, encoded.into())).await;
+    let reply = Box::pin(peers.forward(node, target_id, encoded.into())).await;
     match codec::decode(&reply.map_err(|error| error.to_string())?).map_err(|error| error.to_string())? {
         ForwardReply::Served(reply) => Ok(reply),
         ForwardReply::TryAgain { reason } => Err(reason),
     }
 }
 
-/// Passes on a request for a node that cannot reach the leader. Fails if the path to the leader changes, and that node
-/// retries.
+/// Relays a request to the leader, on behalf of a node that cannot reach the leader itself. Fails if the leader or the
+/// route to the leader changes meanwhile. The node that sent the request then retries.
 async fn relay(groups: &Groups, peers: &Peers, encoded: &[u8]) -> Result<LeaderReply, String> {
-    let (group, relays, mut request): (u32, u8, LeaderRequest) =
+    let (group, max_relays, mut request): (u32, u8, LeaderRequest) =
         codec::decode(encoded).map_err(|error| error.to_string())?;
     let route = groups.get(GroupId(group)).ok_or("there is no such group")?;
     if let LeaderRequest::LongPoll(poll) = &mut request {
@@ -77,7 +77,7 @@ async fn relay(groups: &Groups, peers: &Peers, encoded: &[u8]) -> Result<LeaderR
     let via = route.detour.borrow().map(|it| it.via);
     tokio::select! {
         biased;
-        reply = to_leader((groups, peers), route, leader, request, relays) => reply,
+        reply = to_leader((groups, peers), route, leader, request, max_relays) => reply,
         Ok(()) = leadership.changed() => Err("the leader has changed".to_owned()),
         () = route.until_detour_is_not(via) => Err("the way to the leader has changed".to_owned()),
     }
@@ -92,7 +92,7 @@ pub(crate) async fn serve(
 ) {
     while let Some(ForwardedRequest { group, request, mut reply, lease, .. }) = forwarded.recv().await {
         let groups = groups.clone();
-        let relaying = match Forwarded::of(group) {
+        let relay_peers = match Forwarded::of(group) {
             Some(Forwarded::Report) => {
                 reports.store(&request, false);
                 tokio::spawn(reply.send(reports.encoded()));
@@ -110,12 +110,12 @@ pub(crate) async fn serve(
         };
         tokio::spawn(async move {
             let answer = pin!(async {
-                match &relaying {
+                match &relay_peers {
                     Some(peers) => Box::pin(relay(&groups, peers, &request)).await,
                     None => answer(&groups, group, request).await,
                 }
             });
-            let gone = async {
+            let cancelled = async {
                 reply.closed().await;
                 if is_injected(Bug::LateRequestExecuted) {
                     sleep(Duration::from_millis(10)).await;
@@ -124,7 +124,7 @@ pub(crate) async fn serve(
             let answer = tokio::select! {
                 // The cancellation is polled first, because it may have arrived together with the request.
                 biased;
-                () = gone, if !is_injected(Bug::GoneReceiverWaitsOn) => return,
+                () = cancelled, if !is_injected(Bug::GoneReceiverWaitsOn) => return,
                 answer = Lease::scope(lease, answer) => answer.map_or_else(|reason| ForwardReply::TryAgain { reason }, ForwardReply::Served),
             };
             let encoded = codec::encode(&answer);

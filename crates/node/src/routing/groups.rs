@@ -31,11 +31,11 @@ pub(crate) struct Groups {
     /// The route to each group that a cluster can have, indexed by group number.
     routes: Vec<Route>,
     /// The highest number of a group that has had a replica on this node.
-    last_held: AtomicUsize,
+    highest_replica_group: AtomicUsize,
     /// A cached copy of the directory, set once the cluster's own group has put it in force.
     directory: OnceLock<Directory>,
     no_directory: Directory,
-    /// The members with the placement of the queue groups. Empty in a cluster that has none.
+    /// The members, with the placement of the queue groups on nodes. Empty in a cluster without queue groups.
     pub(crate) placed: watch::Sender<Arc<Members>>,
     /// Notifies when a replica of a queue group on this node comes or goes, or has a new leader or new members.
     pub(crate) news: watch::Sender<()>,
@@ -68,7 +68,7 @@ impl Groups {
         let groups = Groups {
             cluster,
             routes,
-            last_held: AtomicUsize::new(0),
+            highest_replica_group: AtomicUsize::new(0),
             directory: OnceLock::new(),
             no_directory: Directory::default(),
             placed: watch::Sender::default(),
@@ -211,7 +211,7 @@ impl Groups {
 
     /// All replicas on this node, beginning with the replica of the cluster's own group.
     pub(crate) fn replicas(&self) -> impl Iterator<Item = Arc<LeaderService>> {
-        let held = &self.routes[..=self.last_held.load(Relaxed)];
+        let held = &self.routes[..=self.highest_replica_group.load(Relaxed)];
         held.iter().filter_map(Route::local_service)
     }
 
@@ -219,13 +219,13 @@ impl Groups {
     pub(crate) fn waiting_receivers(&self) -> usize {
         let at_leader = |replica: Arc<LeaderService>| {
             // The waiters of a spread queue at a leader are nodes, and not receivers. `polls` counts its receivers.
-            let nodes: usize = if replica.group.read(State::spread_count) == 0 {
+            let waiting_nodes: usize = if replica.group.read(State::spread_count) == 0 {
                 0
             } else {
                 let all = replica.waiters.by_queue().into_iter();
                 all.filter(|(queue, _)| replica.spread_of(queue).is_some()).map(|(_, count)| count).sum()
             };
-            replica.waiters.count().saturating_sub(nodes)
+            replica.waiters.count().saturating_sub(waiting_nodes)
         };
         self.replicas().map(at_leader).sum::<usize>() + self.polls.count()
     }
@@ -233,18 +233,18 @@ impl Groups {
     /// Adds or removes the replica of a queue group.
     pub(crate) fn set_replica(&self, route: &Route, replica: Option<Arc<LeaderService>>) {
         route.set_replica(replica);
-        self.last_held.fetch_max(route.id.0 as usize, Relaxed);
+        self.highest_replica_group.fetch_max(route.id.0 as usize, Relaxed);
         self.news.send_replace(());
     }
 
     /// Whether a queue group may still need `node`. That is assumed until the group's leader reports a committed
     /// membership without it.
     pub(crate) fn may_need(&self, node: u64, members: &Members) -> bool {
-        let is_without = |(voters, route): (&Vec<u64>, &Route)| {
+        let has_settled_without_node = |(voters, route): (&Vec<u64>, &Route)| {
             let settled_at = route.current_report().and_then(|it| it.settled_at);
             !voters.contains(&node) && settled_at >= Some(members.revision())
         };
         let mut groups = members.placement().iter().zip(&self.routes[1..]);
-        !groups.all(is_without)
+        !groups.all(has_settled_without_node)
     }
 }

@@ -78,8 +78,8 @@ impl<'r> Partitions<'r> {
                 reply => return Ok(reply),
             }
             let queue = self.queue.clone();
-            let question = Command::GetQueueUrl { queue };
-            let at_home = dispatcher.check(self.home(), &question, None).await?;
+            let lookup = Command::GetQueueUrl { queue };
+            let at_home = dispatcher.check(self.home(), &lookup, None).await?;
             if !matches!(at_home, Err(CommandError::IsSpread(it)) if it.id == self.spread.id) {
                 return Ok(LeaderReply::Done(Err(CommandError::QueueDoesNotExist)));
             } else if matches!(command, Command::ReceiveMessages { .. })

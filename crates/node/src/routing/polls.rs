@@ -103,8 +103,8 @@ impl<'r> Partitions<'r> {
                 sleep(RETRY_PAUSE).await;
             }
             // The fence is an empty delete, for which the caller needs no permission.
-            let own = Partitions { by: None, identity: Some(&attempt), ..self };
-            done(own.attempt_while_served(route, &fence).await?)
+            let fencing = Partitions { by: None, identity: Some(&attempt), ..self };
+            done(fencing.attempt_while_served(route, &fence).await?)
         };
         let routes: Vec<&Route> = self.all().collect();
         let Some((attempt, route)) = resumable::fence_earlier(self.identity, self.queue, &routes, execute).await?
@@ -161,12 +161,12 @@ impl<'r> Partitions<'r> {
             dispatcher.groups.directory().partitions_of(self.queue),
             move |group| until_ready(shared.0.clone(), shared.1.clone(), group),
         );
-        let mut attempts = Pace::since(Instant::now());
+        let mut pace = Pace::since(Instant::now());
         loop {
             let group = tokio::select! {
                 biased;
                 () = sleep_until(deadline) => break,
-                _ = stopping.wait_for(|is_so| *is_so) => break,
+                _ = stopping.wait_for(|is_stopping| *is_stopping) => break,
                 group = place.next_ready() => group,
             };
             if Lease::current().is_some_and(|it| !it.is_valid()) {
@@ -175,16 +175,16 @@ impl<'r> Partitions<'r> {
                 place.wake_another();
             }
             // Boxed, since most of the time is spent waiting.
-            let tried = Box::pin(self.try_partition(dispatcher.groups.route(group), command)).await;
-            if let Ok(Some(reply)) = tried {
+            let result = Box::pin(self.try_partition(dispatcher.groups.route(group), command)).await;
+            if let Ok(Some(reply)) = result {
                 // Wake one receiver here, and a second one by dropping `place`. So the number of active receivers
                 // doubles with each round of successful receives, and a backlog soon keeps all of them busy.
                 place.wake_another();
                 return Ok(reply);
             }
             place.note_empty(group);
-            tried?;
-            attempts.after_empty_attempt().await;
+            result?;
+            pace.after_empty_attempt().await;
         }
         if !self.all().any(|it| dispatcher.groups.reaches(it)) {
             return Err(Unavailable::because("This node hears no leader of any partition of the queue. Try again."));

@@ -82,18 +82,18 @@ impl Groups {
 
     /// Stores which groups `node` reaches and which of them lag, and chooses the detours anew. `is_answer` means that
     /// its report answers one of this node.
-    pub(crate) fn store_ways(&self, node: u64, heard: &[Way], is_answer: bool) {
+    pub(crate) fn store_ways(&self, node: u64, reported: &[Way], is_answer: bool) {
         let now = Instant::now();
-        let mut is_news = false;
-        for way in heard.iter().filter(|it| it.lags) {
+        let mut has_new_lag = false;
+        for way in reported.iter().filter(|it| it.lags) {
             self.lagging.send_modify(|all| {
                 let before = all.insert(way.group, now + LAG_TTL);
-                is_news |= before.is_none_or(|until| until < now);
+                has_new_lag |= before.is_none_or(|until| until < now);
             });
         }
         let mut ways = self.ways.lock();
         if node != self.cluster().me() && !is_injected(Bug::UnheardPartitionSkipped) {
-            ways.store(node, heard, is_answer, now);
+            ways.store(node, reported, is_answer, now);
         }
         for route in self.directory().all_groups().map(|it| self.route(it)) {
             let detour = (!self.is_direct(route, &ways)).then(|| ways.detour(route.id.0, now)).flatten();
@@ -103,7 +103,7 @@ impl Groups {
         }
         // Pass new lag on at once: a node that is cut off from that leader must learn of it before the publish is
         // answered.
-        if is_news {
+        if has_new_lag {
             self.news.send_replace(());
         }
     }

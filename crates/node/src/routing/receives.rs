@@ -17,11 +17,12 @@ use super::routed_request::{RoutedRequest, longest_wait};
 use crate::leader::pace::Pace;
 use crate::leader::protocol::LeaderReply;
 
-/// How long a node that shuts down asks for the messages that its waiting receivers may have been given.
-const LAST_ATTEMPT: Duration = Duration::from_millis(500);
+/// How long a node that is shutting down waits for the leader to return the messages that its waiting receivers may
+/// have been given.
+const LAST_ATTEMPT_TIMEOUT: Duration = Duration::from_millis(500);
 /// The deadline of a whole receive is this much later than that of a single attempt, so that the attempt's more
 /// detailed error comes first.
-const ATTEMPT_FAILS_FIRST: Duration = Duration::from_millis(20);
+const DEADLINE_MARGIN: Duration = Duration::from_millis(20);
 
 impl Dispatcher {
     /// Executes a receive within its deadline, once there is memory for its response.
@@ -75,7 +76,7 @@ impl Dispatcher {
 
     /// Resolves when a receive that has just arrived has used up its wait time and the request timeout.
     async fn until_overdue(&self, queue: &QueueKey, requested: Option<Seconds>, identity: Option<&RequestIdentity>) {
-        let overdue = resumable::start(identity) + self.request_timeout + ATTEMPT_FAILS_FIRST;
+        let overdue = resumable::start(identity) + self.request_timeout + DEADLINE_MARGIN;
         // This is done twice, because this node may not have applied a change of the queue's wait time yet.
         for _ in 0..2 {
             sleep_until(overdue + longest_wait(self.wait_time(queue, requested))).await;
@@ -137,7 +138,7 @@ impl Dispatcher {
                 ticket: &ticket,
                 node: self.me,
                 since,
-                last_until: self.stopping.borrow().then(|| Instant::now() + LAST_ATTEMPT),
+                last_until: self.stopping.borrow().then(|| Instant::now() + LAST_ATTEMPT_TIMEOUT),
             };
             match self.retry_until_reply(route, &routed).await? {
                 LeaderReply::Done(reply) => return Ok(reply),

@@ -9,8 +9,8 @@ use zonemq_raft::{Continuation, GroupId, Peers, codec};
 use super::groups::Groups;
 use crate::message_kinds::Forwarded;
 
-/// How long the sender of an order waits. With a large snapshot, the order goes on after that, and the next plan of the
-/// recovery finds out how it has ended.
+/// How long the sender of an order waits for the reply. With a large snapshot, the order continues to run after that
+/// time, and the next recovery plan shows its result.
 const REPLY_TIMEOUT: Duration = Duration::from_secs(5);
 const START_PAUSE: Duration = Duration::from_millis(20);
 
@@ -49,6 +49,6 @@ pub(super) async fn carry_out(groups: Arc<Groups>, order: &[u8]) -> Result<(), S
     };
     let started = timeout(REPLY_TIMEOUT / 2, started).await;
     let replica = started.map_err(|_| "its replica has not started yet")?;
-    let done = tokio::spawn(async move { replica.group.continue_alone(how).await }).await;
-    done.map_err(|error| error.to_string())?.map_err(|error| error.to_string())
+    let result = tokio::spawn(async move { replica.group.continue_alone(how).await }).await;
+    result.map_err(|error| error.to_string())?.map_err(|error| error.to_string())
 }

@@ -92,8 +92,8 @@ impl Dispatcher {
     async fn exists(&self, queue: &QueueKey) -> Result<bool, Unavailable> {
         let route = self.groups.route_to_queue(queue);
         let queue = queue.clone();
-        let question = Command::GetQueueUrl { queue };
-        Ok(self.execute_single_group(route, &question, None).await?.is_ok())
+        let lookup = Command::GetQueueUrl { queue };
+        Ok(self.execute_single_group(route, &lookup, None).await?.is_ok())
     }
 
     /// Whether the source of a move task is the dead-letter queue of any queue. Only the answer `false` needs all

@@ -10,8 +10,8 @@
 //! | delete; read | under an id of the node | executed again, which does no harm |
 //! | all others | under an id of the node | fails without being executed |
 //!
-//! A send to a spread queue is among the others. So a repeat is executed only if the home says that its queue is not spread,
-//! and [a late first attempt](super::spread_sightings) then goes to no other partition.
+//! A send to a spread queue belongs to the last row. Its repeat is therefore executed only if the home says that the
+//! queue is not spread. A [late first attempt](super::spread_sightings) then goes to no other partition.
 
 use tokio::time::{Instant, sleep_until};
 use zonemq_bug_injection::{Bug, is_injected};

@@ -48,7 +48,7 @@ pub(crate) struct Reports {
     disk_monitor: DiskMonitor,
     /// Turns true before the node gives away its leaderships.
     leaving: watch::Receiver<bool>,
-    heard: Mutex<BTreeMap<u64, (Instant, NodeReport)>>,
+    received: Mutex<BTreeMap<u64, (Instant, NodeReport)>>,
     /// Earlier commit indexes of each group that this node has led.
     commits: Mutex<BTreeMap<GroupId, Commits>>,
     started: Instant,
@@ -61,7 +61,7 @@ impl Reports {
             disk_monitor: groups.of_cluster().disk_monitor.clone(),
             groups,
             leaving,
-            heard: Mutex::default(),
+            received: Mutex::default(),
             commits: Mutex::default(),
             started: Instant::now(),
         }
@@ -77,7 +77,7 @@ impl Reports {
     pub(crate) fn store(&self, encoded: &[u8], is_answer: bool) {
         if let Ok((report, ways)) = codec::decode::<(NodeReport, Vec<Way>)>(encoded) {
             let node = report.node;
-            self.take(report);
+            self.insert(report);
             self.groups.store_ways(node, &ways, is_answer);
         }
     }
@@ -96,7 +96,7 @@ impl Reports {
                 let mut commits = self.commits.lock();
                 let required_index =
                     commits.entry(id).or_default().required_index(Instant::now(), status.committed_index);
-                led.push(self.of_group(&replica, &members, required_index));
+                led.push(self.report_on_group(&replica, &members, required_index));
             }
         }
         NodeReport {
@@ -109,13 +109,13 @@ impl Reports {
     }
 
     /// The report on a group that this node leads. Members that lack the entry `required_index` are listed as behind.
-    fn of_group(&self, replica: &LeaderService, members: &Members, required_index: u64) -> GroupReport {
+    fn report_on_group(&self, replica: &LeaderService, members: &Members, required_index: u64) -> GroupReport {
         let group = &replica.group;
         let status = replica.group.status();
         let placed = wanted_voters(members, group.id());
         let placed = GroupMembers { voters: vec![placed.iter().copied().collect()], learners: BTreeSet::new() };
         let is_settled = group.committed_members() == Some(placed);
-        let lagging = group.durable_indexes().into_iter().filter(|(_, has)| *has < required_index);
+        let lagging = group.durable_indexes().into_iter().filter(|(_, durable_index)| *durable_index < required_index);
         GroupReport {
             group: group.id().0,
             leader: self.me,
@@ -129,17 +129,17 @@ impl Reports {
         }
     }
 
-    fn take(&self, mut report: NodeReport) {
+    fn insert(&self, mut report: NodeReport) {
         for group in std::mem::take(&mut report.led) {
             if let Some(route) = self.groups.get(GroupId(group.group)) {
                 route.store(group);
             }
         }
-        let mut heard = self.heard.lock();
-        heard.insert(report.node, (Instant::now(), report));
-        heard.retain(|_, (at, _)| at.elapsed() < REPORT_TTL);
+        let mut received = self.received.lock();
+        received.insert(report.node, (Instant::now(), report));
+        received.retain(|_, (at, _)| at.elapsed() < REPORT_TTL);
         // Without queue groups, no further report may come that would clear the flag again.
-        let is_any_full = heard.values().any(|(_, it)| it.disk.is_full) && !self.groups.queue_groups().is_empty();
+        let is_any_full = received.values().any(|(_, it)| it.disk.is_full) && !self.groups.queue_groups().is_empty();
         self.disk_monitor.note_any_full(is_any_full);
     }
 
@@ -160,8 +160,8 @@ impl Reports {
 
     /// The disks of the nodes that have reported within [`REPORT_TTL`].
     pub(crate) fn disks(&self) -> BTreeMap<u64, DiskSpace> {
-        let heard = self.heard.lock();
-        let current = heard.values().filter(|(at, _)| at.elapsed() < REPORT_TTL);
+        let received = self.received.lock();
+        let current = received.values().filter(|(at, _)| at.elapsed() < REPORT_TTL);
         current.map(|(_, it)| (it.node, it.disk)).collect()
     }
 
@@ -173,20 +173,21 @@ impl Reports {
         self.is_ready(node, |report| report.complete.contains(&group.0))
     }
 
-    fn is_ready(&self, node: u64, also: impl Fn(&NodeReport) -> bool) -> bool {
-        self.heard.lock().get(&node).is_some_and(|(at, report)| {
+    fn is_ready(&self, node: u64, extra_condition: impl Fn(&NodeReport) -> bool) -> bool {
+        self.received.lock().get(&node).is_some_and(|(at, report)| {
             let has_space = FreeSpace::from(report.disk) == FreeSpace::Ample;
-            at.elapsed() < REPORT_TTL && report.is_ready && has_space && also(report)
+            at.elapsed() < REPORT_TTL && report.is_ready && has_space && extra_condition(report)
         })
     }
 }
 
-/// Two earlier commit indexes of a group. Reports may follow each other within milliseconds, so the previous report
-/// does not tell what members should have by now.
+/// Two earlier commit indexes of a group, used to find the members that lag. Reports may follow each other within
+/// milliseconds, so the commit index of the previous report is too recent for that.
 #[derive(Debug, Default)]
 struct Commits {
     /// A commit index that is at least [`MAX_LAG`] old.
     required_index: u64,
+    /// A later commit index with its time. It becomes `required_index` once it is old enough.
     next: Option<(Instant, u64)>,
 }
 

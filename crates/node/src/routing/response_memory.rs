@@ -36,11 +36,11 @@ impl Dispatcher {
         // A node that is short of memory may get no entries, and know messages that are long gone.
         let memory = &self.groups.of_cluster().memory;
         let is_short = || memory.levels.borrow().is_short(self.me);
-        let most = || {
+        let max_bytes = || {
             let limit = memory.receive_bytes();
             limit.map_or(u64::MAX, u64::from)
         };
-        (bytes > SMALL_BYTES && !is_short()).then(|| bytes.min(most()))
+        (bytes > SMALL_BYTES && !is_short()).then(|| bytes.min(max_bytes()))
     }
 
     /// Runs a receive once `bytes` of response memory are reserved for it.

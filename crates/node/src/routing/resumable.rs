@@ -15,7 +15,8 @@ use zonemq_requests::{RequestIdentity, Resumable};
 
 use super::route::Route;
 
-/// The most fences for one attempt in one group. An attempt that finds nothing can go on with its next id each time.
+/// The maximum number of fences for one attempt in one group. Several may be needed, because an attempt that finds
+/// nothing continues with its next id.
 const MAX_FENCES: usize = 8;
 
 /// When the first attempt of a receive began, or now for any other request. Valid only just after the request's arrival.

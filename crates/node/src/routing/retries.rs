@@ -132,10 +132,11 @@ impl Dispatcher {
         let seconds = self.request_timeout.as_secs_f64();
         // The last leader that this node has heard of may be long gone.
         let is_current = route.id.0 == 0 || route.current_report().is_some() || leader == Some(self.me);
-        let late = if leader.is_some() { " It may still take effect." } else { "" };
+        let late_effect_note = if leader.is_some() { " It may still take effect." } else { "" };
         let reason = match leader.filter(|_| is_current) {
             None => format!(
-                "There is no leader: for {seconds} s this node (n{}) has not heard of a majority ({majority} of {voters}) of {nodes}. The request was not acknowledged; it may be sent again.{late}",
+                "There is no leader: for {seconds} s this node (n{}) has not heard of a majority ({majority} of \
+                 {voters}) of {nodes}. The request was not acknowledged; it may be sent again.{late_effect_note}",
                 self.me
             ),
             Some(leader) => {

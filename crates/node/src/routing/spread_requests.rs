@@ -23,11 +23,11 @@ use crate::leader::arrivals::LONGEST_WAIT;
 
 /// The keys of the messages that a command names.
 fn keys_of(command: &Command) -> impl Iterator<Item = MessageKey> {
-    let key_at = move |at: usize| match command {
-        Command::DeleteMessages { handles, .. } => Some(handles.get(at)?.message),
-        Command::ChangeMessageVisibilities { changes, .. } => Some(changes.get(at)?.0.message),
+    let key_at = move |position: usize| match command {
+        Command::DeleteMessages { handles, .. } => Some(handles.get(position)?.message),
+        Command::ChangeMessageVisibilities { changes, .. } => Some(changes.get(position)?.0.message),
         Command::DeleteMessagesById { messages, .. } | Command::ReturnDeadLetters { messages, .. } => {
-            Some(messages.get(at)?.0)
+            Some(messages.get(position)?.0)
         }
         _ => None,
     };
@@ -152,7 +152,7 @@ impl Dispatcher {
         by: Option<&Requester>,
     ) -> Result<Reply, Unavailable> {
         let keys: Vec<MessageKey> = keys_of(command).collect();
-        let parts = split(0..keys.len(), |at| self.partition_of(keys[at]).unwrap_or(GroupId(home.id.0)));
+        let parts = split(0..keys.len(), |position| self.partition_of(keys[position]).unwrap_or(GroupId(home.id.0)));
         let replies = parts.iter().map(|(group, positions)| async move {
             let part = part_of(command, positions);
             debug_assert_eq!(keys_of(&part).count(), positions.len(), "a partition gets only its own messages");
@@ -164,21 +164,21 @@ impl Dispatcher {
         });
         // `join_all`, so that the available partitions finish their parts even if another one fails.
         let replies: Vec<Reply> = join_all(replies).await.into_iter().collect::<Result<_, _>>()?;
-        let mut each = vec![Ok(()); keys.len()];
+        let mut all_results = vec![Ok(()); keys.len()];
         let mut merged = None::<Outcome>;
         for (reply, positions) in replies.into_iter().zip(parts.values()) {
             match (reply, &mut merged) {
                 (Err(error), _) => return Ok(Err(error)),
                 (Ok(Outcome::Each(results)), _) => {
-                    for (at, result) in positions.iter().zip(results) {
-                        each[*at] = result;
+                    for (position, result) in positions.iter().zip(results) {
+                        all_results[*position] = result;
                     }
                 }
                 (Ok(outcome), Some(merged)) => merged.merge_partition(outcome),
                 (Ok(outcome), None) => merged = Some(outcome),
             }
         }
-        Ok(Ok(merged.unwrap_or(Outcome::Each(each))))
+        Ok(Ok(merged.unwrap_or(Outcome::Each(all_results))))
     }
 }
 
@@ -268,9 +268,9 @@ impl Partitions<'_> {
     async fn delete(self, command: &Command) -> Result<Reply, Unavailable> {
         let reply = self.dispatcher.execute_single_group(self.home(), command, self.by).await?;
         if reply == Err(CommandError::CopiesPending) {
-            let allowed = Partitions { by: None, ..self };
+            let unchecked = Partitions { by: None, ..self };
             let purge = self.purge_of_part();
-            let purges = self.all().skip(1).map(|it| allowed.execute(it, &purge));
+            let purges = self.all().skip(1).map(|it| unchecked.execute(it, &purge));
             // The reply already says that the deletion is not complete.
             let _ = timeout(LONGEST_WAIT, join_all(purges)).await;
         }
@@ -290,12 +290,12 @@ impl Partitions<'_> {
         let source = source.clone();
         let limit = 1;
         let list = Command::ListMessageMoveTasks { source, limit };
-        let allowed = Partitions { by: None, ..self };
+        let unchecked = Partitions { by: None, ..self };
         let mut moved = 0;
         for (route, reply) in self.all().zip(replies) {
             moved += match reply {
                 Ok(Outcome::MoveTaskCancelled { moved }) => moved,
-                _ => match allowed.execute(route, &list).await? {
+                _ => match unchecked.execute(route, &list).await? {
                     Ok(Outcome::MoveTasks(parts)) => parts.iter().filter(|it| it.id == *task).map(|it| it.moved).sum(),
                     _ => 0,
                 },

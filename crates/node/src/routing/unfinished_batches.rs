@@ -19,9 +19,9 @@ pub(super) struct UnfinishedBatches(Mutex<BTreeMap<QueueKey, Instant>>);
 impl UnfinishedBatches {
     pub(super) fn note(&self, queue: &QueueKey) {
         let now = Instant::now();
-        let mut all = self.0.lock();
-        all.retain(|_, until| now < *until);
-        all.insert(queue.clone(), now + 2 * REPEAT_PAUSE);
+        let mut queues = self.0.lock();
+        queues.retain(|_, until| now < *until);
+        queues.insert(queue.clone(), now + 2 * REPEAT_PAUSE);
     }
 
     pub(super) fn exist_for(&self, queue: &QueueKey) -> bool {

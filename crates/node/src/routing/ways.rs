@@ -1,9 +1,10 @@
 //! Distance-vector routing between nodes, as in RIP, for a node whose link to a leader is cut.
 //!
-//! Each node reports a [`Way`] for each group that it reaches: the number of links to the leader, and the age of that
-//! knowledge. A node without a direct link uses the answering neighbour with the fewest links. Ages add up along the
-//! path, so a lost group is forgotten after `REPORT_TTL`, even if nodes repeat each other. This also tells a cut link
-//! from a group without a majority. The same reports say which groups are late in delivering messages to other groups.
+//! Each node reports a [`Way`] (a route entry) for each group that it reaches: the number of links to the leader, and
+//! the age of that information. A node without a direct link uses the responding neighbour with the fewest links. Ages
+//! add up along the path, so a lost group is forgotten after `REPORT_TTL`, even if nodes keep repeating each other's
+//! entries. The entries also distinguish a cut link from a group without a majority, and they say which groups are late
+//! in delivering messages to other groups.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -67,12 +68,12 @@ impl Ways {
 
     /// The shortest way to a group through a node that answers.
     pub(super) fn detour(&self, group: u32, now: Instant) -> Option<Detour> {
-        let all = self.0.iter().filter_map(|(node, neighbour)| {
+        let detours = self.0.iter().filter_map(|(node, neighbour)| {
             let (way, since) = *neighbour.ways.get(&group)?;
             let is_usable = way.links <= MAX_RELAYS && now < since + REPORT_TTL;
             (is_usable && self.answers(*node, now)).then_some(Detour { via: *node, links: way.links + 1, since })
         });
-        all.min_by_key(|it| it.links)
+        detours.min_by_key(|it| it.links)
     }
 }
 

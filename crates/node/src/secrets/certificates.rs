@@ -22,15 +22,16 @@ use super::context::SecretsContext;
 use crate::config::{ClientTls, NodeConfig};
 
 /// Name of the authority among the shared secrets.
-const SECRET: &str = "the authority for certificates of nodes";
+const SECRET_NAME: &str = "the authority for certificates of nodes";
 /// The error message while the cluster has no certificate authority.
-const NOT_YET: &str = "the cluster has no certificate authority yet: it is created once there is a majority";
+const NO_AUTHORITY_YET: &str = "the cluster has no certificate authority yet: it is created once there is a majority";
 /// The first pause between attempts to get a certificate. It doubles each time, up to [`LONGEST_PAUSE`].
 const SHORTEST_PAUSE: Duration = Duration::from_millis(10);
 const LONGEST_PAUSE: Duration = Duration::from_secs(1);
 
-/// The names for a certificate: the host names and addresses by which clients reach this node, and those in `more`.
-fn names(config: &NodeConfig, more: Vec<String>) -> Vec<SanType> {
+/// The names for a certificate: the host names and addresses by which clients reach this node, and those in
+/// `extra_names`.
+fn names(config: &NodeConfig, extra_names: Vec<String>) -> Vec<SanType> {
     let mut names = vec!["localhost".to_owned(), Ipv4Addr::LOCALHOST.to_string(), Ipv6Addr::LOCALHOST.to_string()];
     if !config.api.ip().is_unspecified() {
         names.push(config.api.ip().to_string());
@@ -44,22 +45,22 @@ fn names(config: &NodeConfig, more: Vec<String>) -> Vec<SanType> {
     let public = public.as_ref().and_then(axum::http::Uri::host);
     names.extend(public.map(str::to_owned));
 
-    let mut all = Vec::new();
-    for name in names.into_iter().chain(more) {
+    let mut alt_names = Vec::new();
+    for name in names.into_iter().chain(extra_names) {
         match subject_alt_name(&name) {
-            Some(name) if all.contains(&name) => {}
-            Some(name) => all.push(name),
+            Some(name) if alt_names.contains(&name) => {}
+            Some(name) => alt_names.push(name),
             None => tracing::warn!(?name, "no certificate can be issued for this name"),
         }
     }
-    all
+    alt_names
 }
 
 /// The cluster's authority, which is created if there is none; `None` if that is not possible now.
 async fn cluster_authority(node: &SecretsContext) -> Result<Option<Authority>, AuthorityError> {
     let cluster = &node.config.cluster;
     let new = Authority::make(cluster)?;
-    let secret = cluster_secrets::secret(node, SECRET, || new).await;
+    let secret = cluster_secrets::secret(node, SECRET_NAME, || new).await;
     secret.map(|secret| Authority::read(cluster, secret.expose())).transpose()
 }
 
@@ -74,7 +75,7 @@ pub(crate) async fn issue_own_certificate(node: Arc<SecretsContext>, served: Sho
             Ok(None) => {
                 if pause == LONGEST_PAUSE && !is_logged {
                     is_logged = true;
-                    tracing::warn!("TLS is not available yet: {NOT_YET}");
+                    tracing::warn!("TLS is not available yet: {NO_AUTHORITY_YET}");
                 }
                 sleep(pause).await;
                 pause = LONGEST_PAUSE.min(pause * 2);
@@ -104,9 +105,12 @@ async fn root_certificate(State(node): State<Arc<SecretsContext>>) -> Response {
 }
 
 /// A certificate with the names of a router and of this node, and its private key, in PEM form.
-pub(crate) async fn issue_for_router(node: &SecretsContext, of_router: Vec<String>) -> Result<Secret<String>, Refusal> {
+pub(crate) async fn issue_for_router(
+    node: &SecretsContext,
+    router_names: Vec<String>,
+) -> Result<Secret<String>, Refusal> {
     let authority = served_authority(node).await?;
-    let issued = authority.issue_pem("router", names(&node.config, of_router));
+    let issued = authority.issue_pem("router", names(&node.config, router_names));
     issued.map_err(Refusal::internal)
 }
 
@@ -116,5 +120,5 @@ async fn served_authority(node: &SecretsContext) -> Result<Authority, Refusal> {
         return Err(Refusal::not_found(why));
     }
     let authority = cluster_authority(node).await.map_err(Refusal::internal)?;
-    authority.ok_or_else(|| Refusal::unavailable(NOT_YET))
+    authority.ok_or_else(|| Refusal::unavailable(NO_AUTHORITY_YET))
 }

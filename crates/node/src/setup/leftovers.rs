@@ -13,18 +13,18 @@ use crate::config::setup::{Attributes, Definitions, QueueDefinition, TopicDefini
 use crate::routing::dispatcher::Unavailable;
 
 /// The maximum number of names in one line. Further ones are only counted.
-const NAMES_SHOWN: usize = 20;
+const MAX_SHOWN_NAMES: usize = 20;
 
 /// Returns a line for each queue, topic and subscription with settings that are not in the file, and one each for the
 /// queues and the topics that are not in it at all.
 pub(super) async fn of(node: &ApiContext, file: &Definitions) -> Result<Vec<String>, Unavailable> {
     let mut lines = Vec::new();
     for (name, queue) in &file.queues {
-        let left = of_queue(node, node.default_queue(name), queue).await?;
-        lines.extend(line(&format!("queue {name}"), &left));
+        let leftovers = queue_leftovers(node, node.default_queue(name), queue).await?;
+        lines.extend(line(&format!("queue {name}"), &leftovers));
     }
     for (name, topic) in &file.topics {
-        lines.extend(of_topic(node, name, topic).await?);
+        lines.extend(topic_leftovers(node, name, topic).await?);
     }
     let account = &node.defaults.account;
     let region = &node.defaults.region;
@@ -51,48 +51,52 @@ pub(super) async fn of(node: &ApiContext, file: &Definitions) -> Result<Vec<Stri
 }
 
 fn line(owner: &str, names: &[String]) -> Option<String> {
-    let shown = names[..names.len().min(NAMES_SHOWN)].join(", ");
+    let shown = names[..names.len().min(MAX_SHOWN_NAMES)].join(", ");
     match names.len() {
         0 => None,
-        1..=NAMES_SHOWN => Some(format!("{owner}: {shown}")),
-        all => Some(format!("{owner}: {shown} and {} more", all - NAMES_SHOWN)),
+        1..=MAX_SHOWN_NAMES => Some(format!("{owner}: {shown}")),
+        count => Some(format!("{owner}: {shown} and {} more", count - MAX_SHOWN_NAMES)),
     }
 }
 
-async fn of_queue(node: &ApiContext, queue: QueueKey, wanted: &QueueDefinition) -> Result<Vec<String>, Unavailable> {
-    let mut left = Vec::new();
+async fn queue_leftovers(
+    node: &ApiContext,
+    queue: QueueKey,
+    wanted: &QueueDefinition,
+) -> Result<Vec<String>, Unavailable> {
+    let mut leftovers = Vec::new();
     let describe = Command::GetQueueAttributes { queue: queue.clone() };
     if let Ok(Outcome::Described(stored)) = node.dispatcher.describe_settings(&describe, None).await? {
-        let has = |name: &str| wanted.attributes.contains_key(name);
+        let has_attribute = |name: &str| wanted.attributes.contains_key(name);
         let is_wanted = |name: &&str| match *name {
             "RedrivePolicy" if wanted.dead_letters.is_some() => true,
             // Setting a KMS key turns this attribute off implicitly.
-            "SqsManagedSseEnabled" if has("KmsMasterKeyId") => true,
-            name => has(name),
+            "SqsManagedSseEnabled" if has_attribute("KmsMasterKeyId") => true,
+            name => has_attribute(name),
         };
         let set = QueueAttributes::defaults_for(&queue).differences(&stored.attributes);
-        left.extend(set.filter(|name| !is_wanted(name)).map(str::to_owned));
+        leftovers.extend(set.filter(|name| !is_wanted(name)).map(str::to_owned));
     }
     let tags = node.dispatcher.execute(Command::ListQueueTags { queue }, None);
     if let Ok(Outcome::Tags(tags)) = tags.await? {
         let keys = tags.keys().filter(|key| !wanted.tags.contains_key(*key));
-        left.extend(keys.map(|key| format!("tag {key:?}")));
+        leftovers.extend(keys.map(|key| format!("tag {key:?}")));
     }
-    Ok(left)
+    Ok(leftovers)
 }
 
-async fn of_topic(node: &ApiContext, name: &str, wanted: &TopicDefinition) -> Result<Vec<String>, Unavailable> {
+async fn topic_leftovers(node: &ApiContext, name: &str, wanted: &TopicDefinition) -> Result<Vec<String>, Unavailable> {
     let topic = TopicKey {
         account: node.defaults.account.clone(),
         region: node.defaults.region.clone(),
         name: name.to_owned(),
     };
-    let mut left = Vec::new();
+    let mut leftovers = Vec::new();
     let mut lines = Vec::new();
     let describe = TopicCommand::Describe { topic: topic.clone() };
     if let Some(TopicOutcome::Described { attributes, .. }) = ask_topics(node, describe).await? {
         let names = attributes.into_keys();
-        left.extend(names.filter(|name| !wanted.attributes.contains_key(name)));
+        leftovers.extend(names.filter(|name| !wanted.attributes.contains_key(name)));
     }
     // A file cannot define e-mail subscriptions, so these are ignored.
     let stored = subscribers(node, &topic).await?;
@@ -105,16 +109,19 @@ async fn of_topic(node: &ApiContext, name: &str, wanted: &TopicDefinition) -> Re
         let shown = zonemq_sns::without_password(subscriber);
         match wanted.subscribers.get(subscriber).filter(|_| can_be_in_file) {
             Some(wanted) => {
-                lines.extend(line(&format!("subscription of {shown} to {name}"), &of_subscription(&stored, wanted)));
+                lines.extend(line(
+                    &format!("subscription of {shown} to {name}"),
+                    &subscription_leftovers(&stored, wanted),
+                ));
             }
-            None => left.push(format!("subscription of {shown}")),
+            None => leftovers.push(format!("subscription of {shown}")),
         }
     }
-    lines.splice(..0, line(&format!("topic {name}"), &left));
+    lines.splice(..0, line(&format!("topic {name}"), &leftovers));
     Ok(lines)
 }
 
-fn of_subscription(stored: &Subscriber, wanted: &Attributes) -> Vec<String> {
+fn subscription_leftovers(stored: &Subscriber, wanted: &Attributes) -> Vec<String> {
     let options = &stored.subscription;
     let settings = [
         ("RawMessageDelivery", options.form == DeliveryFormat::Raw),
@@ -122,6 +129,6 @@ fn of_subscription(stored: &Subscriber, wanted: &Attributes) -> Vec<String> {
         ("FilterPolicyScope", options.scope != FilterScope::default()),
         ("RedrivePolicy", stored.dead_letter_queue.is_some()),
     ];
-    let left = settings.into_iter();
-    left.filter(|(name, is_set)| *is_set && !wanted.contains_key(*name)).map(|(name, _)| name.to_owned()).collect()
+    let leftovers = settings.into_iter();
+    leftovers.filter(|(name, is_set)| *is_set && !wanted.contains_key(*name)).map(|(name, _)| name.to_owned()).collect()
 }

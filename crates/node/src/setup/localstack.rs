@@ -1,4 +1,4 @@
-//! The paths of LocalStack on which tests wait for the server, and look into queues.
+//! The HTTP paths of LocalStack that tests use to wait for the server, and to look into queues.
 //!
 //! Shell loops search these documents for text such as `"sqs": "running"`, so the spaces in them matter.
 
@@ -56,14 +56,14 @@ pub(crate) fn routes(status: &Arc<StatusContext>, api: &Arc<ApiContext>) -> Rout
 
 /// `GET /health`. In the image that replaces LocalStack, it also lists the services, as LocalStack did before version 3.
 async fn health_with_services(State((status, api)): Contexts) -> Response {
-    let own = health(State(status.clone())).await;
-    if !api.config.setup.replaces_localstack || !own.status().is_success() {
-        return own;
+    let own_health = health(State(status.clone())).await;
+    if !api.config.setup.replaces_localstack || !own_health.status().is_success() {
+        return own_health;
     }
-    let (head, own) = own.into_parts();
-    let others = services(State((status, api))).await;
-    let both = own.into_data_stream().chain(others.into_body().into_data_stream());
-    Response::from_parts(head, Body::from_stream(both))
+    let (head, own_health) = own_health.into_parts();
+    let service_list = services(State((status, api))).await;
+    let combined = own_health.into_data_stream().chain(service_list.into_body().into_data_stream());
+    Response::from_parts(head, Body::from_stream(combined))
 }
 
 /// Maps the path of a health check of the emulators `MiniStack` or floci to the equivalent path of LocalStack.
@@ -79,7 +79,7 @@ pub(crate) fn equivalent_of(path: &str) -> Option<&'static str> {
 /// `GET /_localstack/health`. LocalStack calls a service available before its first request and running afterwards, and
 /// loops wait for either word.
 async fn services(State((status, api)): Contexts) -> Response {
-    let others = of_other_emulator(&api, "/_localstack/health").await;
+    let others = query_other_emulator(&api, "/_localstack/health").await;
     let is_healthy = others.is_ok() && health(State(status)).await.status().is_success();
     let listed = others.as_ref().ok().and_then(|it| it["services"].as_object());
     let mut services = listed.cloned().unwrap_or_default();
@@ -100,7 +100,7 @@ async fn services(State((status, api)): Contexts) -> Response {
 }
 
 /// The other emulator's JSON at this path. `Null` if there is no other emulator, or if it lacks the path.
-async fn of_other_emulator(node: &ApiContext, path: &str) -> Result<Value, String> {
+async fn query_other_emulator(node: &ApiContext, path: &str) -> Result<Value, String> {
     match node.emulator_of_all_services() {
         Some(emulator) => Ok(emulator.ask(Method::GET, path).await?.unwrap_or_default()),
         None => Ok(Value::Null),
@@ -121,7 +121,7 @@ async fn init(State((node, api)): Contexts, completed: fn(bool) -> String) -> Re
     let SetupProgress { stage, scripts } = node.readiness.progress.borrow().clone();
     let is_ready = stage == SetupStage::Done
         && health(State(node)).await.status().is_success()
-        && of_other_emulator(&api, "/_localstack/init/ready").await.is_ok_and(|it| it["completed"] != false);
+        && query_other_emulator(&api, "/_localstack/init/ready").await.is_ok_and(|it| it["completed"] != false);
     let scripts = scripts.iter().map(|(name, state)| {
         let name = json!(name);
         let state = json!(state);

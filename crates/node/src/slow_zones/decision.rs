@@ -2,7 +2,7 @@
 //!
 //! A leader in a zone that is slow but alive delays every commit, and Raft never replaces it. So the *commit time* of each
 //! voter is estimated: the time after which a majority would have synced its entry, from measured round trips and syncs.
-//! The leader's real commit time is of no use, because it includes the load, which would follow the leadership.
+//! The leader's measured commit time is of no use, because it includes the load, which would move with the leadership.
 //!
 //! Measurements are ranges over the recent periods, which together form the *window*. To avoid flapping, the leader's best
 //! period is compared with a candidate's worst. The leader hands over if its time is at least twice the candidate's, plus 5
@@ -89,10 +89,10 @@ impl Voters<'_> {
         let own_delay = self.times.get(&leader.id)?.scheduling_delay?.best;
         let margin = MARGIN + own_delay * SCHEDULING_DELAY_FACTOR;
         let faster = self.times.iter().filter_map(|(&id, times)| {
-            let is_able =
+            let is_eligible =
                 id != leader.id && self.members.is_voter(id) && times.can_lead.contains(&self.group) && keeps_up(id);
             // A successor must sync its vote before it leads, so its own disk counts even if a majority can do without it.
-            let after = self.worst_commit_time(id).filter(|_| is_able)?.max(times.sync?.worst);
+            let after = self.worst_commit_time(id).filter(|_| is_eligible)?.max(times.sync?.worst);
             let is_faster = after.saturating_mul(SLOWNESS_FACTOR).saturating_add(margin) <= before;
             is_faster.then_some((times.leads, after, id))
         });
@@ -111,7 +111,7 @@ impl Voters<'_> {
         let is_close = |time_of: fn(Self, u64) -> Option<Duration>, delay: Duration| {
             let margin = (MARGIN + delay * SCHEDULING_DELAY_FACTOR) / 2;
             let times = time_of(self, wanted).zip(time_of(self, leader));
-            times.is_some_and(|(its, own)| its <= own * 3 / 2 + margin)
+            times.is_some_and(|(wanted_time, leader_time)| wanted_time <= leader_time * 3 / 2 + margin)
         };
         is_close(Self::best_commit_time, delay.best) && is_close(Self::worst_commit_time, delay.worst)
     }
@@ -120,13 +120,13 @@ impl Voters<'_> {
     /// leading itself may make a node slow, as when the load fills its network interface, and a successor would fare no
     /// better.
     fn has_slowness_followed(self, leader: Leader) -> bool {
-        let mut all = self.times.values().flat_map(|times| &times.hand_overs);
-        all.any(|it| {
+        let mut hand_overs = self.times.values().flat_map(|times| &times.hand_overs);
+        hand_overs.any(|it| {
             let before = Duration::from_millis(it.commit_millis);
             (it.group, it.to, it.term) == (self.group, leader.id, leader.term)
                 && leader.log_bytes_per_second >= LOAD_BYTES_PER_SECOND
                 && it.seconds_ago < FUTILE_PAUSE_SECONDS
-                && leader.shortest_round_trip.is_none_or(|now| now * SLOWNESS_FACTOR > before)
+                && leader.shortest_round_trip.is_none_or(|round_trip| round_trip * SLOWNESS_FACTOR > before)
         })
     }
 

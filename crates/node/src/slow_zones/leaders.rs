@@ -103,7 +103,7 @@ impl Term {
         }
         let voters = Voters { group: group.id().0, members: &members, times: &times };
         let durable = group.durable_indexes();
-        let keeps_up = |id| durable.iter().any(|(it, has)| *it == id && *has >= required);
+        let keeps_up = |id| durable.iter().any(|(it, durable_index)| *it == id && *durable_index >= required);
         voters.successor(self.leader, keeps_up)
     }
 }
@@ -121,17 +121,17 @@ impl SlowZonesContext {
         };
         let reason = planned.reason();
         tracing::warn!(group = planned.group, successor = planned.to, reason, "leadership leaves a slow zone");
-        let words = format!("n{} hands its leadership to n{}: {reason}", planned.from, planned.to);
+        let description = format!("n{} hands its leadership to n{}: {reason}", planned.from, planned.to);
         let recorder = self.config.recorder.of_group(planned.group);
-        recorder.record(EventKind::HandsOver(words.into()));
+        recorder.record(EventKind::HandsOver(description.into()));
         // Record the transfer before it is made, since a slow node learns late of its result.
         self.hand_overs.lock().insert(group.id(), (Instant::now(), planned));
         group.hand_over_to(|id| id == successor.id).await;
         // Record the real successor. If the chosen one was told too late, the other voters have held an election.
-        let now = *group.leadership().borrow();
-        if let Some(to) = now.leader.filter(|it| *it != planned.from) {
-            let done = HandOver { to, term: now.term, ..planned };
-            self.hand_overs.lock().insert(group.id(), (Instant::now(), done));
+        let leadership = *group.leadership().borrow();
+        if let Some(to) = leadership.leader.filter(|it| *it != planned.from) {
+            let completed = HandOver { to, term: leadership.term, ..planned };
+            self.hand_overs.lock().insert(group.id(), (Instant::now(), completed));
         }
     }
 

@@ -20,11 +20,11 @@ const PAUSE: Duration = Duration::from_millis(500);
 /// The pause while a leader asks for the measurements. It is below TCP's retransmission timeout, so each lost packet shows.
 const SHORT_PAUSE: Duration = Duration::from_millis(150);
 /// The pause between two large pings, which reveal a link with little bandwidth.
-const LARGE_PAUSE: Duration = Duration::from_secs(3);
+const LARGE_PING_PAUSE: Duration = Duration::from_secs(3);
 /// How long a leader's query keeps the frequent measurements going. The next query may be delayed by a lossy link.
-const WANTED_FOR: Duration = Duration::from_secs(8);
+const FREQUENT_MEASURING_TIME: Duration = Duration::from_secs(8);
 
-/// The mean time of the syncs since the last look at the log's statistics.
+/// Computes the mean duration of the log's syncs between two readings of its statistics.
 #[derive(Debug, Default)]
 struct Syncs {
     count: u64,
@@ -66,7 +66,7 @@ pub(crate) async fn run(node: Arc<SlowZonesContext>, log: Arc<Stats>) {
         let voters: BTreeSet<u64> = replicas.flat_map(|it| it.group.members().all_voters()).collect();
         let is_large_due = now >= large_due && !voters.is_empty();
         if is_large_due {
-            large_due = now + LARGE_PAUSE;
+            large_due = now + LARGE_PING_PAUSE;
         }
         for voter in voters {
             dispatcher.peers.measure_round_trip(voter);
@@ -80,8 +80,8 @@ pub(crate) async fn run(node: Arc<SlowZonesContext>, log: Arc<Stats>) {
 }
 
 impl SlowZonesContext {
-    /// Returns this node's measurements for a leader, and measures frequently for the next [`WANTED_FOR`]. The results are
-    /// complete once a leader has kept asking for a whole window.
+    /// Returns this node's measurements for a leader, and measures frequently for the next [`FREQUENT_MEASURING_TIME`].
+    /// The results are complete once a leader has kept asking for a whole window.
     pub(crate) fn own_times(&self) -> NodeTimes {
         let now = Instant::now();
         let dispatcher = &self.dispatcher;
@@ -97,7 +97,7 @@ impl SlowZonesContext {
         let can_lead = |it: &Arc<LeaderService>| is_fit && it.is_complete();
         let (sync, scheduling_delay) = {
             let mut measurements = self.measurements.lock();
-            measurements.wanted_until = now + WANTED_FOR;
+            measurements.wanted_until = now + FREQUENT_MEASURING_TIME;
             (measurements.sync.range(now), measurements.scheduling_delay.range(now))
         };
         NodeTimes {

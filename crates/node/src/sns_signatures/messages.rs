@@ -25,11 +25,11 @@ const VERSION_TTL: Duration = Duration::from_secs(1);
 
 impl Signer {
     pub(crate) async fn sign_received(&self, messages: &[Notified]) -> Signatures {
-        let each = messages.iter().map(async |received| {
+        let signatures = messages.iter().map(async |received| {
             let signature = self.sign_notification(received).await?;
             Some((received.message.id, signature))
         });
-        join_all(each).await.into_iter().flatten().collect()
+        join_all(signatures).await.into_iter().flatten().collect()
     }
 
     /// The signature of a received message. `None` if it did not come from a topic, or if signing is off or impossible.
@@ -94,8 +94,8 @@ impl Signer {
     /// Reads the cluster's key, and creates one if there is none.
     async fn find_key(&self) -> Result<Arc<SigningKey>, ()> {
         let random = self.node.world.random().clone();
-        let is_there = |state: &State| state.access_keys().secret(KEY_NAME).is_some();
-        let new = if self.node.groups.cluster().read(is_there) {
+        let has_key = |state: &State| state.access_keys().secret(KEY_NAME).is_some();
+        let new = if self.node.groups.cluster().read(has_key) {
             Vec::new()
         } else {
             let make = move || SigningKey::make(&random);

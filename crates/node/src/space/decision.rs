@@ -13,9 +13,9 @@ use zonemq_raft::{GroupMembers, Pause};
 
 use super::memory_levels::Levels;
 
-/// A new leader needs this many times its reserve. With less, nodes with nearly full disks would hand over leadership
-/// again and again.
-const SPACE_TO_LEAD: u64 = 2;
+/// The free space that a new leader needs, as a multiple of its reserve. With less, nodes with nearly full disks would
+/// hand over leadership again and again.
+const RESERVES_TO_LEAD: u64 = 2;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum FreeSpace {
@@ -31,7 +31,7 @@ impl From<DiskSpace> for FreeSpace {
     fn from(disk: DiskSpace) -> FreeSpace {
         if disk.is_full {
             FreeSpace::Full
-        } else if disk.free_bytes < disk.reserve_bytes.saturating_mul(SPACE_TO_LEAD) {
+        } else if disk.free_bytes < disk.reserve_bytes.saturating_mul(RESERVES_TO_LEAD) {
             FreeSpace::Low
         } else {
             FreeSpace::Ample
@@ -75,11 +75,11 @@ pub(crate) fn plan(
     paused.extend(full.map(|node| (node, Pause::FullDisk)));
     let (refuses_sends, successors) = match decide(me, members, &disks) {
         Decision::RefuseSends => (true, BTreeSet::new()),
-        Decision::HandOver(able) => (true, able),
+        Decision::HandOver(candidates) => (true, candidates),
         Decision::AcceptSends => {
-            let mut able = members.all_voters();
-            able.retain(|it| disks.get(it) == Some(&FreeSpace::Ample) && memory.relieves(*it, me));
-            (false, able)
+            let mut candidates = members.all_voters();
+            candidates.retain(|it| disks.get(it) == Some(&FreeSpace::Ample) && memory.relieves(*it, me));
+            (false, candidates)
         }
     };
     debug_assert!(!paused.contains_key(&me), "a leader never pauses itself");
@@ -111,9 +111,9 @@ fn decide(me: u64, members: &GroupMembers, free_space: &BTreeMap<u64, FreeSpace>
     if space_of(me) != Some(FreeSpace::Full) {
         return Decision::AcceptSends;
     }
-    let able = voters.into_iter();
-    let able: BTreeSet<u64> = able.filter(|it| space_of(*it) == Some(FreeSpace::Ample)).collect();
-    if able.is_empty() { Decision::RefuseSends } else { Decision::HandOver(able) }
+    let candidates = voters.into_iter();
+    let candidates: BTreeSet<u64> = candidates.filter(|it| space_of(*it) == Some(FreeSpace::Ample)).collect();
+    if candidates.is_empty() { Decision::RefuseSends } else { Decision::HandOver(candidates) }
 }
 
 /// Followers with full disks that are not needed for a majority. Replication to them is paused, so that they keep

@@ -90,8 +90,8 @@ impl DiskMonitor {
         self.log.lacks_space()
     }
 
-    pub(crate) fn note_any_full(&self, is_so: bool) {
-        self.is_any_full.send_if_modified(|now| std::mem::replace(now, is_so) != is_so);
+    pub(crate) fn note_any_full(&self, is_any_full: bool) {
+        self.is_any_full.send_if_modified(|current| std::mem::replace(current, is_any_full) != is_any_full);
     }
 
     /// Whether sends are rejected, as reported by this node. A follower reports its leader's decision, whatever its
@@ -175,7 +175,7 @@ impl DiskMonitor {
         let space = self.clone();
         world.disk().spawn("disk-space", Urgency::Background, async move {
             let mut last_snapshot = LastSnapshot::default();
-            let mut log_seen: Option<Instant> = None;
+            let mut log_checked_at: Option<Instant> = None;
             while let Some(groups) = replicas() {
                 let messages = groups.iter().map(|group| group.read(State::messages)).sum();
                 let for_queue_groups = groups.len().saturating_sub(1) as u64 * RESERVED_GROUP_BYTES;
@@ -183,7 +183,7 @@ impl DiskMonitor {
                 // If free space cannot be read, the disk does not count as full.
                 let free = disk.free_bytes(&folder).await.unwrap_or(u64::MAX);
                 space.record(free, reserve);
-                let is_wanted = space.disk().is_full
+                let needs_space = space.disk().is_full
                     || space.decision().has_paused_followers
                     || !memory.own.lock().paused_nodes.is_empty()
                     || *space.is_any_full.borrow();
@@ -191,19 +191,19 @@ impl DiskMonitor {
                 // one is current.
                 let mut statuses = groups.iter().map(|group| group.status());
                 let is_behind = statuses.any(|it| it.snapshot_index < it.applied_index);
-                if last_snapshot.is_outdated(is_wanted, is_behind, messages, Instant::now()) {
+                if last_snapshot.is_outdated(needs_space, is_behind, messages, Instant::now()) {
                     for group in &groups {
                         group.take_snapshot().await;
                     }
                 }
                 if let Some(group) = groups.first() {
-                    group.note_lack_of_space(is_wanted);
+                    group.note_lack_of_space(needs_space);
                 }
                 drop(groups);
-                if log_seen.is_none_or(|at| at.elapsed() >= CHECK_PAUSES[0]) {
+                if log_checked_at.is_none_or(|at| at.elapsed() >= CHECK_PAUSES[0]) {
                     // Problems are reported as a failure of the log.
                     let _ = wal.check_files().await;
-                    log_seen = Some(Instant::now());
+                    log_checked_at = Some(Instant::now());
                 }
                 let pause = check_pause(space.disk());
                 sleep(pause).await;
@@ -244,22 +244,23 @@ struct LastSnapshot {
 }
 
 impl LastSnapshot {
-    /// Whether to take a snapshot now, which is then recorded as taken. While space `is_wanted`, one is due at once,
-    /// then whenever enough messages are deleted, and after a pause if the last snapshot `is_behind` the log.
-    fn is_outdated(&mut self, is_wanted: bool, is_behind: bool, messages: u64, now: Instant) -> bool {
+    /// Whether to take a snapshot now, which is then recorded as taken. While `needs_space` is set, a snapshot is due
+    /// at once, then whenever enough messages are deleted, and after a pause if the last snapshot lags the log
+    /// (`is_behind`).
+    fn is_outdated(&mut self, needs_space: bool, is_behind: bool, messages: u64, now: Instant) -> bool {
         let is_outdated = match self.taken {
-            _ if !is_wanted => false,
+            _ if !needs_space => false,
             None => true,
             Some(at) => {
                 let has_shrunk = self.messages.saturating_sub(messages) > self.messages / SNAPSHOT_FRACTION;
-                let keeps_for = SNAPSHOT_PAUSE + Duration::from_millis(messages / 10);
-                has_shrunk || (is_behind && now - at >= keeps_for)
+                let interval = SNAPSHOT_PAUSE + Duration::from_millis(messages / 10);
+                has_shrunk || (is_behind && now - at >= interval)
             }
         };
         if is_outdated {
             self.taken = Some(now);
             self.messages = messages;
-        } else if is_wanted {
+        } else if needs_space {
             self.messages = self.messages.max(messages);
         } else {
             self.taken = None;
@@ -298,9 +299,9 @@ mod tests {
     fn when_disks_are_full_a_snapshot_is_taken_at_once_and_after_many_changes() {
         let begin = Instant::now();
         let mut last = LastSnapshot::default();
-        let mut is_outdated = |is_wanted, is_behind, messages, second| {
+        let mut is_outdated = |needs_space, is_behind, messages, second| {
             let now = begin + Duration::from_secs(second);
-            last.is_outdated(is_wanted, is_behind, messages, now)
+            last.is_outdated(needs_space, is_behind, messages, now)
         };
         assert!(!is_outdated(false, true, 1000, 0));
         assert!(is_outdated(true, true, 1000, 0));

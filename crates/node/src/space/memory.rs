@@ -104,7 +104,7 @@ impl Refused {
         state: &State,
         is_consumed: impl Fn(&QueueKey) -> bool,
     ) -> Verdict {
-        let of_queue = |queue: &QueueKey| {
+        let verdict_for_queue = |queue: &QueueKey| {
             let target = state.redrive_target(queue);
             let causes = [self.queues.get(queue), target.and_then(|it| self.with_sources.get(it))];
             if causes == [None, None] {
@@ -119,13 +119,13 @@ impl Refused {
         };
         match &request.command {
             Command::SendMessages { .. } | Command::Publish { .. } if self.groups.contains(&group) => Verdict::Refuse,
-            Command::SendMessages { queue, .. } => of_queue(queue),
+            Command::SendMessages { queue, .. } => verdict_for_queue(queue),
             Command::Publish { topic, .. } if self.topics.contains(&**topic) => Verdict::Refuse,
             Command::Publish { topic, messages } => {
                 let has_copy = |verdict: &Verdict| {
                     let decisions = request.decisions.as_deref();
                     let mut queues = state.matching_queues(topic, messages, decisions);
-                    queues.any(|(queue, _)| of_queue(queue) == *verdict)
+                    queues.any(|(queue, _)| verdict_for_queue(queue) == *verdict)
                 };
                 let worst = [Verdict::Refuse, Verdict::SlowDown].into_iter().find(has_copy);
                 worst.unwrap_or(Verdict::Accept)
@@ -135,7 +135,7 @@ impl Refused {
     }
 }
 
-/// This node's knowledge of memory, as the last [check](crate::full_nodes::memory_check) has left it.
+/// This node's view of the memory of all nodes, as of the last [check](crate::full_nodes::memory_check).
 #[derive(Debug, Default)]
 pub(crate) struct MemoryMonitor {
     pub(crate) reports: Mutex<MemoryReports>,
@@ -175,9 +175,9 @@ impl MemoryMonitor {
         })
     }
 
-    /// The most bytes of messages that one receive may take, or `None` for no limit. A response is copied several times
-    /// on its way, and any node may pass it on, so the tightest node decides. Each allows a 32nd of its capacity, or an
-    /// eighth of its spare memory up to `FULL_RECEIVE_BYTES` if that is more.
+    /// The maximum number of bytes of messages that one receive may take, or `None` for no limit. A response is copied
+    /// several times on its way, and any node may forward it, so the node with the least memory decides. Each node
+    /// allows a 32nd of its capacity, or an eighth of its spare memory up to `FULL_RECEIVE_BYTES` if that is more.
     pub(crate) fn receive_bytes(&self) -> Option<u32> {
         let smallest = self
             .reports

@@ -53,10 +53,10 @@ pub(crate) struct Level {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Levels(pub(crate) BTreeMap<u64, Level>);
 
-/// Whether `level` exceeds `than` by more than a quarter. Smaller differences fit into a node's margin beyond its
+/// Whether `level` exceeds `other` by more than a quarter. Smaller differences fit into a node's margin beyond its
 /// capacity.
-fn is_much_fuller(level: u64, than: u64) -> bool {
-    level > than + than / 4
+fn is_much_fuller(level: u64, other: u64) -> bool {
+    level > other + other / 4
 }
 
 impl Levels {
@@ -71,14 +71,14 @@ impl Levels {
 
     /// Whether a node would soon hand over again if it became the leader.
     pub(crate) fn is_short(&self, node: u64) -> bool {
-        let own = self.of(node).now;
-        own >= SHORT_PERCENT && self.0.values().any(|it| is_much_fuller(own, it.now))
+        let level = self.of(node).now;
+        level >= SHORT_PERCENT && self.0.values().any(|it| is_much_fuller(level, it.now))
     }
 
     /// Whether `node` is so much emptier than a nearly full `leader` that it should take over.
     pub(super) fn relieves(&self, node: u64, leader: u64) -> bool {
-        let own = self.of(leader).now;
-        own >= HAND_OVER_PERCENT && is_much_fuller(own, self.of(node).now)
+        let leader_level = self.of(leader).now;
+        leader_level >= HAND_OVER_PERCENT && is_much_fuller(leader_level, self.of(node).now)
     }
 
     /// Whether the leader's state is too large for the memory of the follower `node`. A follower that `is_needed` for
@@ -86,11 +86,11 @@ impl Levels {
     /// shown that its memory is sufficient.
     pub(super) fn is_too_small(&self, node: u64, leader: u64, is_needed: bool) -> bool {
         let Level { now, peak, held } = self.of(node);
-        let own = self.of(leader).peak;
+        let leader_peak = self.of(leader).peak;
         // A follower keeps up if the level that it reports is near the peak, or near the level of the current state.
         let keeps_up = !is_much_fuller(peak, held) || now.abs_diff(held) <= KEEPS_UP_POINTS + now / 4;
-        is_much_fuller(peak, own)
-            && if is_needed { peak >= PEAK_PERCENT && own < PEAK_PERCENT && !keeps_up } else { peak >= 100 }
+        is_much_fuller(peak, leader_peak)
+            && if is_needed { peak >= PEAK_PERCENT && leader_peak < PEAK_PERCENT && !keeps_up } else { peak >= 100 }
     }
 
     /// The level by which a group refuses sends: that of the fullest node in the emptiest responding majority, or the
@@ -98,13 +98,14 @@ impl Levels {
     pub(crate) fn of_group(&self, leader: Option<u64>, members: &GroupMembers, responds: impl Fn(u64) -> bool) -> u64 {
         let mut voters = members.all_voters();
         voters.retain(|it| responds(*it));
-        let is_enough = |most: &u64| members.is_majority(|it| voters.contains(&it) && self.of(it).now <= *most);
-        let of_majority = voters.iter().map(|it| self.of(*it).now).filter(is_enough).min();
-        let of_leader = leader.map(|leader| {
-            let can_leave = voters.iter().any(|it| self.relieves(*it, leader));
-            self.of(leader).now - if can_leave { HAND_OVER_MARGIN } else { 0 }
+        let is_enough =
+            |max_level: &u64| members.is_majority(|it| voters.contains(&it) && self.of(it).now <= *max_level);
+        let majority_level = voters.iter().map(|it| self.of(*it).now).filter(is_enough).min();
+        let leader_level = leader.map(|leader| {
+            let can_hand_over = voters.iter().any(|it| self.relieves(*it, leader));
+            self.of(leader).now - if can_hand_over { HAND_OVER_MARGIN } else { 0 }
         });
-        of_majority.max(of_leader).unwrap_or(0)
+        majority_level.max(leader_level).unwrap_or(0)
     }
 }
 

@@ -27,8 +27,8 @@ pub(crate) async fn run(dispatcher: Dispatcher) {
     loop {
         let queues = groups.spread_queues();
         if queues > 0 {
-            let asked = GroupQuery::Partitions.ask_all(&dispatcher, |replicas| ready(read_in(&replicas)));
-            let mut answers: BTreeMap<u32, GroupReadings> = asked.await.into_iter().flatten().flatten().collect();
+            let query = GroupQuery::Partitions.ask_all(&dispatcher, |replicas| ready(read_in(&replicas)));
+            let mut answers: BTreeMap<u32, GroupReadings> = query.await.into_iter().flatten().flatten().collect();
             let known = &groups.of_cluster().partition_readings;
             let silent = groups.routes_to_queues().map(|it| it.id.0).filter(|it| !answers.contains_key(it));
             let uncounted: Vec<u32> = silent.filter(|it| known.last_of(*it).is_none()).collect();
@@ -54,8 +54,8 @@ async fn last_of_peers(dispatcher: &Dispatcher, groups: Vec<u32>) -> Vec<(u32, G
     }
     let query = Inspection::LastReadings(groups);
     let running = dispatcher.reports.disks().into_keys().filter(|it| *it != dispatcher.me);
-    let asked = running.map(|node| query_link::<Vec<_>>(&dispatcher.peers, node, &query));
-    join_all(asked).await.into_iter().flatten().flatten().collect()
+    let queries = running.map(|node| query_link::<Vec<_>>(&dispatcher.peers, node, &query));
+    join_all(queries).await.into_iter().flatten().flatten().collect()
 }
 
 /// Reads the partitions in these replicas, by group number. A replica that has just started is left out, since it may have

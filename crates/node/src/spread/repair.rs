@@ -62,12 +62,12 @@ pub(crate) async fn run(dispatcher: Dispatcher) {
 /// Asks all groups for their spread queues. Returns the views of each queue, and whether all groups have answered.
 async fn ask_groups(dispatcher: &Dispatcher) -> (BTreeMap<QueueKey, Views>, bool) {
     let groups = dispatcher.groups.directory().all_groups();
-    let asked = groups.map(|group| async move {
+    let queries = groups.map(|group| async move {
         let route = Some(dispatcher.groups.route(group)).filter(|it| dispatcher.groups.reaches(it))?;
         let known = GroupQuery::SpreadQueues.ask_with_detour(dispatcher, route, |it| known_in(dispatcher, it));
         Some((group, BTreeMap::from_iter(known.await.ok()??)))
     });
-    let answers: Vec<Option<(GroupId, BTreeMap<QueueKey, Spread>)>> = join_all(asked).await;
+    let answers: Vec<Option<(GroupId, BTreeMap<QueueKey, Spread>)>> = join_all(queries).await;
     let answered = || answers.iter().flatten();
     let queues: BTreeSet<&QueueKey> = answered().flat_map(|(_, it)| it.keys()).collect();
     let views = |queue| answered().map(|(group, it)| (*group, it.get(queue).copied())).collect();
@@ -85,10 +85,10 @@ pub(crate) async fn known_in(dispatcher: &Dispatcher, replica: Arc<LeaderService
 /// Makes the groups agree on the newest settings of a queue, or on its deletion if no queue group has it. If this fails,
 /// the next comparison finds the same difference.
 async fn restore(dispatcher: &Dispatcher, queue: &QueueKey, views: &Views, have_all_answered: bool) {
-    let of_partitions =
+    let partition_views =
         views.iter().map(|(group, view)| (*group, view)).filter(|(group, _)| *group != GroupId::CLUSTER);
     let latest =
-        of_partitions.clone().filter_map(|(group, view)| Some((view.map(|it| (it.id, it.revision))?, group))).max();
+        partition_views.clone().filter_map(|(group, view)| Some((view.map(|it| (it.id, it.revision))?, group))).max();
     let home = dispatcher.groups.route_to_queue(queue);
     // The repair goes through the home group, so that group must have answered. Newer settings can be taken from any
     // partition, but the queue counts as deleted only if all groups have answered, and no partition has it.
@@ -97,10 +97,10 @@ async fn restore(dispatcher: &Dispatcher, queue: &QueueKey, views: &Views, have_
     }
     let mut settings: Option<Settings> = None;
     if let Some((newest, group)) = latest {
-        let here = |it: Arc<LeaderService>| ready(it.group.read(|state| state.settings_of(queue)));
+        let read_locally = |it: Arc<LeaderService>| ready(it.group.read(|state| state.settings_of(queue)));
         let question = GroupQuery::Settings(queue.clone());
         settings = question
-            .ask_with_detour(dispatcher, dispatcher.groups.route(group), here)
+            .ask_with_detour(dispatcher, dispatcher.groups.route(group), read_locally)
             .await
             .ok()
             .flatten()
@@ -118,7 +118,7 @@ async fn restore(dispatcher: &Dispatcher, queue: &QueueKey, views: &Views, have_
     let _ = dispatcher.execute_single_group(home, &command, None).await;
     // Restore missing partitions directly only if the home knows the queue. Otherwise it may have been deleted.
     if matches!(views.get(&GroupId(home.id.0)), Some(Some(_))) {
-        for (group, _) in of_partitions.filter(|(_, view)| view.is_none()) {
+        for (group, _) in partition_views.filter(|(_, view)| view.is_none()) {
             let route = dispatcher.groups.route(group);
             let _ = dispatcher.execute_single_group(route, &command, None).await;
         }

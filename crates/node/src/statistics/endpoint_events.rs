@@ -4,7 +4,7 @@
 use axum::http::StatusCode;
 use zonemq_queue::time::Seconds;
 
-/// What follows an attempt.
+/// The result of a delivery attempt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum AttemptEnd {
     /// The endpoint has taken the message.

@@ -86,7 +86,7 @@ impl Counts {
 #[derive(Debug)]
 pub(crate) struct CountedRequest {
     queue: CountedQueue,
-    handles: RequestDetails,
+    details: RequestDetails,
 }
 
 #[derive(Debug)]
@@ -113,7 +113,7 @@ impl MessageCounters {
         command: &Command,
         default_timeout: impl FnOnce(&QueueKey) -> Option<Seconds>,
     ) -> Option<CountedRequest> {
-        let (queue, handles) = match command {
+        let (queue, details) = match command {
             Command::SendMessages { queue, .. } | Command::DeleteMessagesById { queue, .. } => {
                 (queue, RequestDetails::None)
             }
@@ -140,7 +140,7 @@ impl MessageCounters {
             Some(counters) => CountedQueue::Known(counters.clone()),
             None => CountedQueue::New(Box::new(queue.clone())),
         };
-        Some(CountedRequest { queue, handles })
+        Some(CountedRequest { queue, details })
     }
 
     pub(crate) fn count(&self, request: CountedRequest, reply: &Reply, now: Millis) {
@@ -149,15 +149,15 @@ impl MessageCounters {
             CountedQueue::Known(counters) => counters,
             CountedQueue::New(queue) => match self.add_queue(*queue) {
                 Some(counters) => counters,
-                None => return self.total.count(outcome, &request.handles),
+                None => return self.total.count(outcome, &request.details),
             },
         };
-        if matches!(request.handles, RequestDetails::Received(_)) {
+        if matches!(request.details, RequestDetails::Received(_)) {
             counters.last_receive.store(now.0, Ordering::Relaxed);
         }
-        self.total.count(outcome, &request.handles);
-        counters.counters.count(outcome, &request.handles);
-        self.events.record(now, &counters.queue, events_of(outcome, &request.handles));
+        self.total.count(outcome, &request.details);
+        counters.counters.count(outcome, &request.details);
+        self.events.record(now, &counters.queue, events_of(outcome, &request.details));
     }
 
     /// Notes that a receiver of this queue waited until now.
@@ -255,23 +255,23 @@ impl MessageCounters {
 
     /// Drops the counts of all queues except these.
     pub(crate) fn retain_queues<'q>(&self, queues: impl IntoIterator<Item = &'q QueueKey>) {
-        let there: BTreeSet<&QueueKey> = queues.into_iter().collect();
+        let existing: BTreeSet<&QueueKey> = queues.into_iter().collect();
         let mut after = Bound::Unbounded;
         loop {
             let counted = self.queues.read();
-            let next = counted.range((after, Bound::Unbounded));
-            let next = next.take(QUEUES_PER_LOCK);
-            let next: Vec<Arc<QueueKey>> = next.map(|(queue, _)| Arc::clone(queue)).collect();
+            let chunk = counted.range((after, Bound::Unbounded));
+            let chunk = chunk.take(QUEUES_PER_LOCK);
+            let chunk: Vec<Arc<QueueKey>> = chunk.map(|(queue, _)| Arc::clone(queue)).collect();
             drop(counted);
-            let is_gone = |queue: &&Arc<QueueKey>| !there.contains(&***queue);
-            let gone: Vec<&Arc<QueueKey>> = next.iter().filter(is_gone).collect();
-            if !gone.is_empty() {
+            let is_deleted = |queue: &&Arc<QueueKey>| !existing.contains(&***queue);
+            let deleted_queues: Vec<&Arc<QueueKey>> = chunk.iter().filter(is_deleted).collect();
+            if !deleted_queues.is_empty() {
                 let mut counted = self.queues.write();
-                for queue in gone {
+                for queue in deleted_queues {
                     counted.remove(queue);
                 }
             }
-            let Some(last) = next.into_iter().nth(QUEUES_PER_LOCK - 1) else {
+            let Some(last) = chunk.into_iter().nth(QUEUES_PER_LOCK - 1) else {
                 return;
             };
             after = Bound::Excluded(last);
@@ -280,8 +280,8 @@ impl MessageCounters {
 }
 
 impl Counters {
-    fn count(&self, outcome: &Outcome, handles: &RequestDetails) {
-        let (counter, count) = match (outcome, handles) {
+    fn count(&self, outcome: &Outcome, details: &RequestDetails) {
+        let (counter, count) = match (outcome, details) {
             (Outcome::Sent(each), _) => (&self.sent, each.iter().flatten().count()),
             (Outcome::Received(messages), _) => (&self.received, messages.len()),
             (Outcome::Notified(messages), _) => (&self.received, messages.len()),
@@ -294,18 +294,18 @@ impl Counters {
 }
 
 /// Derives the events of single messages from a request and its reply.
-fn events_of(outcome: &Outcome, handles: &RequestDetails) -> Vec<EventKind> {
+fn events_of(outcome: &Outcome, details: &RequestDetails) -> Vec<EventKind> {
     let sent = |message: &SentMessage| EventKind::Sent(message.id);
     let received = |message: &ReceivedMessage| EventKind::Received {
         message: message.id,
         key: message.receipt_handle.message,
         receive_count: message.receive_count,
-        timeout: match handles {
+        timeout: match details {
             RequestDetails::Received(timeout) => *timeout,
             _ => Seconds(0),
         },
     };
-    match (outcome, handles) {
+    match (outcome, details) {
         (Outcome::Sent(each), _) => each.iter().flatten().map(sent).collect(),
         (Outcome::Received(messages), _) => messages.iter().map(received).collect(),
         (Outcome::Notified(each), _) => each.iter().map(|it| received(&it.message)).collect(),

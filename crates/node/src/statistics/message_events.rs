@@ -142,16 +142,16 @@ pub(crate) struct MessageHistory {
 }
 
 impl MessageEvents {
-    pub(crate) fn record(&self, at: Millis, queue: &Arc<QueueKey>, all: impl IntoIterator<Item = EventKind>) {
+    pub(crate) fn record(&self, at: Millis, queue: &Arc<QueueKey>, kinds: impl IntoIterator<Item = EventKind>) {
         let mut buffer = self.0.lock();
-        let most = buffer.limit.unwrap_or(MAX_EVENTS);
-        for kind in all {
+        let max_events = buffer.limit.unwrap_or(MAX_EVENTS);
+        for kind in kinds {
             let queue = Some(Arc::clone(queue));
-            buffer.push(MessageEvent { at, queue, kind }, most);
+            buffer.push(MessageEvent { at, queue, kind }, max_events);
         }
     }
 
-    /// The shared text for an event. Under load there may be none.
+    /// Returns the interned copy of an explanation, for an event. Returns `None` if too many are requested.
     pub(crate) fn explanation(&self, at: Millis, why: &str) -> Option<Arc<str>> {
         self.0.lock().reasons.explain(at, &why)
     }
@@ -161,8 +161,8 @@ impl MessageEvents {
         let mut buffer = self.0.lock();
         let queue = None;
         let kind = EventKind::PublishedAgain(original);
-        let most = buffer.limit.unwrap_or(MAX_EVENTS);
-        buffer.push(MessageEvent { at, queue, kind }, most);
+        let max_events = buffer.limit.unwrap_or(MAX_EVENTS);
+        buffer.push(MessageEvent { at, queue, kind }, max_events);
     }
 
     /// Records a publish, and the subscribers that get no copy of it. A report leaves out the subscriptions that are
@@ -171,7 +171,7 @@ impl MessageEvents {
         let message = report.message;
         let results = report.results.iter().map(|(_, it)| it);
         let mut buffer = self.0.lock();
-        let most = buffer.limit.unwrap_or(MAX_EVENTS);
+        let max_events = buffer.limit.unwrap_or(MAX_EVENTS);
         if let Some(publish) = &report.published {
             let is_lost =
                 |it: &&_| matches!(it, CopyResult::Filtered(_) | CopyResult::Duplicate(_) | CopyResult::Dropped);
@@ -182,13 +182,13 @@ impl MessageEvents {
                 is_taken: results.filter(is_lost).count() < publish.subscriptions,
             };
             let queue = None;
-            buffer.push(MessageEvent { at, queue, kind }, most);
+            buffer.push(MessageEvent { at, queue, kind }, max_events);
         }
         for (queue, why) in pending {
             let original = message;
             let queue = Some(queue);
             let kind = EventKind::NotCopied { original, why };
-            buffer.push(MessageEvent { at, queue, kind }, most);
+            buffer.push(MessageEvent { at, queue, kind }, max_events);
         }
         for (id, result) in &report.results {
             let (queue, why) = match result {
@@ -204,14 +204,14 @@ impl MessageEvents {
             let original = message;
             let queue = Some(Arc::clone(queue));
             let kind = EventKind::NotCopied { original, why };
-            buffer.push(MessageEvent { at, queue, kind }, most);
+            buffer.push(MessageEvent { at, queue, kind }, max_events);
         }
     }
 
     /// Limits the number of events so that they fit into `bytes`, even if the buffer's capacity has just doubled.
     pub(crate) fn limit_to(&self, bytes: usize) {
-        let most = (bytes / 2 / size_of::<MessageEvent>()).next_power_of_two();
-        self.0.lock().limit = Some(most.min(MAX_EVENTS));
+        let max_events = (bytes / 2 / size_of::<MessageEvent>()).next_power_of_two();
+        self.0.lock().limit = Some(max_events.min(MAX_EVENTS));
     }
 
     /// Frees the events that are too old. On a node that is idle or no longer leads, no new events would push them out.
@@ -231,7 +231,7 @@ impl MessageEvents {
         // For the dead letter of a subscription: the published message, whose rejection is the reason.
         let mut rejected = None;
         let since = self.for_each(|event| {
-            if event.is_of(id, location.as_ref()) {
+            if event.is_about(id, location.as_ref()) {
                 match &event.kind {
                     EventKind::Received { key, .. } => {
                         location = event.queue.clone().map(|queue| (queue, *key));
@@ -268,7 +268,7 @@ impl MessageEvents {
 }
 
 impl MessageEvent {
-    fn is_of(&self, id: MessageId, location: Option<&(Arc<QueueKey>, MessageKey)>) -> bool {
+    fn is_about(&self, id: MessageId, location: Option<&(Arc<QueueKey>, MessageKey)>) -> bool {
         match &self.kind {
             EventKind::Sent(message)
             | EventKind::DeletedById(message)
@@ -290,15 +290,15 @@ impl MessageEvent {
 }
 
 impl Buffer {
-    fn push(&mut self, event: MessageEvent, most: usize) {
-        self.make_room(event.at, most);
+    fn push(&mut self, event: MessageEvent, max_events: usize) {
+        self.make_room(event.at, max_events);
         self.events.push_back(event);
     }
 
-    /// Drops old events, and further ones until there are fewer than `most`.
-    fn make_room(&mut self, now: Millis, most: usize) {
+    /// Drops old events, and further ones until there are fewer than `max_events`.
+    fn make_room(&mut self, now: Millis, max_events: usize) {
         let is_old = |first: &MessageEvent| now.millis_since(first.at) > RETENTION_MILLIS;
-        while self.events.len() >= most || self.events.front().is_some_and(is_old) {
+        while self.events.len() >= max_events || self.events.front().is_some_and(is_old) {
             self.since = self.events.pop_front().map(|event| event.at);
             self.dropped += 1;
         }

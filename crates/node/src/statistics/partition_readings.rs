@@ -41,7 +41,7 @@ pub(crate) struct KnownPartition {
 }
 
 #[derive(Debug, Default)]
-struct OfGroup {
+struct GroupEntry {
     is_available: bool,
     /// The readings by queue; `None` until the group has answered.
     by_queue: Option<BTreeMap<QueueKey, PartitionReading>>,
@@ -49,13 +49,13 @@ struct OfGroup {
 
 /// The latest readings of all groups. Clones share them.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct PartitionReadings(Arc<RwLock<BTreeMap<u32, OfGroup>>>);
+pub(crate) struct PartitionReadings(Arc<RwLock<BTreeMap<u32, GroupEntry>>>);
 
 impl PartitionReadings {
     /// The last reading of a queue's partition in one group. A group that has not been asked yet counts as available.
     pub(crate) fn of(&self, queue: &QueueKey, group: u32) -> KnownPartition {
-        let all = self.0.read();
-        let known = all.get(&group);
+        let groups = self.0.read();
+        let known = groups.get(&group);
         let by_queue = known.and_then(|it| it.by_queue.as_ref());
         KnownPartition {
             group,
@@ -82,8 +82,8 @@ impl PartitionReadings {
     /// Stores the result of a poll. A group that has not answered keeps its last readings, since zero would hide its
     /// messages.
     pub(crate) fn update(&self, group: u32, readings: Option<GroupReadings>, has_leader: bool) {
-        let mut all = self.0.write();
-        let known = all.entry(group).or_default();
+        let mut groups = self.0.write();
+        let known = groups.entry(group).or_default();
         known.is_available = has_leader && readings.is_some();
         if let Some(readings) = readings {
             known.by_queue = Some(readings.into_iter().collect());

@@ -88,7 +88,7 @@ struct History {
     /// The messages that queues held before the first step, by the queue's number. Empty queues are left out.
     before: BTreeMap<u32, Holds>,
     /// The number and the time of the last record that was dropped.
-    cut: Option<(u64, Millis)>,
+    last_dropped: Option<(u64, Millis)>,
 }
 
 /// A queue's number, and its values in the last record, from which the next changes are computed.
@@ -159,21 +159,21 @@ pub(crate) struct Rates {
 impl QueueHistory {
     /// Begins a run. Must be called first. `is_new` says that the replica's log is empty, so no earlier counts are missing.
     pub(crate) fn begin(&self, run: u64, is_new: bool) {
-        let mut all = self.0.lock();
-        all.run = run;
-        all.standing.first_term = is_new.then_some(0);
+        let mut histories = self.0.lock();
+        histories.run = run;
+        histories.standing.first_term = is_new.then_some(0);
     }
 
     /// Notes the current term, and whether this node leads in it.
     pub(crate) fn note_term(&self, term: u64, leads: bool, at: Millis) {
-        let mut all = self.0.lock();
+        let mut histories = self.0.lock();
         // An empty replica whose first term is a later one has joined an old group.
-        if all.standing.last_term == 0 && term > 1 {
-            all.standing.first_term = None;
+        if histories.standing.last_term == 0 && term > 1 {
+            histories.standing.first_term = None;
         }
-        all.standing.last_term = term;
-        all.standing.led_terms.extend(leads.then_some(term));
-        all.leads_since = leads.then(|| all.leads_since.unwrap_or(at));
+        histories.standing.last_term = term;
+        histories.standing.led_terms.extend(leads.then_some(term));
+        histories.leads_since = leads.then(|| histories.leads_since.unwrap_or(at));
     }
 
     /// Notes that the record for this time has become due in this term.
@@ -189,17 +189,17 @@ impl QueueHistory {
     /// Adds a record. The terms in `moment` are replaced by those from [`Self::note_term`]. `queues` must be sorted by key.
     /// Returns whether this node has led since the previous record.
     pub(crate) fn record(&self, mut moment: Moment, queues: &[QueueRecord]) -> bool {
-        let all = &mut *self.0.lock();
+        let histories = &mut *self.0.lock();
         moment.standing = Standing {
-            first_term: all.standing.first_term,
-            last_term: all.standing.last_term,
-            led_terms: std::mem::take(&mut all.standing.led_terms),
+            first_term: histories.standing.first_term,
+            last_term: histories.standing.last_term,
+            led_terms: std::mem::take(&mut histories.standing.led_terms),
             ..moment.standing
         };
-        all.standing.first_term = Some(moment.standing.last_term);
+        histories.standing.first_term = Some(moment.standing.last_term);
         let has_led = !moment.standing.led_terms.is_empty();
-        all.own.record(moment, queues, MAX_POINTS);
-        all.copies.expire(&all.own);
+        histories.own.record(moment, queues, MAX_POINTS);
+        histories.copies.expire(&histories.own);
         has_led
     }
 
@@ -220,8 +220,8 @@ impl QueueHistory {
         let first = self.0.lock().own.steps.front().map_or(now, |step| step.first_at);
         let hour = step * u64::from(MAX_RECORDS);
         let end = Millis((now.0 / step + 1) * step);
-        let reach = end.millis_since(first).min(hour);
-        let interval = reach.div_ceil(intervals as u64).next_multiple_of(step);
+        let span = end.millis_since(first).min(hour);
+        let interval = span.div_ceil(intervals as u64).next_multiple_of(step);
         Window { from_millis: end.0.saturating_sub(interval * intervals as u64), interval_millis: interval, intervals }
     }
 
@@ -274,8 +274,8 @@ impl History {
             known.duplicates = duplicates;
         }
         if self.queues.len() > queues.len() {
-            let is_there = |key: &QueueKey| queues.binary_search_by(|it| it.reading.key.cmp(key)).is_ok();
-            self.queues.retain(|key, _| is_there(key));
+            let exists = |key: &QueueKey| queues.binary_search_by(|it| it.reading.key.cmp(key)).is_ok();
+            self.queues.retain(|key, _| exists(key));
         }
         changed.sort_unstable_by_key(|point| point.number);
         debug_assert!(changed.is_sorted_by(|a, b| a.number < b.number), "no two queues share a number");
@@ -317,7 +317,7 @@ impl History {
 
     /// The number and the time of the last record.
     fn last(&self) -> Option<(u64, Millis)> {
-        self.steps.back().map(|it| (it.number, it.at)).or(self.cut)
+        self.steps.back().map(|it| (it.number, it.at)).or(self.last_dropped)
     }
 
     /// Merges the oldest two neighbouring steps of the same minute, leaving the latest [`UNMERGED_STEPS`] as they are.
@@ -339,7 +339,7 @@ impl History {
         };
         self.points -= step.changed.len();
         self.records -= step.records;
-        self.cut = Some((step.number, step.at));
+        self.last_dropped = Some((step.number, step.at));
         for point in step.changed {
             if point.holds == Holds::default() {
                 self.before.remove(&point.number);
@@ -391,8 +391,8 @@ impl History {
         let steps = self.steps.iter().rev().take(RATE_STEPS);
         let seconds = STEP.as_secs_f64() * f64::from(saturating_u32(steps.len().max(1) as u64));
         let points: Vec<&Point> = steps.filter_map(|step| step.point(known.number)).collect();
-        let rate = |of: fn(&Point) -> u32| {
-            let counts = points.iter().map(|point| f64::from(of(point)));
+        let rate = |field: fn(&Point) -> u32| {
+            let counts = points.iter().map(|point| f64::from(field(point)));
             counts.fold(0.0, |sum, count| sum + count) / seconds
         };
         Rates {

@@ -87,22 +87,22 @@ pub(crate) struct ReplicaPeriods {
 /// The period that begins at `start` in each run of a group's replicas, from its most complete copy. The key is `Ok` with
 /// the id of the run, or `Err` with the position in `replicas` for a run without an id.
 fn by_run(replicas: &[ReplicaPeriods], group: u32, start: u64) -> BTreeMap<Result<u64, usize>, &Period> {
-    let fullness =
+    let completeness =
         |it: &Period| (it.moved.sent + it.moved.received + it.moved.deleted, it.until, it.standing.last_term);
     let mut runs = BTreeMap::new();
     for (position, replica) in replicas.iter().enumerate().filter(|(_, it)| it.group == group) {
         let copies = replica.copies.iter().map(|(run, it)| (Ok(*run), it));
         for (run, periods) in copies.chain([(replica.run.ok_or(position), &replica.periods)]) {
             if let Some(period) = periods.get(&start) {
-                let fullest = runs.entry(run).or_insert(period);
-                *fullest = std::cmp::max_by_key(*fullest, period, |it| fullness(it));
+                let most_complete = runs.entry(run).or_insert(period);
+                *most_complete = std::cmp::max_by_key(*most_complete, period, |it| completeness(it));
             }
         }
     }
     runs
 }
 
-fn of_runs(replicas: &[ReplicaPeriods], group: u32, start: u64) -> Vec<&Period> {
+fn periods_of_runs(replicas: &[ReplicaPeriods], group: u32, start: u64) -> Vec<&Period> {
     by_run(replicas, group, start).into_values().collect()
 }
 
@@ -180,13 +180,13 @@ pub(crate) fn combine(
     let millis = (seconds * 1000).max(STEP_MILLIS);
     let due = now.0.saturating_sub(LATE_MILLIS) / STEP_MILLIS * STEP_MILLIS;
     let sample = |start: u64| {
-        let at_home = best(&of_runs(replicas, home, start))?;
+        let at_home = best(&periods_of_runs(replicas, home, start))?;
         let [visible, in_flight, delayed, _] = at_home.holds?;
-        let groups: Vec<_> = partitions.iter().map(|it| of_runs(replicas, *it, start)).collect();
+        let groups: Vec<_> = partitions.iter().map(|it| periods_of_runs(replicas, *it, start)).collect();
         // The depth comes from the home group, which keeps counting an unavailable partition as it has last seen it.
         let known: Vec<&Period> = groups.iter().filter_map(|it| best(it)).collect();
         let ages = known.iter().filter_map(|it| it.holds).map(|[.., age]| age);
-        let sum = |of: fn(&Period) -> u64| groups.iter().flatten().map(|it| of(it)).sum::<u64>();
+        let sum = |field: fn(&Period) -> u64| groups.iter().flatten().map(|it| field(it)).sum::<u64>();
         let is_counted = groups.iter().flatten().any(|it| !it.standing.led_terms.is_empty());
         Some(Sample {
             start,
@@ -203,7 +203,7 @@ pub(crate) fn combine(
                 deleted: sum(|it| it.moved.deleted),
                 duplicates: sum(|it| it.duplicates),
                 is_complete: partitions.iter().zip(&groups).all(|(group, periods)| {
-                    let before = of_runs(replicas, *group, start.wrapping_sub(millis / 1000));
+                    let before = periods_of_runs(replicas, *group, start.wrapping_sub(millis / 1000));
                     let after = following(replicas, *group, start, start + millis / 1000);
                     is_complete([&before, periods, &after], due.min(start * 1000 + millis))
                 }),

@@ -19,7 +19,7 @@ const MAX_CHARACTERS: usize = 300;
 pub(super) struct Reasons {
     known: BTreeSet<Arc<str>>,
     /// The current second, and the number of explanations made in it.
-    spent: (u64, usize),
+    current_second: (u64, usize),
 }
 
 impl Reasons {
@@ -30,14 +30,14 @@ impl Reasons {
     }
 
     fn admit(&mut self, now: Millis, reason: impl FnOnce() -> String) -> Option<Arc<str>> {
-        if self.spent.0 != now.as_seconds() {
-            self.spent = (now.as_seconds(), 0);
+        if self.current_second.0 != now.as_seconds() {
+            self.current_second = (now.as_seconds(), 0);
             self.known.retain(|it| Arc::strong_count(it) > 1);
         }
-        if self.spent.1 == MAX_PER_SECOND {
+        if self.current_second.1 == MAX_PER_SECOND {
             return None;
         }
-        self.spent.1 += 1;
+        self.current_second.1 += 1;
         let reason: String = reason().chars().take(MAX_CHARACTERS).collect();
         if self.known.len() < MAX_REASONS && !self.known.contains(&*reason) {
             self.known.insert(Arc::from(&*reason));

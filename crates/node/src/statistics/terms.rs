@@ -29,7 +29,7 @@ pub(crate) struct Terms(Mutex<Known>);
 #[derive(Debug, Default)]
 struct Known {
     latest: VecDeque<LedTerm>,
-    first_own: Option<Millis>,
+    first_led_at: Option<Millis>,
 }
 
 impl Terms {
@@ -41,7 +41,7 @@ impl Terms {
             return;
         };
         if leader == me {
-            known.first_own.get_or_insert(now);
+            known.first_led_at.get_or_insert(now);
         }
         if known.latest.len() == MAX_TERMS {
             known.latest.pop_front();
@@ -56,7 +56,7 @@ impl Terms {
 
     /// When this node first led the group. Its counts of messages begin then.
     pub(crate) fn first_led(&self) -> Option<Millis> {
-        self.0.lock().first_own
+        self.0.lock().first_led_at
     }
 }
 

@@ -115,27 +115,27 @@ impl SubscriptionTraffic {
 
 impl TopicTraffic {
     fn add(&mut self, id: SubscriptionId, result: &CopyResult, now: Millis) -> &mut SubscriptionTraffic {
-        let it = self.subscriptions.entry(id).or_default();
+        let subscription = self.subscriptions.entry(id).or_default();
         match result {
             CopyResult::Delivered => {
                 self.delivered.add_one(now);
-                it.counts.delivered += 1;
-                it.failure = None;
-                it.is_filtered_since_delivery = false;
+                subscription.counts.delivered += 1;
+                subscription.failure = None;
+                subscription.is_filtered_since_delivery = false;
             }
             CopyResult::Filtered(_) => {
-                it.counts.filtered += 1;
-                it.is_filtered_since_delivery = true;
+                subscription.counts.filtered += 1;
+                subscription.is_filtered_since_delivery = true;
             }
             CopyResult::Rejected(queue, why) => {
-                it.failure = Some(Failure::Queue(queue.clone(), *why));
-                it.is_filtered_since_delivery = false;
+                subscription.failure = Some(Failure::Queue(queue.clone(), *why));
+                subscription.is_filtered_since_delivery = false;
             }
-            CopyResult::Duplicate(_) => it.counts.duplicate += 1,
-            CopyResult::DeadLettered => it.counts.dead_lettered += 1,
-            CopyResult::Dropped => it.counts.dropped += 1,
+            CopyResult::Duplicate(_) => subscription.counts.duplicate += 1,
+            CopyResult::DeadLettered => subscription.counts.dead_lettered += 1,
+            CopyResult::Dropped => subscription.counts.dropped += 1,
         }
-        it
+        subscription
     }
 }
 
@@ -147,8 +147,8 @@ impl TopicCounts {
             let Event::FannedOut(report) = event else {
                 continue;
             };
-            let mut all = self.0.lock();
-            let traffic = all.entry(report.topic.clone()).or_default();
+            let mut topics = self.0.lock();
+            let traffic = topics.entry(report.topic.clone()).or_default();
             if report.published.is_some() {
                 traffic.published.add_one(now);
             }
@@ -156,11 +156,14 @@ impl TopicCounts {
                 let it = traffic.add(*id, result, now);
                 if let (CopyResult::Dropped, Some(Failure::Queue(queue, why))) = (result, &it.failure) {
                     mistakes.note(Mistake::Dropped(report.topic.clone(), queue.clone(), *why));
-                } else if let (CopyResult::Filtered(by), Some(publish)) = (result, &report.published)
+                } else if let (CopyResult::Filtered(filtering), Some(publish)) = (result, &report.published)
                     && let Some(why) = publish.omissions.get(id)
-                    && it.omission.as_ref().is_none_or(|(old, of)| old != why || !Arc::ptr_eq(of, by))
+                    && it
+                        .omission
+                        .as_ref()
+                        .is_none_or(|(old, old_subscription)| old != why || !Arc::ptr_eq(old_subscription, filtering))
                 {
-                    it.omission = Some((why.clone(), Arc::clone(by)));
+                    it.omission = Some((why.clone(), Arc::clone(filtering)));
                 }
             }
         }
@@ -179,8 +182,8 @@ impl TopicCounts {
 
     /// Notes why a call of an HTTP endpoint has failed.
     pub(crate) fn note_failed_call(&self, topic: &Arc<TopicKey>, id: SubscriptionId, why: String) {
-        let mut all = self.0.lock();
-        let subscriptions = &mut all.entry(topic.clone()).or_default().subscriptions;
+        let mut topics = self.0.lock();
+        let subscriptions = &mut topics.entry(topic.clone()).or_default().subscriptions;
         subscriptions.entry(id).or_default().failure = Some(Failure::Endpoint(why));
     }
 
@@ -190,8 +193,8 @@ impl TopicCounts {
 
     /// Why a subscription has not taken a message since its last delivery.
     pub(crate) fn failure_of(&self, topic: &TopicKey, id: SubscriptionId) -> Option<String> {
-        let all = self.0.lock();
-        let failure = all.get(topic)?.subscriptions.get(&id)?.failure.as_ref();
+        let topics = self.0.lock();
+        let failure = topics.get(topic)?.subscriptions.get(&id)?.failure.as_ref();
         failure.map(ToString::to_string)
     }
 
@@ -212,10 +215,10 @@ impl TopicCounts {
 
     /// Forgets deleted topics and subscriptions.
     pub(crate) fn retain(&self, existing: impl FnOnce() -> Topics) {
-        let mut all = self.0.lock();
+        let mut topics = self.0.lock();
         // Read the topics under the lock, so that they include every topic that has been counted.
         let existing = existing();
-        all.retain(|key, traffic| {
+        topics.retain(|key, traffic| {
             let ids: BTreeSet<_> = existing.subscriptions_to(key).map(|(id, _)| id).collect();
             traffic.subscriptions.retain(|id, _| ids.contains(id));
             existing.get(key).is_some()

@@ -10,7 +10,7 @@ use zonemq_admin::diagnosis::Diagnosis;
 
 /// Renewals go on for this long after a request, so that the next scrape or health check need not wait for a
 /// silent node.
-const WANTED_FOR: Duration = Duration::from_mins(1);
+const RENEWAL_PERIOD: Duration = Duration::from_mins(1);
 /// How long a diagnosis is valid: the pause between two renewals, plus the timeout for a silent node, with some margin.
 const MAX_AGE: Duration = Duration::from_millis(2_500);
 
@@ -31,7 +31,7 @@ impl LatestDiagnosis {
     }
 
     pub(crate) async fn until_wanted(&self) {
-        let is_wanted = |at: &Option<Instant>| at.is_some_and(|at| at.elapsed() < WANTED_FOR);
+        let is_wanted = |at: &Option<Instant>| at.is_some_and(|at| at.elapsed() < RENEWAL_PERIOD);
         // The wait cannot fail, because `self` owns the sender.
         let _ = self.requested.subscribe().wait_for(is_wanted).await;
     }

@@ -51,23 +51,26 @@ pub(crate) fn replicas(node: &StatusContext, names: QueueNames) -> Vec<Replica> 
     node.groups.all_routes().iter().filter_map(describe).collect()
 }
 
-/// The name of a queue, with its region and its account unless they are the node's defaults. Other queues may have that name.
+/// The name of a queue, followed by its region and its account unless they are the node's defaults. These tell apart
+/// queues of the same name.
 fn distinct_name(queue: &QueueKey, config: &NodeConfig) -> String {
     let parts = [(&queue.region, &config.region), (&queue.account, &config.account)];
-    let others: Vec<&str> = parts.iter().filter(|(own, usual)| own != usual).map(|(own, _)| own.as_str()).collect();
-    if others.is_empty() {
+    let non_default_parts: Vec<&str> =
+        parts.iter().filter(|(actual, default)| actual != default).map(|(actual, _)| actual.as_str()).collect();
+    if non_default_parts.is_empty() {
         return queue.name.clone();
     }
-    format!("{} ({})", queue.name, others.join(", "))
+    format!("{} ({})", queue.name, non_default_parts.join(", "))
 }
 
 fn contents(state: &State, config: &NodeConfig, names: QueueNames) -> Contents {
     let queues = || state.queue_keys().filter(|queue| !queue.is_outbox());
-    let whole = queues().filter(|queue| state.spread_of(queue).is_none());
+    let unspread = queues().filter(|queue| state.spread_of(queue).is_none());
     let partitions = || state.spread_queues().filter(|(queue, _)| state.visibility_timeout(queue).is_some());
-    let marked = |queue: &QueueKey| distinct_name(queue, config) + Contents::PARTITION_MARK;
+    let marked_name = |queue: &QueueKey| distinct_name(queue, config) + Contents::PARTITION_MARK;
     // Spread queues come last, since they are in every group, and must not push out the queues that are only in this one.
-    let all = whole.map(|queue| distinct_name(queue, config)).chain(partitions().map(|(queue, _)| marked(queue)));
+    let all =
+        unspread.map(|queue| distinct_name(queue, config)).chain(partitions().map(|(queue, _)| marked_name(queue)));
     Contents {
         messages: state.messages(),
         queues: queues().count() as u64,
@@ -127,7 +130,7 @@ fn running(config: &NodeConfig, service: &LeaderService, names: QueueNames) -> R
         _ => None,
     };
     let has_applied_its_log = service.has_applied_its_log();
-    let speaks_for_group = has_applied_its_log && leader.is_none_or(|leader| leader == me);
+    let reports_pending_changes = has_applied_its_log && leader.is_none_or(|leader| leader == me);
     Replica {
         group: group.id().0,
         copy: match status.copy {
@@ -151,7 +154,11 @@ fn running(config: &NodeConfig, service: &LeaderService, names: QueueNames) -> R
         waits_for_cluster: service.waits_for_cluster(),
         // Counting takes long with many queues, and matters only for a group that does not serve.
         contents: (leader.is_none() && has_applied_its_log).then(|| group.read(|state| contents(state, config, names))),
-        pending_changes: if speaks_for_group { pending_changes(service, names) } else { PendingChanges::default() },
+        pending_changes: if reports_pending_changes {
+            pending_changes(service, names)
+        } else {
+            PendingChanges::default()
+        },
     }
 }
 

@@ -28,12 +28,12 @@ const PAUSE: Duration = Duration::from_secs(1);
 /// cannot take part in anything, even if its API can be reached.
 pub(crate) async fn ask_all(node: &StatusContext) -> Vec<Status> {
     let peers = &node.dispatcher.peers;
-    let question = Bytes::from(serde_json::json!(Inspection::Status).to_string());
-    let asked = peers.nodes().into_iter().map(|id| {
-        let answer = timeout(RESPONSE_TIMEOUT, peers.inspect(id, GroupId::CLUSTER, question.clone()));
+    let query = Bytes::from(serde_json::json!(Inspection::Status).to_string());
+    let queries = peers.nodes().into_iter().map(|id| {
+        let answer = timeout(RESPONSE_TIMEOUT, peers.inspect(id, GroupId::CLUSTER, query.clone()));
         async move { serde_json::from_slice(&answer.await.ok()?.ok()?).ok() }
     });
-    let mut statuses: Vec<Status> = join_all(asked).await.into_iter().flatten().collect();
+    let mut statuses: Vec<Status> = join_all(queries).await.into_iter().flatten().collect();
     statuses.push(status_with_replicas(node, QueueNames::Shown));
     statuses
 }
@@ -54,7 +54,7 @@ pub(crate) async fn run(node: Arc<StatusContext>) {
 
 /// `GET /admin/statuses`: the status of every node that this one reaches, for a caller that cannot reach them itself.
 pub(crate) async fn statuses(State(node): State<Arc<StatusContext>>) -> Result<Json<Vec<Status>>, Refusal> {
-    let Ok(_turn) = node.surveys.try_acquire() else {
+    let Ok(_permit) = node.surveys.try_acquire() else {
         return Err(Refusal::unavailable("too many callers ask for this at once"));
     };
     let mut statuses = ask_all(&node).await;

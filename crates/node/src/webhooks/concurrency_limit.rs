@@ -14,7 +14,7 @@ const MAX_LIMIT: usize = 100;
 /// Only responses faster than this raise the limit. A slower one may mean that the server handles requests one by one.
 const FAST_RESPONSE: Duration = Duration::from_secs(5);
 
-/// What the outcome of a request says about the server's load.
+/// The server's load, as the outcome of a request indicates it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Load {
     /// The response came after this time.

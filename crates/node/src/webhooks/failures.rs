@@ -8,8 +8,8 @@ use zonemq_queue::time::Millis;
 
 /// How long an endpoint must fail to count as dead. SNS retries a message for an hour at most.
 const HOUR_MILLIS: u64 = 3_600_000;
-/// The most that the time between two failures counts for. A longer gap means that the endpoint was not called, because
-/// there were no messages or the cluster was down.
+/// The maximum time that counts for the gap between two failures. A longer gap means that the endpoint was not called,
+/// because there were no messages or the cluster was down.
 const LONGEST_GAP_MILLIS: u64 = HOUR_MILLIS / 6;
 
 /// A point in queue time (the replicated clock of the state machine), which is the sum of both fields.

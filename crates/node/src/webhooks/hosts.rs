@@ -30,7 +30,7 @@ const OPEN_FILES_DIVISOR: usize = 16;
 /// How long an idle connection is kept. Servers usually close theirs after 5 s or more.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long an idle connection is kept while other requests to the host are in progress. A server that handles one
-/// connection at a time would not serve those until this one is closed.
+/// connection at a time would not serve these requests until the idle connection is closed.
 const BUSY_IDLE_TIMEOUT: Duration = Duration::from_millis(100);
 /// Response bodies are read only so that the connection can be reused. After a longer or slower one, it is closed.
 const MAX_BODY_BYTES: usize = 64 << 10;
@@ -144,10 +144,10 @@ impl Host {
     fn free_permits(self: &Arc<Host>, wanted: usize) -> Vec<Permit> {
         let mut limit = self.limit.lock();
         let mut open = self.open.requests.lock();
-        let left = self.open.limit.saturating_sub(*open);
+        let available = self.open.limit.saturating_sub(*open);
         // An idle host gets one permit even if slow hosts have used up the common limit.
-        let left = left.max(usize::from(limit.is_idle()));
-        let count = wanted.min(limit.free()).min(left);
+        let available = available.max(usize::from(limit.is_idle()));
+        let count = wanted.min(limit.free()).min(available);
         debug_assert!(
             count > 0 || wanted == 0 || !limit.is_idle(),
             "an idle host gets a permit, or it would wait forever"
@@ -216,8 +216,8 @@ impl Host {
 
     fn close_unused(&self) {
         let is_idle = self.limit.lock().is_idle();
-        let longest = if is_idle { IDLE_TIMEOUT } else { BUSY_IDLE_TIMEOUT };
-        self.idle.lock().retain(|it| it.since.elapsed() < longest);
+        let idle_timeout = if is_idle { IDLE_TIMEOUT } else { BUSY_IDLE_TIMEOUT };
+        self.idle.lock().retain(|it| it.since.elapsed() < idle_timeout);
     }
 }
 

@@ -76,9 +76,9 @@ impl Server {
         };
         let members = node.member_list.current();
         let mut members = members.iter();
-        let is_port_of_ours = members.any(|it| [it.api.port, it.peer.port].contains(&address.port()))
+        let is_cluster_port = members.any(|it| [it.api.port, it.peer.port].contains(&address.port()))
             || [config.api.port(), config.peers.port()].contains(&address.port());
-        if is_port_of_ours && address.ip().to_canonical().is_loopback() {
+        if is_cluster_port && address.ip().to_canonical().is_loopback() {
             return Err(AddressError::OwnNode { host });
         }
         let tls_name = match scheme {
@@ -108,13 +108,14 @@ impl Server {
         let (Host::Ip(ip), listens_at) = (&self.address.host, node.config.api) else {
             return None;
         };
-        let own = node.world.network().source_address(SocketAddr::new(*ip, self.address.port))?;
-        let is_served =
-            listens_at.ip() == own || (listens_at.ip().is_unspecified() && (own.is_ipv4() || listens_at.is_ipv6()));
+        let node_ip = node.world.network().source_address(SocketAddr::new(*ip, self.address.port))?;
+        let is_served = listens_at.ip() == node_ip
+            || (listens_at.ip().is_unspecified() && (node_ip.is_ipv4() || listens_at.is_ipv6()));
         // The usual addresses of a container's host: the gateway of a bridge, and those of Docker Desktop and slirp4netns.
         let is_host =
             matches!(ip, IpAddr::V4(ip) if matches!(ip.octets(), [.., 1] | [192, 168, 65, _] | [10, 0, 2, 2]));
-        (is_served && !is_host && own != *ip && !own.is_loopback()).then(|| SocketAddr::new(own, listens_at.port()))
+        (is_served && !is_host && node_ip != *ip && !node_ip.is_loopback())
+            .then(|| SocketAddr::new(node_ip, listens_at.port()))
     }
 
     /// Whether a connection to the other server can be reused for this one.

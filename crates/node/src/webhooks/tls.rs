@@ -43,7 +43,7 @@ fn builder(
     world: &AnyWorld,
     trusted: RootCertStore,
 ) -> Result<ConfigBuilder<ClientConfig, WantsClientCert>, rustls::Error> {
-    let time = Arc::new(TimeOf(world.clock().clone()));
+    let time = Arc::new(ClockTimeProvider(world.clock().clone()));
     let builder = ClientConfig::builder_with_details(cryptography().into(), time);
     let builder = builder.with_safe_default_protocol_versions()?;
     Ok(builder.with_root_certificates(trusted))
@@ -51,9 +51,9 @@ fn builder(
 
 /// The node's clock, for checking the validity of certificates.
 #[derive(Debug)]
-struct TimeOf(AnyClock);
+struct ClockTimeProvider(AnyClock);
 
-impl TimeProvider for TimeOf {
+impl TimeProvider for ClockTimeProvider {
     fn current_time(&self) -> Option<UnixTime> {
         let now = Duration::from_millis(self.0.now_millis());
         Some(UnixTime::since_unix_epoch(now))

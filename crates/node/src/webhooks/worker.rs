@@ -43,11 +43,11 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(15);
 /// The visibility timeout of a message that is being delivered. It is longer than [`RESPONSE_TIMEOUT`], so that the message
 /// is not delivered a second time meanwhile, even by another leader.
 const DELIVERY_VISIBILITY: Seconds = Seconds(60);
-const MAX_WAIT: Seconds = Seconds(20);
+const LONG_POLL_WAIT: Seconds = Seconds(20);
 /// The maximum number of messages that one receive takes from the subscription's queue.
 const MAX_MESSAGES: usize = 10;
 /// The pause before the worker tries again after one of its commands has failed.
-const PAUSE: Duration = Duration::from_secs(1);
+const RETRY_PAUSE: Duration = Duration::from_secs(1);
 
 pub(super) struct Worker {
     node: Arc<WebhookContext>,
@@ -102,8 +102,8 @@ impl Worker {
         if server.is_function() {
             return DeliveryPolicy::of_function();
         }
-        let of_topic = state.topics().get(&self.topic).and_then(|it| it.delivery_policy());
-        DeliveryPolicy::of(of_topic, server.delivery_policy.as_deref())
+        let topic_policy = state.topics().get(&self.topic).and_then(|it| it.delivery_policy());
+        DeliveryPolicy::of(topic_policy, server.delivery_policy.as_deref())
     }
 
     /// Delivers messages until the subscription is deleted or the node stops. For an unconfirmed subscription, only asks
@@ -112,7 +112,7 @@ impl Worker {
         let worker = Arc::new(self);
         // The deliveries are aborted when the worker is dropped.
         let mut deliveries = JoinSet::new();
-        let mut next = Instant::now();
+        let mut next_receive_at = Instant::now();
         while !*worker.node.dispatcher.stopping.borrow() {
             let Some(settings) = worker.settings() else {
                 return;
@@ -121,11 +121,11 @@ impl Worker {
                 return worker.ask_to_confirm(&settings).await;
             }
             worker.give_up_overdue().await;
-            let Ok(received) = worker.next_messages(&settings, next).await else {
-                sleep(PAUSE).await;
+            let Ok(received) = worker.next_messages(&settings, next_receive_at).await else {
+                sleep(RETRY_PAUSE).await;
                 continue;
             };
-            next = Instant::now() + settings.policy.pause_after(received.len());
+            next_receive_at = Instant::now() + settings.policy.pause_after(received.len());
             // Read the settings again, so that changes which preceded these messages apply to them.
             let Some(settings) = worker.settings().map(Arc::new) else {
                 return;
@@ -158,8 +158,8 @@ impl Worker {
         let topic = &self.topic;
         let token = settings.server.token;
         let confirmation = |links: &Links| Confirmation::of_subscription(topic, token, id, now, links);
-        let what = "was not asked to confirm its subscription";
-        self.notify(&settings.server, &settings.policy, confirmation, what).await;
+        let failure = "was not asked to confirm its subscription";
+        self.notify(&settings.server, &settings.policy, confirmation, failure).await;
     }
 
     /// Sends the endpoint an `UnsubscribeConfirmation`, which says that its subscription has ended.
@@ -170,8 +170,8 @@ impl Worker {
         let (id, now) = self.new_id_and_time();
         let confirmation = |links: &Links| Confirmation::of_end(&ended, server.token, id, now, links);
         let policy = self.service.group.read(|state| self.policy(state, server));
-        let what = "was not told that its subscription has ended";
-        self.notify(server, &policy, confirmation, what).await;
+        let failure = "was not told that its subscription has ended";
+        self.notify(server, &policy, confirmation, failure).await;
     }
 
     /// Creates the id and the timestamp of a confirmation message, which is not stored in the log.
@@ -181,24 +181,25 @@ impl Worker {
         (id, Millis(world.clock().now_millis()))
     }
 
-    /// Posts a confirmation message, and retries as the delivery policy says. `what` describes a failure for the log.
+    /// Posts a confirmation message, and retries as the delivery policy says. `failure` describes a failure for the
+    /// log.
     async fn notify(
         &self,
         server: &HttpEndpoint,
         policy: &DeliveryPolicy,
         confirmation: impl Fn(&Links) -> Confirmation,
-        what: &str,
+        failure: &str,
     ) {
-        for tries in 1.. {
+        for attempts in 1.. {
             let request = self.signed(&confirmation(self.links(server).await)).await;
             let Err(why) = self.post(server, request).await.map_err(|it| it.why) else {
                 return;
             };
-            self.log_failure(server, what, &why);
-            let delay = policy.delay_after(tries);
+            self.log_failure(server, failure, &why);
+            let delay = policy.delay_after(attempts);
             let url = without_credentials(&server.url);
-            let next = delay.map_or("That was the last try", |_| "It is tried again");
-            let hint = format!("{url} {what}: {why}. {next}");
+            let next_step = delay.map_or("That was the last try", |_| "It is tried again");
+            let hint = format!("{url} {failure}: {why}. {next_step}");
             self.service.mistakes.note(Mistake::NotNotified(self.topic.clone(), hint));
             match delay {
                 Some(delay) => sleep(delay).await,
@@ -253,7 +254,7 @@ impl Worker {
             Some(_) => Ok(Vec::new()),
             // The receive was rejected, for example because the queue was deleted with its subscription.
             None => {
-                sleep(PAUSE).await;
+                sleep(RETRY_PAUSE).await;
                 Ok(Vec::new())
             }
         }
@@ -262,13 +263,13 @@ impl Worker {
     /// Waits until the queue may have a visible message. This writes no log entry, and holds no permit.
     async fn wait_for_messages(&self, queue: &QueueKey) {
         loop {
-            let receiver = WaitingReceiver { queue: queue.clone(), wait_time: Some(MAX_WAIT), waited_millis: 0 };
+            let receiver = WaitingReceiver { queue: queue.clone(), wait_time: Some(LONG_POLL_WAIT), waited_millis: 0 };
             let wait = LeaderRequest::Wait(Box::new(receiver));
             match self.service.serve(wait).await {
                 Ok(LeaderReply::Ready) => return,
                 Ok(_) => {}
                 // This node no longer serves as the leader, so the worker will be stopped soon.
-                Err(_) => sleep(PAUSE).await,
+                Err(_) => sleep(RETRY_PAUSE).await,
             }
         }
     }
@@ -314,10 +315,10 @@ impl Worker {
         }
     }
 
-    fn log_failure(&self, server: &HttpEndpoint, what: &str, why: &str) {
+    fn log_failure(&self, server: &HttpEndpoint, failure: &str, why: &str) {
         let url = without_credentials(server.address());
         let topic = &self.topic.name;
-        let sentence = format!("{url}, subscribed to {topic}, {what}: {why}");
+        let sentence = format!("{url}, subscribed to {topic}, {failure}: {why}");
         if self.node.dispatcher.failures.admits(&sentence) {
             tracing::warn!("{sentence}");
         }

@@ -20,7 +20,7 @@ use super::worker::Worker;
 use crate::leader::service::LeaderService;
 
 /// Pause between checks for new subscriptions.
-const PAUSE: Duration = Duration::from_millis(250);
+const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
 /// The running worker of each subscription, with the confirmation state for which it was started. When that state changes,
 /// the worker is replaced.
@@ -29,7 +29,7 @@ type Workers = BTreeMap<(TopicKey, SubscriptionId), (Confirmation, AbortHandle)>
 /// Starts and stops workers while this node leads any group. Runs until the cluster's own Raft group has stopped.
 pub(crate) async fn run(node: Arc<WebhookContext>) {
     let mut leadership = node.groups.cluster().leadership();
-    let mut news = node.groups.news.subscribe();
+    let mut group_changes = node.groups.news.subscribe();
     let tls = Arc::new(Tls::default());
     loop {
         let hosts = Hosts::new(node.config.open_files, node.config.memory_budget, tls.clone());
@@ -39,15 +39,15 @@ pub(crate) async fn run(node: Arc<WebhookContext>) {
         while led_groups(&node).next().is_some() {
             update_workers(&node, &hosts, &mut workers, &mut tasks);
             hosts.clean_up();
-            let next = node.dispatcher.peers.ticks().next(PAUSE);
-            if let Ok(false) = timeout_at(next, any_change(&mut leadership, &mut news)).await {
+            let next = node.dispatcher.peers.ticks().next(CHECK_INTERVAL);
+            if let Ok(false) = timeout_at(next, any_change(&mut leadership, &mut group_changes)).await {
                 return;
             }
             // Remove the workers that have finished.
             while tasks.try_join_next().is_some() {}
         }
         drop((tasks, hosts));
-        if !any_change(&mut leadership, &mut news).await {
+        if !any_change(&mut leadership, &mut group_changes).await {
             return;
         }
     }
@@ -60,11 +60,11 @@ fn led_groups(node: &WebhookContext) -> impl Iterator<Item = Arc<LeaderService>>
 }
 
 /// Waits for a change of any leader. Returns `false` if the cluster's own group has ended.
-async fn any_change(leadership: &mut watch::Receiver<Leadership>, news: &mut watch::Receiver<()>) -> bool {
+async fn any_change(leadership: &mut watch::Receiver<Leadership>, group_changes: &mut watch::Receiver<()>) -> bool {
     tokio::select! {
         biased;
         changed = leadership.changed() => changed.is_ok(),
-        changed = news.changed() => changed.is_ok(),
+        changed = group_changes.changed() => changed.is_ok(),
     }
 }
 
@@ -77,7 +77,7 @@ fn is_paused(node: &WebhookContext, url: &str) -> bool {
 
 /// Whether this subscription comes from the queue file, which also confirms it. Unlike the subscription of a client, it
 /// has no record of an address at which the service was called.
-fn is_of_queue_file(node: &WebhookContext, service: &LeaderService, subscriber: &Subscriber, url: &str) -> bool {
+fn is_from_queue_file(node: &WebhookContext, service: &LeaderService, subscriber: &Subscriber, url: &str) -> bool {
     let file = node.config.setup.file.as_ref();
     let topic = &subscriber.topic;
     let definition = file.and_then(|it| it.topics.get(&topic.name));
@@ -91,21 +91,21 @@ fn update_workers(node: &Arc<WebhookContext>, hosts: &Hosts, workers: &mut Worke
     // A new leader may not have applied a confirmation yet, and would ask for it again.
     let is_current = |it: &Arc<LeaderService>| it.group.status().applied_term == it.group.term();
     for service in led_groups(node).filter(is_current) {
-        let of_group = |it| (service.clone(), it);
-        service.group.read(|state| subscribers.extend(state.topics().webhooks().map(of_group)));
+        let with_service = |it| (service.clone(), it);
+        service.group.read(|state| subscribers.extend(state.topics().webhooks().map(with_service)));
     }
-    let mut before = std::mem::take(workers);
+    let mut previous_workers = std::mem::take(workers);
     for (service, subscriber) in subscribers {
         let Some(server) = &subscriber.http_endpoint else {
             continue;
         };
         if is_paused(node, &server.url)
-            || !subscriber.is_confirmed() && is_of_queue_file(node, &service, &subscriber, &server.url)
+            || !subscriber.is_confirmed() && is_from_queue_file(node, &service, &subscriber, &server.url)
         {
             continue;
         }
         let key = (subscriber.topic.clone(), subscriber.id);
-        match before.remove(&key) {
+        match previous_workers.remove(&key) {
             Some(known) if known.0 == server.confirmation => {
                 workers.insert(key, known);
             }
@@ -119,7 +119,7 @@ fn update_workers(node: &Arc<WebhookContext>, hosts: &Hosts, workers: &mut Worke
             }
         }
     }
-    for ((topic, id), (_, task)) in before {
+    for ((topic, id), (_, task)) in previous_workers {
         task.abort();
         let ended = |state: &State| state.topics().ended(&topic, id);
         let ended = led_groups(node).find_map(|service| Some((service.group.read(ended)?, service)));

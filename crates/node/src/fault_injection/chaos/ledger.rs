@@ -1,8 +1,9 @@
-//! The ledger of chaos: what it has done to each queue and message, and how the clients have reacted.
+//! The ledger of chaos. Chaos makes the rare but legal behaviours of SQS and SNS happen on purpose. The ledger records
+//! what chaos has done to each queue and message, and how the clients have reacted.
 //!
 //! Every decision depends only on this record, never on time or random numbers, so a test meets the same faults in each
-//! run. Failures are rationed, so that a correct client always gets through. A failure that the client never repeats
-//! becomes a [`Finding`] in the report.
+//! run. The number of failures is limited, so that a correct client always succeeds in the end. A failed request or
+//! entry that the client never retries becomes a [`Finding`] in the report.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -12,7 +13,8 @@ use zonemq_queue::ids::{MessageId, MessageKey, QueueId};
 use zonemq_queue::message::ReceivedMessage;
 use zonemq_queue::messages::receipt_handle::ReceiptHandle;
 
-/// The maximum number of queues and topics in the ledger. No requests or entries of further ones are failed.
+/// The maximum number of queues and topics in the ledger. Chaos fails no requests or entries of further queues and
+/// topics.
 const MAX_TARGETS: usize = 10_000;
 /// No further batch entry of a queue or topic is failed while this many have not been sent again.
 const MAX_FAILED_ENTRIES: usize = 1_000;
@@ -76,7 +78,7 @@ struct FailedRequest {
     is_repeated: bool,
 }
 
-/// What chaos has done to a queue or topic.
+/// The failures that chaos has caused at one queue or topic.
 #[derive(Debug, Default)]
 struct Traffic {
     failed_requests: BTreeMap<&'static str, FailedRequest>,
@@ -157,11 +159,11 @@ impl Ledger {
         let Some(traffic) = self.targets.get_mut(&request.target) else {
             return false;
         };
-        let mut entries = 0;
+        let mut repeated_count = 0;
         let mut has_failed = false;
         for body in &request.bodies {
             if traffic.failed_entries.remove(body) {
-                entries += 1;
+                repeated_count += 1;
                 if traffic.repeated_entries.len() == MAX_FAILED_ENTRIES {
                     traffic.repeated_entries.pop_first();
                 }
@@ -175,8 +177,8 @@ impl Ledger {
             failed.is_repeated = is_repeat;
         }
         self.counts(Behaviour::ServerError).repeated += u64::from(is_repeat);
-        if entries > 0 {
-            self.counts(request.failing_entries()).repeated += entries;
+        if repeated_count > 0 {
+            self.counts(request.failing_entries()).repeated += repeated_count;
         }
         has_failed
     }
@@ -201,12 +203,12 @@ impl Ledger {
         let Some((traffic, last)) = self.traffic(&request.target).zip(request.bodies.last()) else {
             return false;
         };
-        let waiting = traffic.failed_entries.len();
-        if (waiting > 0 && traffic.spared_batches > 0) || waiting >= MAX_FAILED_ENTRIES {
+        let unrepeated = traffic.failed_entries.len();
+        if (unrepeated > 0 && traffic.spared_batches > 0) || unrepeated >= MAX_FAILED_ENTRIES {
             traffic.spared_batches = traffic.spared_batches.saturating_sub(1);
             return false;
         }
-        traffic.spared_batches = match waiting {
+        traffic.spared_batches = match unrepeated {
             0 => SPARED_BATCHES,
             _ => MORE_SPARED_BATCHES,
         };
@@ -215,10 +217,10 @@ impl Ledger {
         true
     }
 
-    /// Records whether the client was told of the entry that [`Self::fail_last_entry`] chose. It was not if the whole batch
-    /// failed.
-    pub(crate) fn settle_failed_entry(&mut self, request: &Request, was_told: bool) {
-        if was_told {
+    /// Records whether the client saw the failure of the entry that [`Self::fail_last_entry`] chose. The client does
+    /// not see that failure if the whole batch fails.
+    pub(crate) fn settle_failed_entry(&mut self, request: &Request, was_reported: bool) {
+        if was_reported {
             self.acted(request.failing_entries(), request.example(None));
         } else if let Some((traffic, last)) = self.traffic(&request.target).zip(request.bodies.last()) {
             traffic.failed_entries.remove(last);
@@ -276,12 +278,12 @@ impl Ledger {
     }
 
     /// Decides about a client's delete. Returns the message's id if it is to be redelivered instead, which happens at most
-    /// once for each message, and only if `may_return` is set.
-    pub(crate) fn deleted(&mut self, handle: &ReceiptHandle, may_return: bool) -> Option<MessageId> {
+    /// once for each message, and only if `may_redeliver` is set.
+    pub(crate) fn deleted(&mut self, handle: &ReceiptHandle, may_redeliver: bool) -> Option<MessageId> {
         let key = (handle.queue, handle.message);
         let first = self.deliveries.remove(&key).filter(|first| !first.was_returned)?;
         self.counts(Behaviour::Redelivery).chances += 1;
-        may_return.then(|| {
+        may_redeliver.then(|| {
             self.deliveries.insert(key, Delivery { was_returned: true, ..first });
             first.id
         })

@@ -37,7 +37,9 @@ pub(crate) struct State {
 impl State {
     pub(crate) fn behaviour_of(&self, name: &str) -> Option<Behaviour> {
         let mut active = self.active.iter();
-        active.find(|(_, only)| only.as_ref().is_none_or(|only| only == name)).map(|(behaviour, _)| *behaviour)
+        active
+            .find(|(_, affected)| affected.as_ref().is_none_or(|affected| affected == name))
+            .map(|(behaviour, _)| *behaviour)
     }
 }
 

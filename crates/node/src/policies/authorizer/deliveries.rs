@@ -33,8 +33,8 @@ impl Delivery<'_> {
         })
     }
 
-    /// Calls `ask` with a send of the topic's account to the queue.
-    fn as_send_of_account<T>(&self, ask: impl FnOnce(&Request<'_>) -> T) -> T {
+    /// Calls `evaluate` with a send of the topic's account to the queue.
+    fn as_send_of_account<T>(&self, evaluate: impl FnOnce(&Request<'_>) -> T) -> T {
         let requested = RequestedAction::to_deliver(self.state, self.topic, self.queue);
         let account = &self.topic.account;
         let context = RequestContext {
@@ -44,7 +44,7 @@ impl Delivery<'_> {
             command: None,
             now: self.now,
         };
-        ask(&Request {
+        evaluate(&Request {
             caller: Caller::Root { account },
             action: &requested.action,
             resource: &requested.resource,

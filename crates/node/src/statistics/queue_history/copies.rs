@@ -1,8 +1,12 @@
-//! Copies of what other replicas have recorded while they led, so that the history of queues outlasts any one of them.
+//! Replicates the history of queues (their statistics over time), so that it survives the loss of any one replica.
 //!
-//! This is anti-entropy with a version vector. A run is one replica's time from its start to its stop. Its records are
-//! numbered, and only that run writes them, so any replica can pass on what it has, and the receiver only appends. An
-//! [`Offer`] names the last record that its sender has of each run, and carries some records that the receiver lacks.
+//! A replica takes a numbered *record* of its queues at regular intervals. A [`Step`] stores one record, or several
+//! that were merged, as one [`Point`] for each queue that has changed. A *run* is the time from a replica's start to
+//! its stop. Each replica keeps the history of its own run, and copies of the steps that other runs recorded as leader.
+//!
+//! Replicas exchange these copies by anti-entropy with a version vector. Only one run writes each sequence of records,
+//! so any replica can pass on its copies, and the receiver only appends. An [`Offer`] names the sender's last record of
+//! each run, and carries some records that the receiver lacks.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,19 +18,20 @@ use super::step::{Holds, Point, Step};
 use super::{Copies, History, KnownQueue, MAX_POINTS, MAX_RECORDS, QueueHistory, STEP_MILLIS};
 
 /// No further step is added to an offer once it has this many points.
-const OFFER_POINTS: usize = 5_000;
+const MAX_OFFER_POINTS: usize = 5_000;
 /// A history with more queues is not offered, because a single step could hold up the heartbeats on its link.
 const MAX_QUEUES: usize = 20_000;
 /// The maximum number of runs that are kept. Each start of a replica begins one.
 const MAX_RUNS: usize = 256;
-/// From this many points on, copies are merged into minutes, so that they rarely add much to the memory of the history.
-const UNMERGED_POINTS: usize = MAX_POINTS / 8;
+/// Above this many points, the steps of copies are merged into one per minute, so that copies rarely use much memory.
+const MAX_UNMERGED_POINTS: usize = MAX_POINTS / 8;
 
 /// One message of the exchange: which records the sender has, and some that the receiver lacks.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Offer {
     /// The number of the sender's last record of each run, by the run's id. It is `u64::MAX` for the sender's own run.
-    has: BTreeMap<u64, u64>,
+    #[serde(rename = "has")]
+    last_records: BTreeMap<u64, u64>,
     part: Option<Part>,
 }
 
@@ -42,9 +47,10 @@ struct Part {
     run: u64,
     /// The number of the last record that the receiver has of this run; 0 if none.
     after: u64,
-    /// The number and time of the last dropped record, if that is later than `after`. The part then replaces the receiver's
-    /// copy.
-    cut: Option<(u64, Millis)>,
+    /// The number and time of the last record that the sender has dropped, if that record is later than `after`. The
+    /// part then replaces the receiver's copy.
+    #[serde(rename = "cut")]
+    last_dropped: Option<(u64, Millis)>,
     queues: Vec<(u32, QueueKey)>,
     steps: Vec<Step>,
 }
@@ -52,17 +58,17 @@ struct Part {
 impl QueueHistory {
     /// Stores the records in another replica's offer if they continue this replica's copy of their run, and returns the
     /// next offer for it. Pass `None` to begin an exchange.
-    pub(crate) fn exchange(&self, theirs: Option<Offer>) -> Offer {
-        let all = &mut *self.0.lock();
-        let part = theirs.and_then(|Offer { has, part }| {
-            if let Some(part) = part.filter(|it| it.run != all.run) {
-                all.copies.append(part);
+    pub(crate) fn exchange(&self, peer_offer: Option<Offer>) -> Offer {
+        let histories = &mut *self.0.lock();
+        let part = peer_offer.and_then(|Offer { last_records, part }| {
+            if let Some(part) = part.filter(|it| it.run != histories.run) {
+                histories.copies.append(part);
             }
-            let mut runs = std::iter::once((all.run, &all.own)).chain(all.copies.iter());
-            runs.find_map(|(run, it)| it.part(run, has.get(&run).copied().unwrap_or(0)))
+            let mut runs = std::iter::once((histories.run, &histories.own)).chain(histories.copies.iter());
+            runs.find_map(|(run, it)| it.part(run, last_records.get(&run).copied().unwrap_or(0)))
         });
-        let copied = all.copies.iter().filter_map(|(run, it)| Some((run, it.last()?.0)));
-        Offer { has: copied.chain([(all.run, u64::MAX)]).collect(), part }
+        let copied = histories.copies.iter().filter_map(|(run, it)| Some((run, it.last()?.0)));
+        Offer { last_records: copied.chain([(histories.run, u64::MAX)]).collect(), part }
     }
 }
 
@@ -72,34 +78,35 @@ impl History {
         if self.queues.len() > MAX_QUEUES || !self.steps.iter().any(is_offered) {
             return None;
         }
-        let cut = self.cut.filter(|(number, _)| *number > after);
-        let unmoved = |number, holds: Holds| (number, Point { number, holds, ..Point::default() });
+        let last_dropped = self.last_dropped.filter(|(number, _)| *number > after);
+        let point_without_traffic = |number, holds: Holds| (number, Point { number, holds, ..Point::default() });
         // A step lists only changed queues, so the changes of skipped steps are merged into the next one.
-        let before = cut.iter().flat_map(|_| &self.before);
-        let mut changed: BTreeMap<u32, Point> = before.map(|(number, it)| unmoved(*number, *it)).collect();
+        let initial_values = last_dropped.iter().flat_map(|_| &self.before);
+        let mut changed: BTreeMap<u32, Point> =
+            initial_values.map(|(number, it)| point_without_traffic(*number, *it)).collect();
         let mut steps = Vec::new();
         let mut points = 0;
-        let mut numbers = BTreeSet::new();
+        let mut queue_numbers = BTreeSet::new();
         for step in self.steps.iter().filter(|it| it.number > after) {
             if !is_offered(step) {
-                changed.extend(step.changed.iter().map(|it| unmoved(it.number, it.holds)));
+                changed.extend(step.changed.iter().map(|it| point_without_traffic(it.number, it.holds)));
                 continue;
             }
             changed.extend(step.changed.iter().map(|it| (it.number, *it)));
-            numbers.extend(changed.keys().copied());
+            queue_numbers.extend(changed.keys().copied());
             points += changed.len();
             steps.push(Step {
                 changed: std::mem::take(&mut changed).into_values().collect(),
                 standing: step.standing.clone(),
                 ..*step
             });
-            if points >= OFFER_POINTS {
+            if points >= MAX_OFFER_POINTS {
                 break;
             }
         }
-        let named = self.queues.iter().filter(|(_, it)| numbers.contains(&it.number));
-        let queues = named.map(|(key, it)| (it.number, key.clone())).collect();
-        Some(Part { run, after, cut, queues, steps })
+        let included = self.queues.iter().filter(|(_, it)| queue_numbers.contains(&it.number));
+        let queues = included.map(|(key, it)| (it.number, key.clone())).collect();
+        Some(Part { run, after, last_dropped, queues, steps })
     }
 }
 
@@ -114,8 +121,8 @@ impl Copies {
         if copy.last().map_or(0, |(number, _)| number) != part.after {
             return;
         }
-        if part.cut.is_some() {
-            *copy = History { cut: part.cut, ..History::default() };
+        if part.last_dropped.is_some() {
+            *copy = History { last_dropped: part.last_dropped, ..History::default() };
         }
         for (number, key) in part.queues {
             copy.queues.insert(key, KnownQueue { number, ..KnownQueue::default() });
@@ -123,7 +130,7 @@ impl Copies {
         for step in part.steps {
             copy.push(step);
         }
-        while self.points() > UNMERGED_POINTS && self.0.values_mut().find_map(History::merge_oldest).is_some() {}
+        while self.points() > MAX_UNMERGED_POINTS && self.0.values_mut().find_map(History::merge_oldest).is_some() {}
         while self.points() > MAX_POINTS
             && let Some(oldest) = self.0.values_mut().min_by_key(|it| it.steps.front().map_or(u64::MAX, |it| it.at.0))
         {
@@ -135,11 +142,11 @@ impl Copies {
         self.0.values().map(|it| it.points).sum()
     }
 
-    /// Drops the records that are an hour older than this replica's last one, the queues that were deleted by then, and
-    /// the oldest runs beyond [`MAX_RUNS`].
+    /// Drops the records that are an hour older than this replica's latest record, the queues that were deleted by the
+    /// time of that record, and the oldest runs beyond [`MAX_RUNS`].
     pub(super) fn expire(&mut self, own: &History) {
-        let Some(now) = own.steps.back() else { return };
-        let is_old = |at: Millis| now.at.millis_since(at) >= STEP_MILLIS * u64::from(MAX_RECORDS);
+        let Some(latest_step) = own.steps.back() else { return };
+        let is_old = |at: Millis| latest_step.at.millis_since(at) >= STEP_MILLIS * u64::from(MAX_RECORDS);
         self.0.retain(|_, copy| copy.last().is_some_and(|(_, at)| !is_old(at)));
         while self.0.len() > MAX_RUNS
             && let Some((oldest, _)) = self.iter().min_by_key(|(_, it)| it.last().map(|(_, at)| at))
@@ -151,7 +158,7 @@ impl Copies {
                 copy.drop_first();
             }
             match copy.steps.back() {
-                Some(last) if last.standing.applied > now.standing.applied => {}
+                Some(last) if last.standing.applied > latest_step.standing.applied => {}
                 _ => copy.queues.retain(|key, _| own.queues.contains_key(key)),
             }
         }

@@ -20,16 +20,16 @@ impl QueueHistory {
         created_at: Option<Millis>,
         seconds: u64,
     ) -> ReplicaPeriods {
-        let all = self.0.lock();
+        let histories = self.0.lock();
         let seconds = seconds.max(STEP.as_secs());
         let is_created = |step: &Step| created_at.is_some_and(|at| at <= step.queue_time);
-        let copies = all.copies.iter().map(|(run, it)| (run, it.periods(queue, seconds, is_created)));
-        let since = all.own.queues.get(queue).map(|it| it.since);
+        let copies = histories.copies.iter().map(|(run, it)| (run, it.periods(queue, seconds, is_created)));
+        let since = histories.own.queues.get(queue).map(|it| it.since);
         let is_read = |step: &Step| is_created(step) && since.is_some_and(|at| at <= step.at);
         ReplicaPeriods {
             group,
-            periods: all.own.periods(queue, seconds, is_read),
-            run: Some(all.run),
+            periods: histories.own.periods(queue, seconds, is_read),
+            run: Some(histories.run),
             created_at,
             copies: copies.collect(),
         }
@@ -75,7 +75,7 @@ impl History {
                 period.holds = exists(step).then_some(values);
             }
         }
-        if let Some((_, at)) = self.cut {
+        if let Some((_, at)) = self.last_dropped {
             periods.remove(&period_of(Millis(at.0 + STEP_MILLIS), seconds));
         }
         for step in &self.steps {

@@ -1,5 +1,6 @@
-//! The unit of the history of queues: one record of all queues that have changed, or several records of the same minute
-//! that were merged to save memory.
+//! A *step* of the history of queues. A replica takes a *record* of its queues every five seconds. A step stores one
+//! record, or several records of the same minute that were merged to save memory, as one [`Point`] for each queue that
+//! has changed.
 
 use serde::{Deserialize, Serialize};
 use zonemq_queue::time::Millis;
@@ -81,9 +82,9 @@ impl Step {
     /// the messages, so that curves have no gaps or spikes.
     pub(super) fn records_of(&self, number: u32, step_millis: u64) -> impl Iterator<Item = (Millis, Option<Point>)> {
         let point = self.point(number);
-        (0..self.records).rev().map(move |back| {
-            let share = |all: u32| all / self.records + u32::from(back < all % self.records);
-            let at = self.at.0.saturating_sub(u64::from(back) * step_millis);
+        (0..self.records).rev().map(move |records_before_end| {
+            let share = |total: u32| total / self.records + u32::from(records_before_end < total % self.records);
+            let at = self.at.0.saturating_sub(u64::from(records_before_end) * step_millis);
             let point = point.map(|it| Point {
                 sent: share(it.sent),
                 received: share(it.received),

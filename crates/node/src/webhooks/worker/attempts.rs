@@ -70,13 +70,13 @@ impl Worker {
             let sent_at = received.message.sent_at;
             let id = received.message.id;
             let given_up = self.given_up.lock().cause(sent_at, id);
-            let next = if let Some(cause) = given_up {
+            let outcome = if let Some(cause) = given_up {
                 drop(permit);
                 Err(cause)
             } else {
                 self.attempt(&received, request, settings, permit).await
             };
-            match next {
+            match outcome {
                 Ok(None) => {}
                 Ok(Some(retry)) => {
                     let changes = vec![(handle, retry)];
@@ -113,11 +113,11 @@ impl Worker {
             self.failures.lock().succeeded(self.now());
             self.count(&CopyResult::Delivered);
             self.record_attempt(received, &response, AttemptEnd::Delivered, settings);
-            if let Some((chaos, again)) = chaos
+            if let Some((chaos, repeated_request)) = chaos
                 && chaos.repeats_webhook(&self.topic.name, received.message.id)
             {
                 // Chaos delivers the message a second time. It counts as delivered whatever the response is.
-                let response = Box::pin(self.post(server, again)).await;
+                let response = Box::pin(self.post(server, repeated_request)).await;
                 self.record_attempt(received, &response, AttemptEnd::Repeated, settings);
                 if response.err().is_none_or(|it| it.status.is_some()) {
                     chaos.webhook_answered_again();
@@ -199,19 +199,19 @@ impl Worker {
 
     /// Returns the status with which the endpoint has taken the request.
     pub(super) async fn post(&self, server: &HttpEndpoint, request: Request<Bytes>) -> Result<StatusCode, Refusal> {
-        let refused = |kind| move |why| Refusal { why, kind, status: None };
+        let refusal_of = |kind| move |why| Refusal { why, kind, status: None };
         let found = Server::find(&self.node, &server.url).await;
         if let Err(error @ AddressError::NotAllowed { .. }) = &found {
             let mistake = Mistake::NotCalled(self.topic.clone(), error.to_string());
             self.service.mistakes.note(mistake);
         }
-        let found = found.map_err(|error| refused(RefusalKind::Temporary)(error.to_string()))?;
+        let found = found.map_err(|error| refusal_of(RefusalKind::Temporary)(error.to_string()))?;
         let WebhookContext { world, config, .. } = self.node.as_ref();
-        let answered = self.host.post(world, &config.webhooks_ca, found, request);
-        let answered = timeout(RESPONSE_TIMEOUT, answered).await;
-        let answered = answered.map_err(|_| "it does not answer".to_owned());
-        let status = answered.flatten();
-        let status = status.map_err(refused(RefusalKind::Overloaded))?;
+        let response = self.host.post(world, &config.webhooks_ca, found, request);
+        let response = timeout(RESPONSE_TIMEOUT, response).await;
+        let response = response.map_err(|_| "it does not answer".to_owned());
+        let status = response.flatten();
+        let status = status.map_err(refusal_of(RefusalKind::Overloaded))?;
         if status.is_success() {
             return Ok(status);
         }

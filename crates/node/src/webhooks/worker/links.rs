@@ -1,8 +1,8 @@
 //! Chooses the address in the confirmation and unsubscribe links that an HTTP endpoint gets.
 //!
 //! Normally that is the address at which the subscriber has called the service. But an init script or a test calls
-//! `localhost`, which would lead an endpoint in another container to itself. Such an endpoint gets the address at which it
-//! can reach this node instead.
+//! `localhost`, and for an endpoint in another container, `localhost` is the endpoint itself. Such an endpoint gets the
+//! address at which it can reach this node instead.
 
 use axum::http::Uri;
 use zonemq_edge::origin_check::is_this_machine;
@@ -29,9 +29,9 @@ impl Worker {
         let find = async || {
             let server = Server::find(&self.node, &endpoint.url).await.map_err(drop)?;
             let mut links = self.links.clone();
-            if let Some(own) = server.address_of_node(&self.node) {
+            if let Some(node_address) = server.address_of_node(&self.node) {
                 let (scheme, _) = self.links.endpoint.split_once("://").unwrap_or_default();
-                links.endpoint = format!("{scheme}://{own}");
+                links.endpoint = format!("{scheme}://{node_address}");
             }
             Ok::<_, ()>(links)
         };

@@ -1,5 +1,5 @@
-//! *Gives up* the messages that an endpoint will not get: they go to the dead-letter queue of its subscription, or are
-//! dropped.
+//! Gives up the messages that cannot be delivered to an endpoint: they go to the dead-letter queue of its subscription,
+//! or are dropped.
 
 use std::sync::Arc;
 
@@ -71,12 +71,12 @@ impl Worker {
             fits
         });
         let step = step.map(async |it| {
-            let name = (it.message.receipt_handle.message, it.message.id);
+            let key_and_id = (it.message.receipt_handle.message, it.message.id);
             let sent_at = it.message.sent_at;
-            let is_gone = self.give_up_unread(it, &settings).await?;
-            is_gone.then(|| {
-                self.given_up.lock().remove(sent_at, name.1);
-                name
+            let can_delete = self.give_up_unread(it, &settings).await?;
+            can_delete.then(|| {
+                self.given_up.lock().remove(sent_at, key_and_id.1);
+                key_and_id
             })
         });
         let results = join_all(step.collect::<Vec<_>>()).await;
@@ -94,9 +94,9 @@ impl Worker {
     /// Like [`give_up`](Self::give_up), for a message whose body is still in the log. The body is read only if there is a
     /// dead-letter queue. Returns `None` after an error.
     async fn give_up_unread(&self, message: Notified<ContentLocation>, settings: &DeliverySettings) -> Option<bool> {
-        let why = (published_id(&message), GiveUpCause::Overdue);
+        let id_and_cause = (published_id(&message), GiveUpCause::Overdue);
         if settings.subscriber.dead_letter_queue.is_none() {
-            self.note_dropped(why, settings);
+            self.note_dropped(id_and_cause, settings);
             return Some(true);
         }
         let read = self.service.group.read_bodies(Ok(Outcome::Notified(vec![message])));
@@ -109,12 +109,12 @@ impl Worker {
         };
         let content = message.message.content;
         let body = request.into_body();
-        self.give_up(why, content, body, settings).await.ok()
+        self.give_up(id_and_cause, content, body, settings).await.ok()
     }
 
     /// Sends a message to the dead-letter queue before it is deleted: a duplicate is better than a loss. The message is
-    /// dropped instead if there is no such queue, or if it is too long for that queue. `body` is what the endpoint would
-    /// have got. Returns whether the message can be deleted.
+    /// dropped instead if there is no such queue, or if it is too long for that queue. `body` is the body that the
+    /// endpoint would have received. Returns whether the message can be deleted.
     async fn give_up(
         &self,
         (original, cause): (MessageId, GiveUpCause),
