@@ -45,7 +45,7 @@ pub struct FunctionState {
 pub struct ReportedCall {
     pub function: String,
     pub queue_arn: String,
-    /// The ids of the call's messages: those in the queue, and those that their publishers received.
+    /// The ids of the call's messages: their ids in the queue, and the ids that were returned to their publishers.
     pub message_ids: Vec<String>,
     #[serde(default)]
     pub end: CallEnd,

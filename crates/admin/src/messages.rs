@@ -100,13 +100,13 @@ impl TimelineEvent {
 
     /// Sorts the events of all nodes by time. Events with the same time keep their order, except that a publish comes
     /// first. If a queue holds the message, `held` has the time and the queue of its send.
-    pub fn merged(mut life: Vec<TimelineEvent>, held: Option<(u64, &str)>) -> Vec<TimelineEvent> {
-        if !life.iter().any(TimelineEvent::is_beginning) {
-            life.extend(held.map(|(at, queue)| TimelineEvent::sent(at, queue)));
+    pub fn merged(mut events: Vec<TimelineEvent>, held: Option<(u64, &str)>) -> Vec<TimelineEvent> {
+        if !events.iter().any(TimelineEvent::is_beginning) {
+            events.extend(held.map(|(at, queue)| TimelineEvent::sent(at, queue)));
         }
-        life.sort_by_key(|it| (it.at_millis, it.event != TimelineEvent::PUBLISHED));
-        TimelineEvent::put_failures_after_receives(&mut life);
-        life
+        events.sort_by_key(|it| (it.at_millis, it.event != TimelineEvent::PUBLISHED));
+        TimelineEvent::put_failures_after_receives(&mut events);
+        events
     }
 
     /// Whether a message's history can begin with this event. If a message was moved back from a dead-letter queue, its
@@ -121,26 +121,26 @@ impl TimelineEvent {
     }
 
     /// Moves each failed call behind the receive that caused it, since clock skew can put the two in the wrong order.
-    fn put_failures_after_receives(life: &mut [TimelineEvent]) {
-        let mut at = 0;
-        let mut is_delivered = false;
-        while let Some(event) = life.get(at) {
-            let is_its_receive =
+    fn put_failures_after_receives(events: &mut [TimelineEvent]) {
+        let mut index = 0;
+        let mut has_unmatched_receive = false;
+        while let Some(event) = events.get(index) {
+            let is_matching_receive =
                 |it: &TimelineEvent| it.event == "received" && it.at_millis <= event.at_millis + FAILURE_SKEW_MILLIS;
             if event.event != TimelineEvent::FAILED {
-                is_delivered |= event.event == "received";
-            } else if !std::mem::take(&mut is_delivered)
-                && let Some(later) = life[at..].iter().position(is_its_receive)
+                has_unmatched_receive |= event.event == "received";
+            } else if !std::mem::take(&mut has_unmatched_receive)
+                && let Some(offset) = events[index..].iter().position(is_matching_receive)
             {
-                life[at].at_millis = life[at + later].at_millis;
-                life[at..=at + later].rotate_left(1);
+                events[index].at_millis = events[index + offset].at_millis;
+                events[index..=index + offset].rotate_left(1);
                 continue;
             }
-            at += 1;
+            index += 1;
         }
     }
 
-    /// The beginning of a message that was sent before its events were recorded.
+    /// The first event of a message that was sent before its events were recorded.
     pub fn sent(at_millis: u64, queue: &str) -> TimelineEvent {
         TimelineEvent {
             at_millis,
@@ -168,7 +168,7 @@ pub struct Undelivered {
     pub subscribers: BTreeMap<String, MissedCopies>,
 }
 
-/// The messages that one subscriber has not got.
+/// The messages that one subscriber has not received.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MissedCopies {
     pub count: u64,

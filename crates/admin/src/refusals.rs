@@ -23,7 +23,7 @@ pub enum RefusalCode {
     CatchingUp,
     /// A group must be recovered first.
     NeedsRecovery,
-    /// The node is no member.
+    /// The node is not a member.
     UnknownNode,
     /// The node belongs to another zone.
     WrongZone,

@@ -14,9 +14,9 @@ pub struct Record {
 }
 
 impl Record {
-    /// Assigns a number higher than all that nodes use.
-    pub fn next_number(&mut self, least: u64) -> u64 {
-        self.last_number = self.last_number.max(least) + 1;
+    /// Assigns the next fault number, which is higher than `highest_in_use`, the highest number that any node uses.
+    pub fn next_number(&mut self, highest_in_use: u64) -> u64 {
+        self.last_number = self.last_number.max(highest_in_use) + 1;
         self.last_number
     }
 }

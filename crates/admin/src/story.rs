@@ -47,8 +47,8 @@ pub struct Delivery {
 }
 
 impl Story {
-    /// Merges the parts of the nodes with these ids. A node that does not respond has none. `held` has the time and the
-    /// queue of the send, if a queue holds the message.
+    /// Merges the events of the nodes, given by node id. A node that did not respond has `None`. If a queue holds the
+    /// message, `held` has the time and the queue of the send.
     pub fn of(nodes: &[(u64, Option<NodeEvents>)], held: Option<(u64, &str)>) -> Story {
         let parts = || nodes.iter().filter_map(|(_, part)| part.as_ref());
         let life = parts().flat_map(|it| it.life.clone()).collect();
@@ -64,65 +64,65 @@ impl Story {
 
     /// The names of the subscribers with this outcome.
     pub fn subscribers_with(&self, outcome: CopyOutcome) -> Vec<&str> {
-        let those = self.deliveries.iter().filter(|it| it.outcome == outcome);
-        those.map(|it| it.subscriber.name.as_str()).collect()
+        let matching = self.deliveries.iter().filter(|it| it.outcome == outcome);
+        matching.map(|it| it.subscriber.name.as_str()).collect()
     }
 }
 
 /// Adds an event for each gap in the numbers of the attempts at an endpoint. The log counts attempts, but only the
 /// leader knows their results. A result is lost if the leader changes during the attempt, or restarts.
 fn with_unknown_attempts(events: Vec<TimelineEvent>) -> Vec<TimelineEvent> {
-    let mut life = Vec::new();
-    let mut last = BTreeMap::new();
+    let mut completed = Vec::new();
+    let mut last_attempts = BTreeMap::new();
     for event in events {
-        if let (Some(attempt), Some(to)) = (event.attempt, &event.subscriber) {
-            let known: &mut u32 = last.entry(event.queue.clone()).or_default();
-            let first = known.saturating_add(1);
-            let end = attempt.number.saturating_sub(1);
-            *known = attempt.number.max(*known);
-            let which = if first == end {
-                format!("attempt {first} at {} has", to.name)
+        if let (Some(attempt), Some(recipient)) = (event.attempt, &event.subscriber) {
+            let last_known: &mut u32 = last_attempts.entry(event.queue.clone()).or_default();
+            let first_unknown = last_known.saturating_add(1);
+            let last_unknown = attempt.number.saturating_sub(1);
+            *last_known = attempt.number.max(*last_known);
+            let subject = if first_unknown == last_unknown {
+                format!("attempt {first_unknown} at {} has", recipient.name)
             } else {
-                format!("attempts {first} to {end} at {} have", to.name)
+                format!("attempts {first_unknown} to {last_unknown} at {} have", recipient.name)
             };
-            life.extend((first <= end).then(|| TimelineEvent {
+            completed.extend((first_unknown <= last_unknown).then(|| TimelineEvent {
                 at_millis: event.at_millis,
                 event: "attempt_unknown".to_owned(),
                 queue: event.queue.clone(),
-                says: format!("{which} no known result, as happens when the leader changes"),
-                subscriber: Some(to.clone()),
+                says: format!("{subject} no known result, as happens when the leader changes"),
+                subscriber: Some(recipient.clone()),
                 ..TimelineEvent::default()
             }));
         }
-        life.push(event);
+        completed.push(event);
     }
-    life
+    completed
 }
 
-fn deliveries(life: &[TimelineEvent], awaited: &[&Subscriber]) -> Vec<Delivery> {
-    let reported = life.iter().filter_map(|event| {
+fn deliveries(events: &[TimelineEvent], awaited: &[&Subscriber]) -> Vec<Delivery> {
+    let reported = events.iter().filter_map(|event| {
         let delivery =
             Delivery { subscriber: event.subscriber.clone()?, outcome: event.outcome?, says: event.says.clone() };
         Some((event, delivery))
     });
     let (calls, copies): (Vec<_>, Vec<_>) = reported.partition(|(event, _)| event.is_call());
-    let mut all: BTreeMap<String, Delivery> = BTreeMap::new();
+    let mut latest: BTreeMap<String, Delivery> = BTreeMap::new();
     // A new leader may repeat a delivery. A subscriber that has the message keeps it, even if the repeat fails.
-    let has_it = |it: &Delivery| matches!(it.outcome, CopyOutcome::Delivered | CopyOutcome::Accepted);
+    let has_message = |it: &Delivery| matches!(it.outcome, CopyOutcome::Delivered | CopyOutcome::Accepted);
     for (_, delivery) in copies {
-        if !all.get(&delivery.subscriber.id).is_some_and(has_it) {
-            all.insert(delivery.subscriber.id.clone(), delivery);
+        if !latest.get(&delivery.subscriber.id).is_some_and(has_message) {
+            latest.insert(delivery.subscriber.id.clone(), delivery);
         }
     }
     for subscriber in awaited {
-        all.entry(subscriber.id.clone()).or_insert_with(|| Delivery {
+        latest.entry(subscriber.id.clone()).or_insert_with(|| Delivery {
             subscriber: Subscriber::clone(subscriber),
             outcome: CopyOutcome::Waiting,
             says: format!("queued for {}", subscriber.name),
         });
     }
-    let mut all: Vec<Delivery> = all.into_values().collect();
-    for it in &mut all {
+    let mut latest: Vec<Delivery> = latest.into_values().collect();
+    for it in &mut latest {
         if it.outcome == CopyOutcome::Waiting && !awaited.contains(&&it.subscriber) {
             it.outcome = CopyOutcome::Unknown;
             it.says = format!("no longer waits for {}, with no known outcome", it.subscriber.name);
@@ -133,7 +133,7 @@ fn deliveries(life: &[TimelineEvent], awaited: &[&Subscriber]) -> Vec<Delivery> 
             it.says = call.says.clone();
         }
     }
-    all
+    latest
 }
 
 /// Whether `call` went to the function of `delivery`. A subscription may name an alias of the function, but a call
@@ -144,9 +144,9 @@ fn is_call_of(call: &Delivery, delivery: &Delivery) -> bool {
 }
 
 fn missing(nodes: &[(u64, Option<NodeEvents>)], first: Option<&TimelineEvent>, is_awaited: bool) -> Option<String> {
-    let names = |is_meant: &dyn Fn(Option<&NodeEvents>) -> bool| {
-        let those = nodes.iter().filter(|(_, part)| is_meant(part.as_ref()));
-        let names: Vec<String> = those.map(|(id, _)| format!("n{id}")).collect();
+    let names = |is_selected: &dyn Fn(Option<&NodeEvents>) -> bool| {
+        let matching = nodes.iter().filter(|(_, part)| is_selected(part.as_ref()));
+        let names: Vec<String> = matching.map(|(id, _)| format!("n{id}")).collect();
         (!names.is_empty()).then(|| names.join(", "))
     };
     if let Some(silent) = names(&|part| part.is_none()) {
@@ -156,8 +156,10 @@ fn missing(nodes: &[(u64, Option<NodeEvents>)], first: Option<&TimelineEvent>, i
         let why = "The first events are missing: the leader of that time has restarted, or dropped its older events.";
         return (first.is_some() || is_awaited).then(|| why.to_owned());
     };
-    let later = names(&|part| part.is_some_and(|it| it.life_since_millis > Some(first.at_millis)))?;
-    Some(format!("Events may be missing: {later} restarted or dropped older events since this history began."))
+    let incomplete_nodes = names(&|part| part.is_some_and(|it| it.life_since_millis > Some(first.at_millis)))?;
+    Some(format!(
+        "Events may be missing: {incomplete_nodes} restarted or dropped older events since this history began."
+    ))
 }
 
 #[cfg(test)]

@@ -1,8 +1,9 @@
 //! Admission control for large groups of clients that act at the same moment.
 //!
-//! A runtime polls its tasks in the order in which they become ready. When ten thousand receivers connect, time out
-//! or disconnect at once, Raft's tasks would have to wait for all of them, and the peers would elect another leader.
-//! So only a few tasks may continue before all other ready tasks have been polled.
+//! A runtime polls its tasks in the order in which they become ready. When ten thousand receivers connect, time out or
+//! disconnect at once, Raft's tasks would have to wait for all of them, and the peers would elect another leader.
+//! Admission control lets only a few of these tasks continue at a time, so that other ready tasks are polled in
+//! between.
 //!
 //! The mechanism is a fair semaphore: a task takes a slot, yields to the runtime once, and gives the slot back. So at most
 //! [`MAX_CONCURRENT`] tasks pass in each round of the scheduler.

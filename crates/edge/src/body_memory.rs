@@ -19,9 +19,9 @@ use zonemq_queue::message::Content;
 pub const SMALL_BYTES: u64 = 16 << 10;
 /// Bodies up to this size do not wait behind larger ones.
 pub const MEDIUM_BYTES: u64 = 128 << 10;
-/// How long a client may neither send nor read before it must give up its memory to waiting requests.
+/// How long a client may neither send nor read before it must release its memory to waiting requests.
 const STALL_TIMEOUT: Duration = Duration::from_secs(3);
-/// How long a request that is being executed waits for memory. Stalled clients have given up theirs by then.
+/// How long a request that is being executed waits for memory. Stalled clients have released their memory by then.
 pub const MEMORY_TIMEOUT: Duration = Duration::from_secs(4);
 /// The error message for a response that gets no memory within [`MEMORY_TIMEOUT`].
 pub const NO_MEMORY_FOR_RESPONSE: &str = "Clients that read slowly hold the memory for responses. Messages that \
@@ -49,7 +49,7 @@ struct Pool {
     limit_bytes: u64,
     used_bytes: watch::Sender<u64>,
     /// A fair lock that orders the waiting reservations. The first one holds it while it waits for memory.
-    turn: Mutex<()>,
+    wait_queue: Mutex<()>,
 }
 
 /// A guard that counts `bytes` as used until it is dropped.
@@ -63,7 +63,8 @@ impl BodyMemory {
     /// Creates the pools: `limit_bytes` for large bodies, half of that for medium ones, and twice that for escaped
     /// responses.
     pub fn new(limit_bytes: u64) -> BodyMemory {
-        let pool = |limit_bytes| Pool { limit_bytes, used_bytes: watch::Sender::default(), turn: Mutex::default() };
+        let pool =
+            |limit_bytes| Pool { limit_bytes, used_bytes: watch::Sender::default(), wait_queue: Mutex::default() };
         BodyMemory(Arc::new([limit_bytes / 2, limit_bytes, limit_bytes * 2].map(pool)))
     }
 
@@ -79,7 +80,7 @@ impl BodyMemory {
     /// Reserves `bytes` if all of them are free, and no other reservation is waiting.
     pub fn try_reserve(&self, bytes: u64) -> Option<Reservation> {
         let pool = self.pool(bytes);
-        let _turn = pool.turn.try_lock().ok()?;
+        let _first_in_queue = pool.wait_queue.try_lock().ok()?;
         let fits = *pool.used_bytes.borrow() + bytes <= pool.limit_bytes;
         fits.then(|| pool.take(bytes))
     }
@@ -114,7 +115,7 @@ impl BodyMemory {
     /// then must be aborted.
     pub async fn until_stall_blocks_others(self) {
         sleep(STALL_TIMEOUT).await;
-        while self.0.iter().all(|it| it.turn.try_lock().is_ok()) {
+        while self.0.iter().all(|it| it.wait_queue.try_lock().is_ok()) {
             sleep(STALL_CHECK_PAUSE).await;
         }
     }
@@ -155,7 +156,7 @@ impl Pool {
     }
 
     async fn reserve(&self, bytes: u64) -> Reservation {
-        let _turn = self.turn.lock().await;
+        let _first_in_queue = self.wait_queue.lock().await;
         // The wait cannot fail, because `self` owns the sender.
         let _ = self.used_bytes.subscribe().wait_for(|used| used + self.counted(bytes) <= self.limit_bytes).await;
         self.take(bytes)

@@ -12,10 +12,10 @@ use hyper::header::HeaderName;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::Instant;
 
-/// The slots that a regional router leaves to operators.
+/// The connection slots that a regional router leaves free at a node, for operators.
 pub const SPARE_CONNECTIONS: usize = 8;
 /// Minimum time between two log messages about the limit.
-const LOG_EVERY: Duration = Duration::from_mins(1);
+const LOG_INTERVAL: Duration = Duration::from_mins(1);
 
 /// Hands out one permit for each client connection. Owned by the task that accepts connections.
 pub struct ConnectionLimit {
@@ -89,7 +89,7 @@ impl ConnectionLimit {
         if let Ok(permit) = self.free.clone().try_acquire_owned() {
             return Some(permit);
         }
-        if self.logged_at.is_none_or(|logged_at| logged_at.elapsed() > LOG_EVERY) {
+        if self.logged_at.is_none_or(|logged_at| logged_at.elapsed() > LOG_INTERVAL) {
             self.logged_at = Some(Instant::now());
             tracing::warn!(
                 limit = self.limit,

@@ -12,7 +12,7 @@ use crate::body_memory::BodyMemory;
 
 /// The maximum number of connections with large read buffers, which save system calls. A connection that opens while more
 /// are open reads at most [`SMALL_READ_BYTES`] at a time.
-const FAST_CONNECTIONS: usize = 72;
+const MAX_LARGE_BUFFER_CONNECTIONS: usize = 72;
 /// The size of a small read. hyper doubles its buffer whenever a read fills it, and keeps the buffer while the connection
 /// is idle. Reads just below 16 KiB stop that growth.
 const SMALL_READ_BYTES: u64 = (16 << 10) - 1;
@@ -29,7 +29,7 @@ pub(crate) struct LimitedStream<S> {
 impl<S> LimitedStream<S> {
     /// Wraps the stream of a new connection. `connections` is the number of open connections, including this one.
     pub(crate) fn new(stream: S, connections: usize, responses: BodyMemory) -> LimitedStream<S> {
-        LimitedStream { stream, has_small_reads: connections > FAST_CONNECTIONS, responses, stall: None }
+        LimitedStream { stream, has_small_reads: connections > MAX_LARGE_BUFFER_CONNECTIONS, responses, stall: None }
     }
 
     fn check_write(&mut self, written: Poll<io::Result<usize>>, context: &mut Context<'_>) -> Poll<io::Result<usize>> {
@@ -37,8 +37,8 @@ impl<S> LimitedStream<S> {
             self.stall = None;
             return written;
         }
-        let begin = || self.responses.clone().until_stall_blocks_others().boxed();
-        ready!(self.stall.get_or_insert_with(begin).poll_unpin(context));
+        let start_stall_timer = || self.responses.clone().until_stall_blocks_others().boxed();
+        ready!(self.stall.get_or_insert_with(start_stall_timer).poll_unpin(context));
         self.stall = None;
         Poll::Ready(Err(io::ErrorKind::TimedOut.into()))
     }

@@ -27,7 +27,7 @@ pub(crate) const HEADER_TIMEOUT: Duration = Duration::from_secs(10);
 pub const IDLE_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// How often an idle connection checks whether another client waits for it to close.
-const CHECK_EVERY: Duration = Duration::from_secs(10);
+const IDLE_CHECK_INTERVAL: Duration = Duration::from_secs(10);
 
 /// A client's stream, whose reads fail with `TimedOut` after the idle timeout or the header timeout.
 pub(crate) struct TimeoutStream<S> {
@@ -69,8 +69,8 @@ impl<S> TimeoutStream<S> {
             postponed: 0,
             in_header: false,
             deadline: now + IDLE_TIMEOUT,
-            check_at: now + CHECK_EVERY,
-            timer: Box::pin(sleep(CHECK_EVERY)),
+            check_at: now + IDLE_CHECK_INTERVAL,
+            timer: Box::pin(sleep(IDLE_CHECK_INTERVAL)),
         }
     }
 
@@ -94,7 +94,7 @@ impl<S> TimeoutStream<S> {
             self.in_header = false;
             let now = Instant::now();
             self.deadline = now + IDLE_TIMEOUT;
-            self.check_at = now + CHECK_EVERY;
+            self.check_at = now + IDLE_CHECK_INTERVAL;
         }
         if has_read {
             if !self.in_header {
@@ -113,7 +113,7 @@ impl<S> TimeoutStream<S> {
             if now >= self.deadline || self.requests.clients_waiting.should_close() {
                 return Err(io::ErrorKind::TimedOut.into());
             }
-            self.check_at = self.deadline.min(now + CHECK_EVERY);
+            self.check_at = self.deadline.min(now + IDLE_CHECK_INTERVAL);
             self.timer.as_mut().reset(self.check_at);
         }
         Ok(())
@@ -151,9 +151,9 @@ impl Drop for PendingResponse {
 
 impl<S: AsyncRead + Unpin> AsyncRead for TimeoutStream<S> {
     fn poll_read(self: Pin<&mut Self>, context: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
-        let me = self.get_mut();
-        let read = Pin::new(&mut me.stream).poll_read(context, buffer)?;
-        me.record_read(read.is_ready(), context)?;
+        let this = self.get_mut();
+        let read = Pin::new(&mut this.stream).poll_read(context, buffer)?;
+        this.record_read(read.is_ready(), context)?;
         read.map(Ok)
     }
 }

@@ -17,16 +17,16 @@ const EXPOSED_HEADERS: &str = "x-amzn-requestid, x-amzn-query-error";
 
 /// The response to a preflight request; `None` for any other request.
 pub fn preflight<B>(request: &Request<B>) -> Option<Response<Bytes>> {
-    let has = |header| request.headers().contains_key(header);
-    if request.method() != Method::OPTIONS || !has(ACCESS_CONTROL_REQUEST_METHOD) || !has(ORIGIN) {
+    let has_header = |header| request.headers().contains_key(header);
+    if request.method() != Method::OPTIONS || !has_header(ACCESS_CONTROL_REQUEST_METHOD) || !has_header(ORIGIN) {
         return None;
     }
     let mut answer = Response::new(Bytes::new());
     *answer.status_mut() = StatusCode::NO_CONTENT;
     let headers = answer.headers_mut();
     headers.insert(ACCESS_CONTROL_ALLOW_METHODS, HeaderValue::from_static("GET, POST"));
-    if let Some(wanted) = request.headers().get(ACCESS_CONTROL_REQUEST_HEADERS) {
-        headers.insert(ACCESS_CONTROL_ALLOW_HEADERS, wanted.clone());
+    if let Some(requested_headers) = request.headers().get(ACCESS_CONTROL_REQUEST_HEADERS) {
+        headers.insert(ACCESS_CONTROL_ALLOW_HEADERS, requested_headers.clone());
     }
     headers.insert(ACCESS_CONTROL_MAX_AGE, HeaderValue::from_static(MAX_AGE_SECONDS));
     Some(answer)

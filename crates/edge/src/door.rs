@@ -1,7 +1,8 @@
 //! Decides whether a request is admitted, by its origin, its host name and its encryption. Signatures are checked elsewhere.
 //!
-//! [`Door::admit`] has the rules of every kind of request, for nodes and routers alike. A request can be of several kinds,
-//! and must then pass for each: a `GET` with `Action=PurgeQueue` and no signature is `Unsigned`, `Api` and `ChangeByLink`.
+//! [`Door::admit`] has the rules for every [`RequestKind`], for nodes and routers alike. A request can be of several
+//! kinds, and must then pass the rules of each: a `GET` with `Action=PurgeQueue` and no signature is `Unsigned`, `Api`
+//! and `ChangeByLink`.
 
 use std::net::IpAddr;
 
@@ -32,7 +33,7 @@ pub enum RequestKind {
     OperatorNetwork,
     /// A request that claims operator access by coming from this machine.
     ThisMachine,
-    /// The login link of the console, whose session others on the network must not see.
+    /// The login link of the console. Other users of the network must not be able to see the session that it starts.
     ConsoleLogin,
 }
 
@@ -45,12 +46,12 @@ pub enum NotAdmitted {
     /// The request is not encrypted.
     #[error(transparent)]
     Plain(#[from] TlsRequired),
-    /// The request was not made directly, or not from where it must be.
+    /// The request came through a proxy, or from an address that is not allowed.
     #[error(transparent)]
     NotLocal(#[from] NotLocal),
 }
 
-/// The settings by which a server admits requests.
+/// The admission policy of a server: the settings by which it accepts or rejects requests.
 #[derive(Clone, Debug)]
 pub struct Door {
     /// The host names and networks that are trusted.

@@ -34,7 +34,7 @@ const STALL_AFTER: Duration = TICK.saturating_mul(2);
 pub(crate) struct StallDetector(Arc<Mutex<Progress>>);
 
 struct Progress {
-    last: Instant,
+    last_tick: Instant,
     /// Until this time, the server may still be reading requests that arrived during the last stall.
     catches_up_until: Instant,
 }
@@ -42,7 +42,7 @@ struct Progress {
 impl StallDetector {
     pub(crate) fn new() -> StallDetector {
         let now = Instant::now();
-        StallDetector(Arc::new(Mutex::new(Progress { last: now, catches_up_until: now })))
+        StallDetector(Arc::new(Mutex::new(Progress { last_tick: now, catches_up_until: now })))
     }
 
     /// Awaits `accept`, and ticks meanwhile. A long wait of the accept loop anywhere else counts as a stall, such as a wait
@@ -61,15 +61,15 @@ impl StallDetector {
     fn tick(&self) {
         let mut progress = self.0.lock();
         let now = Instant::now();
-        if now - progress.last > STALL_AFTER {
+        if now - progress.last_tick > STALL_AFTER {
             progress.catches_up_until = now + GRACE;
         }
-        progress.last = now;
+        progress.last_tick = now;
     }
 
     fn has_stalled(&self, now: Instant) -> bool {
         let progress = self.0.lock();
-        now - progress.last > STALL_AFTER || now < progress.catches_up_until
+        now - progress.last_tick > STALL_AFTER || now < progress.catches_up_until
     }
 }
 
@@ -81,7 +81,7 @@ pub(crate) struct CloseGuards(Arc<Mutex<Guarded>>);
 struct Guarded {
     has_guard: bool,
     /// Wakes the connection's task when the guard is dropped. Set once the end of the stream is being hidden.
-    held_back: Option<Waker>,
+    connection_waker: Option<Waker>,
 }
 
 impl CloseGuards {
@@ -99,7 +99,7 @@ impl CloseGuard {
     /// Keeps the guard only if the request may be a send. Any other request ends here if its client has gone.
     pub async fn keep_if(guard: &mut Option<CloseGuard>, may_be_send: bool) {
         let released = guard.take_if(|_| !may_be_send);
-        if released.is_some_and(|it| it.0.0.lock().held_back.is_some()) {
+        if released.is_some_and(|it| it.0.0.lock().connection_waker.is_some()) {
             // Yield to hyper, which then reads the end of the stream and cancels this request before polling it again.
             yield_now().await;
         }
@@ -108,7 +108,7 @@ impl CloseGuard {
 
 impl Drop for CloseGuard {
     fn drop(&mut self) {
-        if let Some(connection) = std::mem::take(&mut *self.0.0.lock()).held_back {
+        if let Some(connection) = std::mem::take(&mut *self.0.0.lock()).connection_waker {
             connection.wake();
         }
     }
@@ -134,7 +134,7 @@ impl GuardedReader {
         if !guarded.has_guard || now >= end || self.stalls.has_stalled(now) {
             return Poll::Ready(());
         }
-        guarded.held_back = Some(context.waker().clone());
+        guarded.connection_waker = Some(context.waker().clone());
         let timer = self.timer.get_or_insert_with(|| Box::pin(sleep_until(end)));
         timer.as_mut().poll(context)
     }

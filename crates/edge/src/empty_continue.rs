@@ -67,8 +67,8 @@ impl<S: AsyncRead + Unpin> AsyncRead for ContinuingStream<S> {
         context: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        let me = &mut *self;
-        me.reader.poll_read(&mut me.stream, context, buffer)
+        let this = &mut *self;
+        this.reader.poll_read(&mut this.stream, context, buffer)
     }
 }
 

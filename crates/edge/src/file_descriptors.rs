@@ -4,12 +4,13 @@
 
 /// The descriptors that are set aside for listeners, locks, the runtime, the active log segments and snapshots.
 const RESERVED: usize = 32;
-/// Connections with peers get the process's limit divided by this, up to [`MAX_PEER_CONNECTIONS`]. There are four to and
-/// four from each peer, and for a minute as many again for each peer that became unreachable.
-const PEERS_SHARE: usize = 4;
+/// Connections with peers get the process's limit divided by this, up to [`MAX_PEER_CONNECTIONS`]. A node has four
+/// connections to each peer and four from it. When a peer becomes unreachable, its old connections can stay open for
+/// another minute.
+const PEERS_DIVISOR: usize = 4;
 const MAX_PEER_CONNECTIONS: usize = 1024;
 /// Full log segments that are open for reading get the process's limit divided by this, up to [`MAX_SEGMENTS`].
-const SEGMENTS_SHARE: usize = 8;
+const SEGMENTS_DIVISOR: usize = 8;
 const MAX_SEGMENTS: usize = 1024;
 /// The upper bound for client connections, since each one needs memory as well.
 const MAX_CLIENTS: usize = 20_000;
@@ -31,8 +32,8 @@ impl FileDescriptors {
 
     /// Divides the limit of the process.
     pub fn of(open_files: usize) -> FileDescriptors {
-        let peers = (open_files / PEERS_SHARE).min(MAX_PEER_CONNECTIONS);
-        let segments = (open_files / SEGMENTS_SHARE).min(MAX_SEGMENTS);
+        let peers = (open_files / PEERS_DIVISOR).min(MAX_PEER_CONNECTIONS);
+        let segments = (open_files / SEGMENTS_DIVISOR).min(MAX_SEGMENTS);
         let rest = open_files.saturating_sub(RESERVED + peers + segments);
         // At least one client can connect, so that the node can report its health.
         let clients = rest.clamp(1, MAX_CLIENTS);
@@ -46,8 +47,8 @@ impl FileDescriptors {
     /// The limit of client connections of a regional router. Each needs a second descriptor for its connection to a node.
     /// The limit also stays a tenth below that of a node with as many open files, which leaves room for probes there.
     pub fn clients_of_router(open_files: usize) -> usize {
-        let of_node = FileDescriptors::of(open_files).clients;
-        (open_files.saturating_sub(RESERVED) / 2).min(of_node - of_node / 10).max(1)
+        let node_clients = FileDescriptors::of(open_files).clients;
+        (open_files.saturating_sub(RESERVED) / 2).min(node_clients - node_clients / 10).max(1)
     }
 }
 

@@ -60,9 +60,9 @@ pub fn check_direct(headers: &HeaderMap) -> Result<(), NotLocal> {
     if headers.contains_key(TOPIC_HEADER) {
         return Err(NotLocal::Topic);
     }
-    let is_of_proxy = |name: &&str| name.starts_with("x-forwarded-") || PROXY_HEADERS.contains(name);
+    let is_proxy_header = |name: &&str| name.starts_with("x-forwarded-") || PROXY_HEADERS.contains(name);
     let mut names = headers.keys().map(header::HeaderName::as_str);
-    match names.find(is_of_proxy) {
+    match names.find(is_proxy_header) {
         Some(name) => Err(NotLocal::Proxy(name.to_owned())),
         None => Ok(()),
     }

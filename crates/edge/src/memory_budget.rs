@@ -1,6 +1,7 @@
 //! Divides the memory of a process: a node, a regional router, or a process that runs triggers.
 //!
-//! Whatever a process holds for another program is limited to a fraction of its budget, and all fractions are in this file.
+//! All memory that a process uses on behalf of other programs is limited to fractions of its budget. This file defines
+//! all of these fractions.
 //!
 //! After a reserve for the program, the replicated state of a node may fill 40 % of the rest, because the peak use is up to
 //! 2.5 times the size of the state. For example, a budget of 1,100 MiB leaves 1,000 MiB after the reserve, and so a
@@ -16,8 +17,8 @@ pub const PEAK_PERCENT: u64 = 250;
 const MAX_BODIES_BYTES: u64 = 64 * MIB;
 /// The memory of a connection with a small open request, such as a receive that waits.
 const CONNECTION_BYTES: u64 = 32 << 10;
-/// The memory that connections leave to the program and to the smallest buffers.
-const BESIDE_CONNECTIONS_BYTES: u64 = 60 * MIB;
+/// The part of the budget that connections cannot use, because the program and its smallest buffers need it.
+const NON_CONNECTION_BYTES: u64 = 60 * MIB;
 
 /// The memory that a process may use in all, in bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -69,7 +70,7 @@ impl MemoryBudget {
 
     /// The limit of client connections.
     pub fn connections(self) -> usize {
-        as_usize((self.share(1) - BESIDE_CONNECTIONS_BYTES) / CONNECTION_BYTES)
+        as_usize((self.share(1) - NON_CONNECTION_BYTES) / CONNECTION_BYTES)
     }
 
     /// The limit of open requests to HTTP endpoints. A published message usually has at most 256 KiB, and three copies.

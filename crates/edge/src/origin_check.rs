@@ -3,8 +3,8 @@
 //! A browser lets any web page send forms and follow links to any address, including this machine. It reports the page's
 //! origin in the headers `Origin` and `Sec-Fetch-Site`, which no page can change, so foreign origins can be rejected. A
 //! site may also resolve its own name to this machine, so that the browser treats both as one site (DNS rebinding). The
-//! `Host` header then still has the site's name, so a browser must use a host name that the node trusts. On a loopback
-//! address, every client must.
+//! `Host` header then still has the site's name, so a browser must use a host name that the node trusts. If the node
+//! listens on a loopback address, this applies to every client.
 
 use std::net::IpAddr;
 
@@ -81,11 +81,11 @@ impl OriginCheck {
     /// Whether the request comes from a network with operator access, and uses a host name that cannot belong to
     /// another site.
     pub(crate) fn allows_operator(&self, caller: IpAddr, uri: &Uri, headers: &HeaderMap) -> bool {
-        let is_from_there = self.admin_from.iter().any(|subnet| subnet.contains(caller));
+        let is_admin_network = self.admin_from.iter().any(|subnet| subnet.contains(caller));
         let host = headers.get(HOST).and_then(|host| host.to_str().ok());
-        let named = [host, uri.authority().map(Authority::as_str)];
-        let mut named = named.into_iter().flatten().peekable();
-        is_from_there && named.peek().is_some() && named.all(|host| self.is_trusted(host))
+        let authorities = [host, uri.authority().map(Authority::as_str)];
+        let mut authorities = authorities.into_iter().flatten().peekable();
+        is_admin_network && authorities.peek().is_some() && authorities.all(|host| self.is_trusted(host))
     }
 
     /// Rejects requests with several `Host` headers and, on a loopback address, those whose host may belong to another
@@ -96,10 +96,10 @@ impl OriginCheck {
         if hosts.next().is_some() {
             return Err(OriginError::SeveralHosts);
         }
-        let named = [host, uri.authority().map(Authority::as_str)];
-        let mut named = named.into_iter().flatten();
+        let authorities = [host, uri.authority().map(Authority::as_str)];
+        let mut authorities = authorities.into_iter().flatten();
         if self.is_loopback_only
-            && let Some(host) = named.find(|host| !self.is_trusted(host))
+            && let Some(host) = authorities.find(|host| !self.is_trusted(host))
         {
             return Err(OriginError::Host(host_of(host).to_owned()));
         }
@@ -164,21 +164,22 @@ struct BrowserSigns {
     /// `Mozilla/` in `User-Agent` together with `Accept-Language`, which other clients that call themselves Mozilla, such as
     /// PowerShell, do not send.
     may_be_link: bool,
-    /// A script's GET to its own site, which has no `Origin`, and over plain HTTP no `Sec-Fetch-Site`. Some browsers also let
-    /// a script replace `User-Agent`. What remains is `Accept-Language`, which a script can change, but not remove. `fetch`
-    /// of Node.js sends it too, but with `Sec-Fetch-Mode` alone, which a script cannot set.
+    /// A script's GET to its own site, which has no `Origin`, and over plain HTTP no `Sec-Fetch-Site`. Some browsers
+    /// also let a script replace `User-Agent`. The only remaining sign is `Accept-Language`, which a script can change,
+    /// but not remove. The `fetch` of Node.js sends that header too, but together with `Sec-Fetch-Mode`, which a script
+    /// cannot set.
     may_be_script: bool,
 }
 
 impl BrowserSigns {
     fn of<B>(request: &Request<B>) -> BrowserSigns {
-        let has = |name| request.headers().contains_key(name);
+        let has_header = |name| request.headers().contains_key(name);
         let is_mozilla = || request.headers().get(USER_AGENT).is_some_and(|it| it.as_bytes().starts_with(b"Mozilla/"));
-        let has_language = has(ACCEPT_LANGUAGE);
+        let has_language = has_header(ACCEPT_LANGUAGE);
         BrowserSigns {
-            names_page: has(ORIGIN) || has(SEC_FETCH_SITE),
+            names_page: has_header(ORIGIN) || has_header(SEC_FETCH_SITE),
             may_be_link: has_language && is_mozilla(),
-            may_be_script: has_language && !has(SEC_FETCH_MODE) && (request.method().is_safe() || is_mozilla()),
+            may_be_script: has_language && !has_header(SEC_FETCH_MODE) && (request.method().is_safe() || is_mozilla()),
         }
     }
 }
@@ -215,22 +216,22 @@ fn host_of(authority: &str) -> &str {
 /// Whether a host is a loopback address, `localhost`, or a name below `localhost`.
 pub fn is_this_machine(name: &str) -> bool {
     let address = name.parse::<IpAddr>();
-    address.is_ok_and(|address| address.is_loopback()) || is_below(name, "localhost")
+    address.is_ok_and(|address| address.is_loopback()) || is_in_domain(name, "localhost")
 }
 
 /// Whether no web site can register this name: it has no dot, or is in one of the [`PRIVATE_DOMAINS`].
 fn is_private(name: &str) -> bool {
-    !name.contains('.') || PRIVATE_DOMAINS.iter().any(|domain| is_below(name, domain))
+    !name.contains('.') || PRIVATE_DOMAINS.iter().any(|domain| is_in_domain(name, domain))
 }
 
-fn is_below(name: &str, domain: &str) -> bool {
-    let Some(begins) = name.len().checked_sub(domain.len()) else {
+fn is_in_domain(name: &str, domain: &str) -> bool {
+    let Some(domain_start) = name.len().checked_sub(domain.len()) else {
         return false;
     };
-    let front = name.get(..begins);
-    let back = name.get(begins..);
-    back.is_some_and(|back| back.eq_ignore_ascii_case(domain))
-        && front.is_some_and(|front| front.is_empty() || front.ends_with('.'))
+    let prefix = name.get(..domain_start);
+    let suffix = name.get(domain_start..);
+    suffix.is_some_and(|suffix| suffix.eq_ignore_ascii_case(domain))
+        && prefix.is_some_and(|prefix| prefix.is_empty() || prefix.ends_with('.'))
 }
 
 #[cfg(test)]

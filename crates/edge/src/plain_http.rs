@@ -32,10 +32,10 @@ pub struct TlsRequired;
 impl PlainHttp {
     /// Rejects an unencrypted request from another machine, unless plain HTTP is allowed from anywhere.
     pub(crate) fn check(self, caller: IpAddr, request: &Extensions) -> Result<(), TlsRequired> {
-        let is_fine = self == PlainHttp::FromAnywhere
+        let is_allowed = self == PlainHttp::FromAnywhere
             || caller.to_canonical().is_loopback()
             || request.get() == Some(&Transport::Tls);
-        is_fine.then_some(()).ok_or(TlsRequired)
+        is_allowed.then_some(()).ok_or(TlsRequired)
     }
 }
 

@@ -30,7 +30,7 @@ const MAX_DRAINED_BYTES: usize = 64 << 20;
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// How often a waiting request checks whether the memory is held by uploads or by requests in execution.
-const MEMORY_CHECK: Duration = Duration::from_millis(250);
+const MEMORY_CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
 /// The body of a request to a node.
 pub enum RequestBody {
@@ -80,15 +80,15 @@ impl RequestBodies {
     /// Reads the whole body of a request. A large body comes with a reservation, which the caller keeps until it has the
     /// response.
     pub async fn read(&self, mut body: Incoming) -> Result<(Bytes, Option<Reservation>), NotRead> {
-        let whole = self.collect(&mut body).await;
+        let collected = self.collect(&mut body).await;
         debug_assert!(
-            whole
+            collected
                 .as_ref()
                 .ok()
                 .is_none_or(|(bytes, reserved)| reserved.is_some() == (bytes.len() as u64 > SMALL_BYTES)),
             "a body has a reservation if and only if it is large"
         );
-        match whole {
+        match collected {
             Err(NotRead::NoMemory | NotRead::Unreadable(Unreadable::TooLarge { .. })) => {
                 drain(body).await;
             }
@@ -98,7 +98,7 @@ impl RequestBodies {
             }
             _ => {}
         }
-        whole
+        collected
     }
 
     /// Joins the parts of a body. Most bodies arrive as one part, which is not copied.
@@ -106,9 +106,9 @@ impl RequestBodies {
         &self,
         body: &mut (impl Body<Data = Bytes> + Unpin),
     ) -> Result<(Bytes, Option<Reservation>), NotRead> {
-        let known = body.size_hint().upper().and_then(|it| usize::try_from(it).ok());
-        let length = known.unwrap_or(UNKNOWN_LENGTH_BYTES).min(MAX_BODY_BYTES);
-        let mut whole = Vec::new();
+        let known_length = body.size_hint().upper().and_then(|it| usize::try_from(it).ok());
+        let length = known_length.unwrap_or(UNKNOWN_LENGTH_BYTES).min(MAX_BODY_BYTES);
+        let mut collected = Vec::new();
         let mut reserved = None;
         let mut deadline = Instant::now() + BODY_TIMEOUT;
         let mut _arriving = None;
@@ -117,7 +117,7 @@ impl RequestBodies {
             .unwrap_or(Err(Unreadable::TooSlow))
             .map_err(NotRead::Unreadable)?
         {
-            let bytes = whole.len() + part.len();
+            let bytes = collected.len() + part.len();
             if bytes > MAX_BODY_BYTES {
                 let limit_bytes = MAX_BODY_BYTES;
                 return Err(NotRead::Unreadable(Unreadable::TooLarge { limit_bytes }));
@@ -129,18 +129,18 @@ impl RequestBodies {
                 _arriving = Some(self.arriving.take(length as u64));
                 deadline += began.elapsed();
             }
-            if whole.is_empty() && body.is_end_stream() {
+            if collected.is_empty() && body.is_end_stream() {
                 return Ok((part, reserved));
             }
-            if known.is_some() && reserved.is_some() {
-                whole.reserve_exact(length - whole.len());
+            if known_length.is_some() && reserved.is_some() {
+                collected.reserve_exact(length - collected.len());
             }
             // The part is copied immediately, so that the connection can reuse its read buffer.
-            whole.extend_from_slice(&part);
+            collected.extend_from_slice(&part);
         }
         // Replace the reservation by one of the real size. For a body of unknown length, it was a guess.
-        let reserved = reserved.map(|_guess| self.memory.take(whole.len() as u64));
-        Ok((whole.into(), reserved))
+        let reserved = reserved.map(|_guess| self.memory.take(collected.len() as u64));
+        Ok((collected.into(), reserved))
     }
 
     /// Waits for a reservation of `bytes`. Slow uploads are not overload, so while they hold much of the memory, the wait
@@ -150,10 +150,10 @@ impl RequestBodies {
         let began = Instant::now();
         let mut overloaded = Duration::ZERO;
         while overloaded < MEMORY_TIMEOUT && began.elapsed() < BODY_TIMEOUT {
-            match timeout(MEMORY_CHECK, &mut reserving).await {
+            match timeout(MEMORY_CHECK_INTERVAL, &mut reserving).await {
                 Ok(reserved) => return Ok(reserved),
                 Err(_) if self.arriving.is_half_used(bytes) => {}
-                Err(_) => overloaded += MEMORY_CHECK,
+                Err(_) => overloaded += MEMORY_CHECK_INTERVAL,
             }
         }
         Err(NotRead::NoMemory)

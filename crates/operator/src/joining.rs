@@ -1,4 +1,4 @@
-//! A new node gets its id and the list of members.
+//! Adds a new node to a cluster, from which the node gets its id and the list of members.
 
 use zonemq_admin::requests::{MemberChange, NewNode};
 use zonemq_admin::responses::{Joined, PeerInfo, Status};
@@ -22,8 +22,8 @@ pub enum JoinError<E> {
     },
 }
 
-/// Adds a node to the cluster, if that has the `wanted` name or none is given. Returns the node's id, and all members
-/// including itself. After an error it can be repeated: the same disk gets the same id.
+/// Adds a node to the cluster. If `wanted` is given, the cluster must have that name. Returns the node's id, and all
+/// members including the new node. The call can be repeated after an error, because the same disk gets the same id.
 pub async fn join<T: Transport>(
     transport: &mut T,
     node: NewNode,

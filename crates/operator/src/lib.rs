@@ -1,8 +1,9 @@
-//! What an operator does with a cluster: the requests to the admin API, and the procedures that take several of them.
+//! The operator's actions on a cluster: the requests to the admin API, and the procedures that consist of several
+//! requests.
 //!
-//! The procedures reach the nodes through a [`Transport`], and the clock and the person who decides through a
-//! [`Session`]. The command line passes HTTP and the terminal, and the simulator its network and its checks, so both run
-//! the same code.
+//! The procedures reach the nodes through a [`Transport`]. They read the clock and ask the operator for confirmation
+//! through a [`Session`]. The command line implements these traits with HTTP and the terminal, and the simulator with
+//! its network and its checks, so both run the same code.
 
 mod joining;
 mod recovery;

@@ -1,4 +1,5 @@
-//! Recovers the whole cluster through one of its nodes: shows the plan, asks, and repeats its steps until all groups serve.
+//! Recovers the whole cluster through one of its nodes: shows the plan, asks for confirmation, and repeats the plan's
+//! steps until all groups serve.
 
 #[cfg(test)]
 mod tests;
@@ -19,21 +20,21 @@ const TIMEOUT: Duration = Duration::from_mins(2);
 /// How long to wait for a settled first plan. After this time, nodes no longer name a leader that has died.
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(5);
 /// An accepted recovery waits this long for a silent node, which may be busy with the copies that it gets.
-const SILENT_FOR: Duration = Duration::from_secs(10);
+const SILENT_NODE_TIMEOUT: Duration = Duration::from_secs(10);
 const PAUSE: Duration = Duration::from_millis(300);
 /// A step that fails this often in a row is reported, since it may need the operator.
-const LASTING_FAILURE: u32 = 10;
+const FAILURES_BEFORE_REPORT: u32 = 10;
 
-/// The surroundings of a recovery: the node that coordinates it, a clock, and the person who decides. Any error ends the
-/// recovery.
+/// The environment of a recovery: the node that coordinates it, a clock, and the operator who confirms it. Any error
+/// ends the recovery.
 pub trait Session: Transport {
     /// The time since any fixed moment.
     fn now(&self) -> Duration;
 
-    /// Lets this time pass.
+    /// Waits for this time.
     fn pause(&mut self, time: Duration) -> impl Future<Output = Result<(), Self::Error>>;
 
-    /// Reports what happens.
+    /// Reports the progress to the operator.
     fn show(&mut self, progress: Progress<'_>) -> Result<(), Self::Error>;
 
     /// Whether the plan that was shown last is accepted.
@@ -57,7 +58,7 @@ pub enum Progress<'p> {
     Repeating(&'p Refused),
 }
 
-/// A recovery that has done all it can. Groups without data may still be down.
+/// A recovery that has completed all possible steps. Groups without data may still be down.
 #[derive(Debug)]
 pub struct Recovered {
     /// The state of the cluster.
@@ -160,14 +161,15 @@ impl<'s, S: Session> Recovery<'s, S> {
         call(self.session, request).await
     }
 
-    /// Asks after the operator has accepted. A refused request has changed nothing, so it is repeated for a while.
-    async fn ask_again(&mut self, request: &AdminRequest) -> Outcome<RecoveryPlan, S> {
-        let until = self.session.now() + SILENT_FOR;
+    /// Sends a request after the operator has accepted the plan. A refused request has changed nothing, so it is
+    /// repeated for a while.
+    async fn ask_with_retries(&mut self, request: &AdminRequest) -> Outcome<RecoveryPlan, S> {
+        let deadline = self.session.now() + SILENT_NODE_TIMEOUT;
         loop {
             match self.ask(request).await {
                 Err(CallError::Refused(refused))
-                    if Self::may_pass(&refused)
-                        && self.session.now() < until
+                    if Self::is_retryable(&refused)
+                        && self.session.now() < deadline
                         && !is_injected(Bug::RecoveryStopsHalfway) =>
                 {
                     self.show(Progress::Repeating(&refused))?;
@@ -180,7 +182,7 @@ impl<'s, S: Session> Recovery<'s, S> {
 
     /// Whether a refusal is worth repeating. A node that was declared destroyed and responds must not be removed if it
     /// falls silent again.
-    fn may_pass(refused: &Refused) -> bool {
+    fn is_retryable(refused: &Refused) -> bool {
         let responds = refused.code == Some(RefusalCode::NodeResponds);
         let has_changed_nothing =
             matches!(refused.status, StatusCode::CONFLICT | StatusCode::FORBIDDEN | StatusCode::NOT_FOUND);
@@ -189,12 +191,12 @@ impl<'s, S: Session> Recovery<'s, S> {
 
     /// The plan, once the nodes have noticed what has happened.
     async fn first_plan(&mut self) -> Outcome<RecoveryPlan, S> {
-        let until = self.session.now() + SETTLE_TIMEOUT;
+        let deadline = self.session.now() + SETTLE_TIMEOUT;
         let request = AdminRequest::recovery(&self.request);
         loop {
             let plan = self.ask(&request).await?;
             let is_settled = plan.is_complete() && !may_lose_a_leader(&plan.diagnosis);
-            if is_settled || self.session.now() >= until {
+            if is_settled || self.session.now() >= deadline {
                 return Ok(plan);
             }
             self.pause().await?;
@@ -217,13 +219,13 @@ impl<'s, S: Session> Recovery<'s, S> {
     async fn repeat_steps(&mut self, first: &RecoveryPlan) -> Outcome<Recovered, S> {
         let mut shown = first.sources();
         let mut removed = first.removed.clone();
-        let mut until = self.session.now() + TIMEOUT;
+        let mut deadline = self.session.now() + TIMEOUT;
         let mut failures = Vec::new();
         let mut attempts = 0;
-        let for_plan = AdminRequest::recovery(&self.request);
+        let plan_request = AdminRequest::recovery(&self.request);
         loop {
             // The plan can change while the operator reads it, and after each step.
-            let plan = self.ask_again(&for_plan).await?;
+            let plan = self.ask_with_retries(&plan_request).await?;
             if plan.is_done() {
                 if !plan.without_data.is_empty() && !is_injected(Bug::RecoveryDeletesLastCopy) {
                     // The silent nodes are still members, and their folders may hold the last copies of a group.
@@ -238,15 +240,15 @@ impl<'s, S: Session> Recovery<'s, S> {
                 }
                 shown.extend(plan.sources());
                 removed.extend(&plan.removed);
-                until = self.session.now() + TIMEOUT;
+                deadline = self.session.now() + TIMEOUT;
                 continue;
             }
-            if self.session.now() >= until {
+            if self.session.now() >= deadline {
                 return Err(RecoveryError::TimedOut { diagnosis: Box::new(plan.diagnosis), failures });
             }
             failures = self.take_step(&plan, &shown).await?;
             attempts = if failures.is_empty() { 0 } else { attempts + 1 };
-            if attempts == LASTING_FAILURE {
+            if attempts == FAILURES_BEFORE_REPORT {
                 self.show(Progress::StillFailing(&failures))?;
             }
             self.pause().await?;
@@ -262,7 +264,7 @@ impl<'s, S: Session> Recovery<'s, S> {
         });
         self.show(Progress::Executing(plan))?;
         self.has_begun = true;
-        let executed = self.ask_again(&step).await?;
+        let executed = self.ask_with_retries(&step).await?;
         if executed.sources().is_subset(shown) {
             self.show(Progress::Executed(&executed))?;
         }

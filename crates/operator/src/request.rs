@@ -5,8 +5,8 @@ use serde_json::{Value, json};
 use zonemq_admin::diagnosis::RecoveryRequest;
 use zonemq_admin::requests::{ClockAdvance, KeyChange, MemberChange, PolicyQuestion, RecoverFrom, ScaleRequest};
 
-const MEMBERS: &str = "/admin/members";
-const KEYS: &str = "/admin/keys";
+const MEMBERS_PATH: &str = "/admin/members";
+const KEYS_PATH: &str = "/admin/keys";
 
 /// A request that is ready to be signed and sent.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -41,22 +41,22 @@ impl AdminRequest {
 
     /// Lists the members, as `MemberInfo`.
     pub fn members() -> AdminRequest {
-        AdminRequest::get(MEMBERS)
+        AdminRequest::get(MEMBERS_PATH)
     }
 
     /// Changes the members. The response is `Joined` for a join, and otherwise `AcceptedChange`.
     pub fn change_members(change: &MemberChange) -> AdminRequest {
-        AdminRequest::post(MEMBERS, Some(json!(change)))
+        AdminRequest::post(MEMBERS_PATH, Some(json!(change)))
     }
 
     /// Lists the access keys, as `KeyInfo`.
     pub fn keys() -> AdminRequest {
-        AdminRequest::get(KEYS)
+        AdminRequest::get(KEYS_PATH)
     }
 
     /// Changes an access key. The response is empty.
     pub fn change_key(change: &KeyChange) -> AdminRequest {
-        AdminRequest::post(KEYS, Some(json!(change)))
+        AdminRequest::post(KEYS_PATH, Some(json!(change)))
     }
 
     /// Asks whether the policies allow a request. The response is text.
@@ -85,7 +85,7 @@ impl AdminRequest {
         AdminRequest::post("/admin/recovery", Some(json!(request)))
     }
 
-    /// Lets the node that gets the request continue with the data of this one. The response is empty.
+    /// Lets the node that gets the request continue with the data of the node `from`. The response is empty.
     pub fn recover_from(from: u64) -> AdminRequest {
         AdminRequest::post("/admin/recover", Some(json!(RecoverFrom { from })))
     }

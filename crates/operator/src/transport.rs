@@ -1,4 +1,4 @@
-//! The way to the nodes, and what they answer.
+//! The transport that carries requests to the nodes, and the parsing of their responses.
 
 use std::collections::BTreeSet;
 
@@ -26,7 +26,8 @@ pub type Answer = Result<String, Refused>;
 pub struct Refused {
     /// The status of the response.
     pub status: StatusCode,
-    /// Absent if the status says all, or if the node runs a release without this code.
+    /// The machine-readable reason. Absent if the status is sufficient, or if the node runs a release without this
+    /// code.
     pub code: Option<RefusalCode>,
     /// The nodes that the code is about.
     pub nodes: BTreeSet<u64>,

@@ -50,9 +50,9 @@ struct Buffer {
 struct ActiveFaults(BTreeMap<u64, EventKind>);
 
 impl ActiveFaults {
-    fn update(&mut self, what: &EventKind) {
-        match what {
-            EventKind::FaultBegan { number, .. } => drop(self.0.insert(*number, what.clone())),
+    fn update(&mut self, kind: &EventKind) {
+        match kind {
+            EventKind::FaultBegan { number, .. } => drop(self.0.insert(*number, kind.clone())),
             EventKind::FaultEnded(number) => drop(self.0.remove(number)),
             _ => {}
         }
@@ -74,8 +74,8 @@ pub(crate) struct NodeState {
 }
 
 impl NodeState {
-    pub(crate) fn update(&mut self, what: &EventKind) {
-        match what {
+    pub(crate) fn update(&mut self, kind: &EventKind) {
+        match kind {
             EventKind::Role(role, term) => (self.role, self.term) = (*role, *term),
             EventKind::Opened(last) => {
                 self.last = *last;
@@ -101,7 +101,7 @@ impl NodeState {
     }
 }
 
-/// The events of one node, for other nodes.
+/// The recorded events of one node, as it sends them to other nodes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Recorded {
     /// The time of the answer. Like all times here, it is in microseconds on the node's monotonic clock.
@@ -160,10 +160,10 @@ impl Recorder {
     }
 
     /// Records an event that happens now.
-    pub fn record(&self, what: EventKind) {
+    pub fn record(&self, kind: EventKind) {
         if let Some(shared) = &self.shared {
             let at = micros((shared.clock)());
-            shared.buffer.lock().push(self.group, Event(at, what));
+            shared.buffer.lock().push(self.group, Event(at, kind));
         }
     }
 
@@ -175,10 +175,10 @@ impl Recorder {
         let now = micros((shared.clock)());
         let buffer = shared.buffer.lock();
         let from = now.saturating_sub(micros(time));
-        let is_mine = |(group, event): &&(u32, Event)| *group == self.group || event.1.is_of_whole_node();
-        let mine: Vec<&Event> = buffer.events.iter().filter(is_mine).map(|(_, event)| event).collect();
-        let first = mine.partition_point(|event| event.0 < from);
-        let (omitted, events) = mine.split_at(first.max(mine.len().saturating_sub(MAX_RETURNED_EVENTS)));
+        let is_relevant = |(group, event): &&(u32, Event)| *group == self.group || event.1.is_of_whole_node();
+        let relevant: Vec<&Event> = buffer.events.iter().filter(is_relevant).map(|(_, event)| event).collect();
+        let first = relevant.partition_point(|event| event.0 < from);
+        let (omitted, events) = relevant.split_at(first.max(relevant.len().saturating_sub(MAX_RETURNED_EVENTS)));
         let mut before = buffer.before.get(&self.group).copied().unwrap_or_default();
         let mut faults = buffer.faults_before.clone();
         for event in omitted {

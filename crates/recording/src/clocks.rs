@@ -12,22 +12,25 @@ pub struct ClockOffset {
 impl ClockOffset {
     /// Measures the offset of a node that read its clock between two moments of this node's clock. If the reading lies
     /// between those moments, the offset is taken to be exactly zero, as it is for nodes on the same machine.
-    pub fn measured(asked: u64, answered: u64, theirs: u64) -> ClockOffset {
-        if (asked..=answered).contains(&theirs) {
+    pub fn measured(asked: u64, answered: u64, remote_time: u64) -> ClockOffset {
+        if (asked..=answered).contains(&remote_time) {
             return ClockOffset::default();
         }
         let round_trip = answered.saturating_sub(asked);
-        ClockOffset { ahead: theirs.wrapping_sub(asked + round_trip / 2).cast_signed(), error: round_trip.div_ceil(2) }
+        ClockOffset {
+            ahead: remote_time.wrapping_sub(asked + round_trip / 2).cast_signed(),
+            error: round_trip.div_ceil(2),
+        }
     }
 
-    /// The most by which a converted time may be wrong.
+    /// The maximum error of a converted time.
     pub fn error(self) -> u64 {
         self.error
     }
 
     /// Converts a time of the other node's clock to this node's.
-    pub fn to_own(self, theirs: u64) -> u64 {
-        theirs.saturating_sub_signed(self.ahead)
+    pub fn to_own(self, remote_time: u64) -> u64 {
+        remote_time.saturating_sub_signed(self.ahead)
     }
 }
 
@@ -43,10 +46,10 @@ mod tests {
 
     #[test]
     fn clock_offset_of_another_machine_is_accurate_to_half_a_round_trip() {
-        for theirs in [5_000_000, 3] {
-            let offset = ClockOffset::measured(1000, 1400, theirs);
-            assert_eq!((offset.to_own(theirs), offset.error()), (1200, 200));
-            assert_eq!(offset.to_own(theirs + 7), 1207);
+        for remote_time in [5_000_000, 3] {
+            let offset = ClockOffset::measured(1000, 1400, remote_time);
+            assert_eq!((offset.to_own(remote_time), offset.error()), (1200, 200));
+            assert_eq!(offset.to_own(remote_time + 7), 1207);
         }
     }
 }

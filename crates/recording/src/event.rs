@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 pub struct Event(
     /// The time on the node's monotonic clock, in microseconds.
     pub u64,
-    /// What happened.
+    /// The kind of event, with its details.
     pub EventKind,
 );
 
@@ -253,7 +253,7 @@ impl Role {
     }
 }
 
-/// An entry of a log, and what it contains.
+/// An entry of a log, with a description of its command.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EntryCommand {
     /// The entry's index.

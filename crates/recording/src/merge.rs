@@ -35,14 +35,14 @@ struct Track<'a> {
 }
 
 impl Track<'_> {
-    fn time(&self, theirs: u64) -> u64 {
-        let own = self.buffer.offset.to_own(theirs);
+    fn time(&self, remote_time: u64) -> u64 {
+        let own = self.buffer.offset.to_own(remote_time);
         own.saturating_sub(self.start)
     }
 
     fn events(&self) -> impl Iterator<Item = (u64, &EventKind)> {
         let events = self.recorded.events.iter();
-        events.map(|Event(at, what)| (self.time(*at), what))
+        events.map(|Event(at, kind)| (self.time(*at), kind))
     }
 }
 
@@ -83,7 +83,7 @@ pub fn merge(buffers: &[NodeBuffer], start: u64, end: u64) -> Recording {
 fn commands(tracks: &[Track<'_>]) -> BTreeMap<(u64, u64), String> {
     let mut commands = BTreeMap::new();
     for track in tracks {
-        let removed = track.events().filter_map(|(_, what)| match what {
+        let removed = track.events().filter_map(|(_, kind)| match kind {
             EventKind::Removed(entries) => Some(entries),
             _ => None,
         });
@@ -98,19 +98,19 @@ fn commands(tracks: &[Track<'_>]) -> BTreeMap<(u64, u64), String> {
 /// Adds the roles, positions and entries of one node.
 fn add_log(track: &Track<'_>, commands: &BTreeMap<(u64, u64), String>, recording: &mut Recording) {
     let node = track.index;
-    let mut now = track.recorded.before;
-    let role = |at, now: NodeState| RoleChange { at, node, role: now.role, term: now.term };
-    let progress = |at, now: NodeState| Progress {
+    let mut state = track.recorded.before;
+    let role = |at, state: NodeState| RoleChange { at, node, role: state.role, term: state.term };
+    let progress = |at, state: NodeState| Progress {
         at,
         node,
-        last: now.last,
-        durable: Some(now.durable),
-        committed: now.committed,
-        applied: now.applied,
+        last: state.last,
+        durable: Some(state.durable),
+        committed: state.committed,
+        applied: state.applied,
     };
     let first = track.time(track.recorded.complete_from);
-    recording.roles.push(role(first, now));
-    recording.progress.push(progress(first, now));
+    recording.roles.push(role(first, state));
+    recording.progress.push(progress(first, state));
     let command_of = |term, index| commands.get(&(term, index)).cloned().unwrap_or_default();
     let known = |at, last| {
         let known = old_entries(track, last).into_values();
@@ -122,25 +122,25 @@ fn add_log(track: &Track<'_>, commands: &BTreeMap<(u64, u64), String>, recording
             command: command_of(entry.term, entry.index),
         })
     };
-    recording.entries.extend(known(first, now.last));
-    for (at, what) in track.events() {
-        let before = now;
-        now.update(what);
+    recording.entries.extend(known(first, state.last));
+    for (at, kind) in track.events() {
+        let before = state;
+        state.update(kind);
         // After a restart, a node may have the role that it had before.
-        if let EventKind::Role(..) = what {
-            recording.roles.push(role(at, now));
-        } else if before != now {
-            recording.progress.push(progress(at, now));
+        if let EventKind::Role(..) = kind {
+            recording.roles.push(role(at, state));
+        } else if before != state {
+            recording.progress.push(progress(at, state));
         }
-        if let EventKind::HandsOver(words) = what {
+        if let EventKind::HandsOver(words) = kind {
             let words = words.to_string();
             recording.hand_overs.push(HandOver { at, node, words });
         }
-        if let EventKind::Opened(last) = *what {
+        if let EventKind::Opened(last) = *kind {
             // The node had these entries before it started.
             recording.entries.extend(known(first, last));
         }
-        if let EventKind::Appended { from, to, term } = *what {
+        if let EventKind::Appended { from, to, term } = *kind {
             recording.entries.extend((from..=to).map(|index| Entry {
                 at,
                 node,
@@ -156,8 +156,8 @@ fn add_log(track: &Track<'_>, commands: &BTreeMap<(u64, u64), String>, recording
 fn old_entries(track: &Track<'_>, last: u64) -> BTreeMap<u64, EntryCommand> {
     let mut log = BTreeMap::new();
     let mut replaced = u64::MAX;
-    for (_, what) in track.events() {
-        match what {
+    for (_, kind) in track.events() {
+        match kind {
             EventKind::Removed(entries) => {
                 for entry in entries.iter().filter(|entry| entry.index < replaced) {
                     log.insert(entry.index, entry.clone());
@@ -185,7 +185,7 @@ fn index_of(tracks: &[Track<'_>], id: u64) -> Option<usize> {
 }
 
 fn calls(track: &Track<'_>) -> impl Iterator<Item = ClientCall> {
-    track.events().filter_map(|(at, what)| match what {
+    track.events().filter_map(|(at, kind)| match kind {
         EventKind::Call { operation, queue, began, outcome } => Some(ClientCall {
             node: track.index,
             operation: operation.to_string(),
@@ -201,7 +201,7 @@ fn calls(track: &Track<'_>) -> impl Iterator<Item = ClientCall> {
 fn elections(track: &Track<'_>) -> impl Iterator<Item = Election> {
     let Recorded { before, elections, complete_from, .. } = track.recorded;
     let earlier = before.vote.map(|(term, candidate)| (*complete_from, term, ElectionStep::Votes { candidate }));
-    let steps = elections.iter().filter_map(|Event(at, what)| match what {
+    let steps = elections.iter().filter_map(|Event(at, kind)| match kind {
         EventKind::Election(term, step) => Some((*at, *term, *step)),
         _ => None,
     });
@@ -215,19 +215,19 @@ fn elections(track: &Track<'_>) -> impl Iterator<Item = Election> {
 
 fn messages(tracks: &[Track<'_>], clock_error: u64) -> Vec<Rpc> {
     let events = tracks.iter().flat_map(|track| {
-        let of_messages =
-            track.events().filter(|(_, what)| matches!(what, EventKind::Content { .. } | EventKind::Message { .. }));
-        of_messages.map(move |(at, what)| (at, track.index, what))
+        let message_events =
+            track.events().filter(|(_, kind)| matches!(kind, EventKind::Content { .. } | EventKind::Message { .. }));
+        message_events.map(move |(at, kind)| (at, track.index, kind))
     });
     let mut events: Vec<(u64, usize, &EventKind)> = events.collect();
     // An arrival may seem to be earlier than its sending, by up to the error of the clocks.
-    events.sort_by_key(|(at, _, what)| match what {
+    events.sort_by_key(|(at, _, kind)| match kind {
         EventKind::Message { step, .. } if !step.is_sent() => (at + clock_error, true),
         _ => (*at, false),
     });
     let mut messages = Messages::default();
-    for (at, node, what) in events {
-        match what {
+    for (at, node, kind) in events {
+        match kind {
             EventKind::Content { peer, service, is_reply, says } => {
                 if let Some(peer) = index_of(tracks, *peer) {
                     messages.describe((node, peer), service, *is_reply, (says.to_string(), Some(*says)));
@@ -253,8 +253,8 @@ fn faults(tracks: &[Track<'_>]) -> Vec<Fault> {
     events.sort_by_key(|(at, _)| *at);
     let mut faults: Vec<Fault> = Vec::new();
     let mut active: BTreeMap<u64, usize> = BTreeMap::new();
-    for (at, what) in events {
-        match what {
+    for (at, kind) in events {
+        match kind {
             EventKind::FaultBegan { number, words, cut } => {
                 let known = active.get(number).map(|index| &faults[*index]);
                 let is_new = known.is_none_or(|known| known.to.is_some() || known.words != **words);

@@ -37,8 +37,8 @@ pub(crate) struct Nodes {
     pub(crate) responses: ResponseMemory,
 }
 
-/// How a request travels to its node.
-pub(crate) enum Way {
+/// The connection on which a request travels to its node: the shared link, or an HTTP connection of its own.
+pub(crate) enum NodeConnection {
     Link(Arc<Link>),
     /// Boxed, so that the future of a request on a link stays small.
     Http(Box<Connection>),
@@ -68,20 +68,20 @@ impl Content {
 }
 
 impl Nodes {
-    /// Returns a way to the best node that can be reached. A node at which the request has just `failed` comes last, since
-    /// its next probe may be 0.1 s away. The error is a message for the client.
+    /// Returns a connection to the best node that can be reached. If the request has just failed at a node (`failed`),
+    /// that node is tried last, since its next probe may be 0.1 s away. The error is a message for the client.
     pub(crate) async fn connect(
         &self,
         needed: Reach,
         may_use_link: bool,
         failed: Option<&Arc<Upstream>>,
-    ) -> Result<(Arc<Upstream>, Way), String> {
+    ) -> Result<(Arc<Upstream>, NodeConnection), String> {
         if may_use_link
             && failed.is_none()
             && let Some(best) = self.choice.borrow().nodes.first()
             && let Some(link) = best.link()
         {
-            return Ok((best.clone(), Way::Link(link)));
+            return Ok((best.clone(), NodeConnection::Link(link)));
         }
         Box::pin(self.search(needed, may_use_link, failed)).await
     }
@@ -93,7 +93,7 @@ impl Nodes {
         needed: Reach,
         may_use_link: bool,
         failed: Option<&Arc<Upstream>>,
-    ) -> Result<(Arc<Upstream>, Way), String> {
+    ) -> Result<(Arc<Upstream>, NodeConnection), String> {
         if self.choice.borrow().nodes.is_empty() {
             let mut choice = self.choice.clone();
             let has_nodes = choice.wait_for(|it| !it.nodes.is_empty());
@@ -108,7 +108,7 @@ impl Nodes {
         }
         for node in nodes {
             if let Some(link) = node.link().filter(|_| may_use_link) {
-                return Ok((node, Way::Link(link)));
+                return Ok((node, NodeConnection::Link(link)));
             }
             let connection = tokio::select! {
                 biased;
@@ -116,7 +116,7 @@ impl Nodes {
                 connection = node.connection() => connection,
             };
             if let Ok(connection) = connection {
-                return Ok((node, Way::Http(Box::new(connection))));
+                return Ok((node, NodeConnection::Http(Box::new(connection))));
             }
         }
         Err(format!(
@@ -130,13 +130,13 @@ impl Nodes {
     pub(crate) async fn attempt(
         &self,
         node: &Arc<Upstream>,
-        way: Way,
+        node_connection: NodeConnection,
         request: &Request<Bytes>,
         caller: Caller,
         needed: Reach,
     ) -> Result<Response<Content>, NoResponse> {
-        match way {
-            Way::Link(link) => {
+        match node_connection {
+            NodeConnection::Link(link) => {
                 debug_assert_eq!(request.method(), Method::POST, "a frame has no method, so the node assumes POST");
                 let (head, body) = link.exchange(request, &caller).await?.into_parts();
                 match body {
@@ -144,7 +144,7 @@ impl Nodes {
                     LinkBody::Large(body) => Box::pin(self.pull(Response::from_parts(head, body))).await,
                 }
             }
-            Way::Http(connection) => {
+            NodeConnection::Http(connection) => {
                 let response = self.over_http(node, *connection, request, caller, needed);
                 Box::pin(response).await
             }
@@ -184,7 +184,7 @@ impl Nodes {
         request.headers_mut().remove(EXPECT);
         caller.add_to(&mut request, self.keys.get(node.key()));
         let lease = caller.grant.map(|it| it.lease);
-        let has_no_lease = async {
+        let lease_ended = async {
             node.until_lease_ends(caller.identity.and(lease)?).await;
             Box::pin(sleep(LAST_REPLY_WAIT)).await;
             Some("another request there has failed".to_owned())
@@ -193,7 +193,7 @@ impl Nodes {
             biased;
             result = exchange(node, connection, request, needed, &self.responses) => result,
             () = node.until_left(needed) => Err(NoResponse::Failed("it is paused, or cut off".to_owned())),
-            Some(why) = has_no_lease => Err(NoResponse::Failed(why)),
+            Some(why) = lease_ended => Err(NoResponse::Failed(why)),
         };
         if let (Err(NoResponse::Failed(_)), Some(lease)) = (&result, lease) {
             node.end_lease(lease);

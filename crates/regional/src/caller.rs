@@ -1,17 +1,18 @@
-//! The header in which a router tells a node who has called it.
+//! The header in which a regional router tells a node about the client whose request it forwards.
 //!
 //! ```text
 //! ADDRESS:PORT tls|plain PORT-OF-THE-ROUTER [LEASE TIME VALID-FOR [SESSION SEQUENCE [ATTEMPTS TIME]]] HMAC
 //! ```
 //!
-//! Times are in milliseconds. The words in brackets are optional.
+//! The fields are separated by spaces, and those in brackets are optional. Times are in milliseconds.
 //!
-//! The first three words are the client's address, its transport, and the router's port that it has called. The next
-//! three are a grant that renews the router's lease (see `node/src/routers/leases.rs`). The last four are the
-//! [`RequestIdentity`] of a request that may reach another node too. The HMAC covers all other words.
+//! The first three fields are the client's address, the client's transport, and the router's port to which the client
+//! has connected. The next three are a grant that renews the router's lease (see `node/src/routers/leases.rs`). The
+//! four after that are the [`RequestIdentity`], with which nodes recognise a request that the router sends to several
+//! of them. The HMAC covers all other fields.
 //!
-//! The header's name begins with `x-forwarded-`, which marks a request as proxied. So a node that has no cluster key to
-//! verify the header still never takes the router for a caller on its own machine.
+//! The header's name begins with `x-forwarded-`, which marks a request as proxied. Therefore even a node that cannot
+//! verify the header, because it has no cluster key, never mistakes the router for a local client.
 
 use std::fmt::Write;
 use std::net::SocketAddr;
@@ -24,16 +25,16 @@ use zonemq_requests::RequestIdentity;
 use zonemq_sqs::RouterPort;
 
 pub(crate) const HEADER: HeaderName = HeaderName::from_static("x-forwarded-zonemq-caller");
-/// The last word of the header, in place of the HMAC, if the router has no key.
+/// The last field of the header, in place of the HMAC, if the router has no key.
 const UNSIGNED: &str = "unsigned";
 
-/// What a node would see of a caller if there were no router.
+/// The client of a routed request, as a node would see it without the router.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Caller {
     /// The address of the client.
     pub address: SocketAddr,
     pub(crate) transport: Transport,
-    /// The router's port that the client has called.
+    /// The router's port to which the client has connected.
     pub(crate) port: u16,
     /// Renews the router's lease at the node.
     pub grant: Option<RouterGrant>,
@@ -52,7 +53,7 @@ pub struct RouterGrant {
     pub valid_millis: u64,
 }
 
-/// An HTTP extension of a request that has a readable header.
+/// An HTTP extension that marks a request whose caller header could be parsed.
 #[derive(Clone, Copy, Debug)]
 pub struct Routed {
     /// The address of the router.
@@ -63,7 +64,7 @@ pub struct Routed {
     pub identity: Option<RequestIdentity>,
 }
 
-/// A request names a caller, but not with the signature of a router.
+/// The error for a caller header that is not signed with a key of this cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
     "the header {HEADER} is not signed with the key of this cluster: start the router with the --cluster-key of the \
@@ -72,7 +73,7 @@ pub struct Routed {
 pub struct UnknownRouter;
 
 impl Caller {
-    /// Adds the header, in place of any that the caller has sent.
+    /// Adds the header to a request, and replaces any such header that the client has sent.
     pub(crate) fn add_to<B>(self, request: &mut Request<B>, key: Option<&RouterKey>) {
         let transport = match self.transport {
             Transport::Tls => "tls",
@@ -87,7 +88,7 @@ impl Caller {
             let _ = write!(claim, " {number}");
         }
         let signature = key.map_or_else(|| UNSIGNED.to_owned(), |key| key.sign(&claim));
-        // The conversion cannot fail, since all words are ASCII. If it did, nodes would reject the fallback value.
+        // The conversion cannot fail, since all fields are ASCII. If it did, nodes would reject the fallback value.
         let value = HeaderValue::try_from(format!("{claim} {signature}"));
         let value = value.unwrap_or(HeaderValue::from_static("invalid"));
         request.headers_mut().insert(HEADER, value);
@@ -99,21 +100,22 @@ impl Caller {
         if !keys.is_empty() {
             keys.iter().find(|key| key.has_signed(claim, signature))?;
         }
-        let mut words = claim.split(' ');
-        let address = words.next()?.parse().ok()?;
-        let transport = match words.next()? {
+        let mut fields = claim.split(' ');
+        let address = fields.next()?.parse().ok()?;
+        let transport = match fields.next()? {
             "tls" => Transport::Tls,
             _ => Transport::Plain,
         };
-        let port = words.next()?.parse().ok()?;
-        let mut number = || words.next()?.parse::<u64>().ok();
-        let grant =
-            number().and_then(|lease| Some(RouterGrant { lease, at_millis: number()?, valid_millis: number()? }));
-        let identity = RequestIdentity::from_numbers([(); 4].map(|()| number().unwrap_or(0)));
+        let port = fields.next()?.parse().ok()?;
+        let mut next_number = || fields.next()?.parse::<u64>().ok();
+        let grant = next_number()
+            .and_then(|lease| Some(RouterGrant { lease, at_millis: next_number()?, valid_millis: next_number()? }));
+        let identity = RequestIdentity::from_numbers([(); 4].map(|()| next_number().unwrap_or(0)));
         Some(Caller { address, transport, port, grant, identity })
     }
 
-    /// Makes a request look as it did before the router. The router must have proved that it has the cluster key.
+    /// Restores the client's transport, port and remoteness in the extensions of a request. The router must have proved
+    /// that it has the cluster key.
     pub fn restore_in<B>(self, request: &mut Request<B>) {
         self.mark_if_remote(request);
         request.extensions_mut().insert(self.transport);

@@ -12,9 +12,9 @@ use zonemq_world::Address;
 
 use crate::ranking::Observation;
 
-/// What a node reports as its cluster.
+/// The cluster that a node reports as its own.
 #[derive(Clone, Debug, PartialEq, Eq)]
-enum RequestIdentity {
+enum ClusterIdentity {
     Named(String),
     /// The node has no data yet.
     Unnamed,
@@ -24,15 +24,15 @@ enum RequestIdentity {
 pub(crate) struct ClusterChoice {
     configured: Vec<Address>,
     /// The cluster that each configured address has reported in its latest probe; `None` if that probe has failed.
-    latest: BTreeMap<Address, Option<RequestIdentity>>,
-    chosen: Option<RequestIdentity>,
+    latest: BTreeMap<Address, Option<ClusterIdentity>>,
+    chosen: Option<ClusterIdentity>,
 }
 
-fn identity(observation: &Observation) -> Option<RequestIdentity> {
+fn identity(observation: &Observation) -> Option<ClusterIdentity> {
     let Observation::Reported(report) = observation else {
         return None;
     };
-    Some(report.cluster.clone().map_or(RequestIdentity::Unnamed, RequestIdentity::Named))
+    Some(report.cluster.clone().map_or(ClusterIdentity::Unnamed, ClusterIdentity::Named))
 }
 
 impl ClusterChoice {
@@ -46,24 +46,24 @@ impl ClusterChoice {
     /// router has changed from one cluster to another.
     pub(crate) fn note(&mut self, node: &Address, observation: &Observation, is_member: bool) -> bool {
         let reported = identity(observation);
-        if is_member && reported.is_some() && self.chosen == Some(RequestIdentity::Unnamed) {
+        if is_member && reported.is_some() && self.chosen == Some(ClusterIdentity::Unnamed) {
             self.chosen.clone_from(&reported);
         }
         if self.configured.contains(node) {
             self.latest.insert(node.clone(), reported);
         }
         let answers = || self.latest.values().flatten();
-        let votes = |one: &RequestIdentity| answers().filter(|it| *it == one).count();
-        let Some(best) = answers().max_by_key(|it| (votes(it), **it != RequestIdentity::Unnamed)) else {
+        let votes = |candidate: &ClusterIdentity| answers().filter(|it| *it == candidate).count();
+        let Some(best) = answers().max_by_key(|it| (votes(it), **it != ClusterIdentity::Unnamed)) else {
             return false;
         };
-        let most = votes(best);
-        let all = self.configured.len();
-        debug_assert!(self.latest.len() <= all, "only configured addresses vote");
-        let is_ahead = answers().all(|it| it == best || *it == RequestIdentity::Unnamed || votes(it) < most);
+        let best_votes = votes(best);
+        let address_count = self.configured.len();
+        debug_assert!(self.latest.len() <= address_count, "only configured addresses vote");
+        let is_ahead = answers().all(|it| it == best || *it == ClusterIdentity::Unnamed || votes(it) < best_votes);
         let wins = match &self.chosen {
-            None => 2 * most > all || (self.latest.len() == all && is_ahead),
-            Some(chosen) => most == all && best != chosen && *best != RequestIdentity::Unnamed,
+            None => 2 * best_votes > address_count || (self.latest.len() == address_count && is_ahead),
+            Some(chosen) => best_votes == address_count && best != chosen && *best != ClusterIdentity::Unnamed,
         };
         wins && self.chosen.replace(best.clone()).is_some()
     }
@@ -74,13 +74,13 @@ impl ClusterChoice {
         let why = match (identity(&observation), &self.chosen) {
             _ if is_injected(Bug::RouterMixesClusters) => return observation,
             (Some(_), None) => "the configured addresses do not agree on a cluster yet".to_owned(),
-            (Some(RequestIdentity::Named(name)), Some(chosen)) if !matches!(chosen, RequestIdentity::Named(it) if *it == name) =>
+            (Some(ClusterIdentity::Named(name)), Some(chosen)) if !matches!(chosen, ClusterIdentity::Named(it) if *it == name) =>
             {
                 format!(
                     "it belongs to another cluster, {name}; to use that, as after a restore, restart the router with its addresses"
                 )
             }
-            (Some(RequestIdentity::Unnamed), Some(RequestIdentity::Named(_))) if !is_member => {
+            (Some(ClusterIdentity::Unnamed), Some(ClusterIdentity::Named(_))) if !is_member => {
                 "it is no member of the cluster".to_owned()
             }
             _ => return observation,

@@ -37,7 +37,7 @@ use crate::repeats::{Attempts, Sessions};
 use crate::standby::Standby;
 use crate::traffic::{Pending, Traffic};
 
-/// The pause before each repeat but the first, which goes to another node at once.
+/// The pause before each repeat except the first, which goes to another node at once.
 const REPEAT_PAUSE: Duration = Duration::from_millis(20);
 
 pub(crate) struct Forwarder {
@@ -91,16 +91,16 @@ impl Forwarder {
         let mut guard = Some(guard);
         let is_send = named_operation(&request).is_some_and(|it| SENDS.contains(&&*it));
         CloseGuard::keep_if(&mut guard, is_send).await;
-        let is_own = is_own_path(request.uri().path());
-        let pending = match self.traffic.as_ref().filter(|_| !is_own) {
+        let is_node_path = is_own_path(request.uri().path());
+        let pending = match self.traffic.as_ref().filter(|_| !is_node_path) {
             Some(traffic) => Some(Box::pin(Pending::begin(traffic, &request)).await),
             None => None,
         };
         // An isolated node can still serve its own paths, such as its status, so these need no majority.
-        let needed = if is_own { Reach::Node } else { Reach::Majority };
+        let needed = if is_node_path { Reach::Node } else { Reach::Majority };
         let response = match self.forward(caller, &request, needed).await {
             Ok(response) => response,
-            Err(why) if is_own => return Refusal::unavailable(why).into_response(),
+            Err(why) if is_node_path => return Refusal::unavailable(why).into_response(),
             Err(why) => {
                 let denial = Denial::Undecided;
                 let failure = Failure::denied(&request, Denied { denial, why });
@@ -132,21 +132,21 @@ impl Forwarder {
         let has_chaos = || self.nodes.choice.borrow().has_chaos;
         let mut attempts = is_api.then(|| self.sessions.begin(request, has_chaos())).flatten();
         let mut may_use_link = is_api && is_for_queues_or_topics(request) && frame::can_carry(request);
-        // Why the latest attempt has failed that may have had an effect.
+        // The error of the latest failed attempt that may have had an effect.
         let mut failure: Option<String> = None;
         let mut failed_node = None;
         loop {
             let connected = self.nodes.connect(needed, may_use_link, failed_node.as_ref()).await;
-            let (node, way) = connected.map_err(|why| failure.take().unwrap_or(why))?;
+            let (node, node_connection) = connected.map_err(|why| failure.take().unwrap_or(why))?;
             let identity = attempts.as_ref().map(Attempts::identity);
             let caller =
                 Caller { address, transport: transport(request), port: self.port, grant: node.grant(), identity };
-            let at = &node.address;
-            let why = match self.nodes.attempt(&node, way, request, caller, needed).await {
+            let node_address = &node.address;
+            let why = match self.nodes.attempt(&node, node_connection, request, caller, needed).await {
                 Ok(response) if identity.is_some() && is_shutdown_response(&response) => {
                     format!(
-                        "The node at {at} has given up this request. It was not acknowledged, but may still take \
-                         effect; it may be sent again."
+                        "The node at {node_address} has given up this request. It was not acknowledged, but may still \
+                         take effect; it may be sent again."
                     )
                 }
                 Ok(response)
@@ -155,8 +155,8 @@ impl Forwarder {
                         && !is_injected(Bug::RefusalOfRepeatPassedOn) =>
                 {
                     return Err(format!(
-                        "The first node failed during this request, and the node at {at} has refused it with status {}. \
-                         The request may have taken effect; it may be sent again.",
+                        "The first node failed during this request, and the node at {node_address} has refused it \
+                         with status {}. The request may have taken effect; it may be sent again.",
                         response.status()
                     ));
                 }
@@ -169,11 +169,11 @@ impl Forwarder {
                 // Another node would return the same messages, only later.
                 Err(NoResponse::NoMemory) => return Err(NO_MEMORY_FOR_RESPONSE.to_owned()),
                 Err(NoResponse::Failed(why)) => format!(
-                    "The node at {at} failed during this request ({why}). The request was not acknowledged, but may \
-                     still take effect; it may be sent again."
+                    "The node at {node_address} failed during this request ({why}). The request was not acknowledged, \
+                     but may still take effect; it may be sent again."
                 ),
             };
-            if !attempts.as_mut().is_some_and(|it| it.go_on_after(&node, has_chaos())) {
+            if !attempts.as_mut().is_some_and(|it| it.note_failure_and_may_repeat(&node, has_chaos())) {
                 return Err(why);
             }
             failed_node = Some(node);
@@ -184,8 +184,9 @@ impl Forwarder {
     }
 }
 
-/// Whether the response to a later attempt may say that the request has had no effect, which an earlier attempt may have had.
-/// A status 4xx promises that, and the text of some 503 says it. Only the node that resumes a receive knows of its past.
+/// Whether the response to a repeat may claim that the request has had no effect, although an earlier attempt may have
+/// had one. A 4xx status makes that claim, and so does the text of some 503 responses. A node that resumes a receive
+/// knows of the earlier attempts, so its 503 responses are correct.
 fn may_deny_effect(status: StatusCode, identity: Option<RequestIdentity>) -> bool {
     match identity {
         Some(RequestIdentity::Receive(_)) => status.is_client_error(),

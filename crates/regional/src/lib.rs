@@ -8,7 +8,7 @@
 
 mod router;
 
-// The way of a request.
+// The path of a request.
 mod forwarder;
 
 mod attempt;

@@ -65,7 +65,7 @@ pub(crate) struct Choice {
 pub(crate) struct Monitor {
     pub(crate) world: AnyWorld,
     /// The configured addresses. They are always probed, since all members that the router has learned of may go away.
-    pub(crate) first_nodes: Vec<Address>,
+    pub(crate) configured_nodes: Vec<Address>,
     pub(crate) keys: Arc<[RouterKey]>,
     pub(crate) choice: watch::Sender<Choice>,
     pub(crate) standby: Arc<Standby>,
@@ -75,15 +75,16 @@ pub(crate) struct Monitor {
 impl Monitor {
     /// Probes the nodes and publishes the choice, until it is dropped.
     pub(crate) async fn run(self) {
-        let (observe, mut observations) = mpsc::channel(MAX_MEMBERS);
+        let (observation_sender, mut observations) = mpsc::channel(MAX_MEMBERS);
         let mut ranking = Ranking::default();
         let mut probes = JoinSet::new();
         let mut nodes = Nodes::new();
         let ticks = self.ticks;
         let mut members = Vec::new();
-        let mut cluster = ClusterChoice::new(self.first_nodes.clone());
+        let mut cluster = ClusterChoice::new(self.configured_nodes.clone());
         loop {
-            let wanted: BTreeSet<&Address> = self.first_nodes.iter().chain(members.iter().take(MAX_MEMBERS)).collect();
+            let wanted: BTreeSet<&Address> =
+                self.configured_nodes.iter().chain(members.iter().take(MAX_MEMBERS)).collect();
             for (_, (node, tasks)) in nodes.extract_if(.., |it, _| !wanted.contains(it)) {
                 tasks.iter().for_each(AbortHandle::abort);
                 node.set_left(Some(Reach::Nowhere));
@@ -99,7 +100,7 @@ impl Monitor {
                     ));
                     let keys = self.keys.clone();
                     let standby = self.standby.clone();
-                    let probing = keep_probing(node.clone(), keys, standby, ticks, observe.clone());
+                    let probing = keep_probing(node.clone(), keys, standby, ticks, observation_sender.clone());
                     let linked = node.clone();
                     let keys = self.keys.clone();
                     // A task of its own, so that the frames of a busy link do not poll the probe.
@@ -108,7 +109,7 @@ impl Monitor {
                 });
             }
             self.publish(&ranking, &nodes);
-            // The channel never closes, because this task holds the sender `observe`.
+            // The channel never closes, because this task holds the sender `observation_sender`.
             let Some((address, observation, details)) = observations.recv().await else {
                 return;
             };
@@ -140,7 +141,7 @@ impl Monitor {
         };
         debug_assert!(ranking.len() <= nodes.len(), "a node that is no longer probed is removed from the ranking");
         let has_started = ranking.len() >= nodes.len();
-        self.standby.all_but(ranking.undisputed_leader().filter(|_| has_started));
+        self.standby.stand_by_all_except(ranking.undisputed_leader().filter(|_| has_started));
         // Publish the new order before requests are given up below, so that a client which retries at once gets another
         // node.
         let before = self.choice.send_replace(choice);
@@ -151,9 +152,9 @@ impl Monitor {
             tracing::warn!(problems = ranking.problems(), "no node accepts this router yet");
         }
         for (address, (node, _)) in nodes {
-            let left = ranking.left(address, now);
-            node.close_idle(left.is_none() && order.contains(&address));
-            if node.set_left(left) && left.is_some() {
+            let reach_if_left = ranking.left(address, now);
+            node.close_idle(reach_if_left.is_none() && order.contains(&address));
+            if node.set_left(reach_if_left) && reach_if_left.is_some() {
                 let problem = ranking.problem_of(address);
                 tracing::warn!(node = %address, problem, "left a node that is down or cut off");
             }
@@ -166,12 +167,12 @@ async fn keep_probing(
     keys: Arc<[RouterKey]>,
     standby: Arc<Standby>,
     ticks: Ticks,
-    observe: mpsc::Sender<(Address, Observation, Probed)>,
+    observation_sender: mpsc::Sender<(Address, Observation, Probed)>,
 ) {
     let mut connection = None;
     // An error means that the monitor has ended, which ends this task too.
     let announce = async |observation, probed| {
-        let _ = observe.send((node.address.clone(), observation, probed)).await;
+        let _ = observation_sender.send((node.address.clone(), observation, probed)).await;
     };
     loop {
         let mut probe = pin!(probe(&node, &mut connection, &keys));
@@ -195,13 +196,13 @@ async fn keep_probing(
 /// Requests a node's report. The keys are tried in order each time, since the node may have restarted with other keys.
 async fn probe(
     node: &Upstream,
-    kept: &mut Option<Connection>,
+    cached_connection: &mut Option<Connection>,
     keys: &[RouterKey],
 ) -> Result<(Report, Probed), Observation> {
     let mut key = 0;
     loop {
         let began = Instant::now();
-        let (report, headers): (Report, _) = match get(node, kept, keys.get(key), REPORT_PATH).await {
+        let (report, headers): (Report, _) = match get(node, cached_connection, keys.get(key), REPORT_PATH).await {
             Err(Observation::Refused(_)) if key + 1 < keys.len() => {
                 key += 1;
                 continue;
@@ -219,11 +220,11 @@ async fn probe(
     }
 }
 
-/// Sends a `GET` for one of the node's paths for routers, on the connection in `kept` if there is one. Afterwards, `kept`
-/// has the connection if it can be used again.
+/// Sends a `GET` for one of the node's paths for routers, on the connection in `cached_connection` if there is one.
+/// Afterwards, `cached_connection` has the connection if it can be used again.
 async fn get<T: DeserializeOwned>(
     node: &Upstream,
-    kept: &mut Option<Connection>,
+    cached_connection: &mut Option<Connection>,
     key: Option<&RouterKey>,
     path: &str,
 ) -> Result<(T, HeaderMap), Observation> {
@@ -239,8 +240,8 @@ async fn get<T: DeserializeOwned>(
         identity: None,
     };
     unprivileged.add_to(&mut request, key);
-    kept.take_if(|connection| !connection.is_open());
-    let mut connection = match kept.take() {
+    cached_connection.take_if(|connection| !connection.is_open());
+    let mut connection = match cached_connection.take() {
         Some(connection) => connection,
         None => node.connect().await.map_err(Observation::Silent)?,
     };
@@ -248,7 +249,7 @@ async fn get<T: DeserializeOwned>(
     let (head, body) = response.map_err(Observation::Silent)?.into_parts();
     let body = connection.read(body, MAX_RESPONSE_BYTES).await;
     let body = body.map_err(Observation::Silent)?;
-    *kept = Some(connection);
+    *cached_connection = Some(connection);
     let read = serde_json::from_slice(&body).ok().zip(Some(head.headers));
     read.filter(|_| head.status.is_success()).ok_or_else(|| {
         let text: String = String::from_utf8_lossy(&body).chars().take(200).collect();

@@ -1,4 +1,5 @@
-//! What a node answers to a regional router: a report of its health, and a TLS certificate for the router's clients.
+//! The responses of a node to a regional router: a report of its health, and a TLS certificate for the router's
+//! clients.
 
 use serde::{Deserialize, Serialize};
 use zonemq_edge::emulator::failing_services::FailingServices;

@@ -1,9 +1,9 @@
 //! Ranks the nodes for a regional router by the results of their probes. This is pure logic, without I/O.
 //!
-//! New requests go to the node with the best [`Reach`]. Among equals, a node that can serve is preferred, then the one with
-//! the highest term, then the leader. The router *leaves* a node whose reach has been worse than another's for [`GRACE`]:
-//! it stops waiting for that node's responses. Nodes are only compared with each other, so if all are silent, or all
-//! respond but lack a majority, no node is left.
+//! New requests go to the node with the best [`Reach`]. Among equals, a node that can serve is preferred, then the one
+//! with the highest term, then the leader. The router *leaves* a node whose reach has been worse than another's for
+//! [`GRACE`]: it stops waiting for that node's responses. Nodes are only compared with each other, so the router leaves
+//! none if all are silent, or if all respond but lack a majority.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -38,15 +38,15 @@ pub(crate) enum Reach {
 }
 
 #[derive(Debug)]
-struct Known {
+struct NodeState {
     latest: Observation,
     /// Whether the node has sent a report, and no refusal since. Only such nodes get requests.
-    is_ours: bool,
+    is_accepted: bool,
     /// Since when another node has had a better reach; `None` if none has.
     worse_since: Option<Instant>,
 }
 
-impl Known {
+impl NodeState {
     fn report(&self) -> Option<&Report> {
         match &self.latest {
             Observation::Reported(report) => Some(report),
@@ -65,19 +65,19 @@ impl Known {
 
 /// The latest observations of all nodes.
 #[derive(Debug, Default)]
-pub(crate) struct Ranking(BTreeMap<Address, Known>);
+pub(crate) struct Ranking(BTreeMap<Address, NodeState>);
 
 impl Ranking {
     pub(crate) fn note(&mut self, node: Address, latest: Observation, now: Instant) {
         let before = self.0.remove(&node);
-        let is_ours = match latest {
+        let is_accepted = match latest {
             Observation::Reported(_) => true,
-            Observation::Silent(_) => before.as_ref().is_some_and(|it| it.is_ours),
+            Observation::Silent(_) => before.as_ref().is_some_and(|it| it.is_accepted),
             Observation::Refused(_) => false,
         };
-        let known = Known { latest, is_ours, worse_since: before.and_then(|it| it.worse_since) };
+        let known = NodeState { latest, is_accepted, worse_since: before.and_then(|it| it.worse_since) };
         self.0.insert(node, known);
-        let best = self.0.values().map(Known::reach).max();
+        let best = self.0.values().map(NodeState::reach).max();
         for known in self.0.values_mut() {
             let is_worse = Some(known.reach()) < best;
             known.worse_since = is_worse.then(|| known.worse_since.unwrap_or(now));
@@ -96,7 +96,7 @@ impl Ranking {
 
     /// The nodes in the order in which a request tries to connect to them.
     pub(crate) fn order(&self) -> Vec<&Address> {
-        let mut nodes: Vec<_> = self.0.iter().filter(|(_, it)| it.is_ours).collect();
+        let mut nodes: Vec<_> = self.0.iter().filter(|(_, it)| it.is_accepted).collect();
         nodes.sort_by_key(|(_, known)| {
             let role = known.report().map(|it| (it.can_serve, it.term, it.leads));
             Reverse((known.reach(), role))
@@ -115,7 +115,7 @@ impl Ranking {
         let best = *self.order().first()?;
         let term = self.report_of(best).filter(|it| it.leads)?.term;
         let follows = |it: &Report| it.reaches_majority && it.can_serve && it.term == term;
-        let mut reports = self.0.values().map(Known::report);
+        let mut reports = self.0.values().map(NodeState::report);
         reports.all(|it| it.is_some_and(follows)).then_some(best)
     }
 
@@ -129,7 +129,7 @@ impl Ranking {
     pub(crate) fn members(&self) -> Option<Vec<Address>> {
         let report = self.0.get(*self.order().first()?)?.report()?;
         let known =
-            self.0.iter().filter(|(_, it)| it.is_ours && !report.reaches_majority).map(|(node, _)| node.clone());
+            self.0.iter().filter(|(_, it)| it.is_accepted && !report.reaches_majority).map(|(node, _)| node.clone());
         let reported = report.members.iter().filter_map(|it| it.parse().ok());
         Some(reported.chain(known).collect())
     }

@@ -1,12 +1,14 @@
 //! Decides whether a regional router sends a request to another node after its node has failed, and gives all attempts one
 //! request id.
 //!
-//! The router decodes no request, so the node decides what the id covers: `resumable.rs` in `node/src/routing/` for a receive,
-//! and `repeatable.rs` for all other requests. Each open request has a session of its own, in which a Raft group keeps
-//! one reply. So the memory for replies follows the peak of open requests, however long one of them waits.
+//! The router does not decode requests, so the node decides which commands the id covers: see `resumable.rs` in
+//! `node/src/routing/` for a receive, and `repeatable.rs` for all other requests. Each open request has a session of
+//! its own, for which a Raft group stores one reply. The memory for replies therefore depends on the peak number of
+//! open requests, and not on how long they wait.
 //!
-//! Chaos would ignore the id. So a request gets none while chaos is on, and a node keeps chaos away from each request that has
-//! one. The exception is a receive that waits already: it meets chaos when it ends, and is not resumed while chaos is on.
+//! Chaos (the injection of rare but legal SQS behaviours) would ignore the id. So a request gets no id while chaos is
+//! on, and a node exempts each request with an id from chaos. The exception is a receive that is already waiting: chaos
+//! affects its result, and it is not resumed while chaos is on.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -24,33 +26,34 @@ use zonemq_world::Random;
 use crate::upstream::Upstream;
 
 /// A receive is not resumed once it is this old: the longest wait time (20 s) plus the default request timeout.
-const LONGEST_RECEIVE: Duration = Duration::from_secs(30);
+const MAX_RECEIVE_AGE: Duration = Duration::from_secs(30);
 /// Other requests are repeated this often at most, and not once they are this old.
 const MAX_REPEATS: u64 = 3;
-const LONGEST_OTHER: Duration = Duration::from_secs(10);
+const MAX_REPEAT_AGE: Duration = Duration::from_secs(10);
 
-/// The sources of request ids. Receives have their own, since a group rejects all lower ids of a session after a resumable one.
+/// The sources of request ids. Receives have a session of their own, because after a resumable receive, a group rejects
+/// all lower ids of the same session.
 pub(crate) struct Sessions {
-    of_receives: Arc<Session>,
+    for_receives: Arc<Session>,
     /// `None` if the router repeats only receives.
-    of_others: Option<Arc<Session>>,
+    for_other_requests: Option<Arc<Session>>,
 }
 
 impl Sessions {
     pub(crate) fn new(random: &impl Random, repeats: bool) -> Sessions {
         let session = || Arc::new(Session::new(random.next_u64()));
-        Sessions { of_receives: session(), of_others: repeats.then(session) }
+        Sessions { for_receives: session(), for_other_requests: repeats.then(session) }
     }
 
-    /// Numbers a request of SQS or SNS. Returns `None` if it gets only one attempt.
+    /// Assigns an id to a request of SQS or SNS. Returns `None` if the request gets only one attempt.
     pub(crate) fn begin(&self, request: &Request<Bytes>, has_chaos: bool) -> Option<Attempts> {
         let agent = || request.headers().get(USER_AGENT).map(HeaderValue::as_bytes);
-        // Nodes spare the bridge from chaos.
+        // Nodes exempt the bridge to `MiniStack` from chaos.
         if has_chaos && !agent().is_some_and(|it| it.starts_with(bridge::AGENT.as_bytes())) {
             return None;
         }
         let is_receive = named_operation(request).is_some_and(|it| it == "ReceiveMessage");
-        let session = if is_receive { &self.of_receives } else { self.of_others.as_ref()? };
+        let session = if is_receive { &self.for_receives } else { self.for_other_requests.as_ref()? };
         (!is_injected(Bug::LateRequestExecuted)).then(|| Attempts {
             ticket: session.begin_alone(),
             is_receive,
@@ -83,20 +86,20 @@ impl Attempts {
             });
         }
         // Rounded up, since the node gets whole milliseconds.
-        let rest = |end: Instant| (end + Duration::from_millis(1)) - Instant::now();
+        let time_until = |end: Instant| (end + Duration::from_millis(1)) - Instant::now();
         RequestIdentity::Other(Repeatable {
             id,
             earlier_attempts: self.failed,
-            first_lease: self.first_lease_ends.map_or_default(rest),
+            first_lease: self.first_lease_ends.map_or_default(time_until),
         })
     }
 
     /// Counts an attempt that has failed at this node. Returns whether another one may follow.
-    pub(crate) fn go_on_after(&mut self, node: &Upstream, has_chaos: bool) -> bool {
+    pub(crate) fn note_failure_and_may_repeat(&mut self, node: &Upstream, has_chaos: bool) -> bool {
         self.failed += 1;
         self.first_lease_ends.get_or_insert(node.leased_until());
-        let (most, longest) =
-            if self.is_receive { (Resumable::MAX_MOVES, LONGEST_RECEIVE) } else { (MAX_REPEATS, LONGEST_OTHER) };
-        self.failed <= most && self.began.elapsed() <= longest && !(self.is_receive && has_chaos)
+        let (max_repeats, max_age) =
+            if self.is_receive { (Resumable::MAX_MOVES, MAX_RECEIVE_AGE) } else { (MAX_REPEATS, MAX_REPEAT_AGE) };
+        self.failed <= max_repeats && self.began.elapsed() <= max_age && !(self.is_receive && has_chaos)
     }
 }

@@ -1,8 +1,9 @@
-//! Decides how a regional router holds a response that is not small.
+//! Decides whether a regional router buffers a large response completely, or streams it.
 //!
-//! When the router learns the size of a response, the node has taken its messages, and their visibility timeout runs. So
-//! the router does not wait until a large body fits. It passes such a body on as its client reads it. The rest then stays
-//! in the memory of the node, which makes further receives wait before they take any message.
+//! When the router learns the size of a response, the node has already received its messages, and their visibility
+//! timeout is running. So the router does not wait until a large body fits into its memory, but streams the body as the
+//! client reads it. The unread part stays in the memory of the node, which makes further receives wait before they take
+//! any message.
 
 use tokio::time::timeout;
 use zonemq_bug_injection::{Bug, is_injected};
@@ -33,7 +34,7 @@ impl ResponseMemory {
         if is_injected(Bug::RouterWaitsWithMessages) {
             return Some(Room::Whole(self.pools.reserve(length).await));
         }
-        let finding = async {
+        let reserving = async {
             if self.is_observed || !comes_in_parts || length <= MEDIUM_BYTES {
                 Room::Whole(self.pools.reserve(length).await)
             } else if let Some(reserved) = self.pools.try_reserve(length) {
@@ -42,7 +43,7 @@ impl ResponseMemory {
                 Room::Window(self.pools.reserve(MEDIUM_BYTES).await)
             }
         };
-        timeout(MEMORY_TIMEOUT, finding).await.ok()
+        timeout(MEMORY_TIMEOUT, reserving).await.ok()
     }
 }
 

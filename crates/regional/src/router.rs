@@ -97,7 +97,7 @@ impl RegionalRouter {
         let ticks = Ticks::start();
         let monitor = Monitor {
             world: world.clone(),
-            first_nodes: config.nodes,
+            configured_nodes: config.nodes,
             keys: keys.clone(),
             choice: publish,
             standby: standby.clone(),

@@ -12,21 +12,21 @@ use zonemq_world::Address;
 /// The only node that needs frequent probes, or `None` if all do.
 #[derive(Debug, Default)]
 pub(crate) struct Standby {
-    only: watch::Sender<Option<Address>>,
+    active_node: watch::Sender<Option<Address>>,
     /// Each open request holds a clone.
     requests: Arc<()>,
 }
 
 impl Standby {
     /// Lets all nodes but `best` stand by, unless a request is open. With `None`, no node stands by.
-    pub(crate) fn all_but(&self, best: Option<&Address>) {
+    pub(crate) fn stand_by_all_except(&self, best: Option<&Address>) {
         let best = best.filter(|_| Arc::strong_count(&self.requests) == 1);
-        self.only.send_if_modified(|only| {
-            let is_news = only.as_ref() != best;
-            if is_news {
-                *only = best.cloned();
+        self.active_node.send_if_modified(|active_node| {
+            let has_changed = active_node.as_ref() != best;
+            if has_changed {
+                *active_node = best.cloned();
             }
-            is_news
+            has_changed
         });
     }
 
@@ -34,15 +34,15 @@ impl Standby {
     /// of the others to know where it can go instead.
     pub(crate) fn end_for_request(&self) -> impl Drop + use<> {
         let open = self.requests.clone();
-        self.all_but(None);
+        self.stand_by_all_except(None);
         open
     }
 
     /// Resolves when the node does not stand by.
     pub(crate) async fn until_needed(&self, node: &Address) {
-        let is_needed = |only: &Option<Address>| only.as_ref().is_none_or(|it| it == node);
+        let is_needed = |active_node: &Option<Address>| active_node.as_ref().is_none_or(|it| it == node);
         // The wait cannot fail, because `self` owns the sender.
-        let _ = self.only.subscribe().wait_for(is_needed).await;
+        let _ = self.active_node.subscribe().wait_for(is_needed).await;
     }
 }
 
@@ -57,14 +57,14 @@ mod tests {
         let [best, other] = ["n:1", "n:2"].map(|it| it.parse::<Address>().unwrap());
         let standby = Standby::default();
         let needed = || [&best, &other].map(|it| standby.until_needed(it).now_or_never().is_some());
-        standby.all_but(Some(&best));
+        standby.stand_by_all_except(Some(&best));
         assert_eq!(needed(), [true, false]);
         let request = standby.end_for_request();
         assert_eq!(needed(), [true, true]);
-        standby.all_but(Some(&best));
+        standby.stand_by_all_except(Some(&best));
         assert_eq!(needed(), [true, true]);
         drop(request);
-        standby.all_but(Some(&best));
+        standby.stand_by_all_except(Some(&best));
         assert_eq!(needed(), [true, false]);
     }
 }

@@ -65,10 +65,10 @@ impl Pending {
 
     pub(crate) async fn end(mut self, status: StatusCode, body: Bytes) {
         let traffic = self.traffic.clone();
-        if let Ok(room) = traffic.reserve().await
+        if let Ok(permit) = traffic.reserve().await
             && let Some(ended) = self.take(Some((status, body)))
         {
-            room.send(ended);
+            permit.send(ended);
         }
     }
 }

@@ -19,8 +19,8 @@ use crate::link::client::Link;
 use crate::ranking::Reach;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
-/// How long an idle connection is kept. A node closes its idle connections later than this, because a request that crossed
-/// that close would fail.
+/// How long an idle connection is kept. This is shorter than a node keeps it, because a request that was sent just as
+/// the node closed the connection would fail.
 const MAX_IDLE: Duration = Duration::from_secs(5);
 
 /// Idle connections with the time of their last use, the most recent last. There are at most as many as clients have had
@@ -202,20 +202,20 @@ impl Upstream {
     /// woken.
     pub(crate) fn set_left(&self, reach: Option<Reach>) -> bool {
         debug_assert_ne!(reach, Some(Reach::Majority), "a node that reaches the majority is never left");
-        let is_news = self.left.send_if_modified(|left| std::mem::replace(left, reach) != reach);
-        if is_news && reach == Some(Reach::Nowhere) {
+        let has_changed = self.left.send_if_modified(|left| std::mem::replace(left, reach) != reach);
+        if has_changed && reach == Some(Reach::Nowhere) {
             // End the lease. An unreachable node may have missed the TCP reset of a receiver that hung up, and a reset is
             // never retransmitted.
             self.lease.send_modify(|it| *it = it.wrapping_add(1));
         }
-        is_news
+        has_changed
     }
 
     /// Resolves when the router has left the node, and the node's reach is less than `needed`.
     pub(crate) async fn until_left(&self, needed: Reach) {
         debug_assert!(needed > Reach::Nowhere, "every request stops waiting for a node that is silent");
-        let is_lacking = |left: &Option<Reach>| left.is_some_and(|reach| reach < needed);
+        let is_insufficient = |left: &Option<Reach>| left.is_some_and(|reach| reach < needed);
         // The wait cannot fail, because `self` owns the sender.
-        let _ = self.left.subscribe().wait_for(is_lacking).await;
+        let _ = self.left.subscribe().wait_for(is_insufficient).await;
     }
 }

@@ -1,4 +1,4 @@
-//! What a regional router tells a node about a request that may reach another node too.
+//! The identity that a regional router sends with a request that may reach more than one node.
 
 use std::time::Duration;
 
@@ -53,8 +53,8 @@ impl RequestIdentity {
                     _ => false,
                 };
                 let sequence = id.sequence + moves * Resumable::IDS_PER_ATTEMPT;
-                let of_attempt = RouterId { id: RequestId { sequence, ..*id }, finished_below: id.sequence };
-                (is_covered && !is_injected(Bug::ResumedUnderANewId)).then_some(of_attempt)
+                let attempt_id = RouterId { id: RequestId { sequence, ..*id }, finished_below: id.sequence };
+                (is_covered && !is_injected(Bug::ResumedUnderANewId)).then_some(attempt_id)
             }
             RequestIdentity::Other(Repeatable { id, .. }) => {
                 let is_covered = matches!(

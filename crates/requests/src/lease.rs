@@ -1,12 +1,13 @@
 //! Leases keep a request out of the log once its caller has given up, even if the cancellation is lost or late.
 //!
-//! A request that comes from another process has a lease. It holds the latest time at which the process that answers
-//! the client is known to have waited for the reply. That time is a reading of this node's [`Clock::elapsed`]: the wall
-//! clock can jump, and the monotonic clock stands still while the machine sleeps.
+//! A request that comes from another process has a lease. The lease holds the latest time at which the process that
+//! answers the client is known to have been waiting for the reply. That time is a reading of this node's
+//! [`Clock::elapsed`], because the wall clock can jump, and the monotonic clock stands still while the machine sleeps.
 //!
-//! Each such piece of evidence is a [`Grant`]. Within 0.5 s of it, plus two round trips for each hop, the request goes
-//! on. After that, it waits for a renewal before its next step. Four seconds after the last grant, it is dropped even
-//! if it already waits for its log entry. With one hop whose round trip takes 50 ms, a grant is valid for 0.6 s.
+//! Each confirmation that the caller is still waiting is a [`Grant`]. For 0.5 s after a grant, plus two round trips for
+//! each hop, the request proceeds. After that, it waits for a renewal before its next step. Four seconds after the last
+//! grant, the request is dropped even if it already waits for its log entry. With one hop whose round trip takes 50 ms,
+//! a grant is valid for 0.6 s.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -148,8 +149,8 @@ impl Lease {
     }
 
     /// Whether the last grant has at least this age, or there is none.
-    pub fn is_older_than(&self, least: Duration) -> bool {
-        self.age_and_validity().is_none_or(|(age, _)| age >= least)
+    pub fn is_older_than(&self, min_age: Duration) -> bool {
+        self.age_and_validity().is_none_or(|(age, _)| age >= min_age)
     }
 
     /// Whether this lease has a clone, which a running request may hold.
@@ -177,8 +178,8 @@ impl RemoteClock {
         self.read_at.elapsed() > Duration::from_mins(1)
     }
 
-    /// The least that the other clock shows now, assuming that it is at most 0.1 % slower than the clock of this
-    /// process.
+    /// The lowest value that the other clock can show now, assuming that it is at most 0.1 % slower than the clock of
+    /// this process.
     pub fn millis(self) -> u64 {
         let since = millis(self.read_at.elapsed());
         self.millis.saturating_add(since - since / 1_000)

@@ -1,9 +1,9 @@
 //! Request ids: a node or a regional router numbers its requests, and tracks which of them are finished.
 //!
-//! These are the client sessions of the Raft dissertation (Ongaro, 2014, section 6.3), with that process as the client. A
-//! request has the same id in each retry, and the state machine answers a known id with the stored reply. Each request
-//! also carries the lowest number that is still open, below which replies are dropped: with 5 and 7 open, it says 5,
-//! and the reply to 6 stays.
+//! These are the client sessions of the Raft dissertation (Ongaro, 2014, section 6.3), with the node or router as the
+//! client. A request has the same id in each retry, and the state machine answers a known id with the stored reply.
+//! Each request also carries the lowest number that is still open, and the replies below that number are dropped. For
+//! example, if requests 5 and 7 are open, the number is 5, so the reply to 6 is kept.
 
 use std::collections::VecDeque;
 use std::sync::Arc;

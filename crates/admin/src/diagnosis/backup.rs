@@ -23,13 +23,14 @@ pub struct Backup {
 impl Backup {
     pub(super) fn of(groups: &[GroupDiagnosis]) -> Option<Backup> {
         let can_stop = |nodes: &BTreeSet<u64>| {
-            let is_left = |group: &GroupDiagnosis, node| group.current.contains(&node) && !nodes.contains(&node);
-            groups.iter().all(|group| group.members.is_majority(|node| is_left(group, node)))
+            let remains_current =
+                |group: &GroupDiagnosis, node| group.current.contains(&node) && !nodes.contains(&node);
+            groups.iter().all(|group| group.members.is_majority(|node| remains_current(group, node)))
         };
         // Every node has the cluster's own group, with or without a vote.
         let wanted = if groups.len() > 1 { &groups[1..] } else { groups };
-        let together = cover(wanted, &BTreeSet::new(), &can_stop, &mut { MAX_ATTEMPTS });
-        if let Some(nodes) = together {
+        let simultaneous = cover(wanted, &BTreeSet::new(), &can_stop, &mut { MAX_ATTEMPTS });
+        if let Some(nodes) = simultaneous {
             return Some(Backup { nodes, at_once: true });
         }
         let can_stop_each = |nodes: &BTreeSet<u64>| nodes.iter().all(|node| can_stop(&BTreeSet::from([*node])));
@@ -54,9 +55,9 @@ fn cover(
     candidates.sort_by_key(|node| missing.iter().filter(|it| !it.current.contains(node)).count());
     candidates.into_iter().find_map(|node| {
         *attempts = attempts.checked_sub(1)?;
-        let mut more = chosen.clone();
-        more.insert(node);
-        is_allowed(&more).then(|| cover(groups, &more, is_allowed, attempts))?
+        let mut extended = chosen.clone();
+        extended.insert(node);
+        is_allowed(&extended).then(|| cover(groups, &extended, is_allowed, attempts))?
     })
 }
 

@@ -43,9 +43,9 @@ impl Diagnosis {
         let next_steps: Vec<NextStep> =
             next_steps(reports, &groups, &silent).into_iter().chain(restore_key(reports)).collect();
         for group in groups.iter_mut().filter(|it| it.state != GroupState::Available) {
-            let concerns =
+            let concerns_group =
                 |step: &&NextStep| matches!(step, NextStep::Replace { node, .. } if group.members.is_voter(*node));
-            group.next_step = next_steps.iter().find(concerns).or(next_steps.first()).cloned();
+            group.next_step = next_steps.iter().find(concerns_group).or(next_steps.first()).cloned();
         }
         Diagnosis {
             backup: Backup::of(&groups),
@@ -75,24 +75,24 @@ fn next_steps(reports: &Reports<'_>, groups: &[GroupDiagnosis], silent: &BTreeSe
     if !reports.in_other_cluster.is_empty() {
         return vec![NextStep::Stop { nodes: reports.in_other_cluster.clone() }];
     }
-    let needing = |need| groups.iter().filter(move |it| it.need == need).map(|it| it.group);
-    let without_data: BTreeSet<u32> = needing(Need::Data).collect();
+    let groups_needing = |need| groups.iter().filter(move |it| it.need == need).map(|it| it.group);
+    let without_data: BTreeSet<u32> = groups_needing(Need::Data).collect();
     if without_data.contains(&0) {
         return vec![NextStep::Restore];
     }
-    if needing(Need::Recovery).count() + without_data.len() > 0 {
+    if groups_needing(Need::Recovery).count() + without_data.len() > 0 {
         return vec![NextStep::Recover { silent: silent.clone(), without_data }];
     }
-    if needing(Need::Time).count() > 0 {
+    if groups_needing(Need::Time).count() > 0 {
         return vec![NextStep::Wait];
     }
-    // A recovery was interrupted, or a change of voters was. No other change is accepted in this state.
+    // A recovery or a change of voters was interrupted. No other change is accepted in this state.
     let wanted = reports.wanted(0);
     if wanted.intersection(silent).count() * 2 >= wanted.len() && !silent.is_empty() {
         return vec![NextStep::Recover { silent: silent.clone(), without_data }];
     }
-    let away = reports.members().iter().filter(|it| silent.contains(&it.id) && !is_drained(it));
-    let mut steps: Vec<NextStep> = away.map(|member| replace(reports, groups, member)).collect();
+    let silent_members = reports.members().iter().filter(|it| silent.contains(&it.id) && !is_drained(it));
+    let mut steps: Vec<NextStep> = silent_members.map(|member| replace(reports, groups, member)).collect();
     if reports.statuses.values().any(|status| status.disk.is_some_and(|disk| disk.is_full)) {
         steps.push(NextStep::FreeSpace);
     }
@@ -129,14 +129,14 @@ fn is_drained(member: &StatusMember) -> bool {
     member.wanted == Some(WantedRole::Drained)
 }
 
-fn replace(reports: &Reports<'_>, groups: &[GroupDiagnosis], away: &StatusMember) -> NextStep {
-    let is_needed = should_vote(away) || groups.iter().any(|it| it.members.is_voter(away.id));
+fn replace(reports: &Reports<'_>, groups: &[GroupDiagnosis], silent_member: &StatusMember) -> NextStep {
+    let is_needed = should_vote(silent_member) || groups.iter().any(|it| it.members.is_voter(silent_member.id));
     let can_take_over = |other: &StatusMember| {
-        other.zone == away.zone
+        other.zone == silent_member.zone
             && reports.responds(other.id)
             && !is_drained(other)
-            && !(should_vote(away) && should_vote(other))
+            && !(should_vote(silent_member) && should_vote(other))
     };
     let needs_new_node = is_needed && !reports.members().iter().any(can_take_over);
-    NextStep::Replace { node: away.id, add_in_zone: needs_new_node.then(|| away.zone.clone()) }
+    NextStep::Replace { node: silent_member.id, add_in_zone: needs_new_node.then(|| silent_member.zone.clone()) }
 }

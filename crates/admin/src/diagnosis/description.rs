@@ -39,22 +39,22 @@ impl Diagnosis {
     fn summary(&self) -> String {
         let unknown = self.outages().filter(|it| it.group > 0 && it.state == GroupState::Unknown).count();
         let down = self.outages().filter(|it| it.group > 0).count() - unknown;
-        let all = self.groups.len().saturating_sub(1);
-        let are = if down == 1 { "is" } else { "are" };
+        let total = self.groups.len().saturating_sub(1);
+        let verb = if down == 1 { "is" } else { "are" };
         match (self.outages().next(), down, unknown) {
             (None, ..) if !self.pending_changes.is_empty() => {
                 "Available, but a change has not reached all queue groups".to_owned()
             }
             (None, ..) if self.groups.iter().all(|it| it.state == GroupState::Available) => "Available".to_owned(),
             (None, ..) => "Available, but degraded".to_owned(),
-            (Some(own), 0, 0) => {
-                let subject = if all == 0 { "The cluster".to_owned() } else { capitalized(&group_name(0)) };
-                let is = if own.state == GroupState::Unknown { "may be" } else { "is" };
-                format!("{subject} {is} unavailable")
+            (Some(own_group), 0, 0) => {
+                let subject = if total == 0 { "The cluster".to_owned() } else { capitalized(&group_name(0)) };
+                let verb_of_state = if own_group.state == GroupState::Unknown { "may be" } else { "is" };
+                format!("{subject} {verb_of_state} unavailable")
             }
-            (_, 0, _) => format!("{unknown} of {all} queue groups may be unavailable"),
-            (_, _, 0) => format!("{down} of {all} queue groups {are} unavailable"),
-            _ => format!("{down} of {all} queue groups {are} unavailable, and {unknown} may be"),
+            (_, 0, _) => format!("{unknown} of {total} queue groups may be unavailable"),
+            (_, _, 0) => format!("{down} of {total} queue groups {verb} unavailable"),
+            _ => format!("{down} of {total} queue groups {verb} unavailable, and {unknown} may be"),
         }
     }
 }
@@ -66,20 +66,20 @@ pub fn capitalized(text: &str) -> String {
 }
 
 fn consequence(group: &GroupDiagnosis, has_queue_groups: bool) -> String {
-    let own = match group.group {
+    let cluster_effect = match group.group {
         0 if has_queue_groups => " Members and access keys cannot be changed.",
         0 => " No message can be sent or received.",
         _ => "",
     };
     let Some(affected) = group.affected.as_ref().filter(|it| it.queues > 0) else {
-        return own.to_owned();
+        return cluster_effect.to_owned();
     };
     // Spread queues are named once, and not for each of their groups.
     let mut names = affected.queue_names.clone();
     names.retain(|name| !name.ends_with(Contents::PARTITION_MARK));
     let queues = match affected.queues.saturating_sub(affected.partitions) {
         0 => String::new(),
-        all => format!(" Unavailable queues: {}.", first_names(&names, all)),
+        count => format!(" Unavailable queues: {}.", first_names(&names, count)),
     };
-    format!("{own}{queues} Messages: {}.", affected.messages)
+    format!("{cluster_effect}{queues} Messages: {}.", affected.messages)
 }

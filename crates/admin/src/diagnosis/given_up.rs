@@ -27,7 +27,7 @@ pub struct GivenUp {
 impl GivenUp {
     /// The cost of continuing after the entry `kept`, given the replicas by node. `None` if no log is damaged.
     pub fn of<'r>(replicas: impl Iterator<Item = (u64, &'r Replica)>, kept: u64) -> Option<GivenUp> {
-        let of_each = replicas.filter_map(|(node, replica)| {
+        let per_replica = replicas.filter_map(|(node, replica)| {
             let damage = replica.damage?;
             // The entry after the replica's usable log is damaged. All further entries up to `kept` may be intact, and
             // are not given up.
@@ -41,7 +41,7 @@ impl GivenUp {
                 is_end_unknown: damage.is_end_unknown,
             })
         });
-        of_each.reduce(|one, other| GivenUp {
+        per_replica.reduce(|one, other| GivenUp {
             damaged: &one.damaged | &other.damaged,
             entries: one.entries.max(other.entries),
             intact_entries: one.intact_entries.max(other.intact_entries),

@@ -86,12 +86,12 @@ pub struct GroupDiagnosis {
     pub(super) need: Need,
 }
 
-/// What a group needs to serve again.
+/// The condition under which a group serves again.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum Need {
     #[default]
     Nothing,
-    /// Time, or working links.
+    /// The group needs only time, or working links.
     Time,
     /// The silent nodes must return, or the group must be recovered from another node.
     Recovery,
@@ -110,12 +110,12 @@ pub fn group_name(group: u32) -> String {
 /// One line that names no queues.
 impl fmt::Display for GroupDiagnosis {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let is = if self.state == GroupState::Unknown {
+        let state_text = if self.state == GroupState::Unknown {
             "is in an unknown state".to_owned()
         } else {
             format!("is {}", self.state)
         };
-        write!(f, "{} {is}", group_name(self.group))?;
+        write!(f, "{} {state_text}", group_name(self.group))?;
         self.reason.iter().try_for_each(|reason| write!(f, ": {reason}"))
     }
 }
@@ -168,7 +168,7 @@ pub(super) fn diagnose_group(reports: &Reports<'_>, group: u32) -> GroupDiagnosi
     }
 }
 
-/// The voters of a group, by what is wrong with them.
+/// The voters of a group, classified by their problems.
 #[derive(Default)]
 struct Voters {
     silent: Vec<u64>,
@@ -183,7 +183,7 @@ struct Voters {
 }
 
 impl Voters {
-    fn sorted(reports: &Reports<'_>, group: u32, members: &GroupMembers, is_behind: impl Fn(u64) -> bool) -> Voters {
+    fn classify(reports: &Reports<'_>, group: u32, members: &GroupMembers, is_behind: impl Fn(u64) -> bool) -> Voters {
         let mut voters = Voters::default();
         for node in members.all_voters() {
             let replica = reports.replica(group, node);
@@ -211,7 +211,7 @@ impl Voters {
             Some(report) => report.behind.contains(&node),
             None => status.members.iter().any(|it| it.id == node && it.answers == Some(false)),
         };
-        let mut voters = Voters::sorted(reports, group, members, is_behind);
+        let mut voters = Voters::classify(reports, group, members, is_behind);
         for node in status.memory.iter().flat_map(|it| &it.paused_nodes) {
             // A node can be paused in only some queue groups of this leader.
             if voters.behind.contains(node) || (status.queue_groups.is_empty() && voters.current.remove(node)) {
@@ -219,12 +219,12 @@ impl Voters {
                 voters.paused.push(*node);
             }
         }
-        let has = members.all_voters().len();
+        let voter_count = members.all_voters().len();
         let wanted = reports.wanted(group).len();
-        if has < wanted {
-            voters.others.push(format!("it has {has} of {wanted} voters"));
-        } else if has < SAFE_COPIES && reports.was_replicated() {
-            voters.others.push(format!("it has {has} of {SAFE_COPIES} copies"));
+        if voter_count < wanted {
+            voters.others.push(format!("it has {voter_count} of {wanted} voters"));
+        } else if voter_count < SAFE_COPIES && reports.was_replicated() {
+            voters.others.push(format!("it has {voter_count} of {SAFE_COPIES} copies"));
         }
         let mut without_key = reports.without_key();
         without_key.retain(|node| members.is_voter(*node));
@@ -247,10 +247,11 @@ impl Voters {
             (&self.behind, "is behind, or cut off from the leader", "are behind, or cut off from the leader"),
         ];
         let kinds = kinds.iter().filter(|(nodes, ..)| !nodes.is_empty());
-        let said =
-            kinds.map(|(nodes, one, many)| format!("{} {}", names(*nodes), if nodes.len() == 1 { one } else { many }));
-        let said: Vec<String> = said.chain(self.others.clone()).collect();
-        (!said.is_empty()).then(|| said.join("; "))
+        let sentences = kinds.map(|(nodes, singular, plural)| {
+            format!("{} {}", names(*nodes), if nodes.len() == 1 { singular } else { plural })
+        });
+        let sentences: Vec<String> = sentences.chain(self.others.clone()).collect();
+        (!sentences.is_empty()).then(|| sentences.join("; "))
     }
 }
 
@@ -275,7 +276,7 @@ fn without_leader(reports: &Reports<'_>, group: u32, members: &GroupMembers) -> 
         let reason = "enough voters respond, but they have not elected a leader";
         return (GroupState::WithoutMajority, Need::Time, reason.to_owned());
     }
-    let problems = Voters::sorted(reports, group, members, |_| false).problems();
+    let problems = Voters::classify(reports, group, members, |_| false).problems();
     let reason = format!(
         "its voters are {}, and {}",
         names(&members.all_voters()),

@@ -1,4 +1,4 @@
-//! What an operator should do next, as data and in words.
+//! The next step for an operator, as data and in words.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -59,13 +59,13 @@ pub enum NextStep {
 }
 
 /// A comma-separated list, as command-line options take it.
-fn list<T: fmt::Display>(prefix: &str, all: &BTreeSet<T>) -> String {
-    let all: Vec<String> = all.iter().map(|it| format!("{prefix}{it}")).collect();
-    all.join(",")
+fn list<T: fmt::Display>(prefix: &str, items: &BTreeSet<T>) -> String {
+    let items: Vec<String> = items.iter().map(|it| format!("{prefix}{it}")).collect();
+    items.join(",")
 }
 
 /// How to start a node so that it gets its data back. Unlike a removal, this also works where ids are fixed.
-const AS_BEFORE: &str = "with an empty data folder, its old id and no --bootstrap";
+const HOW_TO_RESTART_EMPTY: &str = "with an empty data folder, its old id and no --bootstrap";
 
 fn write_recovery(f: &mut fmt::Formatter<'_>, silent: &BTreeSet<u64>, without_data: &BTreeSet<u32>) -> fmt::Result {
     let (them, their, never, ids, each) = match silent.len() {
@@ -78,7 +78,8 @@ fn write_recovery(f: &mut fmt::Formatter<'_>, silent: &BTreeSet<u64>, without_da
         let names = names(silent);
         write!(
             f,
-            "Start {names}, or repair the network to {them}. If {their} data is lost, start {each} {AS_BEFORE}, and "
+            "Start {names}, or repair the network to {them}. If {their} data is lost, start {each} \
+             {HOW_TO_RESTART_EMPTY}, and "
         )?;
     }
     let groups = list("", without_data);
@@ -112,7 +113,10 @@ impl fmt::Display for NextStep {
             ),
             NextStep::FreeSpace => f.write_str("Enlarge the full disks, or receive and delete messages."),
             NextStep::Replace { node, add_in_zone } => {
-                write!(f, "Start n{node}. If its data is lost, start it {AS_BEFORE}. Only if it never returns, ")?;
+                write!(
+                    f,
+                    "Start n{node}. If its data is lost, start it {HOW_TO_RESTART_EMPTY}. Only if it never returns, "
+                )?;
                 if let Some(zone) = add_in_zone {
                     write!(
                         f,

@@ -1,4 +1,5 @@
-//! The plan of `zonemq recover`: from which replica each group without a majority continues, and what that may lose.
+//! The plan of `zonemq recover`: the replica from which each Raft group without a majority continues, and the data that
+//! may be lost.
 
 use std::collections::BTreeSet;
 
@@ -127,16 +128,16 @@ impl RecoveryRefused {
 /// Plans a recovery from the statuses of the nodes that respond. The same request is planned again after each step,
 /// until nothing is left.
 pub fn plan_recovery(statuses: &[Status], request: &RecoveryRequest) -> Result<RecoveryPlan, RecoveryRefused> {
-    if let Some(old) = statuses.iter().find(|status| status.replicas.is_none()) {
-        return Err(RecoveryRefused::EarlierRelease(old.id));
+    if let Some(outdated) = statuses.iter().find(|status| status.replicas.is_none()) {
+        return Err(RecoveryRefused::EarlierRelease(outdated.id));
     }
     let reports = Reports::of(statuses);
     let diagnosis = Diagnosis::of(&reports);
     if let Some(node) = request.destroyed.iter().find(|node| reports.responds(**node)) {
         return Err(RecoveryRefused::Responds(*node));
     }
-    let needing = |need| diagnosis.groups.iter().filter(move |it| it.need == need).map(|it| it.group);
-    let lost: BTreeSet<u32> = needing(Need::Data).collect();
+    let groups_needing = |need| diagnosis.groups.iter().filter(move |it| it.need == need).map(|it| it.group);
+    let lost: BTreeSet<u32> = groups_needing(Need::Data).collect();
     let members = reports.members().iter().map(|member| member.id);
     let removed: BTreeSet<u64> = members.filter(|id| request.destroyed.contains(id)).collect();
     if lost.contains(&0) {
@@ -173,24 +174,25 @@ fn continued(reports: &Reports<'_>, diagnosis: &GroupDiagnosis) -> Option<Contin
     };
     let responding = || reports.statuses.keys().copied();
     let wanted = reports.wanted(group);
-    let founder = || responding().min_by_key(|node| !wanted.contains(node));
-    let node = source.map(|(node, _)| node).or_else(founder)?;
+    let first_responding = || responding().min_by_key(|node| !wanted.contains(node));
+    let node = source.map(|(node, _)| node).or_else(first_responding)?;
     let replicas = || reports.replicas(group).map(|(_, replica)| replica);
-    let missed = replicas().filter_map(|it| it.missing_until).map(|(_, index)| index);
+    let missing_indexes = replicas().filter_map(|it| it.missing_until).map(|(_, index)| index);
     let committed = reports.heard(group).map(|it| it.committed_index).max().unwrap_or(0);
     let terms = replicas().map(|it| it.term).chain(reports.heard(group).map(|it| it.term));
-    let damaged = replicas().filter_map(|it| Some(it.damage?.last_index));
-    let indexes = replicas().map(|it| it.last_log.1).chain(missed).chain(damaged);
-    let kept = source.map_or(0, |(_, it)| it.last_log.1);
+    let damaged_indexes = replicas().filter_map(|it| Some(it.damage?.last_index));
+    let indexes = replicas().map(|it| it.last_log.1).chain(missing_indexes).chain(damaged_indexes);
+    let last_kept_index = source.map_or(0, |(_, it)| it.last_log.1);
     Some(Continued {
         group,
         node,
-        missing_entries: committed.saturating_sub(kept),
-        given_up: GivenUp::of(reports.replicas(group), kept),
+        missing_entries: committed.saturating_sub(last_kept_index),
+        given_up: GivenUp::of(reports.replicas(group), last_kept_index),
         how: Continuation {
             term: terms.max().unwrap_or(0),
             index: indexes.fold(committed, u64::max),
-            // A node that is no member of the cluster's own group is refused, with all its replicas.
+            // Only group 0, the cluster's own group, gets learners: a node that is not a member of that group is
+            // refused, with all its replicas.
             learners: responding().filter(|other| group == 0 && *other != node).collect(),
             is_empty: source.is_none(),
         },

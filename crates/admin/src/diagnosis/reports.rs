@@ -21,27 +21,27 @@ impl<'s> Reports<'s> {
     pub(super) fn of(statuses: &'s [Status]) -> Reports<'s> {
         // Nodes that have all lost their disks may have created a second cluster, which lacks the nodes that joined the
         // first. So the cluster with the most members counts as the first.
-        let first = statuses.iter().filter(|it| it.cluster_fingerprint.is_some());
-        let first = first.max_by_key(|it| (it.members.len(), it.last_log_index));
-        let first = first.and_then(|it| it.cluster_fingerprint);
-        let of_kind = |is_restored| -> BTreeSet<u64> {
+        let original = statuses.iter().filter(|it| it.cluster_fingerprint.is_some());
+        let original = original.max_by_key(|it| (it.members.len(), it.last_log_index));
+        let original = original.and_then(|it| it.cluster_fingerprint);
+        let nodes_where_restored = |is_restored| -> BTreeSet<u64> {
             let known = statuses.iter().filter(|it| it.cluster_fingerprint.is_some());
             known.filter(|it| it.is_restored == is_restored).map(|it| it.id).collect()
         };
-        let kinds = [of_kind(true), of_kind(false)];
+        let kinds = [nodes_where_restored(true), nodes_where_restored(false)];
         let (in_other_cluster, statuses): (Vec<&Status>, Vec<&Status>) =
-            statuses.iter().partition(|it| it.cluster_fingerprint.is_some() && it.cluster_fingerprint != first);
+            statuses.iter().partition(|it| it.cluster_fingerprint.is_some() && it.cluster_fingerprint != original);
         let mut replicas: BTreeMap<u32, BTreeMap<u64, Replica>> = BTreeMap::new();
         for status in &statuses {
             for replica in status.replicas.iter().flatten().cloned() {
                 replicas.entry(replica.group).or_default().insert(status.id, replica);
             }
         }
-        let age = |it: &&Status| (it.hears_majority == Some(true), it.members_revision, it.term);
+        let recency = |it: &&Status| (it.hears_majority == Some(true), it.members_revision, it.term);
         Reports {
             statuses: statuses.iter().map(|status| (status.id, *status)).collect(),
             replicas,
-            latest: statuses.into_iter().max_by_key(age),
+            latest: statuses.into_iter().max_by_key(recency),
             restored_and_others: Some(kinds).filter(|it| !it.iter().any(BTreeSet::is_empty)),
             in_other_cluster: in_other_cluster.iter().map(|it| it.id).collect(),
         }

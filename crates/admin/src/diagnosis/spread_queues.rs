@@ -28,16 +28,16 @@ pub struct UnavailablePartitions {
 }
 
 /// For example "3 of 6 partitions are unavailable".
-pub fn partitions_unavailable(unavailable: usize, all: usize) -> String {
-    let are = if unavailable == 1 { "is" } else { "are" };
-    format!("{unavailable} of {all} partitions {are} unavailable")
+pub fn partitions_unavailable(unavailable: usize, total: usize) -> String {
+    let verb = if unavailable == 1 { "is" } else { "are" };
+    format!("{unavailable} of {total} partitions {verb} unavailable")
 }
 
-/// The known names among `all` queues, or else their number.
-pub fn first_names(names: &[String], all: u64) -> String {
-    match all.saturating_sub(names.len() as u64) {
+/// Lists the known `names` of `total` queues, and counts the rest. If no name is known, returns only the number.
+pub fn first_names(names: &[String], total: u64) -> String {
+    match total.saturating_sub(names.len() as u64) {
         0 => names.join(", "),
-        _ if names.is_empty() => all.to_string(),
+        _ if names.is_empty() => total.to_string(),
         more => format!("{} and {more} more", names.join(", ")),
     }
 }
@@ -76,10 +76,10 @@ pub(super) fn pending_changes(reports: &Reports<'_>, groups: &[GroupDiagnosis]) 
         Some(leader) => reports.replica(it.group, leader),
         None => reports.longest_log(it.group).map(|(_, replica)| replica),
     });
-    let each = homes.map(|home| &home.pending_changes);
+    let per_group = homes.map(|home| &home.pending_changes);
     PendingChanges {
-        count: each.clone().map(|it| it.count).sum(),
-        changes: each.flat_map(|it| &it.changes).take(MAX_CHANGES).cloned().collect(),
+        count: per_group.clone().map(|it| it.count).sum(),
+        changes: per_group.flat_map(|it| &it.changes).take(MAX_CHANGES).cloned().collect(),
     }
 }
 
@@ -87,9 +87,9 @@ impl fmt::Display for UnavailablePartitions {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let SomeQueues { queues, queue_names } = &self.queues;
         let down = self.groups.len();
-        let all = self.partitions;
+        let total = self.partitions;
         let names = first_names(queue_names, *queues as u64);
-        if down == all && self.is_certain {
+        if down == total && self.is_certain {
             return write!(f, "Unavailable spread queues: {names}. None of their partitions is available.");
         }
         match (queues, queue_names.is_empty()) {
@@ -99,9 +99,9 @@ impl fmt::Display for UnavailablePartitions {
             (_, false) => write!(f, "Spread queues {names}")?,
         }
         if self.is_certain {
-            write!(f, ": {}.", partitions_unavailable(down, all))
+            write!(f, ": {}.", partitions_unavailable(down, total))
         } else {
-            write!(f, ": {down} of {all} partitions may be unavailable.")
+            write!(f, ": {down} of {total} partitions may be unavailable.")
         }
     }
 }
@@ -131,15 +131,16 @@ impl PendingChanges {
         if self.is_empty() {
             return Vec::new();
         }
-        let mut all: Vec<String> = self.changes.iter().map(ToString::to_string).collect();
-        if self.count > all.len() {
-            all.push(format!("Further changes that have not reached all groups: {}.", self.count - all.len()));
+        let mut sentences: Vec<String> = self.changes.iter().map(ToString::to_string).collect();
+        if self.count > sentences.len() {
+            sentences
+                .push(format!("Further changes that have not reached all groups: {}.", self.count - sentences.len()));
         }
-        all.push(
+        sentences.push(
             "Until a change arrives, these groups work as before. It arrives as soon as both groups serve, and their \
              leaders reach each other."
                 .to_owned(),
         );
-        all
+        sentences
     }
 }

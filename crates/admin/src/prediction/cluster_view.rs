@@ -121,8 +121,8 @@ impl ClusterView {
     /// Whether both nodes run, and can reach each other.
     pub fn connected(&self, one: u64, other: u64) -> bool {
         let links = self.links();
-        let heard = links.can_connect(one, other);
-        one == other || heard && self.runs(one) && self.runs(other)
+        let is_link_open = links.can_connect(one, other);
+        one == other || is_link_open && self.runs(one) && self.runs(other)
     }
 
     /// The number of voters that a node is connected with, including itself if it votes.
@@ -175,7 +175,7 @@ impl ClusterView {
         slow.sum()
     }
 
-    /// The most that a node's disk can write in a second, if a fault limits it.
+    /// The maximum number of bytes that a node's disk can write in a second, if a fault limits it.
     pub fn disk_bytes_per_second(&self, id: u64) -> Option<u64> {
         let limits = self.effects.iter().filter_map(|effect| match effect {
             Effect::Disk { node, rule } if *node == id => rule.bytes_per_second,

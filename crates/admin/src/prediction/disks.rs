@@ -12,14 +12,14 @@ pub(super) fn accepts_sends(after: &ClusterView) -> bool {
 
 pub(super) fn describe_throttled_disks(after: &ClusterView) -> Option<String> {
     let limits = || after.ids().filter_map(|id| after.disk_bytes_per_second(id));
-    let least = limits().min()?;
-    let most = limits().max()?;
-    let those: Vec<u64> = after.ids().filter(|id| after.disk_bytes_per_second(*id).is_some()).collect();
-    let limit = if least == most { most.to_string() } else { format!("{least} to {most}") };
+    let lowest = limits().min()?;
+    let highest = limits().max()?;
+    let throttled: Vec<u64> = after.ids().filter(|id| after.disk_bytes_per_second(*id).is_some()).collect();
+    let limit = if lowest == highest { highest.to_string() } else { format!("{lowest} to {highest}") };
     Some(format!(
         "{} can write {limit} bytes per second. With more load than that, sends slow down if a majority needs such \
          a disk, and otherwise its node falls behind.",
-        names(&those)
+        names(&throttled)
     ))
 }
 
@@ -28,16 +28,16 @@ pub(super) fn describe_full_disks(after: &ClusterView) -> Option<String> {
     if full.is_empty() {
         return None;
     }
-    let those = names(&full);
-    let have = if full.len() == 1 { "has" } else { "have" };
+    let full_nodes = names(&full);
+    let verb = if full.len() == 1 { "has" } else { "have" };
     Some(if accepts_sends(after) {
         format!(
-            "{those} {have} no space, but a majority of the voters does: sends are accepted. A node that cannot write \
-             catches up by itself when it has space."
+            "{full_nodes} {verb} no space, but a majority of the voters does: sends are accepted. A node that cannot \
+             write catches up by itself when it has space."
         )
     } else {
         format!(
-            "{those} {have} no space, and the others are no majority: sends are refused within two seconds, while \
+            "{full_nodes} {verb} no space, and the others are no majority: sends are refused within two seconds, while \
              receives and deletes go on."
         )
     })

@@ -23,22 +23,22 @@ pub(super) fn describe_election(after: &ClusterView, candidates: &[u64]) -> &'st
 /// How long the slowest candidate waits for a vote.
 fn vote_millis(after: &ClusterView, candidates: &[u64]) -> u64 {
     let links = after.links();
-    let way = |from: u64, to: u64| links.link(from, to).latency_millis;
+    let latency = |from: u64, to: u64| links.link(from, to).latency_millis;
     let votes = candidates.iter().flat_map(|from| {
         let others = candidates.iter().filter(move |to| *to != from);
-        others.map(move |to| way(*from, *to) + after.fsync_millis(*to) + way(*to, *from))
+        others.map(move |to| latency(*from, *to) + after.fsync_millis(*to) + latency(*to, *from))
     });
     votes.max().unwrap_or(0)
 }
 
-/// Whether the leader's process has ended, and no fault delays the detection of that or the votes.
+/// Whether the leader's process has ended, and no fault delays the votes or the detection of its end.
 fn is_noticed_at_once(after: &ClusterView, candidates: &[u64]) -> bool {
     let Some(leader) = after.leader.and_then(|it| after.node(it)) else {
         return false;
     };
     let links = after.links();
-    let is_near = |candidate: &u64| links.link(leader.id, *candidate) == LinkRule::default();
-    leader.state == ProcessState::Down && candidates.iter().all(is_near) && vote_millis(after, candidates) == 0
+    let has_healthy_link = |candidate: &u64| links.link(leader.id, *candidate) == LinkRule::default();
+    leader.state == ProcessState::Down && candidates.iter().all(has_healthy_link) && vote_millis(after, candidates) == 0
 }
 
 /// Whether a leader still sends heartbeats, so that followers do not notice its failure.
@@ -47,10 +47,10 @@ fn is_noticed_late(after: &ClusterView) -> bool {
         return false;
     };
     let links = after.links();
-    let hear_it = after
+    let followers_hearing_leader = after
         .voters()
         .filter(|id| *id != leader && after.runs(*id))
         .filter(|id| links.link(leader, *id).passage.is_open())
         .count();
-    hear_it + 1 >= after.majority()
+    followers_hearing_leader + 1 >= after.majority()
 }

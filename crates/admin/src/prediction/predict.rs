@@ -15,7 +15,7 @@ pub const ELECTION_TIMEOUT_MILLIS: u64 = 320;
 /// Without responses within this time, a leader accepts no writes.
 pub const MAX_ROUND_TRIP_MILLIS: u64 = 600;
 /// The shortest time after which a slow leader hands over its leadership.
-const SLOW_LEADER_STAYS: Duration = Duration::from_secs(10);
+const SLOW_LEADER_HANDOVER_DELAY: Duration = Duration::from_secs(10);
 /// A slow leader hands over only if its write delay is at least twice that of another voter, plus this margin. The
 /// margin includes the time of a commit without faults.
 const SLOW_LEADER_MARGIN_MILLIS: u64 = 15;
@@ -49,7 +49,7 @@ pub struct Prediction {
 pub enum Leadership {
     /// The current leader stays.
     Stays {
-        /// Its id.
+        /// The id of the leader.
         leader: u64,
     },
     /// The leader may change: heartbeats may arrive after the election timeout.
@@ -78,16 +78,17 @@ pub struct ZoneOutlook {
 }
 
 /// Predicts the impact when the cluster becomes `after`. If the leader is among the nodes in `restarted`, it hands
-/// over leadership first. A fault may end by itself after `lasts`.
+/// over leadership first. A fault may end by itself after `duration`.
 pub fn predict(
     after: &ClusterView,
     restarted: &[u64],
     request_timeout: Duration,
-    lasts: Option<Duration>,
+    duration: Option<Duration>,
 ) -> Prediction {
     let leadership = leadership(after, restarted);
-    let reach = |ids: &mut dyn Iterator<Item = u64>| ids.map(|id| after.reach(id)).max();
-    let connected = reach(&mut leadership.leaders().iter().copied()).or_else(|| reach(&mut after.ids())).unwrap_or(0);
+    let max_reach = |ids: &mut dyn Iterator<Item = u64>| ids.map(|id| after.reach(id)).max();
+    let connected =
+        max_reach(&mut leadership.leaders().iter().copied()).or_else(|| max_reach(&mut after.ids())).unwrap_or(0);
     let mut prediction = Prediction {
         voters: after.voters().count(),
         majority: after.majority(),
@@ -99,14 +100,14 @@ pub fn predict(
     let delay = DelayMillis::of(prediction.leadership.leaders(), after);
     let service = Service::of(&delay, after);
     // If there was a leader before the fault, there will be one after it.
-    let ends_after = lasts.filter(|lasts| after.leader.is_some() && *lasts < request_timeout);
-    let without_leader = match ends_after {
-        Some(lasts) => format!("wait until that ends, in {} s", lasts.as_secs_f64()),
+    let ends_after = duration.filter(|duration| after.leader.is_some() && *duration < request_timeout);
+    let leaderless_outcome = match ends_after {
+        Some(duration) => format!("wait until that ends, in {} s", duration.as_secs_f64()),
         None => format!("wait, and fail after {} s", request_timeout.as_secs_f64()),
     };
-    let mut says = vec![describe_leadership(&prediction, service, after, restarted, &without_leader)];
+    let mut says = vec![describe_leadership(&prediction, service, after, restarted, &leaderless_outcome)];
     says.extend(describe_delay(&delay));
-    if !delay.ends_leases() && lasts.is_none_or(|lasts| lasts > SLOW_LEADER_STAYS) {
+    if !delay.ends_leases() && duration.is_none_or(|duration| duration > SLOW_LEADER_HANDOVER_DELAY) {
         says.extend(describe_slow_leader(prediction.leadership.leaders(), &delay, after));
     }
     says.extend(describe_throttled_disks(after));
@@ -124,7 +125,7 @@ pub(super) fn leadership(after: &ClusterView, restarted: &[u64]) -> Leadership {
     let hands_over = |id: u64| restarted.contains(&id) || (after.is_full(id) && accepts_sends(after));
     match after.leader {
         Some(leader) if candidates.contains(&leader) && !hands_over(leader) => {
-            if hear_in_time(after, leader) < after.majority() {
+            if count_voters_hearing_in_time(after, leader) < after.majority() {
                 Leadership::MayChange { candidates }
             } else {
                 Leadership::Stays { leader }
@@ -210,58 +211,58 @@ fn describe_leadership(
     service: Service,
     after: &ClusterView,
     restarted: &[u64],
-    without_leader: &str,
+    leaderless_outcome: &str,
 ) -> String {
     let Prediction { voters, majority, connected, .. } = prediction;
-    let stay = format!("{connected} of {voters} {VOTERS} stay connected");
+    let connected_voters = format!("{connected} of {voters} {VOTERS} stay connected");
     let writes = service.in_words();
     let margin = if connected == majority { ". One more failure would stop writes" } else { "" };
     match &prediction.leadership {
         Leadership::Stays { leader } => {
-            format!("{stay}: n{leader} keeps leading, and {writes}{margin}.")
+            format!("{connected_voters}: n{leader} keeps leading, and {writes}{margin}.")
         }
         Leadership::MayChange { candidates } => format!(
-            "{stay}: {writes}{margin}. Heartbeats may come later than followers wait for them: \
+            "{connected_voters}: {writes}{margin}. Heartbeats may come later than followers wait for them: \
              there may be elections, and {} leads.",
             either(candidates)
         ),
         Leadership::Changes { candidates } if service != Service::Everything => {
-            format!("{stay}: {writes}. {} leads{margin}.", either(candidates))
+            format!("{connected_voters}: {writes}. {} leads{margin}.", either(candidates))
         }
         Leadership::Changes { candidates } => {
-            let who = either(candidates);
+            let candidate_names = either(candidates);
             let hands_over = |leader| restarted.contains(&leader) || after.is_full(leader);
             let when = if after.leader.is_some_and(hands_over) {
                 "when the leader has handed over"
             } else {
                 describe_election(after, candidates)
             };
-            format!("{stay}: writes go on {when}. {who} leads{margin}.")
+            format!("{connected_voters}: writes go on {when}. {candidate_names} leads{margin}.")
         }
         Leadership::Nobody if connected >= majority => {
-            let old: Vec<u64> = after.ids().filter(|id| after.can_lead(*id)).collect();
+            let outdated: Vec<u64> = after.ids().filter(|id| after.can_lead(*id)).collect();
             format!(
                 "A majority of the {voters} {VOTERS} is connected only with {}, whose log lacks committed entries and \
-                 gets no votes: nobody leads. Writes {without_leader}; nothing that was acknowledged is lost.",
-                either(&old)
+                 gets no votes: nobody leads. Writes {leaderless_outcome}; nothing that was acknowledged is lost.",
+                either(&outdated)
             )
         }
         Leadership::Nobody => format!(
             "At most {connected} of {voters} {VOTERS} are connected, and a majority is {majority}: \
-             nobody leads. Writes {without_leader}; nothing that was acknowledged is lost."
+             nobody leads. Writes {leaderless_outcome}; nothing that was acknowledged is lost."
         ),
     }
 }
 
-/// The number of voters that hear a leader in time, including the leader. The other voters start elections, but those
-/// who hear the leader refuse to vote for them.
-fn hear_in_time(after: &ClusterView, leader: u64) -> usize {
+/// The number of voters that receive a leader's heartbeats in time, including the leader. The remaining voters start
+/// elections, but a voter that still hears the leader refuses to vote for them.
+fn count_voters_hearing_in_time(after: &ClusterView, leader: u64) -> usize {
     let links = after.links();
     let hears = |id: &u64| {
         let rule = links.link(leader, *id);
         let retransmission = if rule.loss < HIGH_LOSS_RATE { 0 } else { ELECTION_TIMEOUT_MILLIS };
-        let late = rule.latency_millis + rule.jitter_millis + retransmission;
-        after.connected(leader, *id) && late < ELECTION_TIMEOUT_MILLIS
+        let delay_millis = rule.latency_millis + rule.jitter_millis + retransmission;
+        after.connected(leader, *id) && delay_millis < ELECTION_TIMEOUT_MILLIS
     };
     after.voters().filter(hears).count()
 }
@@ -269,34 +270,34 @@ fn hear_in_time(after: &ClusterView, leader: u64) -> usize {
 /// Additional delays, for the worst possible leader.
 #[derive(Clone, Copy, Debug, Default)]
 struct DelayMillis {
-    /// Until a majority has responded.
+    /// The delay until a majority has responded.
     round_trip: u64,
-    /// Until a write is durable on a majority.
+    /// The delay until a write is durable on a majority.
     write: u64,
-    /// Until a write is durable on all connected voters.
+    /// The delay until a write is durable on all connected voters.
     slowest_write: u64,
 }
 
 impl DelayMillis {
     fn of(leaders: &[u64], after: &ClusterView) -> DelayMillis {
         let links = after.links();
-        let way = |from: u64, to: u64| {
+        let one_way_millis = |from: u64, to: u64| {
             let rule = links.link(from, to);
             rule.latency_millis + rule.jitter_millis / 2
         };
         let mut worst = DelayMillis::default();
         for &leader in leaders {
             let voters: Vec<u64> = after.voters().filter(|id| after.connected(leader, *id)).collect();
-            let trip = |id: &u64| way(leader, *id) + way(*id, leader);
-            let mut trips: Vec<u64> = voters.iter().map(trip).collect();
-            let durable = voters.iter().map(|id| trip(id) + after.fsync_millis(*id));
+            let round_trip_millis = |id: &u64| one_way_millis(leader, *id) + one_way_millis(*id, leader);
+            let mut trips: Vec<u64> = voters.iter().map(round_trip_millis).collect();
+            let durable = voters.iter().map(|id| round_trip_millis(id) + after.fsync_millis(*id));
             let mut writes: Vec<u64> = durable.collect();
             trips.sort_unstable();
             writes.sort_unstable();
-            let of_majority = |times: &[u64]| times.get(after.majority() - 1).copied().unwrap_or(0);
+            let majority_time = |times: &[u64]| times.get(after.majority() - 1).copied().unwrap_or(0);
             worst = DelayMillis {
-                round_trip: worst.round_trip.max(of_majority(&trips)),
-                write: worst.write.max(of_majority(&writes)),
+                round_trip: worst.round_trip.max(majority_time(&trips)),
+                write: worst.write.max(majority_time(&writes)),
                 slowest_write: writes.last().copied().unwrap_or(0).max(worst.slowest_write),
             };
         }
@@ -316,8 +317,8 @@ fn describe_delay(delay: &DelayMillis) -> Option<String> {
     }
     let write = delay.write;
     if write == 0 {
-        let says = "A write waits for the fastest majority only, which is as fast as before.";
-        return Some(says.to_owned());
+        let sentence = "A write waits for the fastest majority only, which is as fast as before.";
+        return Some(sentence.to_owned());
     }
     let lease = if delay.ends_leases() {
         format!(
@@ -355,41 +356,45 @@ fn describe_service(prediction: &Prediction, after: &ClusterView) -> Vec<String>
     if leaders.is_empty() {
         return Vec::new();
     }
-    let elsewhere: Vec<u64> = prediction.zones.iter().flat_map(|zone| zone.served_by.iter().copied()).collect();
+    let serving_nodes: Vec<u64> = prediction.zones.iter().flat_map(|zone| zone.served_by.iter().copied()).collect();
     let mut served = Vec::new();
-    let mut says = Vec::new();
+    let mut sentences = Vec::new();
     for zone in &prediction.zones {
         let name = &zone.zone;
         if !zone.served_by.is_empty() {
             served.push((name.as_str(), names(&zone.served_by)));
         } else if !zone.perhaps_by.is_empty() {
-            says.push(format!(
+            sentences.push(format!(
                 "Clients of zone {name} are served only if a node leads that {} reaches.",
                 names(&zone.perhaps_by)
             ));
         } else {
             let nodes = after.nodes.iter().filter(|node| node.zone == *name);
-            let why: Vec<String> = nodes.map(|node| why_not(after, node.id)).collect();
-            let advice =
-                if elsewhere.is_empty() { String::new() } else { format!("; {} would serve them", either(&elsewhere)) };
-            says.push(format!("Clients of zone {name} are not served there, because {}{advice}.", why.join(" and ")));
+            let why: Vec<String> = nodes.map(|node| why_node_cannot_serve(after, node.id)).collect();
+            let advice = if serving_nodes.is_empty() {
+                String::new()
+            } else {
+                format!("; {} would serve them", either(&serving_nodes))
+            };
+            sentences
+                .push(format!("Clients of zone {name} are not served there, because {}{advice}.", why.join(" and ")));
         }
     }
     if !served.is_empty() {
-        let all = served.len() == prediction.zones.len();
-        let through: Vec<&str> = served.iter().map(|(_, nodes)| nodes.as_str()).collect();
+        let serves_all_zones = served.len() == prediction.zones.len();
+        let node_names: Vec<&str> = served.iter().map(|(_, nodes)| nodes.as_str()).collect();
         let zones: Vec<&str> = served.iter().map(|(zone, _)| *zone).collect();
-        let whose = match (all, zones.len()) {
+        let zone_names = match (serves_all_zones, zones.len()) {
             (true, _) => "all zones".to_owned(),
             (false, 1) => format!("zone {}", zones[0]),
             (false, _) => format!("zones {}", zones.join(", ")),
         };
-        says.insert(0, format!("Clients of {whose} are served through {}.", through.join(", ")));
+        sentences.insert(0, format!("Clients of {zone_names} are served through {}.", node_names.join(", ")));
     }
-    says
+    sentences
 }
 
-fn why_not(after: &ClusterView, id: u64) -> String {
+fn why_node_cannot_serve(after: &ClusterView, id: u64) -> String {
     let state = after.node(id).map_or(ProcessState::Down, |node| node.state);
     match state {
         ProcessState::Down => format!("n{id} is down"),
@@ -405,7 +410,7 @@ fn why_not(after: &ClusterView, id: u64) -> String {
 pub(super) fn either(ids: &[u64]) -> String {
     match ids {
         [] => String::new(),
-        [one] => format!("n{one}"),
+        [only] => format!("n{only}"),
         [first @ .., last] => format!("{} or n{last}", names(first)),
     }
 }

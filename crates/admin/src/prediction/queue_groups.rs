@@ -30,34 +30,39 @@ impl GroupView {
     }
 }
 
-/// Sentences for the end of a [prediction](super::predict()) about the group `about`: which group that is, and what
-/// happens to the others. There are none in a cluster without queue groups.
-pub fn describe_groups(after: &ClusterView, restarted: &[u64], groups: &[GroupView], about: u32) -> Vec<String> {
+/// Sentences for the end of a [prediction](super::predict()) about the group `predicted_group`: which group that is,
+/// and what happens to the others. There are none in a cluster without queue groups.
+pub fn describe_groups(
+    after: &ClusterView,
+    restarted: &[u64],
+    groups: &[GroupView],
+    predicted_group: u32,
+) -> Vec<String> {
     if groups.is_empty() {
         return Vec::new();
     }
-    let mut says = vec![match groups.iter().find(|it| it.group == about) {
-        Some(it) => format!("This is about queue group {about}, whose voters are {}.", names(&it.voters)),
+    let mut sentences = vec![match groups.iter().find(|it| it.group == predicted_group) {
+        Some(it) => format!("This is about queue group {predicted_group}, whose voters are {}.", names(&it.voters)),
         None => "This is about the cluster's own group, not its queue groups.".to_owned(),
     }];
     let mut electing = Vec::new();
     let mut unavailable = Vec::new();
-    for other in groups.iter().filter(|it| it.group != about) {
+    for other in groups.iter().filter(|it| it.group != predicted_group) {
         match leadership(&other.seen_in(after), restarted) {
             Leadership::Changes { .. } => electing.push(other.group.to_string()),
             Leadership::Nobody => unavailable.push(other.group.to_string()),
             Leadership::Stays { .. } | Leadership::MayChange { .. } => {}
         }
     }
-    let others = if about == 0 { "Queue groups" } else { "Other queue groups" };
-    for (what, groups) in
+    let others = if predicted_group == 0 { "Queue groups" } else { "Other queue groups" };
+    for (impact, groups) in
         [("that get a new leader", electing), ("without a majority, whose queues are unavailable", unavailable)]
     {
         if !groups.is_empty() {
-            says.push(format!("{others} {what}: {}.", groups.join(", ")));
+            sentences.push(format!("{others} {impact}: {}.", groups.join(", ")));
         }
     }
-    says
+    sentences
 }
 
 impl QueueGroupStatus {

@@ -5,7 +5,7 @@ use zonemq_faults::Effect;
 use super::cluster_view::ClusterView;
 use super::predict::{Prediction, either};
 
-/// Where the router passes requests after a fault, in a sentence.
+/// Describes in a sentence where the router sends requests after a fault.
 pub fn describe_regional(prediction: &Prediction, after: &ClusterView) -> String {
     let zones = prediction.zones.iter();
     let mut serving: Vec<u64> = zones.flat_map(|zone| zone.served_by.iter().chain(&zone.perhaps_by)).copied().collect();
@@ -26,12 +26,12 @@ pub fn describe_regional(prediction: &Prediction, after: &ClusterView) -> String
     if !leaders.is_empty() && leaders.iter().all(|id| serving.contains(id)) {
         serving = leaders.to_vec();
     }
-    let where_to = match (&serving[..], after.leader) {
+    let verb = match (&serving[..], after.leader) {
         ([], _) => return "The regional address has no node that could serve it.".to_owned(),
         ([only], Some(before)) if *only == before => "goes on with",
         _ => "moves within a second to",
     };
-    format!("The regional address {where_to} {}.", either(&serving))
+    format!("The regional address {verb} {}.", either(&serving))
 }
 
 #[cfg(test)]

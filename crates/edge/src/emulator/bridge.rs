@@ -1,5 +1,5 @@
-//! What nodes and routers know of the bridge: the Python code in the process of `MiniStack`, which puts zonemq in the place
-//! of its SQS and SNS. `crates/zonemq/bridge/README.md` describes it.
+//! Constants of the *bridge*, which nodes and routers share. The bridge is Python code in the process of the AWS
+//! emulator `MiniStack`, which replaces that emulator's SQS and SNS with zonemq. See `crates/zonemq/bridge/README.md`.
 
 use serde_json::{Map, Value, json};
 
@@ -10,16 +10,17 @@ pub const AGENT: &str = "zonemq-bridge";
 pub const AGENT_OF_SETTINGS: &str = "zonemq-bridge-settings";
 /// The prefix of the bridge's own paths.
 pub const OWN_PATHS: &str = "/_zonemq/";
-/// The header in which the secret admits a request to the bridge's own paths.
+/// The header that carries the shared secret in a request to the bridge's own paths.
 pub const HEADER_OF_OWN_PATHS: &str = "x-zonemq-secret";
-/// The header in which the secret admits a request to `MiniStack`'s services, and to nothing else.
+/// The header that carries the shared secret in a call of `MiniStack`'s services. It gives no access to the bridge's
+/// own paths.
 pub(crate) const HEADER_OF_CALLS: &str = "x-zonemq-passed-on";
 
 /// The header with which the bridge marks a response for a service that is switched off.
 pub(crate) const NOT_OFFERED: &str = "x-zonemq-not-offered";
 
-/// What `/_localstack/health` lists before `MiniStack` has started: the services for which scripts commonly wait, under
-/// LocalStack's names.
+/// The response of `/_localstack/health` before `MiniStack` has started: the services for which scripts commonly wait,
+/// under LocalStack's names.
 pub(crate) fn health_before_start() -> Value {
     let names = "acm apigateway cloudwatch dynamodb dynamodbstreams ec2 events firehose iam kinesis kms logs route53 s3 \
                  scheduler secretsmanager ses ssm stepfunctions";

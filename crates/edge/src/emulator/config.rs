@@ -1,4 +1,5 @@
-//! Where the other emulator listens, and whose requests are passed on to it.
+//! The configuration of the emulator for other AWS services (`--other-services`): its address, and the callers whose
+//! requests are forwarded to it.
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;

@@ -1,4 +1,5 @@
-//! The pool of connections to the other emulator. For a server in Python, a new connection costs more than most calls.
+//! The pool of connections to the emulator of other AWS services. For a server in Python, a new connection costs more
+//! than most calls.
 
 use std::time::Duration;
 
@@ -13,8 +14,8 @@ use tokio::time::{Instant, timeout};
 use zonemq_world::{Address, AnyWorld, Network, World};
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
-/// How long an idle connection may be reused. Servers close theirs after two seconds or more, and a call that crossed
-/// that close would fail.
+/// How long an idle connection may be reused. Servers close idle connections after two seconds or more, and a call that
+/// was sent just as the server closed its connection would fail.
 const MAX_IDLE: Duration = Duration::from_secs(1);
 /// The maximum number of headers in a response. It is high because each item of an S3 object's metadata is a header.
 const MAX_HEADERS: usize = 2048;
@@ -42,10 +43,10 @@ impl EmulatorConnections {
 
     /// The connection that was used last, among those whose response has been read to its end.
     fn take_idle(&self) -> Option<SendRequest<Body>> {
-        let mut all = self.0.lock();
-        all.retain(|(used, sender)| used.elapsed() < MAX_IDLE && !sender.is_closed());
-        let idle = all.iter().rposition(|(_, sender)| sender.is_ready())?;
-        Some(all.remove(idle).1)
+        let mut connections = self.0.lock();
+        connections.retain(|(last_used, sender)| last_used.elapsed() < MAX_IDLE && !sender.is_closed());
+        let idle = connections.iter().rposition(|(_, sender)| sender.is_ready())?;
+        Some(connections.remove(idle).1)
     }
 }
 

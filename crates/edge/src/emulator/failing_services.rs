@@ -1,4 +1,5 @@
-//! The services of another emulator whose calls fail, and how routers learn of them.
+//! The AWS services whose calls fail because of an injected fault, and how routers learn of them. These services belong
+//! to another emulator, to which zonemq forwards their calls.
 //!
 //! A router forwards calls to the emulator directly, not through a node, so that they still work after the loss of a
 //! zone. It reads the failing services from the responses to its probes.
@@ -23,9 +24,9 @@ impl FailingServices {
         for effect in effects {
             if let Effect::Service { service, share } = effect {
                 #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "a share is from 0 to 1")]
-                let count = (share * f64::from(MILLION)).round() as u32;
-                let strongest: &mut u32 = failing.entry(service.clone()).or_default();
-                *strongest = count.max(*strongest);
+                let failures_per_million = (share * f64::from(MILLION)).round() as u32;
+                let highest_rate: &mut u32 = failing.entry(service.clone()).or_default();
+                *highest_rate = failures_per_million.max(*highest_rate);
             }
         }
         FailingServices(failing)
@@ -38,7 +39,8 @@ impl FailingServices {
 
     /// Decides whether the next call of a service fails.
     pub(crate) fn fails(&self, service: &str, random: &impl Random) -> bool {
-        let is_drawn = |count: &u32| random.next_u64() % u64::from(MILLION) < u64::from(*count);
+        let is_drawn =
+            |failures_per_million: &u32| random.next_u64() % u64::from(MILLION) < u64::from(*failures_per_million);
         self.0.get(service).is_some_and(is_drawn)
     }
 }

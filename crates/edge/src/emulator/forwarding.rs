@@ -49,10 +49,10 @@ fn head_of<B>(request: &Request<B>) -> Request<Bytes> {
 
 /// Whether the headers of a request show that it is for another AWS service. That can be so even for one of the node's own
 /// paths, since an S3 bucket may be called `health`.
-pub fn is_for_other_service<B>(to: &OtherServices, request: &Request<B>) -> bool {
+pub fn is_for_other_service<B>(emulator: &OtherServices, request: &Request<B>) -> bool {
     let head = head_of(request);
     let path = request.uri().path();
-    !to.is_only_for_sts
+    !emulator.is_only_for_sts
         && if is_own_path(path) {
             only_resembles_own_path(path) || (OtherService::is_certain(&head) && OtherService::is_signed(&head))
         } else {
@@ -70,7 +70,7 @@ pub struct Forwarding<'a> {
     pub connections: &'a EmulatorConnections,
     /// Decides which requests may reach the emulator.
     pub door: &'a Door,
-    /// The services that the fault `fail-service` hits.
+    /// The services whose calls fail because of the injected fault `fail-service`.
     pub failing: FailingServices,
 }
 
@@ -79,7 +79,7 @@ pub struct Forwarding<'a> {
 pub struct ServiceCall {
     /// The name of the service in the call's signature.
     pub service: String,
-    /// Whether the fault has hit it.
+    /// Whether the fault has made the call fail.
     pub has_failed: bool,
 }
 
@@ -104,9 +104,9 @@ impl Forwarding<'_> {
         if let Err(why) = self.check_caller(caller) {
             return refused(why.to_owned());
         }
-        let is_of_emulator = ["/_", "/moto-api/"].iter().any(|it| head.uri().path().starts_with(it));
-        let unsigned = if is_of_emulator { "" } else { "s3" };
-        let service = signed_service(&head).unwrap_or(unsigned).to_owned();
+        let is_emulator_path = ["/_", "/moto-api/"].iter().any(|it| head.uri().path().starts_with(it));
+        let default_service = if is_emulator_path { "" } else { "s3" };
+        let service = signed_service(&head).unwrap_or(default_service).to_owned();
         let has_failed = self.failing.fails(&service, self.world.random());
         let mut response = if has_failed {
             discard(&head, request.into_body()).await;
@@ -145,8 +145,8 @@ impl Forwarding<'_> {
         } else {
             "zonemq passes requests for other services on only for callers from private networks: start it with --other-services-from-anywhere"
         };
-        let is_named = self.to.from_networks.iter().any(|it| it.contains(caller));
-        (caller.is_loopback() || is_named || self.to.from_anywhere).then_some(()).ok_or(why)
+        let is_allowed_network = self.to.from_networks.iter().any(|it| it.contains(caller));
+        (caller.is_loopback() || is_allowed_network || self.to.from_anywhere).then_some(()).ok_or(why)
     }
 
     /// Calls one of the emulator's own paths. Returns its JSON, or `None` for a status that is no success, as for an

@@ -68,8 +68,8 @@ impl TargetWatch {
         };
         let body = Arc::<Mutex<Vec<u8>>>::default();
         let copy = body.clone();
-        let request = request.map(|passing| {
-            Body::new(passing.map_frame(move |frame| {
+        let request = request.map(|original_body| {
+            Body::new(original_body.map_frame(move |frame| {
                 let mut copy = copy.lock();
                 if let Some(part) = frame.data_ref().filter(|_| copy.len() < MAX_WATCHED_BYTES) {
                     copy.extend_from_slice(part);

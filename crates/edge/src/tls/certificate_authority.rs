@@ -51,8 +51,8 @@ impl Authority {
     /// Restores the authority of a cluster from its stored secret.
     pub fn read(cluster: &str, secret: &[u8]) -> Result<Authority, AuthorityError> {
         let text = std::str::from_utf8(secret).map_err(|_| AuthorityError::NoText)?;
-        let begins = text.find("-----BEGIN CERTIFICATE-----");
-        let (key, certificate) = text.split_at(begins.ok_or(AuthorityError::NoText)?);
+        let certificate_start = text.find("-----BEGIN CERTIFICATE-----");
+        let (key, certificate) = text.split_at(certificate_start.ok_or(AuthorityError::NoText)?);
         Ok(Authority {
             certificate: certificate.to_owned(),
             issuer: Issuer::new(root_parameters(cluster), KeyPair::from_pem(key)?),

@@ -133,5 +133,5 @@ fn lasting_refusal_ends_the_recovery_with_its_sentence() {
     let refusals = std::iter::repeat_n(refusal(Some(RefusalCode::NotDeclared), "silent"), 100);
     let mut script = Script::answering([Ok(plan(Some(1)))].into_iter().chain(refusals));
     assert_eq!(script.run().unwrap_err().to_string(), "silent");
-    assert!((SILENT_FOR..SILENT_FOR + PAUSE).contains(&script.now));
+    assert!((SILENT_NODE_TIMEOUT..SILENT_NODE_TIMEOUT + PAUSE).contains(&script.now));
 }

@@ -43,7 +43,7 @@ pub enum Kind {
     Pull,
     /// The next bytes of a large body.
     Part,
-    /// The sender has given the call up.
+    /// The sender has abandoned the call.
     Cancel,
     /// The node has not executed the request, because it has no room for it or is stopping.
     Refused,

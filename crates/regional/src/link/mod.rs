@@ -4,8 +4,9 @@
 //! requests share the system calls, and the router proves once that it has the cluster key. `frame.rs` has the format,
 //! `client.rs` the router's end, and `node/src/router_links.rs` the node's end.
 //!
-//! A link has a [lease](zonemq_requests::Lease) of its own, which only its frames renew. The router gives a request up with a frame
-//! that precedes all later grants, or else by resetting the link. So a request that arrives late never gets a valid lease.
+//! A link has a [lease](zonemq_requests::Lease) of its own, which only its frames renew. To abandon a request, the
+//! router sends a cancel frame before any later grant, or resets the link. A request that arrives late therefore never
+//! gets a valid lease.
 
 pub(crate) mod client;
 pub mod frame;

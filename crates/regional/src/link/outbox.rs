@@ -17,7 +17,7 @@ use super::frame::{self, Kind};
 
 /// When this many frames have accumulated, the call that appended the last one writes them itself. The receiver can
 /// then process them while the sender continues with the rest of a burst.
-const FRAMES_IN_A_WRITE: usize = 16;
+const FRAMES_PER_WRITE: usize = 16;
 /// With this many unwritten bytes, a link takes no more requests.
 pub const FULL_BYTES: usize = 4 << 20;
 /// The capacity that the buffer keeps after a burst.
@@ -75,7 +75,7 @@ impl Outbox {
         }
         frame::put(&mut unwritten.bytes, kind, call, fill);
         unwritten.frames += 1;
-        if unwritten.frames >= FRAMES_IN_A_WRITE && !unwritten.is_blocked {
+        if unwritten.frames >= FRAMES_PER_WRITE && !unwritten.is_blocked {
             // The task of the link is already woken. It writes the remaining bytes, and gets the same error if this
             // write fails.
             let _ = unwritten.poll_write(&mut Context::from_waker(Waker::noop()));
