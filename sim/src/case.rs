@@ -14,7 +14,7 @@ use zonemq_workload::Seeded;
 use crate::args::CaseArgs;
 use crate::search::syncs::FailingSync;
 
-pub(crate) const FILE_END: &str = ".failure.toml";
+pub(crate) const FAILURE_EXTENSION: &str = ".failure.toml";
 const DEFAULT_SEED: u64 = 1;
 
 /// The calls to make for each client: their numbers, and the earliest time of each in milliseconds. With these times,
@@ -88,7 +88,7 @@ pub(crate) fn check_output(output: &Path) -> Result<(), ReplacesSource> {
 impl Case {
     /// Creates a case from the command line: a scenario with a seed, or a failure file.
     pub(crate) fn of(args: &CaseArgs) -> anyhow::Result<Case> {
-        if !args.scenario.ends_with(FILE_END) {
+        if !args.scenario.ends_with(FAILURE_EXTENSION) {
             return Ok(Case {
                 scenario: args.scenario.clone(),
                 seed: args.seed.unwrap_or(DEFAULT_SEED),
@@ -147,7 +147,7 @@ impl Case {
     /// The default file of a failure.
     pub(crate) fn default_file(&self) -> String {
         let name = Path::new(&self.scenario).file_stem().unwrap_or_default();
-        format!("{}-{}{FILE_END}", name.display(), self.seed)
+        format!("{}-{}{FAILURE_EXTENSION}", name.display(), self.seed)
     }
 
     /// The seed of all random decisions except the plan of faults.

@@ -57,10 +57,13 @@ pub(crate) fn count(args: &InstructionsArgs) -> anyhow::Result<ExitCode> {
         return Ok(ExitCode::SUCCESS);
     }
     let folder = tempfile::tempdir().context("a folder for the counts")?;
-    let (short, few) = run(args, folder.path(), SHORT_RUN)?;
-    let (long, many) = run(args, folder.path(), LONG_RUN)?;
-    ensure!(many > few, "the longer run sent no more messages: {few} and {many}");
-    let messages = many - few;
+    let (short, short_messages) = run(args, folder.path(), SHORT_RUN)?;
+    let (long, long_messages) = run(args, folder.path(), LONG_RUN)?;
+    ensure!(
+        long_messages > short_messages,
+        "the longer run sent no more messages: {short_messages} and {long_messages}"
+    );
+    let messages = long_messages - short_messages;
     let mut counts: Vec<(u64, &str)> = long
         .iter()
         .map(|(name, count)| {
@@ -148,7 +151,7 @@ fn by_crate(text: &str) -> Counts {
     let mut names: BTreeMap<&str, &str> = BTreeMap::new();
     let mut counts = Counts::new();
     let mut function = "";
-    let mut is_of_call = false;
+    let mut follows_call = false;
     for line in text.lines() {
         if let Some((kind @ ("fn" | "cfn"), named)) = line.split_once('=') {
             let (id, name) = named.split_once(' ').unwrap_or((named, ""));
@@ -159,11 +162,11 @@ fn by_crate(text: &str) -> Counts {
                 function = id;
             }
         } else if line.starts_with("calls=") {
-            is_of_call = true;
+            follows_call = true;
         } else if line.starts_with(|first: char| first.is_ascii_digit() || "+-*".contains(first)) {
             let count = line.split(' ').nth(1).and_then(|count| count.parse::<u64>().ok());
             let name = crate_of(names.get(function).unwrap_or(&""));
-            if !std::mem::take(&mut is_of_call) && !HARNESS_CRATES.contains(&name) {
+            if !std::mem::take(&mut follows_call) && !HARNESS_CRATES.contains(&name) {
                 *counts.entry(name.to_owned()).or_default() += count.unwrap_or_default();
             }
         }
@@ -173,9 +176,9 @@ fn by_crate(text: &str) -> Counts {
 
 /// The crate of a function such as `<alloc::vec::Vec<T> as core::clone::Clone>::clone`. Functions of C belong to `libc`.
 fn crate_of(function: &str) -> &str {
-    let is_name = |sign: char| sign.is_alphanumeric() || sign == '_';
+    let is_name = |character: char| character.is_alphanumeric() || character == '_';
     let end = function.find("::").unwrap_or_default();
-    let start = function[..end].rfind(|sign| !is_name(sign)).map_or(0, |before| before + 1);
+    let start = function[..end].rfind(|character| !is_name(character)).map_or(0, |before| before + 1);
     if start == end { "libc" } else { &function[start..end] }
 }
 

@@ -16,9 +16,9 @@ pub(crate) trait Scripted: Sized {
     }
 
     /// Waits until the condition is true. Returns whether this happened in time.
-    fn until(&mut self, within: Duration, mut is_so: impl FnMut(&Self) -> bool) -> anyhow::Result<bool> {
+    fn until(&mut self, within: Duration, mut condition: impl FnMut(&Self) -> bool) -> anyhow::Result<bool> {
         let end = self.now() + within;
-        while !is_so(self) {
+        while !condition(self) {
             if self.now() >= end {
                 return Ok(false);
             }

@@ -25,8 +25,8 @@ const PAUSE: Duration = Duration::from_millis(80);
 const ROUND_TIMEOUT: Duration = Duration::from_millis(60);
 /// The longest time without an event, so that viewers know that the node is alive.
 const MAX_PAUSE: Duration = Duration::from_secs(1);
-/// The budget that builds up during a quiet time. Views are not delayed until their costs ([`Detail::cost`]) have used
-/// it up.
+/// The rate limiter's budget, which builds up while no views are sent. Views are not delayed until their costs
+/// ([`Detail::cost`]) have used it up.
 const BURST: Duration = Duration::from_secs(2);
 
 /// The latest response of each node, and its round.
@@ -45,16 +45,16 @@ impl Responses {
 
     /// Resolves when every node has responded in this round.
     async fn all_responded(&self, round: u64, members: &[Member]) {
-        let is_in = |member: &Member| {
+        let has_responded = |member: &Member| {
             let nodes = self.nodes.lock();
             nodes.get(&member.id).is_some_and(|(last, _)| *last >= round)
         };
-        while !members.iter().all(is_in) {
+        while !members.iter().all(has_responded) {
             self.changed.notified().await;
         }
     }
 
-    /// The nodes of a view as a JSON array, once each was queried.
+    /// The nodes of a view as a JSON array, or `None` until every node has been queried.
     fn nodes(&self, members: &[Member]) -> Option<String> {
         let nodes = self.nodes.lock();
         let answers = members.iter().map(|member| Some((member, &nodes.get(&member.id)?.1)));
@@ -97,13 +97,13 @@ pub(crate) async fn run(node: Inspector, views: Arc<ClusterViews>, detail: Detai
     while viewers.wait_for(|viewers| *viewers > 0).await.is_ok() {
         let responses = Arc::new(Responses::default());
         let rounds = watch::Sender::new(0);
-        let mut asking = JoinSet::new();
+        let mut queries = JoinSet::new();
         let members = node.members();
         for member in members.iter().cloned() {
             let node = node.clone();
             let responses = responses.clone();
             let rounds = rounds.subscribe();
-            asking.spawn(query_each_round(node, member, detail, responses, rounds));
+            queries.spawn(query_each_round(node, member, detail, responses, rounds));
         }
         tokio::select! {
             () = publish(&node, view, detail, &members, &responses, &rounds, &*stopped) => {}
@@ -139,24 +139,24 @@ async fn publish(
     stopped: &dyn StoppedNodes,
 ) {
     let mut published = (String::new(), Vec::new());
-    let mut shown_at = Instant::now();
-    let mut paid_until = shown_at;
+    let mut published_at = Instant::now();
+    let mut throttled_until = published_at;
     for round in 1..=u64::MAX {
         let at = Instant::now();
         rounds.send_replace(round);
         let _ = timeout_at(at + ROUND_TIMEOUT, responses.all_responded(round, members)).await;
         if let Some(nodes) = responses.nodes(members)
             && let latest = (nodes, stopped.read().stopped)
-            && (latest != published || shown_at.elapsed() >= MAX_PAUSE)
+            && (latest != published || published_at.elapsed() >= MAX_PAUSE)
         {
             let view = responses.view(node.config().id, &latest.0, &latest.1);
             published = latest;
-            shown_at = Instant::now();
+            published_at = Instant::now();
             let earliest = at.checked_sub(BURST).unwrap_or(at);
-            paid_until = paid_until.max(earliest) + detail.cost(view.len()).min(MAX_PAUSE);
+            throttled_until = throttled_until.max(earliest) + detail.cost(view.len()).min(MAX_PAUSE);
             to.publish(view);
         }
-        sleep_until(paid_until.max(at + PAUSE)).await;
+        sleep_until(throttled_until.max(at + PAUSE)).await;
     }
 }
 

@@ -32,16 +32,16 @@ struct NodeTrace {
 pub(crate) async fn everywhere(State(node): State<Inspector>, Path(id): Path<String>) -> Result<Json<Traces>, Refusal> {
     let id = message_id(&id)?;
 
-    let mut asked = Vec::new();
+    let mut requests = Vec::new();
     for member in node.members().iter().cloned() {
         let node = node.clone();
         let target = member.clone();
-        let asking = tokio::spawn(async move { node.trace(&target, id).await });
-        asked.push((member, asking));
+        let request = tokio::spawn(async move { node.trace(&target, id).await });
+        requests.push((member, request));
     }
     let mut nodes = Vec::new();
-    for (member, asking) in asked {
-        let answer = asking.await.unwrap_or_else(|error| Err(error.to_string()));
+    for (member, request) in requests {
+        let answer = request.await.unwrap_or_else(|error| Err(error.to_string()));
         let trace =
             answer.and_then(|json| serde_json::from_str(&json).map_err(|_| "its response is invalid".to_owned()));
         let (trace, why) = match trace {

@@ -29,7 +29,7 @@ pub fn start(node: &Inspector, stopped: Arc<dyn StoppedNodes>) -> Router {
             }
         });
     }
-    let at_most = DefaultBodyLimit::max(sqs_proxy::MAX_CALL_BYTES);
+    let body_limit = DefaultBodyLimit::max(sqs_proxy::MAX_CALL_BYTES);
     Router::new()
         .route("/console/recording", get(recording::everywhere))
         .route("/console/events", get(event_stream::events).with_state((node.clone(), views)))
@@ -40,7 +40,7 @@ pub fn start(node: &Inspector, stopped: Arc<dyn StoppedNodes>) -> Router {
         .route(FAULT, post(fault_broadcast::renew).delete(fault_broadcast::undo))
         .route("/console/outlook", post(prediction::outlook))
         .route("/console/lessons", get(lessons::lessons))
-        .route("/console/nodes/{id}", post(sqs_proxy::forward).layer(at_most))
+        .route("/console/nodes/{id}", post(sqs_proxy::forward).layer(body_limit))
         .route("/console", get(page::page))
         .route("/console/{part}", get(page::part))
         .with_state(node.clone())

@@ -32,7 +32,7 @@ pub(crate) async fn events(State((node, views)): State<(Inspector, Arc<ClusterVi
         let sentence = format!("the limit of {MAX_VIEWERS} open consoles is reached: close one\n");
         return (StatusCode::SERVICE_UNAVAILABLE, sentence).into_response();
     };
-    let (views, mut taken) = mpsc::channel(1);
+    let (views, mut receiver) = mpsc::channel(1);
     tokio::spawn(stream_views(viewer, views, node.stopping()));
     let headers = [
         (header::CONTENT_TYPE, "text/event-stream"),
@@ -40,13 +40,13 @@ pub(crate) async fn events(State((node, views)): State<(Inspector, Arc<ClusterVi
         (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
     ];
     // The body ends when its sender is dropped.
-    let body = stream::poll_fn(move |context| taken.poll_recv(context));
+    let body = stream::poll_fn(move |context| receiver.poll_recv(context));
     (headers, Body::from_stream(body.map(Ok::<_, Infallible>))).into_response()
 }
 
 /// Forwards views until the viewer disconnects or is too slow, or the node stops.
 async fn stream_views(mut viewer: Viewer, to: mpsc::Sender<Bytes>, mut stopping: watch::Receiver<bool>) {
-    let published = async {
+    let forwarding = async {
         loop {
             let view = viewer.views.borrow_and_update().clone();
             if !view.is_empty() && !matches!(timeout(SEND_TIMEOUT, to.send(view)).await, Ok(Ok(()))) {
@@ -58,7 +58,7 @@ async fn stream_views(mut viewer: Viewer, to: mpsc::Sender<Bytes>, mut stopping:
         }
     };
     tokio::select! {
-        () = published => {}
+        () = forwarding => {}
         () = to.closed() => {}
         _ = stopping.wait_for(|stopping| *stopping) => {}
     }
@@ -74,19 +74,19 @@ mod tests {
         let cluster_view = PublishedView::default();
         let (_stop, stopping) = watch::channel(false);
         let begin = || {
-            let (to, taken) = mpsc::channel(1);
+            let (to, receiver) = mpsc::channel(1);
             let viewer = cluster_view.add_viewer().unwrap();
-            (tokio::spawn(stream_views(viewer, to, stopping.clone())), taken)
+            (tokio::spawn(stream_views(viewer, to, stopping.clone())), receiver)
         };
         let (slow, _not_taken) = begin();
-        let (quick, mut taken) = begin();
+        let (quick, mut receiver) = begin();
         for number in 1..=3_u8 {
             cluster_view.publish(Bytes::from(vec![number]));
-            assert_eq!(taken.recv().await, Some(Bytes::from(vec![number])));
+            assert_eq!(receiver.recv().await, Some(Bytes::from(vec![number])));
         }
         slow.await.expect("it ends by itself");
         assert!(!quick.is_finished());
-        drop(taken);
+        drop(receiver);
         quick.await.expect("it ends when its viewer goes");
     }
 
@@ -94,10 +94,10 @@ mod tests {
     async fn console_clients_are_disconnected_when_the_node_stops() {
         let cluster_view = PublishedView::default();
         let (stop, stopping) = watch::channel(false);
-        let (to, mut taken) = mpsc::channel(1);
+        let (to, mut receiver) = mpsc::channel(1);
         let showing = tokio::spawn(stream_views(cluster_view.add_viewer().unwrap(), to, stopping));
         stop.send_replace(true);
-        assert_eq!(taken.recv().await, None);
+        assert_eq!(receiver.recv().await, None);
         showing.await.unwrap();
     }
 }

@@ -21,7 +21,7 @@ use crate::stopped_nodes::StoppedNodes;
 /// How long to wait for each node, since a paused one does not respond. A fault whose removal that node has missed ends
 /// by itself, or is removed later.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
-const ALL: &str = "/admin/faults";
+const ADMIN_FAULTS_PATH: &str = "/admin/faults";
 
 /// The response of each node.
 #[derive(Debug, Serialize)]
@@ -39,19 +39,19 @@ struct NodeAnswer {
 
 /// The part of `/admin/faults` that is needed to choose a new number.
 #[derive(Debug, Deserialize)]
-struct Active {
-    faults: Vec<Numbered>,
+struct ActiveFaults {
+    faults: Vec<FaultNumber>,
 }
 
 #[derive(Debug, Deserialize)]
-struct Numbered {
+struct FaultNumber {
     number: u64,
 }
 
 /// Status and reason.
 pub(crate) type Rejection = (StatusCode, &'static str);
 
-/// Whether pages may change anything here.
+/// Rejects the request unless fault injection is enabled on this node.
 pub(crate) fn check_enabled(node: &Inspector) -> Result<(), Rejection> {
     if node.config().faults.is_some() { Ok(()) } else { Err((StatusCode::FORBIDDEN, FAULTS_ARE_OFF)) }
 }
@@ -62,10 +62,10 @@ pub(crate) async fn post(
     Json(mut fault): Json<Fault>,
 ) -> Result<Json<BroadcastResult>, Rejection> {
     check_enabled(&node)?;
-    let listed = broadcast(&node, &Method::GET, ALL, &Bytes::new()).await;
+    let listed = broadcast(&node, &Method::GET, ADMIN_FAULTS_PATH, &Bytes::new()).await;
     let active = listed.iter().filter_map(|(_, answer)| {
         let (_, body) = answer.as_ref().ok()?;
-        serde_json::from_slice::<Active>(body).ok()
+        serde_json::from_slice::<ActiveFaults>(body).ok()
     });
     let numbers = active.flat_map(|active| active.faults);
     let numbers = numbers.map(|fault| fault.number);
@@ -73,7 +73,7 @@ pub(crate) async fn post(
     let Ok(body) = serde_json::to_vec(&fault) else {
         return Err((StatusCode::BAD_REQUEST, "the fault cannot be encoded\n"));
     };
-    let responses = broadcast(&node, &Method::POST, ALL, &body.into()).await;
+    let responses = broadcast(&node, &Method::POST, ADMIN_FAULTS_PATH, &body.into()).await;
     Ok(Json(to_result(Some(fault.number), responses)))
 }
 
@@ -84,7 +84,7 @@ pub(crate) async fn renew(
     renewal: Bytes,
 ) -> Result<Json<BroadcastResult>, Rejection> {
     check_enabled(&node)?;
-    let path = format!("{ALL}/{number}");
+    let path = format!("{ADMIN_FAULTS_PATH}/{number}");
     let responses = broadcast(&node, &Method::POST, &path, &renewal).await;
     Ok(Json(to_result(Some(number), responses)))
 }
@@ -95,7 +95,7 @@ pub(crate) async fn undo(
     Path(number): Path<u64>,
 ) -> Result<Json<BroadcastResult>, Rejection> {
     check_enabled(&node)?;
-    let path = format!("{ALL}/{number}");
+    let path = format!("{ADMIN_FAULTS_PATH}/{number}");
     let responses = broadcast(&node, &Method::DELETE, &path, &Bytes::new()).await;
     Ok(Json(to_result(Some(number), responses)))
 }
@@ -103,7 +103,7 @@ pub(crate) async fn undo(
 /// `DELETE /console/faults`: removes all faults.
 pub(crate) async fn heal(State(node): State<Inspector>) -> Result<Json<BroadcastResult>, Rejection> {
     check_enabled(&node)?;
-    let responses = broadcast(&node, &Method::DELETE, ALL, &Bytes::new()).await;
+    let responses = broadcast(&node, &Method::DELETE, ADMIN_FAULTS_PATH, &Bytes::new()).await;
     Ok(Json(to_result(None, responses)))
 }
 
@@ -118,9 +118,9 @@ async fn broadcast(node: &Inspector, method: &Method, path: &str, body: &Bytes) 
         let path = path.to_owned();
         let body = body.clone();
         let response = tokio::spawn(async move {
-            let asked = node.send_as_operator(&api, json_request(&api, method, &path, body)?);
-            let late = || Err("it does not answer".to_owned());
-            timeout(RESPONSE_TIMEOUT, asked).await.unwrap_or_else(|_| late())
+            let sending = node.send_as_operator(&api, json_request(&api, method, &path, body)?);
+            let timed_out = || Err("it does not answer".to_owned());
+            timeout(RESPONSE_TIMEOUT, sending).await.unwrap_or_else(|_| timed_out())
         });
         responses.push((member.id, response));
     }

@@ -22,7 +22,7 @@ const SANDBOX: [&str; 7] = files! {
 };
 
 /// Removes the imports and exports of a module, so that it can be joined with others into one script.
-fn joined(module: &str) -> String {
+fn strip_imports_and_exports(module: &str) -> String {
     let mut text = String::new();
     let mut is_import = false;
     for line in module.lines() {
@@ -36,13 +36,13 @@ fn joined(module: &str) -> String {
     text
 }
 
-/// `recorded` is the JSON of the recordings, and `data` an object with all else that the page reads.
-fn page(frame: &str, modules: &[&str], recorded: &str, data: &Value) -> String {
+/// Fills in an HTML template. `recorded` is the JSON of the recordings, and `data` holds the page's other data.
+fn page(template: &str, modules: &[&str], recorded: &str, data: &Value) -> String {
     let data = format!("[{data},{recorded}]");
-    let script: String = PLAYER.iter().chain(modules).map(|module| joined(module)).collect();
+    let script: String = PLAYER.iter().chain(modules).map(|module| strip_imports_and_exports(module)).collect();
     // The data is inserted last, because it may contain the other placeholders. `<` is escaped, so that the data cannot
     // close its `script` element.
-    frame.replacen("{{style}}", &STYLES.join("\n"), 1).replacen("{{script}}", &script, 1).replacen(
+    template.replacen("{{style}}", &STYLES.join("\n"), 1).replacen("{{script}}", &script, 1).replacen(
         "{{data}}",
         &data.replace('<', "\\u003c"),
         1,
@@ -67,8 +67,8 @@ fn recordings(course: &Course, recording: impl Fn(&str) -> Option<String>) -> St
 
 /// The lecture file of a course. `recording` returns JSON, like [`zonemq_lessons::recording`].
 pub fn lecture_of(course: &Course, recording: impl Fn(&str) -> Option<String>) -> String {
-    let frame = include_str!("../page/lecture.html");
-    page(frame, &LECTURE, &recordings(course, recording), &json!({ "course": course }))
+    let template = include_str!("../page/lecture.html");
+    page(template, &LECTURE, &recordings(course, recording), &json!({ "course": course }))
 }
 
 /// The page of `zonemq sandbox`, which begins with this script. It also has the bundled lessons and exercises.
@@ -77,6 +77,6 @@ pub fn sandbox_page(script: &str) -> String {
     let exercises: Vec<Exercise> = EXERCISES.iter().filter_map(|(name, _)| Exercise::named(name)).collect();
     let data =
         json!({ "course": course, "files": BUNDLED, "exercises": exercises, "rules": Rule::ALL, "script": script });
-    let frame = include_str!("../page/sandbox/sandbox.html");
-    page(frame, &SANDBOX, &recordings(&course, bundled_recording), &data)
+    let template = include_str!("../page/sandbox/sandbox.html");
+    page(template, &SANDBOX, &recordings(&course, bundled_recording), &data)
 }

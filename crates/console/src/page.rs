@@ -13,7 +13,7 @@ const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; \
                       connect-src 'self'; img-src 'self'; base-uri 'none'; form-action 'none'; \
                       frame-ancestors 'none'";
 
-const FRAME: &str = include_str!("../page/console.html");
+const HTML: &str = include_str!("../page/console.html");
 
 /// Pairs each name with the file of that name in `page/`. The styles of colours and controls are shared with reports.
 macro_rules! parts {
@@ -40,7 +40,7 @@ const PARTS: &[(&str, &str)] = parts! {
 
 /// `GET /console`
 pub(crate) async fn page() -> Response {
-    answer("text/html; charset=utf-8", FRAME)
+    file_response("text/html; charset=utf-8", HTML)
 }
 
 /// `GET /console/{part}`
@@ -48,12 +48,12 @@ pub(crate) async fn part(Path(name): Path<String>) -> Response {
     // The recorded steps of a lesson.
     let recorded = name.strip_suffix(".json").and_then(zonemq_lessons::recording);
     if let Some(steps) = recorded {
-        return answer("application/json", steps);
+        return file_response("application/json", steps);
     }
     if name == LECTURE {
-        let mut file = answer("text/html; charset=utf-8", lecture_page());
-        let saved = HeaderValue::from_static("attachment; filename=\"lecture.html\"");
-        file.headers_mut().insert(header::CONTENT_DISPOSITION, saved);
+        let mut file = file_response("text/html; charset=utf-8", lecture_page());
+        let disposition = HeaderValue::from_static("attachment; filename=\"lecture.html\"");
+        file.headers_mut().insert(header::CONTENT_DISPOSITION, disposition);
         return file;
     }
     let Some((name, text)) = PARTS.iter().find(|(known, _)| *known == name) else {
@@ -64,10 +64,10 @@ pub(crate) async fn part(Path(name): Path<String>) -> Response {
         Some((_, "css")) => "text/css; charset=utf-8",
         _ => "text/javascript; charset=utf-8",
     };
-    answer(content_type, *text)
+    file_response(content_type, *text)
 }
 
-fn answer(content_type: &'static str, text: impl IntoResponse) -> Response {
+fn file_response(content_type: &'static str, text: impl IntoResponse) -> Response {
     let headers = [
         (header::CONTENT_TYPE, content_type),
         (header::CONTENT_SECURITY_POLICY, POLICY),
@@ -84,7 +84,7 @@ mod tests {
 
     #[test]
     fn all_files_that_the_console_page_refers_to_exist() {
-        let texts = PARTS.iter().map(|(_, text)| *text).chain([FRAME]);
+        let texts = PARTS.iter().map(|(_, text)| *text).chain([HTML]);
         for text in texts {
             for quoted in text.split('"').skip(1).step_by(2) {
                 let path = quoted.strip_prefix("/console/").or(quoted.strip_prefix("./"));

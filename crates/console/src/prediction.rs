@@ -10,7 +10,7 @@ use zonemq_admin::responses::QueueGroupStatus;
 use zonemq_edge::refusal::Refusal;
 use zonemq_node::Inspector;
 
-/// The most nodes that a page shows.
+/// The maximum number of nodes that a page shows.
 const MAX_NODES: usize = 9;
 /// Enough for several faults on every link of the largest cluster.
 const MAX_EFFECTS: usize = 1000;
@@ -37,6 +37,6 @@ pub(crate) async fn outlook(
     let mut prediction = predict(&view, &[], timeout, None);
     let groups: Vec<_> = node.queue_groups().iter().map(QueueGroupStatus::view).collect();
     prediction.says.extend(describe_groups(&view, &[], &groups, 0));
-    let of_groups = groups.iter().map(|it| (it.group, predict(&it.seen_in(&view), &[], timeout, None)));
-    Ok(Json(Outlook { prediction, queue_groups: of_groups.collect() }))
+    let group_predictions = groups.iter().map(|it| (it.group, predict(&it.seen_in(&view), &[], timeout, None)));
+    Ok(Json(Outlook { prediction, queue_groups: group_predictions.collect() }))
 }

@@ -32,10 +32,11 @@ fn now(node: &Inspector) -> u64 {
 
 async fn buffer_of(node: &Inspector, member: Member, group: u32, millis: u64) -> NodeBuffer {
     let asked = now(node);
-    let own = node.recording(&member, group, millis).await;
+    let node_recording = node.recording(&member, group, millis).await;
     let answered = now(node);
-    let (recorded, commands) =
-        own.filter(|own| own.group == group).map_or((None, Vec::new()), |own| (Some(own.recorded), own.commands));
+    let (recorded, commands) = node_recording
+        .filter(|node_recording| node_recording.group == group)
+        .map_or((None, Vec::new()), |node_recording| (Some(node_recording.recorded), node_recording.commands));
     let offset = recorded
         .as_ref()
         .map_or(ClockOffset::default(), |recorded| ClockOffset::measured(asked, answered, recorded.now));

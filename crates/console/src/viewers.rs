@@ -8,7 +8,7 @@ use tokio::sync::watch;
 /// Limit of concurrent viewers of a view.
 pub(crate) const MAX_VIEWERS: usize = 16;
 
-/// How much of the cluster a viewer wants to see. Each has a view of its own.
+/// How much of the cluster a viewer wants to see. Each level of detail has its own view.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Detail {
     /// The state of the nodes.

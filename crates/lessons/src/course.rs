@@ -42,7 +42,7 @@ const RECORDINGS: &[(&str, &str)] = files! { "recorded", ".json":
     "single-node" "own-term"
 };
 
-/// A run of lessons with a heading of its own. It ends where the next part begins.
+/// A sequence of lessons with its own heading. It ends where the next part begins.
 #[derive(Clone, Copy, Debug, Serialize)]
 struct Part {
     title: &'static str,
@@ -60,7 +60,7 @@ pub struct Course {
     rules: BTreeMap<&'static str, &'static str>,
     /// The terms that are defined where the course first uses them.
     pub glossary: &'static [Definition],
-    /// The sentence for a lesson that has the elections of the paper, and runs on a real cluster.
+    /// The sentence for a lesson that uses the elections of the Raft paper, and runs on a real cluster.
     pub real_elections: &'static str,
     /// Only the bundled course has parts.
     parts: &'static [Part],

@@ -1,5 +1,5 @@
-//! Exercises and their grading. An answer either breaks a guarantee without a rule, or has a rule that its student has
-//! written.
+//! Exercises and their grading. An answer is a script. It either breaks a guarantee while one rule of Raft is switched
+//! off, or contains a rule that the student has written.
 
 use serde::{Deserialize, Serialize};
 
@@ -67,9 +67,9 @@ impl Exercise {
     /// Parses the file of an exercise.
     pub fn parse(name: &str, text: &str) -> Result<Exercise, FileError> {
         let exercise: Exercise = from_toml(text)?;
-        let is_free = exercise.step.is_empty() && exercise.voters.is_none();
+        let has_no_given_setup = exercise.step.is_empty() && exercise.voters.is_none();
         match (exercise.write, exercise.without, &exercise.breaks, &exercise.allowed) {
-            (Some(_), None, None, None) if is_free => {}
+            (Some(_), None, None, None) if has_no_given_setup => {}
             (None, Some(_), Some(breaks), Some(_)) if GUARANTEES.contains(&breaks.as_str()) => {}
             (None, Some(_), Some(breaks), Some(_)) => {
                 return Err(FileError::NoSuchGuarantee(breaks.clone()));
@@ -85,7 +85,8 @@ impl Exercise {
         Ok(Exercise { name, given, ..exercise })
     }
 
-    /// Gives an answer the rules under which it is graded. It keeps a written rule only if the exercise asks for that.
+    /// Gives an answer the rules under which it is graded. The answer keeps its written rule only if the exercise asks
+    /// for one.
     pub fn apply_to(&self, answer: &mut Lesson) {
         answer.without = self.without;
         answer.elections = match self.write {
@@ -125,10 +126,10 @@ impl Exercise {
         if answer.voters == 1 {
             return wrong("An answer needs three or five nodes.".to_owned());
         }
-        let is_kept = |at: usize, given: &Step| {
+        let matches_given_step = |at: usize, given: &Step| {
             answer.steps.get(at).is_some_and(|it| (&it.act, it.via) == (&given.act, given.via))
         };
-        if let Some((at, _)) = self.given.iter().enumerate().find(|(at, given)| !is_kept(*at, given)) {
+        if let Some((at, _)) = self.given.iter().enumerate().find(|(at, given)| !matches_given_step(*at, given)) {
             return wrong(format!("Step {} is not the one that the exercise gives.", at + 1));
         }
         let mut steps = answer.steps.iter().zip(1..).skip(self.given.len());
@@ -210,10 +211,10 @@ mod tests {
 
     #[test]
     fn answer_keeps_its_written_rule_only_in_the_exercise_that_asks_for_it() {
-        for (name, is_kept) in [("vote-rule", true), ("commit-rule", false), ("lost-in-memory", false)] {
+        for (name, matches_given_step) in [("vote-rule", true), ("commit-rule", false), ("lost-in-memory", false)] {
             let mut answer = crate::parse("", "vote_rule = 'true'").unwrap();
             Exercise::named(name).unwrap().apply_to(&mut answer);
-            assert_eq!(answer.written_rule.is_some(), is_kept, "{name}");
+            assert_eq!(answer.written_rule.is_some(), matches_given_step, "{name}");
         }
     }
 }

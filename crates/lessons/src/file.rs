@@ -11,9 +11,9 @@ use crate::{
     WrittenRule,
 };
 
-/// The largest file.
+/// The maximum size of a file.
 pub const MAX_FILE_BYTES: usize = 256 << 10;
-/// The most steps in a file. Each action in the sandbox runs all earlier ones again.
+/// The maximum number of steps in a file. Each action in the sandbox runs all earlier ones again.
 const MAX_STEPS: usize = 100;
 /// The picture has no room for more nodes.
 const MAX_NODES: usize = 7;
@@ -100,7 +100,7 @@ struct WrittenLesson {
     step: Vec<toml::Spanned<toml::Table>>,
 }
 
-fn wrong(text: &str, start: usize, problem: &str) -> FileError {
+fn error_at(text: &str, start: usize, problem: &str) -> FileError {
     let before = text.bytes().take(start);
     FileError::Wrong { line: before.filter(|byte| *byte == b'\n').count() + 1, problem: problem.to_owned() }
 }
@@ -112,7 +112,7 @@ pub(crate) fn from_toml<T: DeserializeOwned>(text: &str) -> Result<T, FileError>
     }
     toml::from_str(text).map_err(|error| {
         let start = error.span().map_or(0, |span| span.start);
-        wrong(text, start, error.message())
+        error_at(text, start, error.message())
     })
 }
 
@@ -177,7 +177,7 @@ pub fn parse(name: &str, text: &str) -> Result<Lesson, FileError> {
     })
 }
 
-/// The size of a cluster with copies, from the key `voters`.
+/// The size of a replicated cluster, from the key `voters`.
 pub(crate) fn voters(written: Option<u8>) -> Result<u8, FileError> {
     match written.unwrap_or(DEFAULT_VOTERS) {
         voters @ (3 | 5) => Ok(voters),
@@ -185,7 +185,7 @@ pub(crate) fn voters(written: Option<u8>) -> Result<u8, FileError> {
     }
 }
 
-/// The tables `[[step]]` of this text, for a cluster that begins with this many nodes.
+/// Parses the `[[step]]` tables of this text, for a cluster that begins with this many nodes.
 pub(crate) fn steps(
     text: &str,
     tables: Vec<toml::Spanned<toml::Table>>,
@@ -200,7 +200,7 @@ pub(crate) fn steps(
     for (table, number) in tables.into_iter().zip(1..) {
         let start = table.span().start;
         let parsed = ParsedStep::parse(table.into_inner());
-        let parsed = parsed.map_err(|problem| wrong(text, start, &format!("step {number}: {problem}")))?;
+        let parsed = parsed.map_err(|problem| error_at(text, start, &format!("step {number}: {problem}")))?;
         nodes += usize::from(matches!(parsed.step.act, Action::AddNode));
         if nodes > MAX_NODES {
             return Err(FileError::TooManyNodes(MAX_NODES - usize::from(voters)));

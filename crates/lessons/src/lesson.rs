@@ -21,7 +21,7 @@ pub struct Lesson {
     pub nodes: Option<usize>,
     /// The number of nodes with which the simulator begins.
     pub voters: u8,
-    /// The most entries in one message of a leader, if that is not the server's own limit.
+    /// The maximum number of entries in one message of a leader, if that is not the server's own limit.
     #[serde(skip)]
     pub entries_per_message: Option<NonZero<u8>>,
     /// The code of its rule: an `https` address, or a path in zonemq's repository and, after `#`, a text in that file.
@@ -41,12 +41,12 @@ pub struct Lesson {
     /// The seed of the simulation.
     #[serde(skip)]
     pub seed: u64,
-    /// The elections in the simulator. With those of the paper, the rule `pre-vote` is off in any case.
+    /// The elections in the simulator. With the elections of the Raft paper, the rule `pre-vote` is off in any case.
     pub elections: Elections,
     /// The rule that is switched off.
     #[serde(skip)]
     pub without: Option<Rule>,
-    /// The rule that a student has written. With one, no rule is switched off, and the elections are those of the paper.
+    /// The rule that a student has written. If it is set, no rule is switched off, and elections follow the Raft paper.
     #[serde(skip)]
     pub written_rule: Option<WrittenRule>,
     /// The end of the lesson, which repeats its steps without a rule.
@@ -58,7 +58,7 @@ pub struct Lesson {
     pub steps: Vec<Step>,
 }
 
-/// What the player draws.
+/// The kind of picture that the replay draws.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Picture {
@@ -234,7 +234,7 @@ pub struct FaultStep {
     pub kind: Kind,
     pub target: Links,
     pub timing: Timing,
-    /// What happens to the packets, if it cuts links.
+    /// Whether packets are held or dropped, if the fault cuts links.
     pub cut: Cut,
 }
 
@@ -282,7 +282,7 @@ impl Serialize for FaultStep {
 
 /// A queue of a lesson, whose name has a prefix.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(into = "Facts", rename_all = "kebab-case")]
+#[serde(into = "QueueInfo", rename_all = "kebab-case")]
 pub enum Queue {
     /// `letters`: a standard queue.
     Standard,
@@ -292,7 +292,7 @@ pub enum Queue {
 
 /// The data of a queue for a page.
 #[derive(Serialize)]
-struct Facts {
+struct QueueInfo {
     name: &'static str,
     fifo: bool,
     visibility_seconds: u64,
@@ -452,9 +452,9 @@ impl Queue {
     }
 }
 
-impl From<Queue> for Facts {
-    fn from(queue: Queue) -> Facts {
-        Facts { name: queue.name(), fifo: queue == Queue::Fifo, visibility_seconds: queue.visibility_seconds() }
+impl From<Queue> for QueueInfo {
+    fn from(queue: Queue) -> QueueInfo {
+        QueueInfo { name: queue.name(), fifo: queue == Queue::Fifo, visibility_seconds: queue.visibility_seconds() }
     }
 }
 

@@ -12,7 +12,7 @@ pub struct DamagedLink;
 /// The exercise that a link names or contains.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum LinkedExercise {
-    /// The name of a bundled one, according to the link.
+    /// The name of a bundled exercise, according to the link.
     Named(String),
     /// The text of its file.
     Own(String),
@@ -36,8 +36,8 @@ pub fn script_in_link(link: &str) -> Option<Result<String, DamagedLink>> {
 
 /// The exercise of a link, or `None` if the text is no link with one.
 pub fn exercise_in_link(link: &str) -> Option<Result<LinkedExercise, DamagedLink>> {
-    let own = parameter(link, "task").map(|file| decoded(file).map(LinkedExercise::Own));
-    own.or_else(|| parameter(link, "exercise").map(|name| Ok(LinkedExercise::Named(name.to_owned()))))
+    let embedded = parameter(link, "task").map(|file| decoded(file).map(LinkedExercise::Own));
+    embedded.or_else(|| parameter(link, "exercise").map(|name| Ok(LinkedExercise::Named(name.to_owned()))))
 }
 
 #[cfg(test)]
@@ -57,8 +57,8 @@ mod tests {
     fn link_names_a_bundled_exercise_or_contains_its_own() {
         let named = LinkedExercise::Named("sync".to_owned());
         assert_eq!(exercise_in_link("#exercise=sync&script="), Some(Ok(named)));
-        let own = LinkedExercise::Own("a".to_owned());
-        assert_eq!(exercise_in_link("#task=YQ&script="), Some(Ok(own)));
+        let embedded = LinkedExercise::Own("a".to_owned());
+        assert_eq!(exercise_in_link("#task=YQ&script="), Some(Ok(embedded)));
         assert_eq!(exercise_in_link("#task=*"), Some(Err(DamagedLink)));
         assert_eq!(exercise_in_link("#script="), None);
     }

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use crate::recorded::micros;
 use crate::{Action, Check, Column, EntryNode, Lesson, Message, Picture};
 
-/// What is known before and after a step.
+/// The state of the cluster and of the client that the checks of a step compare with.
 #[derive(Clone, Debug, Default)]
 pub struct Notes {
     /// The node that led before the last fault, or before the last send to the leader.
@@ -20,7 +20,7 @@ pub struct Notes {
     pub behind: Option<u64>,
     /// The node to replace.
     pub leaving: Option<u64>,
-    /// What the client has seen.
+    /// The client's requests and their responses.
     pub client: ClientNotes,
     /// The lesson's picture. It decides whether results call the receiver "a worker" or "the client".
     picture: Picture,
@@ -28,7 +28,7 @@ pub struct Notes {
     hides_terms: bool,
 }
 
-/// What the client of a lesson has seen.
+/// The requests of a lesson's client, and their responses.
 #[derive(Clone, Debug, Default)]
 pub struct ClientNotes {
     /// The sent messages, oldest first.
@@ -156,7 +156,7 @@ pub enum Outcome {
 }
 
 impl Outcome {
-    /// What was seen, and whether it was expected. `None` if the step has time left to show it.
+    /// The description of the result: `Ok` if it was expected, `Err` if not. `None` if the step can still wait for it.
     pub fn settle(self, is_time_over: bool) -> Option<Result<String, String>> {
         match self {
             Outcome::Seen(seen) => Some(Ok(seen)),
@@ -173,7 +173,7 @@ fn seconds(time: Duration) -> String {
     }
 }
 
-fn listed(received: &[Received]) -> String {
+fn quoted_bodies(received: &[Received]) -> String {
     let bodies: Vec<String> = received.iter().map(|it| format!("“{}”", it.body)).collect();
     match bodies.as_slice() {
         [] => "nothing".to_owned(),
@@ -181,7 +181,7 @@ fn listed(received: &[Received]) -> String {
     }
 }
 
-fn named(ids: impl Iterator<Item = u64>) -> String {
+fn node_names(ids: impl Iterator<Item = u64>) -> String {
     let names: Vec<String> = ids.map(|id| format!("n{id}")).collect();
     names.join(", ")
 }
@@ -272,12 +272,12 @@ impl Notes {
             Check::Joined => joined(nodes),
             Check::Replaced => self.replaced(nodes),
             Check::Acknowledged => self.acknowledged(nodes),
-            Check::NewLeader => self.another_leads(nodes),
+            Check::NewLeader => self.check_new_leader(nodes),
             Check::NoLeader => match leader(nodes) {
                 None => Outcome::Seen(format!("{}.", self.leads(nodes))),
                 Some(_) => Outcome::Missed(format!("{}.", self.leads(nodes))),
             },
-            Check::UpToDateLeader => match (self.another_leads(nodes), leader(nodes)) {
+            Check::UpToDateLeader => match (self.check_new_leader(nodes), leader(nodes)) {
                 (Outcome::Seen(words), Some(new)) if Some(new.id) == self.behind => Outcome::Missed(words),
                 (outcome, _) => outcome,
             },
@@ -292,7 +292,7 @@ impl Notes {
         let old = self.leaving.unwrap_or(0);
         let stays = nodes.iter().any(|node| node.id == old);
         if !stays && have_converged(nodes) && nodes.iter().all(|node| node.votes) {
-            let voters = named(nodes.iter().map(|node| node.id));
+            let voters = node_names(nodes.iter().map(|node| node.id));
             return Outcome::Seen(format!("n{old} has no vote any more; {voters} vote."));
         }
         Outcome::NotYet(format!("n{old} still belongs to the cluster."))
@@ -310,7 +310,7 @@ impl Notes {
         Outcome::NotYet("it was acknowledged, but the log has not grown.".to_owned())
     }
 
-    fn another_leads(&self, nodes: &[NodeView]) -> Outcome {
+    fn check_new_leader(&self, nodes: &[NodeView]) -> Outcome {
         let former = self.former;
         let term = self.former_term;
         let before = format!("n{former} was the leader{}", self.in_term(term));
@@ -319,14 +319,14 @@ impl Notes {
             let now = self.leads(nodes);
             return Outcome::NotYet(format!("{before}, and there is no other one: {now}."));
         }
-        let itself = match nodes.iter().find(|node| node.id == former) {
+        let former_leader_state = match nodes.iter().find(|node| node.id == former) {
             Some(node) if !node.role.is_empty() => {
                 format!("; n{former} reports that it is a {}{}", node.role, self.in_term(node.term))
             }
             Some(_) => format!("; n{former} does not respond"),
             None => String::new(),
         };
-        Outcome::Seen(format!("{before}; now {}{itself}.", self.leads(nodes)))
+        Outcome::Seen(format!("{before}; now {}{former_leader_state}.", self.leads(nodes)))
     }
 
     /// Checks that all nodes have caught up, also with the entries that were committed before the step. A new leader
@@ -360,8 +360,8 @@ impl ClientNotes {
         let result = |is_expected: bool, seen: String| if is_expected { Ok(seen) } else { Err(seen) };
         let received = self.received.as_slice();
         let client = if picture == Picture::Queue { "a worker" } else { "the client" };
-        let description = format!("{client} received {}.", listed(received));
-        let has = |body: &String| received.iter().any(|it| it.body == *body);
+        let description = format!("{client} received {}.", quoted_bodies(received));
+        let was_received = |body: &String| received.iter().any(|it| it.body == *body);
         match check {
             Check::Acknowledged => self.evaluate_last_send(true),
             Check::NotAcknowledged => self.evaluate_last_send(false),
@@ -369,7 +369,7 @@ impl ClientNotes {
                 let is_equal = received.iter().map(|it| &it.body).eq(bodies);
                 result(is_equal, description)
             }
-            Check::ReceivedAtLeast { bodies } => result(bodies.iter().all(has), description),
+            Check::ReceivedAtLeast { bodies } => result(bodies.iter().all(was_received), description),
             Check::ReceiveFailed => match self.asked.last().filter(|asked| asked.failed) {
                 Some(asked) => Ok(format!("n{} gave no answer.", asked.through)),
                 None => Err(description),
@@ -382,8 +382,8 @@ impl ClientNotes {
                 matches!(received, [one] if one.body == *body) && self.received_by_second.is_empty(),
                 format!(
                     "one worker received {}, and the other one {}.",
-                    listed(received),
-                    listed(&self.received_by_second)
+                    quoted_bodies(received),
+                    quoted_bodies(&self.received_by_second)
                 ),
             ),
             Check::Redelivered { body, times } => match received {

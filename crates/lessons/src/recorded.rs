@@ -7,9 +7,10 @@ use crate::{Asked, Change, RuleVerdict, Sent};
 /// A run of a lesson or script. `R` is the recording of the nodes.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Story<R> {
-    /// What each step did.
+    /// The recording of each step.
     pub steps: Vec<RecordedStep<R>>,
-    /// The verdict, after all faults were healed and all queues were drained. The most important one comes first.
+    /// The broken guarantees, most important first. They are checked after all faults were healed and all queues were
+    /// drained.
     pub broken: Vec<BrokenGuarantee>,
     /// The verdict on the script's written rule, once there is one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -46,7 +47,7 @@ pub const GUARANTEES: [&str; 13] = [
 pub struct BrokenGuarantee {
     /// Its name, for example `no loss`.
     pub guarantee: String,
-    /// What has happened, in one plain sentence.
+    /// How it was broken, in one plain sentence.
     pub evidence: String,
     /// The step in which the nodes broke it, from 1; `None` if it showed afterwards.
     pub step: Option<usize>,
@@ -55,7 +56,7 @@ pub struct BrokenGuarantee {
 /// A recorded step of a lesson. `R` is the recording of the nodes, from whose start the times of requests count.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct RecordedStep<R> {
-    /// What was seen, in one sentence.
+    /// The observed result, in one sentence.
     pub seen: String,
     /// Whether the result differs from what the step expects.
     pub missed: bool,
@@ -79,7 +80,7 @@ pub struct RecordedStep<R> {
     /// With a written rule for commits: its decisions, ordered by time.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub written_commits: Vec<CommitMark>,
-    /// What the nodes did.
+    /// The recording of the nodes.
     pub recording: R,
 }
 

@@ -123,13 +123,13 @@ impl Keys {
             }
             Verb::SwapSides => self.fault(Kind::Isolate, LEADER, Timing::SwapSides)?,
             Verb::LoseResponses => self.fault(Kind::LoseResponses, LEADER, Timing::Now)?,
-            Verb::Kill => self.fault_of_nodes(Kind::Kill, Timing::Now)?,
+            Verb::Kill => self.node_fault(Kind::Kill, Timing::Now)?,
             Verb::PowerLoss => match self.optional("machines")? {
-                None => self.fault_of_nodes(Kind::PowerLoss, Timing::Now)?,
+                None => self.node_fault(Kind::PowerLoss, Timing::Now)?,
                 Some(0) => return Err("`machines` must be at least 1".to_owned()),
                 Some(machines) => self.fault(Kind::PowerLoss, Links::Of(Target::All), Timing::Brief { machines })?,
             },
-            Verb::PowerLossAfterVote => self.fault_of_nodes(Kind::PowerLoss, Timing::AfterVote)?,
+            Verb::PowerLossAfterVote => self.node_fault(Kind::PowerLoss, Timing::AfterVote)?,
             Verb::Reconnect => match self.nodes_or_link()? {
                 Links::Of(who) => Action::Reconnect { who },
                 link => Action::Control(Control::Repair(link)),
@@ -210,14 +210,14 @@ impl Keys {
         Ok(Action::Fault { fault, send })
     }
 
-    fn fault_of_nodes(&mut self, kind: Kind, timing: Timing) -> Result<Action, String> {
+    fn node_fault(&mut self, kind: Kind, timing: Timing) -> Result<Action, String> {
         let target = Links::Of(self.target()?);
         self.fault(kind, target, timing)
     }
 
-    fn receive(&mut self, how: impl FnOnce(Queue) -> Receive) -> Result<Action, String> {
+    fn receive(&mut self, make_receive: impl FnOnce(Queue) -> Receive) -> Result<Action, String> {
         self.via_node()?;
-        Ok(Action::Receive(how(self.queue()?)))
+        Ok(Action::Receive(make_receive(self.queue()?)))
     }
 
     fn message(&mut self) -> Result<Message, String> {
@@ -232,9 +232,9 @@ impl Keys {
 
     fn via_node(&mut self) -> Result<(), String> {
         if let Some(name) = self.optional::<String>("via")? {
-            let wrong =
+            let invalid_via =
                 || format!("`via` is a node such as n2, or for a single message leader or other, and not {name:?}");
-            self.via = Some(self.node(&name).ok_or_else(wrong)?);
+            self.via = Some(self.node(&name).ok_or_else(invalid_via)?);
         }
         Ok(())
     }
@@ -245,13 +245,13 @@ impl Keys {
         Some(id)
     }
 
-    fn named(&mut self, name: &str) -> Result<Target, String> {
+    fn parse_target(&mut self, name: &str) -> Result<Target, String> {
         match name {
             "leader" => Ok(Target::Leader),
             "follower" => Ok(Target::Follower),
             "all" => Ok(Target::All),
             list if list.contains(',') => {
-                let targets = list.split(',').map(|name| self.named(name.trim()));
+                let targets = list.split(',').map(|name| self.parse_target(name.trim()));
                 targets.collect::<Result<_, _>>().map(Target::List)
             }
             name => {
@@ -263,19 +263,19 @@ impl Keys {
 
     fn target(&mut self) -> Result<Target, String> {
         let name: String = self.required("target")?;
-        self.named(&name)
+        self.parse_target(&name)
     }
 
     fn nodes_or_link(&mut self) -> Result<Links, String> {
         let name: String = self.required("target")?;
         let one_way = name.split_once("->");
         let Some((one, other)) = one_way.or_else(|| name.split_once('-')) else {
-            return self.named(&name).map(Links::Of);
+            return self.parse_target(&name).map(Links::Of);
         };
         if one == other {
             return Err("a link is two nodes, such as \"n1-n2\"".to_owned());
         }
-        let (one, other) = (self.named(one)?, self.named(other)?);
+        let (one, other) = (self.parse_target(one)?, self.parse_target(other)?);
         Ok(match one_way {
             Some(_) => Links::OneWay(one, other),
             None => Links::BothWays(one, other),

@@ -1,13 +1,13 @@
 //! Maps numbers to positions on an axis, and chooses its labels.
 
-/// A logarithmic axis draws smaller values at this one.
-const SMALLEST: f64 = 0.001;
+/// A logarithmic axis draws all smaller values at this value.
+const MIN_LOGARITHMIC_VALUE: f64 = 0.001;
 
 /// The range of an axis, and its labels.
 #[derive(Clone, Debug)]
 pub struct Axis {
-    least: f64,
-    most: f64,
+    min: f64,
+    max: f64,
     is_logarithmic: bool,
     pub(crate) ticks: Vec<(f64, String)>,
 }
@@ -19,14 +19,14 @@ impl Axis {
         const STEPS: f64 = 6.0;
         let mut has_never = false;
         let values = values.into_iter().inspect(|it| has_never |= it.is_infinite());
-        let (least, most) = range(values.chain([0.0]));
-        let rough = (most - least) / STEPS;
-        let power = 10_f64.powf(rough.log10().floor());
+        let (min, max) = range(values.chain([0.0]));
+        let rough_step = (max - min) / STEPS;
+        let power = 10_f64.powf(rough_step.log10().floor());
         let mut steps = [1.0, 2.0, 5.0].into_iter().map(|factor| factor * power);
-        let step = steps.find(|step| *step >= rough).unwrap_or(10.0 * power);
-        let ticks = whole_numbers(least / step, most / step).map(|number| number * step);
-        let never = has_never.then(|| (((most / step).ceil() + 1.0) * step, "never".to_owned()));
-        Axis::labelled(ticks.map(|tick| (tick, short(tick))).chain(never).collect())
+        let step = steps.find(|step| *step >= rough_step).unwrap_or(10.0 * power);
+        let ticks = whole_numbers(min / step, max / step).map(|number| number * step);
+        let never = has_never.then(|| (((max / step).ceil() + 1.0) * step, "never".to_owned()));
+        Axis::labelled(ticks.map(|tick| (tick, format_tick(tick))).chain(never).collect())
     }
 
     /// A linear axis for the values of a setting. If they are whole numbers, so are its labels: there are no 2.5 zones.
@@ -41,56 +41,56 @@ impl Axis {
 
     /// A logarithmic axis that covers these values with whole powers of ten.
     pub fn logarithmic(values: impl IntoIterator<Item = f64>) -> Axis {
-        let (least, most) = range(values.into_iter().map(exponent));
-        let ticks = whole_numbers(least, most).map(|power| 10_f64.powf(power));
+        let (min, max) = range(values.into_iter().map(exponent));
+        let ticks = whole_numbers(min, max).map(|power| 10_f64.powf(power));
         Axis {
-            least: least.floor(),
-            most: most.ceil(),
+            min: min.floor(),
+            max: max.ceil(),
             is_logarithmic: true,
-            ticks: ticks.map(|tick| (tick, short(tick))).collect(),
+            ticks: ticks.map(|tick| (tick, format_tick(tick))).collect(),
         }
     }
 
     /// A linear axis from the smallest to the largest of these values, each with its label.
     pub fn labelled(ticks: Vec<(f64, String)>) -> Axis {
-        let (least, most) = range(ticks.iter().map(|(value, _)| *value));
-        Axis { least, most, is_logarithmic: false, ticks }
+        let (min, max) = range(ticks.iter().map(|(value, _)| *value));
+        Axis { min, max, is_logarithmic: false, ticks }
     }
 
     /// An axis with these names at the values 0, 1, 2 and so on, and a margin at both ends.
     pub fn categories(names: impl IntoIterator<Item = String>) -> Axis {
         let ticks: Vec<_> = (0_u32..).map(f64::from).zip(names).collect();
-        Axis { least: -0.5, most: ticks.last().map_or(0.0, |(last, _)| *last) + 0.5, is_logarithmic: false, ticks }
+        Axis { min: -0.5, max: ticks.last().map_or(0.0, |(last, _)| *last) + 0.5, is_logarithmic: false, ticks }
     }
 
     /// The position of a value, if the axis is drawn from `from` to `to`.
     pub(crate) fn coordinate(&self, value: f64, from: f64, to: f64) -> f64 {
         let value = if self.is_logarithmic { exponent(value) } else { value };
-        let part = (value - self.least) / (self.most - self.least);
+        let part = (value - self.min) / (self.max - self.min);
         from + part.clamp(0.0, 1.0) * (to - from)
     }
 }
 
 fn exponent(value: f64) -> f64 {
-    value.max(SMALLEST).log10()
+    value.max(MIN_LOGARITHMIC_VALUE).log10()
 }
 
 /// A range that contains all finite values, and is never empty.
 fn range(values: impl Iterator<Item = f64>) -> (f64, f64) {
     let ranges = values.filter(|value| value.is_finite()).map(|value| (value, value));
     let range = ranges.reduce(|one, other| (one.0.min(other.0), one.1.max(other.1)));
-    let (least, most) = range.unwrap_or_default();
-    (least, if most > least { most } else { least + 1.0 })
+    let (min, max) = range.unwrap_or_default();
+    (min, if max > min { max } else { min + 1.0 })
 }
 
 /// The whole numbers that enclose a range, and all between them.
-fn whole_numbers(least: f64, most: f64) -> impl Iterator<Item = f64> {
-    let numbers = (0..=u8::MAX).map(move |count| least.floor() + f64::from(count));
-    numbers.take_while(move |number| *number <= most.ceil())
+fn whole_numbers(min: f64, max: f64) -> impl Iterator<Item = f64> {
+    let numbers = (0..=u8::MAX).map(move |count| min.floor() + f64::from(count));
+    numbers.take_while(move |number| *number <= max.ceil())
 }
 
 /// Formats a number for an axis: `12k`, `0.5`.
-fn short(value: f64) -> String {
+fn format_tick(value: f64) -> String {
     let (value, unit) = if value.abs() >= 1e6 {
         (value / 1e6, "M")
     } else if value.abs() >= 1e3 {
@@ -132,7 +132,7 @@ mod tests {
     fn a_logarithmic_axis_spans_whole_powers_of_ten() {
         let axis = Axis::logarithmic([0.4, 31.0]);
         assert_eq!(labels(&axis), ["0.1", "1", "10", "100"]);
-        let positions = [0.1, 100.0].map(|value| short(axis.coordinate(value, 100.0, 0.0)));
+        let positions = [0.1, 100.0].map(|value| format_tick(axis.coordinate(value, 100.0, 0.0)));
         assert_eq!(positions, ["100", "0"]);
     }
 }

@@ -5,7 +5,8 @@ use crate::axis::Axis;
 /// The width of a chart in a page. On a phone, its text is still legible.
 const WIDTH_IN_PAGE: f64 = 420.0;
 const MARGIN: f64 = 16.0;
-const LEFT: f64 = 56.0;
+/// The left edge of the plot area. The labels of the vertical axis are to the left of it.
+const AREA_LEFT: f64 = 56.0;
 const AREA_HEIGHT: f64 = 180.0;
 const LINE_HEIGHT: f64 = 20.0;
 /// An upper estimate of a character's width, since the reader's font is not known.
@@ -17,9 +18,9 @@ const STYLES: usize = 6;
 #[derive(Clone, Debug)]
 #[allow(missing_docs, reason = "plain data")]
 pub struct Chart {
-    /// What the vertical axis shows, with its unit.
+    /// The quantity on the vertical axis, with its unit.
     pub title: String,
-    /// What the horizontal axis shows.
+    /// The quantity on the horizontal axis.
     pub x_title: String,
     pub x: Axis,
     pub y: Axis,
@@ -115,7 +116,7 @@ impl Chart {
         let top = self.draw_legend(&mut out, width) + LINE_HEIGHT;
         let right = width - 1.5 * MARGIN;
         let bottom = top + AREA_HEIGHT;
-        let x = |value| self.x.coordinate(value, LEFT, right);
+        let x = |value| self.x.coordinate(value, AREA_LEFT, right);
         let y = |value| self.y.coordinate(value, bottom, top);
         for &(from, to) in &self.shaded {
             let (from, width) = (x(from), (x(to) - x(from)).max(2.0));
@@ -124,8 +125,8 @@ impl Chart {
             ));
         }
         for (tick, label) in &self.y.ticks {
-            out.push(format!("<path class=\"grid\" d=\"M{LEFT} {:.1}H{right}\"/>", y(*tick)));
-            out.push(text("muted end", LEFT - 8.0, y(*tick) + 4.0, label));
+            out.push(format!("<path class=\"grid\" d=\"M{AREA_LEFT} {:.1}H{right}\"/>", y(*tick)));
+            out.push(text("muted end", AREA_LEFT - 8.0, y(*tick) + 4.0, label));
         }
         // A label that would touch its neighbor moves to a lower line.
         let mut line_ends: Vec<f64> = Vec::new();
@@ -140,14 +141,14 @@ impl Chart {
             lowest = lowest.max(base);
             out.push(text("muted middle", x(*tick), base, label));
         }
-        let middle = LEFT.midpoint(right);
+        let middle = AREA_LEFT.midpoint(right);
         out.push(text("muted middle", middle, lowest + LINE_HEIGHT, &self.x_title));
         for Limit { value, name } in &self.limits {
-            out.push(format!("<path class=\"limit\" d=\"M{LEFT} {:.1}H{right}\"/>", y(*value)));
+            out.push(format!("<path class=\"limit\" d=\"M{AREA_LEFT} {:.1}H{right}\"/>", y(*value)));
             out.push(text("of-limit end", right, y(*value) - 5.0, name));
         }
         for (number, curve) in self.curves.iter().enumerate() {
-            out.push(styled(number, &curve.draw(x, y)));
+            out.push(styled_group(number, &curve.draw(x, y)));
         }
         if self.values().next().is_none() {
             out.push(text("muted middle", middle, top + LINE_HEIGHT, "Nothing was measured."));
@@ -164,7 +165,7 @@ impl Chart {
             if x + needed > width {
                 (x, y) = (MARGIN, y + LINE_HEIGHT);
             }
-            out.push(styled(number, &format!("<path d=\"M{x} {}h22\"/>", y - 4.0)));
+            out.push(styled_group(number, &format!("<path d=\"M{x} {}h22\"/>", y - 4.0)));
             out.push(text("muted", x + 28.0, y, &curve.name));
             x += needed;
         }
@@ -207,7 +208,7 @@ impl Curve {
     }
 }
 
-fn styled(curve: usize, elements: &str) -> String {
+fn styled_group(curve: usize, elements: &str) -> String {
     format!("<g class=\"curve curve-{}\">{elements}</g>", curve % STYLES)
 }
 

@@ -16,10 +16,10 @@ impl Comparison {
     /// The runs in the files with these names. A run of a sweep is named by its values and its seed, unless another run has
     /// the same ones.
     pub fn of_files(files: Vec<(String, Timeline)>) -> Comparison {
-        let swept = |run: &Timeline| Some(format!("{}, seed {}", run.settings.as_ref()?, run.seed?));
-        let names: Vec<_> = files.iter().map(|(_, run)| swept(run)).collect();
+        let sweep_name = |run: &Timeline| Some(format!("{}, seed {}", run.settings.as_ref()?, run.seed?));
+        let names: Vec<_> = files.iter().map(|(_, run)| sweep_name(run)).collect();
         let is_unique = |name: &String| names.iter().flatten().filter(|it| *it == name).count() == 1;
-        let runs = files.into_iter().map(|(file, run)| (swept(&run).filter(is_unique).unwrap_or(file), run));
+        let runs = files.into_iter().map(|(file, run)| (sweep_name(&run).filter(is_unique).unwrap_or(file), run));
         Comparison(runs.collect())
     }
 

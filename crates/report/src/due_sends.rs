@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-/// What became of the sends that were due at one sender.
+/// The outcomes of the sends that were due at one sender.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DueSends {
     /// The zone of the sender.
@@ -35,11 +35,12 @@ pub(crate) struct Timeliness {
 impl DueMeasurements {
     pub(crate) fn of(senders: &[DueSends], deadline: u64) -> DueMeasurements {
         let zones = senders.iter().map(|sender| {
-            let own = senders.iter().filter(|it| it.zone == sender.zone);
-            (&sender.zone, own)
+            let zone_senders = senders.iter().filter(|it| it.zone == sender.zone);
+            (&sender.zone, zone_senders)
         });
         let zones: BTreeMap<_, _> = zones.collect();
-        let zones = zones.into_iter().map(|(zone, own)| (zone.clone(), Timeliness::of(own, deadline)));
+        let zones =
+            zones.into_iter().map(|(zone, zone_senders)| (zone.clone(), Timeliness::of(zone_senders, deadline)));
         DueMeasurements { total: Timeliness::of(senders.iter(), deadline), zones: zones.collect() }
     }
 }

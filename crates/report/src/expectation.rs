@@ -15,7 +15,7 @@ pub const EXPECTATION_MISSED: u8 = 4;
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[allow(missing_docs, reason = "plain data")]
 pub struct Expectation {
-    /// The key of the figure. That of a queue or tenant has a path, as in `queues.billing.backlog_peak`.
+    /// The key of the figure. For a queue or tenant, the key is a path, as in `queues.billing.backlog_peak`.
     pub figure: String,
     pub min: Option<f64>,
     pub max: Option<f64>,
@@ -25,7 +25,7 @@ pub struct Expectation {
     /// When `backlog_peak` or `oldest_age_millis` first exceeded `max`, which is when an alarm would fire.
     #[serde(default)]
     pub first_exceeded_millis: Option<f64>,
-    /// All of this in a sentence.
+    /// The value and its limits in a sentence.
     pub words: String,
 }
 
@@ -54,7 +54,7 @@ impl Expectation {
         let limits = [("at least", min), ("at most", max)].into_iter();
         let limits = limits.filter_map(|(words, limit)| Some(format!("{words} {}", limit?)));
         let limits = limits.collect::<Vec<_>>().join(" and ");
-        let is = match value {
+        let value_text = match value {
             None => "could not be measured".to_owned(),
             Some(value) if value.is_infinite() => "is never reached".to_owned(),
             Some(value) => format!("is {value}"),
@@ -67,7 +67,7 @@ impl Expectation {
             value,
             met: value.is_some_and(is_within),
             first_exceeded_millis: None,
-            words: format!("{figure} {is}, and should be {limits}"),
+            words: format!("{figure} {value_text}, and should be {limits}"),
         }
     }
 
@@ -86,9 +86,9 @@ pub(crate) fn limits<'e>(
 ) -> Vec<Limit> {
     let mut limits: Vec<Limit> = Vec::new();
     for expectation in expectations {
-        let (part, own_key) = Part::split(&expectation.figure);
-        // With a single queue, its figures are those of the whole.
-        let is_drawn = own_key == key && (part.is_none() || parts.contains(&part) || parts == [None]);
+        let (part, expected_key) = Part::split(&expectation.figure);
+        // With a single queue, that queue's figures equal the overall figures.
+        let is_drawn = expected_key == key && (part.is_none() || parts.contains(&part) || parts == [None]);
         let subject = part.map_or(String::new(), |it| format!("{}: ", it.1));
         for (words, value) in [("at least", expectation.min), ("at most", expectation.max)] {
             let Some(value) = value.filter(|_| is_drawn).map(|it| it / divisor) else {

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The most warnings of a run. Hundreds of random faults can miss their targets.
+/// The maximum number of warnings for a run. Hundreds of random faults can miss their targets.
 const MAX_WARNINGS: usize = 10;
 
 /// The beginning of the reason for an unknown verdict, if no fault has hit anything.

@@ -24,7 +24,7 @@ pub(crate) struct Figure {
 #[derive(Clone, Copy)]
 pub(crate) enum Source {
     Run(fn(&Measurements) -> Option<f64>),
-    /// Each queue and each tenant has it too.
+    /// A figure that is also measured for each queue and each tenant.
     Queue(fn(&QueueMeasurements) -> Option<f64>),
 }
 
@@ -37,7 +37,7 @@ impl Figure {
         self.of_part(run, None)
     }
 
-    /// Its value for a part of a run, or for the whole.
+    /// The figure's value for a queue or tenant, or for the whole run if `part` is `None`.
     pub(crate) fn of_part(&self, run: &Measurements, part: Option<Part<'_>>) -> Option<f64> {
         match self.source {
             Source::Run(value) => value(run).filter(|_| part.is_none()),
@@ -99,8 +99,8 @@ pub(crate) fn shown<'m>(runs: &(impl Iterator<Item = &'m Measurements> + Clone))
 
 /// The figures among these that each zone has as well.
 pub(crate) fn of_zones(figures: &[Figure]) -> Vec<ZoneFigure> {
-    let of_zone = |figure: &Figure| BY_ZONE.into_iter().find(|it| it.overall.key == figure.key);
-    figures.iter().filter_map(of_zone).collect()
+    let zone_figure = |figure: &Figure| BY_ZONE.into_iter().find(|it| it.overall.key == figure.key);
+    figures.iter().filter_map(zone_figure).collect()
 }
 
 /// The zones that have senders in any of these runs.
@@ -186,11 +186,11 @@ impl Measurements {
         let figures = all.iter().map(|figure| (figure.key.to_owned(), json!(figure.of(self))));
         let mut figures: Map<String, Value> = figures.collect();
         let zones = self.gaps.keys().map(|zone| {
-            let mut own = json!({ "zone": zone });
+            let mut object = json!({ "zone": zone });
             for figure in of_zones(&all) {
-                own[figure.overall.key] = json!((figure.value)(self, zone));
+                object[figure.overall.key] = json!((figure.value)(self, zone));
             }
-            own
+            object
         });
         figures.insert("zones".to_owned(), zones.collect());
         // Typed languages read counts into integers, which cannot be written as `1.0`.
@@ -200,12 +200,12 @@ impl Measurements {
         if let Some(queue) = &self.queue {
             figures.extend(queue_figures::json(queue));
             for kind in PartKind::ALL {
-                let each = self.parts_of(kind).iter().map(|(name, part)| {
-                    let mut own = queue_figures::json(part);
-                    own.insert(kind.name().to_owned(), json!(name));
-                    own
+                let objects = self.parts_of(kind).iter().map(|(name, part)| {
+                    let mut object = queue_figures::json(part);
+                    object.insert(kind.name().to_owned(), json!(name));
+                    object
                 });
-                figures.insert(format!("{}s", kind.name()), each.collect());
+                figures.insert(format!("{}s", kind.name()), objects.collect());
             }
         }
         figures.into()
@@ -217,7 +217,7 @@ impl Measurements {
         format!("{rate} sends/s, p50 {p50} ms, p99 {p99} ms, longest gap {gap} ms, elections: {elections}")
     }
 
-    /// The summary, and a table with the figures of each zone: what both engines print.
+    /// The summary, and a table with the figures of each zone. The simulator and `zonemq run` print these lines.
     pub fn lines(&self) -> Vec<String> {
         let line = |name: &str, [gap, availability, p50, p99]: [String; 4]| {
             format!("{name:<4} {availability:>15} {p50:>17} {p99:>17} {gap:>16}")
@@ -230,12 +230,12 @@ impl Measurements {
             .into_iter()
             .chain(zones)
             .chain([line("all", overall)])
-            .chain(self.lines_of_queue())
+            .chain(self.queue_lines())
             .collect()
     }
 
     /// A line for each figure of the queues, with its key, and with a column for each part.
-    fn lines_of_queue(&self) -> Vec<String> {
+    fn queue_lines(&self) -> Vec<String> {
         let parts = parts(&[self].into_iter());
         let line = |key: &str, cell: &dyn Fn(Option<Part<'_>>) -> String| {
             let cells = parts.iter().map(|it| format!("  {:>1$}", cell(Some(*it)), it.1.len().max(8)));

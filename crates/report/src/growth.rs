@@ -20,7 +20,8 @@ pub(crate) struct Growth {
 }
 
 impl Growth {
-    /// `sizes` has the time of each change with the backlog after it, and `stays` the times at which each message came and left.
+    /// `sizes` has the time of each change with the backlog after it, and `stays` the times at which each message
+    /// entered and left the queue.
     pub(crate) fn of(sizes: &[(u64, u64)], stays: impl Iterator<Item = (u64, u64)>, end: u64) -> Growth {
         let ages = stays.map(|(stored, left)| (stored, left.min(end).saturating_sub(stored)));
         let mut ages: Vec<(u64, u64)> = ages.collect();

@@ -24,7 +24,7 @@ pub struct Table {
 }
 
 impl Table {
-    /// The table as CSV. A spreadsheet takes no text in it for a formula.
+    /// The table as CSV. Text is escaped so that a spreadsheet does not evaluate it as a formula.
     pub fn csv(&self) -> String {
         [&self.header].into_iter().chain(&self.rows).map(|cells| csv_line(cells)).collect()
     }

@@ -1,8 +1,8 @@
 //! The report of a run: [`render`] turns a [`Timeline`] into one self-contained HTML page. A [`Comparison`] and a
 //! [`Sweep`] show the [`Measurements`] of several runs, in pages without a script.
 //!
-//! The report consists of the files in `page/`: the frame `page.html`, the `.css` files, and the `.js` files, which are
-//! joined into one module in this order, so a file can use definitions of earlier ones:
+//! The report consists of the files in `page/`: the template `page.html`, the `.css` files, and the `.js` files, which
+//! are joined into one module in this order, so a file can use definitions of earlier ones:
 //!
 //! | file | purpose |
 //! |---|---|

@@ -11,7 +11,7 @@ use crate::queue::QueueMeasurements;
 use crate::timeline::{Call, CallEnd, Fault};
 
 const MIN_INTERVAL: u64 = 200_000;
-/// The most intervals of a run. Longer runs get longer intervals.
+/// The maximum number of time intervals in a run. Longer runs get longer intervals.
 const MAX_INTERVALS: u64 = 200;
 
 /// The measurements of a run. They cover all requests, also those that a report leaves out.
@@ -27,7 +27,7 @@ pub struct Measurements {
     pub(crate) gaps: BTreeMap<String, Gap>,
     /// Elections that a node won, without the first one.
     pub(crate) elections: u64,
-    /// The most by which a fault began or ended later than planned. Simulated faults are never late.
+    /// The longest time by which a fault began or ended later than planned. Simulated faults are never late.
     #[serde(default)]
     pub fault_delay: u64,
     /// The longest time from a fault of the leader to the first send that was acknowledged under another leader.
@@ -76,8 +76,8 @@ impl Measurements {
         let all = Sends::new(&sends);
         let zones: BTreeSet<&String> = sends.iter().map(|send| &send.zone).collect();
         let gaps = zones.into_iter().map(|zone| {
-            let own: Vec<&Call> = sends.iter().copied().filter(|send| send.zone == *zone).collect();
-            (zone.clone(), Sends::new(&own).longest_gap())
+            let zone_sends: Vec<&Call> = sends.iter().copied().filter(|send| send.zone == *zone).collect();
+            (zone.clone(), Sends::new(&zone_sends).longest_gap())
         });
         let leaders = roles.iter().filter(|change| change.role == Role::Leader);
         let terms: BTreeSet<u64> = leaders.map(|change| change.term).collect();
@@ -139,8 +139,8 @@ impl Sends {
 
     /// The sends that were acknowledged after `from`, up to and including `to`.
     fn period(&self, from: u64, to: u64) -> Period {
-        let until = |time| self.acknowledged.partition_point(|(at, _)| *at <= time);
-        let within = &self.acknowledged[until(from)..until(to)];
+        let count_until = |time| self.acknowledged.partition_point(|(at, _)| *at <= time);
+        let within = &self.acknowledged[count_until(from)..count_until(to)];
         let mut latencies: Vec<u64> = within.iter().map(|(_, latency)| *latency).collect();
         latencies.sort_unstable();
         Period {

@@ -1,4 +1,4 @@
-//! What became of each message, as far as the responses to its clients show. Times are microseconds of the scenario.
+//! The history of each message, as far as the responses to its clients show. Times are microseconds of the scenario.
 
 use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -12,7 +12,7 @@ pub struct MessageLog {
     by_handle: BTreeMap<u64, u64>,
     /// Whether the queue has had messages, or has lost some, that the log does not know of. Its backlog is unknown then.
     pub is_incomplete: bool,
-    /// What its workers did, if they are those of a scenario.
+    /// The busy and available time of the queue's workers, if a scenario simulates them.
     pub workers: Option<WorkerTime>,
 }
 
@@ -52,7 +52,8 @@ pub(crate) struct Message {
     pub(crate) done: Option<u64>,
     /// When it was deleted, or became a dead letter.
     pub(crate) left: Option<u64>,
-    /// Whether that is certain. The response to a receive can arrive after that to a later delete.
+    /// Whether the message has left for certain. The response to a receive can arrive after the response to a later
+    /// delete.
     is_gone: bool,
     pub(crate) is_dead: bool,
 }
@@ -62,7 +63,7 @@ impl Message {
         self.stored.is_some() && self.left.is_none()
     }
 
-    fn is_there_at(&mut self, at: u64) {
+    fn mark_stored_by(&mut self, at: u64) {
         self.stored = Some(self.stored.map_or(at, |it| it.min(at)));
     }
 }
@@ -90,14 +91,14 @@ impl MessageLog {
 
     /// A send was acknowledged.
     pub fn stored(&mut self, message: impl Hash, at: u64) {
-        self.message(message).is_there_at(at);
+        self.message(message).mark_stored_by(at);
     }
 
     /// A receive has returned a message.
     pub fn delivered(&mut self, message: impl Hash, handle: impl Hash, at: u64) {
         self.by_handle.insert(key(handle), key(&message));
         let message = self.message(message);
-        message.is_there_at(at);
+        message.mark_stored_by(at);
         message.deliveries.push(at);
         let visible_since = message.hidden_until.take();
         message.redelivery_wait = visible_since.map_or(0, |since| at.saturating_sub(since));
@@ -130,7 +131,7 @@ impl MessageLog {
     pub fn dead(&mut self, message: impl Hash, at: u64) {
         let message = self.message(message);
         if !message.is_dead {
-            message.is_there_at(at);
+            message.mark_stored_by(at);
             message.left = Some(at);
             message.is_dead = true;
             message.is_gone = true;
@@ -154,7 +155,7 @@ impl MessageLog {
         self.found_dead(original, at);
         let message = self.message(message);
         message.sent = sent;
-        message.is_there_at(at);
+        message.mark_stored_by(at);
         true
     }
 

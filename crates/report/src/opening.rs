@@ -1,4 +1,5 @@
-//! What happened in a run, in three parts: its faults, what its clients noticed, and how it ended.
+//! The opening sentences of a report. They summarize a run in three parts: its faults, what its clients noticed, and
+//! how it ended.
 
 use std::collections::BTreeSet;
 
@@ -15,7 +16,7 @@ const MAX_KINDS: usize = 4;
 impl Timeline {
     /// The sentences with which a report opens.
     pub fn opening(&self) -> [String; 3] {
-        [self.cause() + &self.surprises(), effect(&self.measurements), self.outcome()]
+        [self.cause() + &self.unplanned_faults(), effect(&self.measurements), self.outcome()]
     }
 
     fn cause(&self) -> String {
@@ -38,7 +39,7 @@ impl Timeline {
     }
 
     /// A sentence about the faults that the simulator added to the plan, or an empty string.
-    fn surprises(&self) -> String {
+    fn unplanned_faults(&self) -> String {
         let all = self.faults.iter().filter(|it| it.number.is_none());
         let all: Vec<String> = all.map(|it| format!("{} at {}", self.describe(it), time(it.from))).collect();
         if all.is_empty() {

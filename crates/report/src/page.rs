@@ -1,4 +1,4 @@
-//! Assembles the page from its frame, styles, scripts and data, with a strict Content-Security-Policy.
+//! Assembles the page from its template, styles, scripts and data, with a strict Content-Security-Policy.
 
 use serde::Serialize;
 use serde_json::{Map, Value};
@@ -10,9 +10,9 @@ use crate::measurements::Measurements;
 use crate::sections;
 use crate::timeline::Timeline;
 
-const FRAME: &str = include_str!("../page/page.html");
+const TEMPLATE: &str = include_str!("../page/page.html");
 
-/// The element of the frame that contains the run.
+/// The element of the template that contains the run.
 const DATA: &str = r#"<script type="application/json" id="run">"#;
 
 /// The scripts, in this order: a file can use definitions of earlier ones.
@@ -51,15 +51,15 @@ pub fn render(timeline: &Timeline) -> String {
     );
     // The data is inserted last, so that placeholders in it are not replaced. The other parts contain names of zones
     // and queues, so their braces are escaped.
-    let inert = |html: String| html.replace('{', "&#123;");
-    FRAME
+    let escape_braces = |html: String| html.replace('{', "&#123;");
+    TEMPLATE
         .replacen("{{policy}}", &policy, 1)
         .replacen("{{style}}", &style, 1)
         .replacen("{{script}}", &script, 1)
-        .replacen("{{opening}}", &inert(sections::opening(timeline)), 1)
-        .replacen("{{queues}}", &inert(sections::queues(timeline)), 1)
-        .replacen("{{clients}}", &inert(sections::clients(timeline)), 1)
-        .replacen("{{cluster}}", &inert(sections::cluster(timeline)), 1)
+        .replacen("{{opening}}", &escape_braces(sections::opening(timeline)), 1)
+        .replacen("{{queues}}", &escape_braces(sections::queues(timeline)), 1)
+        .replacen("{{clients}}", &escape_braces(sections::clients(timeline)), 1)
+        .replacen("{{cluster}}", &escape_braces(sections::cluster(timeline)), 1)
         .replacen("{{run}}", &json(&Packed::of(timeline)), 1)
 }
 

@@ -1,4 +1,4 @@
-//! The parts of an application that have the figures of a queue for themselves: its queues and its tenants.
+//! A part is a queue or a tenant of an application. Each part has its own figures, such as its backlog.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -60,7 +60,7 @@ impl Measurements {
         }
     }
 
-    /// The messages of a part, or without one, those of all queues.
+    /// The measurements of a part, or of all queues together if `part` is `None`.
     pub(crate) fn messages_of(&self, part: Option<Part<'_>>) -> Option<&QueueMeasurements> {
         match part {
             Some(Part(kind, name)) => self.parts_of(kind).get(name),
@@ -69,7 +69,8 @@ impl Measurements {
     }
 }
 
-/// The parts of these runs, for each kind that has several. A single one has the figures of the whole.
+/// The parts of these runs, for each kind that has several. A single part is left out, because its figures equal the
+/// overall figures.
 pub(crate) fn divisions<'m>(runs: &(impl Iterator<Item = &'m Measurements> + Clone)) -> Vec<(PartKind, Vec<Part<'m>>)> {
     let division = |kind| {
         let names: BTreeSet<&String> = runs.clone().flat_map(|run| run.parts_of(kind).keys()).collect();
@@ -78,7 +79,7 @@ pub(crate) fn divisions<'m>(runs: &(impl Iterator<Item = &'m Measurements> + Clo
     PartKind::ALL.into_iter().filter_map(division).collect()
 }
 
-/// The same parts in one list.
+/// The parts of [`divisions`] in one list.
 pub(crate) fn parts<'m>(runs: &(impl Iterator<Item = &'m Measurements> + Clone)) -> Vec<Part<'m>> {
     divisions(runs).into_iter().flat_map(|(_, parts)| parts).collect()
 }

@@ -10,14 +10,15 @@ use crate::growth::Growth;
 use crate::message_log::{Message, MessageLog, WorkerTime};
 
 const MIN_INTERVAL: u64 = 1_000_000;
-/// The most intervals of a run. Longer runs get longer intervals.
+/// The maximum number of time intervals in a run. Longer runs get longer intervals.
 const MAX_INTERVALS: u64 = 100;
 /// A shorter time before the first disturbance does not show which backlog is normal.
-const MIN_CALM: u64 = 1_000_000;
+const MIN_BASELINE_TIME: u64 = 1_000_000;
 /// A queue counts as recovered although its backlog exceeds twice the normal one by this many messages.
-const NEAR_NORMAL: u64 = 5;
+const RECOVERY_TOLERANCE: u64 = 5;
 
-/// The measurements of the messages of a queue, of a tenant, or of a whole run. What the clients could not see is `None`.
+/// The measurements of the messages of a queue, of a tenant, or of a whole run. A value that the clients could not
+/// observe is `None`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct QueueMeasurements {
     pub(crate) total: Interval,
@@ -100,15 +101,16 @@ struct Job {
 impl QueueMeasurements {
     /// Measures the messages of these queues until `end`: all of them, or those of a tenant.
     pub(crate) fn of(logs: &[&MessageLog], tenant: Option<&str>, end: u64, disturbances: &[(u64, u64)]) -> Self {
-        let is_in_time = |it: &Message| it.stored.is_some_and(|at| at <= end);
+        let is_stored_by_end = |it: &Message| it.stored.is_some_and(|at| at <= end);
         // A job is not done either if none of its sends was stored.
-        let is_sent = |it: &Message| it.sent.is_some_and(|(_, at)| at <= end);
+        let is_sent_by_end = |it: &Message| it.sent.is_some_and(|(_, at)| at <= end);
         let is_wanted = |(_, it): &(&u64, &Message)| {
-            (tenant.is_none() || it.tenant.as_deref() == tenant) && (is_in_time(it) || is_sent(it))
+            (tenant.is_none() || it.tenant.as_deref() == tenant) && (is_stored_by_end(it) || is_sent_by_end(it))
         };
-        let of_queues = logs.iter().map(|log| log.messages.iter().filter(is_wanted));
-        let jobs: Vec<Job> = of_queues.clone().flat_map(jobs).collect();
-        let messages: Vec<&Message> = of_queues.flatten().map(|(_, it)| it).filter(|it| is_in_time(it)).collect();
+        let messages_by_queue = logs.iter().map(|log| log.messages.iter().filter(is_wanted));
+        let jobs: Vec<Job> = messages_by_queue.clone().flat_map(jobs).collect();
+        let messages: Vec<&Message> =
+            messages_by_queue.flatten().map(|(_, it)| it).filter(|it| is_stored_by_end(it)).collect();
         let sizes = sizes(&messages, end);
         let interval = |from, to| Interval::of(&messages, &jobs, &sizes, (from, to));
         let length = end.div_ceil(MAX_INTERVALS).max(MIN_INTERVAL);
@@ -124,12 +126,12 @@ impl QueueMeasurements {
         let times = wanted.filter_map(|job| Some(until_end(job.done).saturating_sub(job.sent?)));
         let mut times: Vec<u64> = times.collect();
         times.sort_unstable();
-        let sees_all = logs.iter().all(|it| !it.is_incomplete) && messages.iter().all(|it| it.sent.is_some());
+        let is_complete = logs.iter().all(|it| !it.is_incomplete) && messages.iter().all(|it| it.sent.is_some());
         QueueMeasurements {
             total,
             intervals: (0..end / length).map(|number| interval(number * length, (number + 1) * length)).collect(),
-            backlog: sees_all.then(|| Backlog::of(&messages, &sizes, end, disturbances)),
-            growth: sees_all.then(|| Growth::of(&sizes, messages.iter().filter_map(|it| stay(it)), end)),
+            backlog: is_complete.then(|| Backlog::of(&messages, &sizes, end, disturbances)),
+            growth: is_complete.then(|| Growth::of(&sizes, messages.iter().filter_map(|it| time_in_queue(it)), end)),
             wait_mean: waits.clone().sum::<u64>().checked_div(waits.count() as u64),
             done_p50: percentile(&times, 50),
             done_p99: percentile(&times, 99),
@@ -170,7 +172,7 @@ impl Interval {
             let all = jobs.iter().flat_map(|job| job.deliveries.iter().skip(skipped));
             all.filter(|at| is_within(at)).count() as u64
         };
-        let stays = messages.iter().filter_map(|it| stay(it));
+        let stays = messages.iter().filter_map(|it| time_in_queue(it));
         let highest_ages =
             stays.filter(|(_, left)| *left >= from).map(|(stored, left)| left.min(to).saturating_sub(stored));
         Interval {
@@ -192,9 +194,9 @@ impl Interval {
 
 impl Backlog {
     fn of(messages: &[&Message], sizes: &[(u64, u64)], end: u64, disturbances: &[(u64, u64)]) -> Backlog {
-        let ages = messages.iter().filter_map(|it| stay(it)).map(|(from, to)| to.min(end) - from);
+        let ages = messages.iter().filter_map(|it| time_in_queue(it)).map(|(from, to)| to.min(end) - from);
         let (peak_at, peak) = highest(sizes);
-        let queued = messages.iter().filter_map(|it| stay(it)).filter(|(_, left)| *left > end);
+        let queued = messages.iter().filter_map(|it| time_in_queue(it)).filter(|(_, left)| *left > end);
         let oldest_queued = queued.map(|(stored, _)| stored).min().unwrap_or(u64::MAX);
         let settled = messages.iter().filter(|it| it.stored < Some(oldest_queued));
         Backlog {
@@ -209,7 +211,7 @@ impl Backlog {
 }
 
 /// From when until when a message was in its queue.
-fn stay(message: &Message) -> Option<(u64, u64)> {
+fn time_in_queue(message: &Message) -> Option<(u64, u64)> {
     let stored = message.stored?;
     Some((stored, message.left.map_or(u64::MAX, |at| at.max(stored))))
 }
@@ -217,7 +219,7 @@ fn stay(message: &Message) -> Option<(u64, u64)> {
 /// The time of each change and the backlog after it, from time 0 on.
 fn sizes(messages: &[&Message], end: u64) -> Vec<(u64, u64)> {
     // At the same time, a message arrives before one leaves.
-    let stays = messages.iter().filter_map(|it| stay(it));
+    let stays = messages.iter().filter_map(|it| time_in_queue(it));
     let changes = stays.flat_map(|(from, to)| [(from, false), (to, true)]);
     let mut changes: Vec<(u64, bool)> = changes.filter(|(at, _)| *at <= end).collect();
     changes.sort_unstable();
@@ -242,7 +244,7 @@ fn highest(sizes: &[(u64, u64)]) -> (u64, u64) {
 
 fn recovery(sizes: &[(u64, u64)], end: u64, disturbances: &[(u64, u64)]) -> Option<Recovery> {
     let began = disturbances.iter().map(|(from, _)| *from).min();
-    let began = began.filter(|at| *at >= MIN_CALM)?;
+    let began = began.filter(|at| *at >= MIN_BASELINE_TIME)?;
     let ended = disturbances.iter().map(|(_, to)| *to).max()?.min(end);
     let current = |time| current(sizes, time);
     let normal = highest(&sizes[..=current(began)]).1;
@@ -251,11 +253,11 @@ fn recovery(sizes: &[(u64, u64)], end: u64, disturbances: &[(u64, u64)]) -> Opti
         (at, peak) if peak > 2 * normal => at.max(ended),
         _ => ended,
     };
-    let calm = sizes[current(from)..].iter().find(|(_, size)| *size <= normal);
-    match calm {
+    let first_normal = sizes[current(from)..].iter().find(|(_, size)| *size <= normal);
+    match first_normal {
         // A fault that lasts to the end can keep the backlog small as well.
         Some((at, _)) => (ended < end).then(|| Recovery::After(at.saturating_sub(ended))),
         // The first seconds may not have shown all of the normal backlog, such as jobs that wait for a retry.
-        None => (sizes[sizes.len() - 1].1 > 2 * normal + NEAR_NORMAL).then_some(Recovery::Never),
+        None => (sizes[sizes.len() - 1].1 > 2 * normal + RECOVERY_TOLERANCE).then_some(Recovery::Never),
     }
 }

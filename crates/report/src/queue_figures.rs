@@ -30,7 +30,7 @@ pub(crate) const GROUPS: [(&str, &[Figure]); 3] = [
     ("Work", &[DONE_RATE, UTILISATION, REPEATED, DEAD_LETTERS, DEAD_SHARE]),
 ];
 
-/// The figures that tell queues or tenants apart at a glance.
+/// The figures that the report's opening table shows for each queue or tenant.
 pub(crate) const MAIN: [Figure; 3] = [WAIT, BACKLOG_END, DONE_RATE];
 
 const BACKLOG_PEAK: Figure = Figure {

@@ -15,8 +15,8 @@ pub(crate) fn chart(series: Series, parts: &[Option<Part<'_>>], run: &Timeline, 
     if shaded.is_empty() {
         shaded.extend(run.faults.iter().map(|it| (seconds(it.from), seconds(it.to))));
     }
-    let whole = if series.key == SENDS.key { "acknowledged" } else { "" };
-    let curve = |part: &Option<Part<'_>>| series.curve(part.map_or(whole, |it| it.1), &run.measurements, *part);
+    let overall_name = if series.key == SENDS.key { "acknowledged" } else { "" };
+    let curve = |part: &Option<Part<'_>>| series.curve(part.map_or(overall_name, |it| it.1), &run.measurements, *part);
     let points = points(series, parts, all);
     let limits = limits(&run.expectations, series.scale(), parts);
     let values = points.iter().map(|(_, value)| *value);
@@ -32,25 +32,25 @@ pub(crate) fn chart(series: Series, parts: &[Option<Part<'_>>], run: &Timeline, 
 }
 
 fn points(series: Series, parts: &[Option<Part<'_>>], all: &[&Timeline]) -> Vec<(f64, f64)> {
-    let of_run =
+    let run_points =
         |run: &&Timeline| parts.iter().flat_map(|part| series.points(&run.measurements, *part)).collect::<Vec<_>>();
-    all.iter().flat_map(of_run).collect()
+    all.iter().flat_map(run_points).collect()
 }
 
 /// The rate and the latency of sends.
 pub(crate) fn of_sends(run: &Timeline, all: &[&Timeline]) -> [Chart; 2] {
     let rate = chart(SENDS, &[None], run, all);
-    let each = || LATENCIES.into_iter().zip(["median", "p99"]);
-    let limits = each().flat_map(|(series, name)| {
+    let percentiles = || LATENCIES.into_iter().zip(["median", "p99"]);
+    let limits = percentiles().flat_map(|(series, name)| {
         let named = move |it: Limit| Limit { name: format!("{name}: {}", it.name), ..it };
         limits(&run.expectations, series.scale(), &[None]).into_iter().map(named)
     });
     let limits: Vec<Limit> = limits.collect();
-    let values = each().flat_map(|(it, _)| points(it, &[None], all)).map(|(_, value)| value);
+    let values = percentiles().flat_map(|(it, _)| points(it, &[None], all)).map(|(_, value)| value);
     let latency = Chart {
         title: "Latency of sends, ms".to_owned(),
         y: Axis::logarithmic(values.filter(|it| !it.is_nan()).chain(limits.iter().map(|it| it.value))),
-        curves: each().map(|(it, name)| it.curve(name, &run.measurements, None)).collect(),
+        curves: percentiles().map(|(it, name)| it.curve(name, &run.measurements, None)).collect(),
         limits,
         ..rate.clone()
     };

@@ -32,7 +32,7 @@ pub(crate) fn opening(run: &Timeline) -> String {
         None if BACKLOG.points(measurements, None).is_empty() => (SENDS, vec![None]),
         None => (BACKLOG, vec![None]),
     };
-    let table = division.map(|(kind, parts)| by_part(measurements, kind, &parts, &MAIN, "Main figures"));
+    let table = division.map(|(kind, parts)| table_by_part(measurements, kind, &parts, &MAIN, "Main figures"));
     format!(
         "<div><p class=\"lead\">{}</p>\n{}</div>{}",
         escaped(&run.opening().join(" ")),
@@ -49,8 +49,8 @@ pub(crate) fn queues(run: &Timeline) -> String {
     }
     let divisions = divisions(&[measurements].into_iter());
     let groups = GROUPS.map(|(title, figures)| {
-        let tables = divisions.iter().map(|(kind, parts)| by_part(measurements, *kind, parts, figures, title));
-        format!("<h3>{title}</h3>\n{}{}", facts(measurements, figures), tables.collect::<String>())
+        let tables = divisions.iter().map(|(kind, parts)| table_by_part(measurements, *kind, parts, figures, title));
+        format!("<h3>{title}</h3>\n{}{}", figure_list(measurements, figures), tables.collect::<String>())
     });
     groups.concat() + &plots(&of_queues(run, &[run]))
 }
@@ -58,37 +58,37 @@ pub(crate) fn queues(run: &Timeline) -> String {
 pub(crate) fn clients(run: &Timeline) -> String {
     let measurements = &run.measurements;
     let mut figures = shown(&[measurements].into_iter());
-    figures.retain(|it| !it.is_of_queue() && !is_of_cluster(it));
+    figures.retain(|it| !it.is_of_queue() && !is_cluster_figure(it));
     let by_zone = of_zones(&figures);
     let rows = measurements.gaps.keys().map(|zone| {
         let cells = by_zone.iter().map(|it| it.overall.with_unit((it.value)(measurements, zone)));
         [zone.clone()].into_iter().chain(cells).collect()
     });
     let table = Table { header: header("Zone", by_zone.iter().map(|it| &it.overall)), rows: rows.collect() };
-    facts(measurements, &figures) + &table.html("Figures by zone", &[]) + &plots(&of_sends(run, &[run]))
+    figure_list(measurements, &figures) + &table.html("Figures by zone", &[]) + &plots(&of_sends(run, &[run]))
 }
 
 pub(crate) fn cluster(run: &Timeline) -> String {
     let mut figures = shown(&[&run.measurements].into_iter());
-    figures.retain(is_of_cluster);
-    facts(&run.measurements, &figures)
+    figures.retain(is_cluster_figure);
+    figure_list(&run.measurements, &figures)
 }
 
-fn is_of_cluster(figure: &Figure) -> bool {
+fn is_cluster_figure(figure: &Figure) -> bool {
     RARE.iter().chain([&ELECTIONS]).any(|it| it.key == figure.key)
 }
 
-fn facts(run: &Measurements, figures: &[Figure]) -> String {
-    let facts = figures.iter().filter_map(|figure| {
+fn figure_list(run: &Measurements, figures: &[Figure]) -> String {
+    let figure_list = figures.iter().filter_map(|figure| {
         let name = figure.name_and_unit().0;
         let value = figure.with_unit(Some(figure.of(run)?));
         Some(format!("<div><dt>{name}</dt><dd>{value}</dd></div>"))
     });
-    format!("<dl class=\"facts\">{}</dl>\n", facts.collect::<String>())
+    format!("<dl class=\"facts\">{}</dl>\n", figure_list.collect::<String>())
 }
 
 /// A table with a row for each part, and a column for each of these figures that any has.
-fn by_part(run: &Measurements, kind: PartKind, parts: &[Part<'_>], figures: &[Figure], title: &str) -> String {
+fn table_by_part(run: &Measurements, kind: PartKind, parts: &[Part<'_>], figures: &[Figure], title: &str) -> String {
     let figures = figures.iter().filter(|it| parts.iter().any(|part| it.of_part(run, Some(*part)).is_some()));
     let rows = parts.iter().map(|part| {
         let cells = figures.clone().map(|it| it.with_unit(it.of_part(run, Some(*part))));

@@ -13,11 +13,11 @@ pub(crate) struct Series {
     /// The key of the figure that sums up the series.
     pub(crate) key: &'static str,
     pub(crate) title: &'static str,
-    course: Course,
+    source: Source,
 }
 
 #[derive(Clone, Copy)]
-enum Course {
+enum Source {
     Sends(fn(&Period) -> Option<f64>),
     Work(fn(&Interval) -> Option<f64>),
     /// A value that is known only if all messages of the queue are known.
@@ -29,12 +29,12 @@ impl Series {
     pub(crate) fn points(&self, run: &Measurements, part: Option<Part<'_>>) -> Vec<(f64, f64)> {
         let point = |from: u64, to, value: Option<f64>| (seconds(from.midpoint(to)), value.unwrap_or(f64::NAN));
         let queue = run.messages_of(part).into_iter();
-        match self.course {
-            Course::Sends(value) => run.intervals.iter().map(|it| point(it.from, it.to, value(it))).collect(),
-            Course::Work(value) => {
+        match self.source {
+            Source::Sends(value) => run.intervals.iter().map(|it| point(it.from, it.to, value(it))).collect(),
+            Source::Work(value) => {
                 queue.flat_map(|it| &it.intervals).map(|it| point(it.from, it.to, value(it))).collect()
             }
-            Course::Backlog(value) => {
+            Source::Backlog(value) => {
                 let intervals = queue.filter(|it| it.backlog.is_some()).flat_map(|it| &it.intervals);
                 intervals.map(|it| (seconds(it.to), value(it))).collect()
             }
@@ -46,7 +46,7 @@ impl Series {
     }
 
     pub(crate) fn is_of_queue(&self) -> bool {
-        !matches!(self.course, Course::Sends(_))
+        !matches!(self.source, Source::Sends(_))
     }
 
     /// The key of the figure, and the factor from the unit of this series to the unit of that figure.
@@ -56,11 +56,11 @@ impl Series {
 }
 
 pub(crate) const SENDS: Series =
-    Series { key: "sends_per_second", title: "Sends per second", course: Course::Sends(Period::rate) };
+    Series { key: "sends_per_second", title: "Sends per second", source: Source::Sends(Period::rate) };
 
 pub(crate) const LATENCIES: [Series; 2] = [
-    Series { key: "p50_millis", title: "Median latency, ms", course: Course::Sends(|it| it.p50.map(millis)) },
-    Series { key: "p99_millis", title: "p99 latency, ms", course: Course::Sends(|it| it.p99.map(millis)) },
+    Series { key: "p50_millis", title: "Median latency, ms", source: Source::Sends(|it| it.p50.map(millis)) },
+    Series { key: "p99_millis", title: "p99 latency, ms", source: Source::Sends(|it| it.p99.map(millis)) },
 ];
 
 /// The series of the backlog and of the age show the highest value of each interval, so that their peaks equal their
@@ -68,17 +68,17 @@ pub(crate) const LATENCIES: [Series; 2] = [
 pub(crate) const BACKLOG: Series = Series {
     key: "backlog_peak",
     title: "Messages in the queue",
-    course: Course::Backlog(|it| float(it.backlog_peak.max(it.backlog))),
+    source: Source::Backlog(|it| float(it.backlog_peak.max(it.backlog))),
 };
 
 pub(crate) const AGE: Series = Series {
     key: "oldest_age_millis",
     title: "Age of the oldest message, s",
-    course: Course::Backlog(|it| seconds(it.oldest_peak.max(it.oldest))),
+    source: Source::Backlog(|it| seconds(it.oldest_peak.max(it.oldest))),
 };
 
 const DEAD_LETTERS: Series =
-    Series { key: "dead_letters", title: "Dead letters so far", course: Course::Backlog(|it| float(it.dead)) };
+    Series { key: "dead_letters", title: "Dead letters so far", source: Source::Backlog(|it| float(it.dead)) };
 
 pub(crate) const OF_QUEUE: [Series; 7] = [
     BACKLOG,
@@ -86,18 +86,18 @@ pub(crate) const OF_QUEUE: [Series; 7] = [
     Series {
         key: "done_p50_millis",
         title: "Median from send to done, s",
-        course: Course::Work(|it| it.done_p50.map(seconds)),
+        source: Source::Work(|it| it.done_p50.map(seconds)),
     },
     Series {
         key: "done_p99_millis",
         title: "p99 from send to done, s",
-        course: Course::Work(|it| it.done_p99.map(seconds)),
+        source: Source::Work(|it| it.done_p99.map(seconds)),
     },
-    Series { key: "done_per_second", title: "Jobs done per second", course: Course::Work(Interval::done_rate) },
+    Series { key: "done_per_second", title: "Jobs done per second", source: Source::Work(Interval::done_rate) },
     Series {
         key: "repeated_percent",
         title: "Repeated deliveries, %",
-        course: Course::Work(Interval::repeated_percent),
+        source: Source::Work(Interval::repeated_percent),
     },
     DEAD_LETTERS,
 ];

@@ -14,7 +14,7 @@ use crate::measurements::Measurements;
 use crate::parts::{Part, divisions};
 use crate::timeline::Verdict;
 
-/// The most warnings that are listed. With random faults, each run can have different ones.
+/// The maximum number of warnings that are listed. With random faults, each run can have different ones.
 const MAX_WARNINGS: usize = 10;
 
 /// Reads a figure from a run.
@@ -25,7 +25,7 @@ type Value<'v> = dyn Fn(&Measurements) -> Option<f64> + 'v;
 #[allow(missing_docs, reason = "plain data")]
 pub struct Sweep {
     pub title: String,
-    /// The name of the horizontal axis, if it is not that of the first key.
+    /// The name of the horizontal axis, if it differs from the first key.
     pub x_title: Option<String>,
     /// The scenario's question, and its description if no key varies.
     pub teaches: String,
@@ -247,7 +247,7 @@ impl Sweep {
         let first = ["Report", "Seed", "Verdict"].map(str::to_owned);
         let runs = Table { header: [&first[..], &medians.header].concat(), rows: rows.collect() };
         let links: Vec<String> = self.runs.iter().map(|run| url(&run.report)).collect();
-        let of_parts = self.tables_of_parts().into_iter().map(|(name, it)| it.html(&name, &[]));
+        let part_tables = self.tables_of_parts().into_iter().map(|(name, it)| it.html(&name, &[]));
         let warnings =
             self.warnings().into_iter().map(|it| format!("<p class=\"notice degraded\">{}</p>\n", escaped(&it)));
         let main = format!(
@@ -256,7 +256,7 @@ impl Sweep {
             escaped(&self.teaches),
             warnings.collect::<Vec<_>>().concat(),
             self.charts().iter().map(Chart::element).collect::<String>(),
-            medians.html("Medians and ranges", &[]) + &of_parts.collect::<String>(),
+            medians.html("Medians and ranges", &[]) + &part_tables.collect::<String>(),
             runs.html("All runs", &links),
         );
         html::page(&self.title, &self.method(), &main)

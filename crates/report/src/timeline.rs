@@ -12,7 +12,7 @@ use crate::expectation::{EXPECTATION_MISSED, Expectation};
 use crate::group_leaders::LeaderChange;
 use crate::measurements::Measurements;
 
-/// The most messages between nodes in a report. More would make the page slow.
+/// The maximum number of messages between nodes in a report. More would make the page slow.
 const MAX_RPCS: usize = 60_000;
 
 /// The data of a run.
@@ -31,7 +31,7 @@ pub struct Timeline {
     /// The bug that the nodes had on purpose.
     #[serde(default)]
     pub planted_bug: Option<PlantedBug>,
-    /// What else the seed has changed about the nodes, in sentences.
+    /// Sentences about the other settings of the nodes that the seed has changed.
     #[serde(default)]
     pub conditions: Vec<String>,
     /// The seed, if there is one. On real processes, it does not decide the timing.
@@ -99,7 +99,7 @@ impl Timeline {
         lines
     }
 
-    /// The faults of the scenario's plan, without surprises.
+    /// The faults of the scenario's plan, without those that the simulator has added.
     pub(crate) fn planned_faults(&self) -> impl Iterator<Item = &Fault> {
         self.faults.iter().filter(|it| it.number.is_some())
     }
@@ -113,12 +113,13 @@ impl Timeline {
             nodes.map(|it| it.zone.as_str()).collect::<BTreeSet<_>>()
         });
         let hit: BTreeSet<&str> = hit.filter(|zones| *zones != all).flatten().collect();
-        let unseen: Vec<&str> = hit.into_iter().filter(|it| !self.measurements.gaps.contains_key(*it)).collect();
-        if !unseen.is_empty() {
+        let without_senders: Vec<&str> =
+            hit.into_iter().filter(|it| !self.measurements.gaps.contains_key(*it)).collect();
+        if !without_senders.is_empty() {
             self.warnings.push(format!(
                 "a fault has hit zone {}, where no client sends, so the figures leave out what clients there would see: \
                  set workload.senders to a multiple of {}",
-                unseen.join(" and "),
+                without_senders.join(" and "),
                 self.nodes.len()
             ));
         }
@@ -155,7 +156,7 @@ impl Timeline {
 pub struct PlantedBug {
     /// Its name for `--plant`.
     pub name: String,
-    /// What it does wrong.
+    /// A description of the wrong behaviour.
     pub explanation: String,
 }
 

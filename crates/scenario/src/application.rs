@@ -1,4 +1,5 @@
-//! Applications that a seed draws: a few queues and topics, each queue with its own combination of features.
+//! Random applications, generated from a seed: a few queues and topics, each queue with its own combination of
+//! features.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -9,7 +10,7 @@ use crate::plan::RandomSource;
 use crate::settings::Network;
 use crate::size::Size;
 
-/// Something that a queue is, or that happens to it. Any two can meet on one queue.
+/// A property of a queue, or an operation that is applied to it. A queue can combine any two features.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Feature {
     /// It is a FIFO queue.
@@ -134,9 +135,9 @@ impl Network {
 }
 
 impl Application {
-    /// Draws an application. `of_cluster` says whether the cluster allows the features `Groups` and `Policies`.
-    pub fn draw(of_cluster: &BTreeSet<Feature>, random: &mut impl RandomSource) -> Application {
-        let mut shared = of_cluster.clone();
+    /// Draws an application. `cluster_features` says whether the cluster allows the features `Groups` and `Policies`.
+    pub fn draw(cluster_features: &BTreeSet<Feature>, random: &mut impl RandomSource) -> Application {
+        let mut shared = cluster_features.clone();
         shared.extend(random.happens(0.4).then_some(Feature::TimeJumps));
         // Names are random, because a name decides the queue group.
         let topic = format!("topic-{}", random.below(100));
@@ -162,10 +163,10 @@ impl Application {
 /// A queue with up to two dead-letter queues behind each other, the last one first.
 fn draw_chain(chain: &str, topic: &str, shared: &BTreeSet<Feature>, random: &mut impl RandomSource) -> Vec<DrawnQueue> {
     let is_fifo = random.happens(0.7);
-    let typed = |stem: &str| format!("{stem}{}", if is_fifo { ".fifo" } else { "" });
+    let with_type_suffix = |stem: &str| format!("{stem}{}", if is_fifo { ".fifo" } else { "" });
     // A queue whose name ends in `-dlq` is in the queue group of its source.
     let ending = if random.happens(0.6) { "dlq" } else { "failed" };
-    let names = [chain, &format!("{chain}-{ending}"), &format!("{chain}-last")].map(typed);
+    let names = [chain, &format!("{chain}-{ending}"), &format!("{chain}-last")].map(with_type_suffix);
     let names = &names[..[1, 2, 2, 2, 3][random.below(5) as usize]];
     let subscriber = [0, 0, 0, 0, 0, 1, 3][random.below(7) as usize];
     let mut queues: Vec<DrawnQueue> = Vec::new();
@@ -192,7 +193,7 @@ fn draw_chain(chain: &str, topic: &str, shared: &BTreeSet<Feature>, random: &mut
         ];
         let mut features = shared.clone();
         features.retain(|it| *it != Feature::Policies || random.happens(0.6));
-        features.extend(drawn.into_iter().filter_map(|(it, has)| has.then_some(it)));
+        features.extend(drawn.into_iter().filter_map(|(it, is_enabled)| is_enabled.then_some(it)));
         let settings = Settings {
             fifo: is_fifo,
             deduplicates_by_group: is_high_throughput,
@@ -207,7 +208,7 @@ fn draw_chain(chain: &str, topic: &str, shared: &BTreeSet<Feature>, random: &mut
         queues.push(DrawnQueue {
             name: name.clone(),
             chain: chain.to_owned(),
-            topic: is_published.then(|| (typed(topic), random.happens(0.5))),
+            topic: is_published.then(|| (with_type_suffix(topic), random.happens(0.5))),
             moves_to: features.contains(&Feature::MovesOut).then(|| names[at - 1].clone()),
             receivers: 1 + usize::from(at == 0 && random.happens(0.6)),
             settings,

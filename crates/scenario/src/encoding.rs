@@ -17,8 +17,8 @@ pub fn decode_text(bytes: &[u8]) -> io::Result<String> {
 pub fn check_toml_size(text: &str) -> io::Result<()> {
     const MAX_PUNCTUATION: usize = 500_000;
     let lines = text.lines().filter(|line| !line.trim_start().starts_with('#'));
-    let signs = lines.flat_map(|line| line.matches(['.', ',', '=', '[', '{']));
-    if signs.count() > MAX_PUNCTUATION {
+    let punctuation = lines.flat_map(|line| line.matches(['.', ',', '=', '[', '{']));
+    if punctuation.count() > MAX_PUNCTUATION {
         let why = format!("it has more than {MAX_PUNCTUATION} keys and values");
         return Err(io::Error::new(ErrorKind::InvalidData, why));
     }

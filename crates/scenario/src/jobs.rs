@@ -16,7 +16,7 @@ use crate::scenario::seconds;
 use crate::settings::within;
 use crate::workload::Workload;
 
-/// The most jobs in a run, with a copy for each subscriber. Each takes a few kilobytes in its history.
+/// The maximum number of jobs in a run, with a copy for each subscriber. Each takes a few kilobytes in its history.
 pub const MAX_JOBS: u32 = 200_000;
 const MAX_LISTED: usize = 1_000;
 /// The prefix of the name of a dead-letter queue.
@@ -79,9 +79,9 @@ pub struct Arrivals {
     /// How long a sender waits in each attempt.
     #[serde(deserialize_with = "number::<_, 1, 60_000>")]
     pub timeout_millis: u64,
-    /// What a sender waits for.
+    /// The event that a sender waits for.
     pub wait_for: WaitFor,
-    /// The most attempts for a job, including the first.
+    /// The maximum number of attempts for a job, including the first.
     #[serde(deserialize_with = "number::<_, 1, 10>")]
     pub attempts: u64,
     /// The longest pause before the second attempt. It is random, and doubles with each further one.
@@ -99,7 +99,7 @@ pub enum Pattern {
     Poisson,
 }
 
-/// What makes an attempt a success.
+/// The event that makes an attempt successful.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum WaitFor {
@@ -174,7 +174,7 @@ pub(crate) struct JobQueue {
 pub struct Job {
     /// When it arrives at its sender.
     pub due: Duration,
-    /// How many times the mean it takes, where the time for a job varies.
+    /// The job's work time as a multiple of the mean, if work times vary.
     size: f64,
     /// The position of its source.
     pub source: usize,
@@ -261,14 +261,14 @@ impl Source {
 }
 
 impl Jobs {
-    /// The clients of these tables. What a subscriber or a tenant leaves out comes from `[arrivals]`, `[workers]` and
-    /// `[queue]`.
+    /// The clients of these tables. A key that a subscriber or a tenant leaves out has its value from `[arrivals]`,
+    /// `[workers]` and `[queue]`.
     pub(crate) fn new(
         (arrivals, workers, queue): (Arrivals, Workers, JobQueue),
         subscribers: &BTreeMap<Name, Subscriber>,
         tenants: &BTreeMap<Name, Tenant>,
     ) -> Result<Jobs, String> {
-        let whole = WorkQueue {
+        let default_queue = WorkQueue {
             name: if queue.fifo { Workload::FifoJobs } else { Workload::Jobs }.target().to_owned(),
             workers,
             visibility_seconds: queue.visibility_seconds,
@@ -278,7 +278,7 @@ impl Jobs {
         Ok(Jobs {
             arrivals,
             sources: divisions::sources(source, tenants)?,
-            queues: divisions::queues(whole, queue.fifo, subscribers)?,
+            queues: divisions::queues(default_queue, queue.fifo, subscribers)?,
             has_topic: !subscribers.is_empty(),
             is_fifo: queue.fifo,
             is_fair: queue.fair,
@@ -292,21 +292,21 @@ impl Jobs {
 
     /// All queues with their settings, each after its dead-letter queue.
     pub(crate) fn settings(&self) -> Vec<(String, Settings)> {
-        let of_queue = |queue: &WorkQueue| {
+        let queue_settings = |queue: &WorkQueue| {
             let plain = Settings {
                 fifo: self.is_fifo,
                 visibility_millis: 1_000 * queue.visibility_seconds,
                 ..Settings::default()
             };
             let dead = queue.dead_letter_queue();
-            let own = Settings {
+            let work_queue_settings = Settings {
                 dead_letters: dead.clone().map(|name| DeadLetters { queue: name, max_receives: queue.max_receives }),
                 subscribed: self.has_topic,
                 ..plain.clone()
             };
-            dead.map(|name| (name, plain)).into_iter().chain([(queue.name.clone(), own)])
+            dead.map(|name| (name, plain)).into_iter().chain([(queue.name.clone(), work_queue_settings)])
         };
-        self.queues.iter().flat_map(of_queue).collect()
+        self.queues.iter().flat_map(queue_settings).collect()
     }
 
     /// The mean number of messages in a run of this length, in all queues together.
@@ -315,13 +315,13 @@ impl Jobs {
         self.queues.iter().map(|_| jobs).sum()
     }
 
-    /// The most jobs in the plan of a run.
+    /// The maximum number of jobs in the plan of a run.
     pub fn max_jobs(&self) -> usize {
         MAX_JOBS as usize / self.queues.len().max(1)
     }
 
-    /// The jobs of a run, ordered by time. They do not depend on the number of senders, and those of a tenant not on the
-    /// other tenants' settings: `rng_of` gives each source its own random numbers.
+    /// The jobs of a run, ordered by time. They do not depend on the number of senders. A tenant's jobs do not depend
+    /// on the other tenants' settings, because `rng_of` gives each source its own random numbers.
     pub fn plan<R: RandomSource>(&self, length: Duration, groups: u32, rng_of: impl Fn(&Source) -> R) -> Vec<Job> {
         let arrivals = &self.arrivals;
         let mut jobs = Vec::new();
@@ -364,14 +364,14 @@ impl Jobs {
     }
 }
 
-fn number<'de, D: Deserializer<'de>, const LEAST: u64, const MOST: u64>(from: D) -> Result<u64, D::Error> {
-    within(from, LEAST..=MOST)
+fn number<'de, D: Deserializer<'de>, const MIN: u64, const MAX: u64>(from: D) -> Result<u64, D::Error> {
+    within(from, MIN..=MAX)
 }
 
-fn fraction<'de, D: Deserializer<'de>>(from: D, least: f64, most: f64) -> Result<f64, D::Error> {
+fn fraction<'de, D: Deserializer<'de>>(from: D, min: f64, max: f64) -> Result<f64, D::Error> {
     match f64::deserialize(from)? {
-        number if (least..=most).contains(&number) => Ok(number),
-        number => Err(de::Error::custom(format!("expected {least} to {most}, and not {number}"))),
+        number if (min..=max).contains(&number) => Ok(number),
+        number => Err(de::Error::custom(format!("expected {min} to {max}, and not {number}"))),
     }
 }
 

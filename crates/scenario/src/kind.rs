@@ -1,5 +1,6 @@
-//! All kinds of faults in one table. A row describes a kind, and has its names and the properties that both engines
-//! need. Scenarios, lessons and `zonemq fault` all take the names from here.
+//! All kinds of faults in one table. A row describes a kind, and has its names and the properties that the simulator
+//! and `zonemq run` need. These two are the engines that run scenarios. Scenarios, lessons and `zonemq fault` all take
+//! the names from here.
 //!
 //! The simulator injects faults in `sim/src/faults/`. For real processes, `crates/zonemq/src/lab/run/steps.rs`
 //! translates them into commands.
@@ -57,23 +58,23 @@ kinds! {
     SlowNode: both_engines(&["disk: operations delayed"]).amount(millis(5.0, 200.0)),
 
     /// The target and other nodes do not reach each other. Clients reach all nodes.
-    Isolate | "cut": both_engines(CUT).or_links(),
+    Isolate | "cut": both_engines(PARTITION_COUNTERS).or_links(),
     /// Neither nodes nor clients reach the target.
-    IsolateFromAll: both_engines(CUT),
+    IsolateFromAll: both_engines(PARTITION_COUNTERS),
     /// A partition into two random halves.
-    Halves: both_engines(CUT),
+    Halves: both_engines(PARTITION_COUNTERS),
     /// Each node reaches only its two neighbors.
-    Ring: both_engines(CUT),
+    Ring: both_engines(PARTITION_COUNTERS),
     /// A partition into two halves that only one node connects.
-    Bridge: both_engines(CUT),
+    Bridge: both_engines(PARTITION_COUNTERS),
     /// A partition in which each node is alone.
-    AllApart: both_engines(CUT),
+    AllApart: both_engines(PARTITION_COUNTERS),
     /// The target receives nothing from other nodes, but they receive its messages.
-    CutInbound: both_engines(CUT),
+    CutInbound: both_engines(PARTITION_COUNTERS),
     /// Other nodes receive nothing from the target, but it receives their messages.
-    CutOutbound: both_engines(CUT),
+    CutOutbound: both_engines(PARTITION_COUNTERS),
     /// Clients do not reach the target.
-    CutClients | "clients-only": both_engines(CUT),
+    CutClients | "clients-only": both_engines(PARTITION_COUNTERS),
     /// Responses of the target to clients are lost.
     LoseResponses: both_engines(&["network: packets swallowed"]),
     /// All packets are lost for ever, but connections stay open.
@@ -161,7 +162,7 @@ kinds! {
     FailService: both_engines(&[]).amount(share(1.0, 1.0)),
 }
 
-const CUT: &[&str] = &["network: packets held", "network: packets swallowed"];
+const PARTITION_COUNTERS: &[&str] = &["network: packets held", "network: packets swallowed"];
 
 /// The properties of a kind of fault.
 struct Properties {
@@ -213,16 +214,16 @@ impl Properties {
     }
 }
 
-const fn millis(least: f64, most: f64) -> Amount {
-    Amount { unit: "milliseconds", possible: 0.0..=600_000.0, by_chance: (least, most) }
+const fn millis(min: f64, max: f64) -> Amount {
+    Amount { unit: "milliseconds", possible: 0.0..=600_000.0, by_chance: (min, max) }
 }
 
-const fn share(least: f64, most: f64) -> Amount {
-    Amount { unit: "as a share", possible: 0.0..=1.0, by_chance: (least, most) }
+const fn share(min: f64, max: f64) -> Amount {
+    Amount { unit: "as a share", possible: 0.0..=1.0, by_chance: (min, max) }
 }
 
-const fn rate(least: f64, most: f64) -> Amount {
-    Amount { unit: "bytes per second", possible: 1.0..=1e12, by_chance: (least, most) }
+const fn rate(min: f64, max: f64) -> Amount {
+    Amount { unit: "bytes per second", possible: 1.0..=1e12, by_chance: (min, max) }
 }
 
 impl Kind {

@@ -27,7 +27,7 @@ impl Links {
             let pairs = from.iter().flat_map(|f| to.iter().map(|t| (*f, *t)));
             pairs.filter(|(from, to)| from != to).collect()
         };
-        let mut found = match self {
+        let mut directions = match self {
             Links::OneWay(from, to) | Links::BothWays(from, to) => {
                 between(&from.resolve(members)?, &to.resolve(members)?)
             }
@@ -41,13 +41,13 @@ impl Links {
             }
         };
         if !matches!(self, Links::OneWay(..)) {
-            let back: Vec<_> = found.iter().map(|(from, to)| (*to, *from)).collect();
-            found.extend(back);
+            let reversed: Vec<_> = directions.iter().map(|(from, to)| (*to, *from)).collect();
+            directions.extend(reversed);
         }
-        if found.is_empty() {
+        if directions.is_empty() {
             return Err(TargetError::NoLink(self.to_string()));
         }
-        Ok(found)
+        Ok(directions)
     }
 
     /// The given nodes, or those at either end of the links.

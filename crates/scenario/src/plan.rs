@@ -58,7 +58,7 @@ pub enum Origin {
 /// A seeded random number generator.
 pub trait RandomSource {
     /// A number in this range, including both ends.
-    fn between(&mut self, least: f64, most: f64) -> f64;
+    fn between(&mut self, min: f64, max: f64) -> f64;
     /// An integer from 0 up to, but not including, the limit.
     fn below(&mut self, limit: u32) -> u32;
     /// Returns `true` with this probability.
@@ -73,7 +73,7 @@ pub fn plan(scenario: &Scenario, rng: &mut impl RandomSource) -> Vec<Planned> {
     for timed in &scenario.fault {
         let mut at = timed.at;
         loop {
-            let drawn = strength(timed.kind.amounts(), rng);
+            let drawn = draw_amount(timed.kind.amounts(), rng);
             let fault = Fault { kind: timed.kind, target: timed.target.clone(), amount: timed.amount.unwrap_or(drawn) };
             faults.push((at, timed.lasts, fault, Origin::Named));
             match timed.every {
@@ -91,14 +91,14 @@ pub fn plan(scenario: &Scenario, rng: &mut impl RandomSource) -> Vec<Planned> {
     numbered.map(|(number, (at, lasts, fault, origin))| Planned { number, at, lasts, fault, origin }).collect()
 }
 
-fn strength((least, most): (f64, f64), rng: &mut impl RandomSource) -> f64 {
+fn draw_amount((min, max): (f64, f64), rng: &mut impl RandomSource) -> f64 {
     // Chosen on a logarithmic scale if both limits are positive.
-    if least > 0.0 {
-        rng.between(least.ln(), most.ln()).exp()
-    } else if least < most {
-        rng.between(least, most)
+    if min > 0.0 {
+        rng.between(min.ln(), max.ln()).exp()
+    } else if min < max {
+        rng.between(min, max)
     } else {
-        least
+        min
     }
 }
 
@@ -115,7 +115,7 @@ fn draw_all(
         return;
     }
     loop {
-        at += span(random.pause_millis, rng);
+        at += draw_duration(random.pause_millis, rng);
         if at >= seconds {
             return;
         }
@@ -124,21 +124,21 @@ fn draw_all(
             return;
         };
         let (kind, _) = kinds[index];
-        let lasts = span(random.lasts_millis, rng);
+        let lasts = draw_duration(random.lasts_millis, rng);
         let target = Links::Of(target(kind, rng));
-        let amount = strength(kind.amounts(), rng);
+        let amount = draw_amount(kind.amounts(), rng);
         let fault = Fault { kind, target, amount };
         faults.push((at, lasts, fault, Origin::Drawn));
     }
 }
 
-fn span([least, most]: [u64; 2], rng: &mut impl RandomSource) -> Duration {
+fn draw_duration([min, max]: [u64; 2], rng: &mut impl RandomSource) -> Duration {
     #[expect(clippy::cast_precision_loss, reason = "some seconds in milliseconds")]
-    let drawn = strength((least.max(1) as f64, most.max(1) as f64), rng);
+    let drawn = draw_amount((min.max(1) as f64, max.max(1) as f64), rng);
     Duration::from_secs_f64(drawn / 1000.0)
 }
 
-/// The kinds to choose from, with their weights. A swarm leaves out some kinds in each run, so that the others
+/// The kinds to choose from, with their weights. Swarm testing leaves out some kinds in each run, so that the others
 /// combine in ways that a mix of all kinds would hide.
 fn drawn_kinds(random: &RandomFaults, rng: &mut impl RandomSource) -> Vec<(Kind, u32)> {
     let mut weights = random.weights();

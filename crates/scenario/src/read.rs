@@ -10,7 +10,7 @@ use crate::scenario::Scenario;
 use crate::single::{PREFIX, of_kind};
 use crate::unknown_kind::UnknownKind;
 
-const FILE_END: &str = ".toml";
+const FILE_EXTENSION: &str = ".toml";
 
 /// The reason for which a scenario cannot be read.
 #[derive(Debug, thiserror::Error)]
@@ -54,7 +54,7 @@ pub fn source(name: &str, read: impl FnOnce(&str) -> io::Result<String>) -> Resu
         let kind = Kind::named(wanted).ok_or_else(|| ScenarioError::NoKind(wanted.to_owned()))?;
         return Ok(of_kind(kind));
     }
-    if !name.to_ascii_lowercase().ends_with(FILE_END) {
+    if !name.to_ascii_lowercase().ends_with(FILE_EXTENSION) {
         return Err(ScenarioError::Unknown(name.to_owned()));
     }
     let text = read(name).and_then(|text| check_toml_size(&text).map(|()| text));
@@ -71,15 +71,15 @@ pub fn parse(file: &str, text: &str) -> Result<Scenario, ScenarioError> {
             line: before.filter(|byte| **byte == b'\n').count() + 1,
             problem: error
                 .span()
-                .and_then(|it| equivalent_fault(text, it))
-                .or_else(|| single_table(text))
+                .and_then(|it| advice_for_fault_kind(text, it))
+                .or_else(|| advice_for_repeated_table(text))
                 .unwrap_or_else(|| error.message().to_owned()),
         }
     })
 }
 
-/// What to write instead, if a file repeats a table as it repeats faults.
-fn single_table(text: &str) -> Option<String> {
+/// The error message for a file that writes `[[name]]`, as for faults, where only `[name]` is valid.
+fn advice_for_repeated_table(text: &str) -> Option<String> {
     let mut names = text.lines().filter_map(|it| it.trim().strip_prefix("[[")?.split("]]").next());
     names.find_map(|name| {
         let instead = match name {
@@ -93,8 +93,8 @@ fn single_table(text: &str) -> Option<String> {
     })
 }
 
-/// What to write instead, if this part of a file is the `kind` of a fault that only `zonemq fault` or lessons have.
-fn equivalent_fault(text: &str, part: Range<usize>) -> Option<String> {
+/// The error message if this part of a file is a fault `kind` that only `zonemq fault` or lessons have.
+fn advice_for_fault_kind(text: &str, part: Range<usize>) -> Option<String> {
     let key = text.get(..part.start)?.trim_end_matches([' ', '\t', '=']);
     let quoted = text.get(part).filter(|_| key.ends_with("kind"))?;
     let name = quoted.strip_prefix(['"', '\''])?.strip_suffix(['"', '\''])?;

@@ -20,7 +20,7 @@ use crate::workload::Load;
 #[serde(deny_unknown_fields, remote = "Self")]
 #[allow(missing_docs, reason = "plain data")]
 pub struct Scenario {
-    /// What a run is to find out, in one sentence. Unlike `teaches`, it holds for any values that a sweep sets.
+    /// The question that a run answers, in one sentence. Unlike `teaches`, it holds for any values that a sweep sets.
     #[serde(default)]
     pub question: String,
     /// Explains in one paragraph what the scenario shows.
@@ -67,8 +67,8 @@ impl<'de> Deserialize<'de> for Scenario {
         let arrivals = scenario.arrivals.take();
         let workers = scenario.workers.take();
         let queue = scenario.queue.take();
-        let is_divided = !scenario.subscribers.is_empty() || !scenario.tenants.is_empty();
-        if arrivals.is_none() && workers.is_none() && queue.is_none() && !is_divided {
+        let has_named_tables = !scenario.subscribers.is_empty() || !scenario.tenants.is_empty();
+        if arrivals.is_none() && workers.is_none() && queue.is_none() && !has_named_tables {
             return Ok(scenario);
         }
         let load = &mut scenario.workload;
@@ -114,8 +114,8 @@ impl<'de> Visitor<'de> for Expectations {
                 all.insert(key, table.next_value()?);
                 continue;
             }
-            for (name, own) in table.next_value::<BTreeMap<String, Self::Value>>()? {
-                all.extend(own.into_iter().map(|(figure, it)| (format!("{key}.{name}.{figure}"), it)));
+            for (name, limits) in table.next_value::<BTreeMap<String, Self::Value>>()? {
+                all.extend(limits.into_iter().map(|(figure, it)| (format!("{key}.{name}.{figure}"), it)));
             }
         }
         Ok(all)
@@ -201,11 +201,11 @@ pub struct TimedFault {
     /// Period, if it is repeated until the end.
     pub every: Option<Duration>,
     pub lasts: Duration,
-    /// Its strength; random if absent.
+    /// The strength of the fault. It is random if absent.
     pub amount: Option<f64>,
 }
 
-/// The form in the file, before it is checked.
+/// A fault as it is written in the file, before validation.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct WrittenFault {

@@ -26,7 +26,7 @@ const COMMON: [&str; 22] = [
     "sqs",
     "ssm",
 ];
-/// The names of clients in SDKs that differ from those in their signatures.
+/// The names of clients in SDKs that differ from the service names in signatures.
 const ALIASES: [(&str, &str); 4] =
     [("cloudwatch", "monitoring"), ("eventbridge", "events"), ("states", "states"), ("stepfunctions", "states")];
 
@@ -36,8 +36,8 @@ pub(crate) fn named(target: &str) -> Option<String> {
     let target = target.to_ascii_lowercase();
     let (name, has_prefix) = target.strip_prefix("service:").map_or((&*target, false), |it| (it, true));
     let alias = ALIASES.iter().find(|(alias, _)| *alias == name);
-    let own = ((has_prefix && !name.is_empty()) || COMMON.contains(&name)).then_some(name);
-    alias.map(|(_, it)| *it).or(own).map(str::to_owned)
+    let literal_name = ((has_prefix && !name.is_empty()) || COMMON.contains(&name)).then_some(name);
+    alias.map(|(_, it)| *it).or(literal_name).map(str::to_owned)
 }
 
 /// The target for a service, which [`named`] reads back.

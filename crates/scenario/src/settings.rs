@@ -26,10 +26,10 @@ fn millis<'de, D: Deserializer<'de>>(from: D) -> Result<u64, D::Error> {
 #[serde(default, deny_unknown_fields)]
 pub struct Network {
     latency_millis: Latency,
-    /// The most by which a packet is delayed at random, in addition.
+    /// The maximum random delay that is added to the latency of a packet.
     #[serde(deserialize_with = "millis")]
     pub jitter_millis: u64,
-    /// What faults that cut a link do with its packets, if the file says so.
+    /// Whether a link that is cut holds or drops its packets. `None` if the file does not specify it.
     pub cut: Option<Cut>,
 }
 
@@ -37,10 +37,10 @@ pub struct Network {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Cut {
-    /// They arrive when the link works again, as TCP repeats them.
+    /// The packets arrive when the link works again, as TCP retransmits them.
     #[default]
     Hold,
-    /// They are lost, and their connection stays dead.
+    /// The packets are lost, and their connection stays dead.
     Drop,
 }
 
@@ -79,11 +79,11 @@ impl Network {
 
     /// Whether any link has a latency or jitter.
     pub fn has_distances(&self) -> bool {
-        let is_far = |Millis(millis): &Millis| *millis > 0;
+        let is_nonzero = |Millis(millis): &Millis| *millis > 0;
         self.jitter_millis > 0
             || match &self.latency_millis {
-                Latency::All(millis) => is_far(millis),
-                Latency::Between(pairs) => pairs.values().any(is_far),
+                Latency::All(millis) => is_nonzero(millis),
+                Latency::Between(pairs) => pairs.values().any(is_nonzero),
             }
     }
 

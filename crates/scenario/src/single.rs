@@ -33,7 +33,7 @@ amount = 2000000.0
 /// A scenario in which one kind of fault happens repeatedly, usually to the leader.
 pub fn of_kind(kind: Kind) -> String {
     // Only one node may lose durable data, and it reads its disk only at a start.
-    let (target, and) = match kind {
+    let (target, extra_tables) = match kind {
         Kind::ReadError => ("n1", RESTARTS_OF_N1),
         Kind::DiskFull | Kind::SmallDisk => ("leader", SHORT_LOG_FILES),
         Kind::FailService => ("dynamodb", ""),
@@ -48,7 +48,7 @@ pub fn of_kind(kind: Kind) -> String {
         Kind::TornPowerLoss => (0.7, 0.3, 5),
         _ => (3.0, 1.2, 20),
     };
-    let (whom, load) = if kind.hits_workers() {
+    let (subject, load) = if kind.hits_workers() {
         ("workers meet", String::new())
     } else if kind == Kind::FailService {
         ("command meets", String::new())
@@ -59,7 +59,7 @@ pub fn of_kind(kind: Kind) -> String {
     };
     format!(
         r#"
-teaches = "What a cluster does when its {whom} one kind of fault, {kind}, again and again."
+teaches = "What a cluster does when its {subject} one kind of fault, {kind}, again and again."
 {load}
 [run]
 seconds = 12
@@ -70,6 +70,6 @@ target = "{target}"
 at = 2.0
 every = {every:.1}
 lasts = {lasts}
-{and}"#
+{extra_tables}"#
     )
 }

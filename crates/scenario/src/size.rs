@@ -6,7 +6,7 @@ use crate::plan::RandomSource;
 
 /// The probability that the seed turns a switch such as `takes_detours` on. Real nodes have these switches on, but
 /// their workarounds can also hide a bug.
-const ON_SHARE: f64 = 2.0 / 3.0;
+const ON_PROBABILITY: f64 = 2.0 / 3.0;
 
 /// Number of zones, of nodes in each, and of queue groups.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
@@ -118,7 +118,7 @@ impl Size {
     /// Lets the seed choose the switches that the file leaves to it.
     pub fn draw_switches(&mut self, random: &mut impl RandomSource) {
         // Both are always drawn, so that setting one does not change the other.
-        let [leaves, takes] = [(); 2].map(|()| random.happens(ON_SHARE));
+        let [leaves, takes] = [(); 2].map(|()| random.happens(ON_PROBABILITY));
         self.leaves_slow_zones |= self.drawn.leaves_slow_zones && leaves;
         self.takes_detours |= self.drawn.takes_detours && takes;
     }

@@ -109,7 +109,7 @@ impl Members {
     }
 
     /// This number of voters, with the leader first or last.
-    fn some(&self, count: usize, leader: LeaderPosition) -> Vec<u64> {
+    fn pick_voters(&self, count: usize, leader: LeaderPosition) -> Vec<u64> {
         let mut ids: Vec<u64> = self.voters().collect();
         ids.reverse();
         ids.sort_by_key(|id| match leader {
@@ -149,12 +149,12 @@ impl Target {
                 vec![follower.ok_or(TargetError::NoRole("follows"))?.id]
             }
             Target::Any => members.ids().take(1).collect(),
-            Target::Minority => members.some(tolerated, LeaderPosition::Last),
+            Target::Minority => members.pick_voters(tolerated, LeaderPosition::Last),
             Target::LeaderMinority => {
                 members.leader()?;
-                members.some(tolerated, LeaderPosition::First)
+                members.pick_voters(tolerated, LeaderPosition::First)
             }
-            Target::Majority => members.some(tolerated + 1, LeaderPosition::First),
+            Target::Majority => members.pick_voters(tolerated + 1, LeaderPosition::First),
             Target::All => members.ids().collect(),
             Target::Zone(name) => match members.in_zone(name) {
                 nodes if nodes.is_empty() => {
@@ -193,7 +193,7 @@ impl Target {
         match self {
             Target::All => Some(true),
             Target::Zone(name) => Some(name == zone),
-            Target::List(all) => all.iter().try_fold(false, |has, it| Some(has | it.has_workers_of(zone)?)),
+            Target::List(all) => all.iter().try_fold(false, |found_any, it| Some(found_any | it.has_workers_of(zone)?)),
             _ => None,
         }
     }

@@ -15,7 +15,7 @@ const MAX_SUGGESTIONS: usize = 3;
 /// The kinds that are suggested if no name is similar: a fault of a node, of the network, and of workers.
 const EXAMPLES: [Kind; 3] = [Kind::Kill, Kind::Isolate, Kind::FailWorkers];
 
-/// A name that is not that of a kind.
+/// A name that matches no kind of fault.
 pub(crate) struct UnknownKind<'n>(pub(crate) &'n str);
 
 impl fmt::Display for UnknownKind<'_> {
@@ -38,9 +38,9 @@ fn similar_kinds(name: &str) -> Vec<Kind> {
         names.map(|it| similarity(name, &it)).fold(0.0, f64::max)
     };
     let shares_a_word = |kind: Kind| {
-        let is_in_name = |own: &str| {
+        let is_in_name = |kind_word: &str| {
             let mut words = name.split('-').map(|it| it.trim_end_matches('s'));
-            words.any(|word| word == own.trim_end_matches('s'))
+            words.any(|word| word == kind_word.trim_end_matches('s'))
         };
         kind.names().any(|it| it.split('-').any(is_in_name))
     };

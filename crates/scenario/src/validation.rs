@@ -78,7 +78,7 @@ pub struct ClusterNames {
 }
 
 impl Size {
-    /// What its nodes and zones are called.
+    /// The names of the cluster's nodes and zones.
     pub fn places(self) -> ClusterNames {
         let count = u32::from(self.zones) * u32::from(self.nodes_per_zone);
         ClusterNames {
@@ -89,20 +89,20 @@ impl Size {
 }
 
 impl ClusterNames {
-    fn have(&self, links: &Links) -> bool {
+    fn contains_links(&self, links: &Links) -> bool {
         match links {
             Links::OneWay(from, to) | Links::BothWays(from, to) => {
-                from != to && self.have_nodes(from) && self.have_nodes(to)
+                from != to && self.contains_nodes(from) && self.contains_nodes(to)
             }
-            Links::Of(target) => self.have_nodes(target),
+            Links::Of(target) => self.contains_nodes(target),
         }
     }
 
-    fn have_nodes(&self, target: &Target) -> bool {
+    fn contains_nodes(&self, target: &Target) -> bool {
         match target {
             Target::Node(id) => self.nodes.contains(&format!("n{id}")),
             Target::Zone(zone) => self.zones.contains(zone),
-            Target::List(targets) => targets.iter().all(|target| self.have_nodes(target)),
+            Target::List(targets) => targets.iter().all(|target| self.contains_nodes(target)),
             Target::Leader
             | Target::Follower
             | Target::Any
@@ -173,20 +173,20 @@ impl Scenario {
         if self.kinds().contains(&Kind::FailService) {
             return Err(Impossible::NoCommand);
         }
-        let mut of_workers = self.kinds().into_iter().filter(|kind| kind.hits_workers());
-        if let Some(kind) = of_workers.next().filter(|_| self.workload.jobs.is_none()) {
+        let mut worker_faults = self.kinds().into_iter().filter(|kind| kind.hits_workers());
+        if let Some(kind) = worker_faults.next().filter(|_| self.workload.jobs.is_none()) {
             return Err(Impossible::NoWorkers(kind));
         }
-        let mut of_workers = self.fault.iter().filter(|it| it.kind.hits_workers());
-        if let Some(it) = of_workers.find(|it| it.target.nodes().has_workers_of("").is_none()) {
+        let mut worker_faults = self.fault.iter().filter(|it| it.kind.hits_workers());
+        if let Some(it) = worker_faults.find(|it| it.target.nodes().has_workers_of("").is_none()) {
             return Err(Impossible::NoPlaceOfWorkers(it.kind, it.target.clone()));
         }
         if let Some(Jobs { queues, .. }) = &self.workload.jobs {
-            let is_of_zones = |target: &Links| target.nodes().has_workers_of("") == Some(false);
+            let targets_zones = |target: &Links| target.nodes().has_workers_of("") == Some(false);
             if let Some(it) = self
                 .fault
                 .iter()
-                .find(|it| it.kind.hits_workers() && is_of_zones(&it.target))
+                .find(|it| it.kind.hits_workers() && targets_zones(&it.target))
                 .filter(|_| queues.iter().any(|it| it.workers.count < self.cluster.zones.into()))
             {
                 return Err(Impossible::NoWork(it.kind, "a worker in each zone for this target: raise workers.count"));
@@ -194,15 +194,15 @@ impl Scenario {
                 return Err(Impossible::NoWork(Kind::SlowWorkers, "work that takes time: set workers.work_millis"));
             }
         }
-        let places = self.with_newcomers(places);
-        let strange = self.fault.iter().find(|fault| !places.have(&fault.target));
-        strange.map_or(Ok(()), |fault| {
+        let places = self.with_added_nodes(places);
+        let unknown_target = self.fault.iter().find(|fault| !places.contains_links(&fault.target));
+        unknown_target.map_or(Ok(()), |fault| {
             Err(Impossible::NoTarget { kind: fault.kind, target: fault.target.clone(), places: places.names() })
         })
     }
 
     /// Adds the names of the nodes that faults will add. Each new node gets the next number.
-    fn with_newcomers(&self, places: &ClusterNames) -> ClusterNames {
+    fn with_added_nodes(&self, places: &ClusterNames) -> ClusterNames {
         let mut places = places.clone();
         let faults = self.fault.iter();
         for _ in faults.filter(|fault| matches!(fault.kind, Kind::NodeAdded | Kind::NodeReplaced)) {
@@ -224,8 +224,8 @@ impl Scenario {
         let drawn = self.random.iter().map(|random| {
             let has_storms = |&(kind, weight): &(Kind, u32)| kind == Kind::RestartStorm && weight > 0;
             let storm = random.weights().iter().any(has_storms);
-            let each = if storm { typical_seconds(random.lasts_millis) } else { 1.0 };
-            end.as_secs_f64() / typical_seconds(random.pause_millis) * each.max(1.0)
+            let faults_per_draw = if storm { typical_seconds(random.lasts_millis) } else { 1.0 };
+            end.as_secs_f64() / typical_seconds(random.pause_millis) * faults_per_draw.max(1.0)
         });
         named.chain(drawn).sum()
     }
@@ -233,8 +233,8 @@ impl Scenario {
     /// Checks that the faults begin before the end, and that their times and their number are within the limits.
     pub fn check_times(&self) -> Result<(), Impossible> {
         let end = self.run.seconds;
-        let of_faults = self.fault.iter().flat_map(|it| it.every.into_iter().chain([it.lasts]));
-        if of_faults.chain([end]).any(|time| time > MAX_TIME) {
+        let fault_times = self.fault.iter().flat_map(|it| it.every.into_iter().chain([it.lasts]));
+        if fault_times.chain([end]).any(|time| time > MAX_TIME) {
             return Err(Impossible::TooLong);
         }
         let count = self.fault_count();
@@ -260,8 +260,8 @@ impl Scenario {
 
 /// The median of times that are drawn from this range on a logarithmic scale.
 fn typical_seconds(millis: [u64; 2]) -> f64 {
-    let [least, most] = millis.map(|it| Duration::from_millis(it.max(1)).as_secs_f64());
-    (least * most).sqrt()
+    let [min, max] = millis.map(|it| Duration::from_millis(it.max(1)).as_secs_f64());
+    (min * max).sqrt()
 }
 
 #[cfg(test)]

@@ -6,7 +6,7 @@ use toml::{Table, Value};
 
 use crate::scenario::Scenario;
 
-/// The most dotted parts of a key. Each part nests a table, and real keys have far fewer.
+/// The maximum number of dotted parts of a key. Each part nests a table, and real keys have far fewer.
 const MAX_KEY_PARTS: usize = 8;
 
 /// A key with the values that it takes in turn, written as `fault.0.amount=1,5,20`.
@@ -69,8 +69,8 @@ impl FromStr for Variation {
         if key.split('.').count() > MAX_KEY_PARTS {
             return Err(VariationError::UnknownKey(key));
         }
-        if let Some(value) = repeated(&values) {
-            return Err(VariationError::Repeated(format!("{key}={}", shown(value))));
+        if let Some(value) = first_duplicate(&values) {
+            return Err(VariationError::Repeated(format!("{key}={}", display_value(value))));
         }
         Ok(Variation { key, values })
     }
@@ -91,7 +91,7 @@ impl Variation {
 /// The scenario in `text` with every combination of the values. The caller limits their number.
 pub fn variants(text: &str, variations: &[Variation]) -> Result<Vec<Variant>, VariationError> {
     let keys: Vec<&str> = variations.iter().map(Variation::key).collect();
-    if let Some(key) = repeated(&keys) {
+    if let Some(key) = first_duplicate(&keys) {
         return Err(VariationError::Repeated((*key).to_owned()));
     }
     let mut combinations: Vec<Vec<&Value>> = vec![Vec::new()];
@@ -104,7 +104,7 @@ pub fn variants(text: &str, variations: &[Variation]) -> Result<Vec<Variant>, Va
 
 fn variant(text: &str, keys: &[&str], values: &[&Value]) -> Result<Variant, VariationError> {
     let settings = keys.iter().zip(values);
-    let settings = settings.map(|(key, value)| format!("{key}={}", shown(value)));
+    let settings = settings.map(|(key, value)| format!("{key}={}", display_value(value)));
     let settings = settings.collect::<Vec<_>>().join(", ");
     let invalid = |problem: &str| VariationError::Invalid { settings: settings.clone(), problem: problem.to_owned() };
     let mut file: Table = toml::from_str(text).map_err(|error| invalid(error.message()))?;
@@ -123,18 +123,18 @@ fn variant(text: &str, keys: &[&str], values: &[&Value]) -> Result<Variant, Vari
     }
     let text = toml::to_string(&file).map_err(|error| invalid(&error.to_string()))?;
     Ok(Variant {
-        values: values.iter().copied().map(shown).collect(),
+        values: values.iter().copied().map(display_value).collect(),
         scenario: toml::from_str(&text).map_err(|error| invalid(error.message()))?,
         text,
         settings,
     })
 }
 
-fn shown(value: &Value) -> String {
+fn display_value(value: &Value) -> String {
     value.as_str().map_or_else(|| value.to_string(), str::to_owned)
 }
 
-fn repeated<T: PartialEq>(items: &[T]) -> Option<&T> {
+fn first_duplicate<T: PartialEq>(items: &[T]) -> Option<&T> {
     let mut numbered = items.iter().enumerate();
     numbered.find_map(|(index, item)| items[..index].contains(item).then_some(item))
 }

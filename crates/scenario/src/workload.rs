@@ -11,7 +11,7 @@ use crate::settings::within;
 const VISIBILITY_MILLIS: u64 = 3_000;
 /// More clients would exceed the ports of a simulated machine, or the time of a real one.
 const MAX_CLIENTS: u64 = 1_000;
-/// The most lanes in a file. This is far more than there are workloads, because a file can repeat one.
+/// The maximum number of lanes in a file. This is far more than there are workloads, because a file can repeat one.
 const MAX_LANES: usize = 200;
 
 /// A group of queues with its clients. Scenario files call it a lane.
@@ -81,15 +81,15 @@ impl Workload {
                 ("moved", standard),
             ],
             Workload::Retries => {
-                let mortal = |queue: &str, max_receives| Settings {
+                let with_dead_letters = |queue: &str, max_receives| Settings {
                     dead_letters: Some(DeadLetters { queue: queue.to_owned(), max_receives }),
                     ..standard.clone()
                 };
                 vec![
                     ("given-up", standard.clone()),
-                    ("third-try", mortal("given-up", 3)),
-                    ("second-try", mortal("third-try", 2)),
-                    ("first-try", mortal("second-try", 1)),
+                    ("third-try", with_dead_letters("given-up", 3)),
+                    ("second-try", with_dead_letters("third-try", 2)),
+                    ("first-try", with_dead_letters("second-try", 1)),
                 ]
             }
             Workload::Topics => {
@@ -323,8 +323,8 @@ impl Load {
 
     /// The queues of one of its workloads, with their settings. Queues that others refer to come first.
     pub fn queues_of(&self, workload: Workload) -> Vec<(String, Settings)> {
-        let of_lane = || workload.queues().into_iter().map(|(name, it)| (name.to_owned(), it)).collect();
-        self.jobs.as_ref().map_or_else(of_lane, Jobs::settings)
+        let lane_queues = || workload.queues().into_iter().map(|(name, it)| (name.to_owned(), it)).collect();
+        self.jobs.as_ref().map_or_else(lane_queues, Jobs::settings)
     }
 
     /// The topic to which the senders of one of its workloads publish, if they do.

@@ -19,13 +19,13 @@ use crate::response::Outcome;
 use crate::server::Turn;
 
 /// The visibility timeout of a batch that waits for its function. It is renewed after a third of this time.
-const HOLD: Duration = Duration::from_mins(1);
+const HOLD_TIMEOUT: Duration = Duration::from_mins(1);
 /// A shorter pause is not reported: a function may start a moment after its trigger.
 const REPORT_PAUSE_AFTER: Duration = Duration::from_secs(3);
-/// A batch that waits longer than this for its turn gets the visibility timeout [`HOLD`].
+/// A batch that waits longer than this for its turn gets the visibility timeout [`HOLD_TIMEOUT`].
 const HOLD_AFTER: Duration = Duration::from_millis(100);
 
-/// What a trigger has done.
+/// The counters of a trigger.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Totals {
     /// Deliveries of messages that the function has handled.
@@ -53,6 +53,7 @@ pub(crate) struct Delivery {
     pub(crate) notices: mpsc::Sender<Notice>,
     /// The trigger stops when this becomes true, or its sender is dropped.
     pub(crate) stop: watch::Receiver<bool>,
+    /// Whether [`Notice::IgnoredFailures`] has been reported.
     pub(crate) has_warned: AtomicBool,
     /// Whether messages have failed in the last call.
     pub(crate) is_failing: AtomicBool,
@@ -71,7 +72,7 @@ impl Delivery {
             if records.is_empty() {
                 break;
             }
-            let count = event::fitting(&records);
+            let count = event::count_fitting(&records);
             let (outcome, mut remarks) = match self.function.call(event::event(&records[..count]), limit, turn).await {
                 Ok(response) => {
                     let ids: BTreeSet<&str> = records[..count].iter().map(|it| it.id.as_str()).collect();
@@ -86,32 +87,32 @@ impl Delivery {
                 }
             };
             self.note_progress().await;
-            let [called, filtered] = remarks.split(records.drain(..count));
+            let [delivered, filtered] = remarks.split(records.drain(..count));
             if !filtered.is_empty() {
                 // As on AWS, these are deleted even if the function has failed.
                 let ids = filtered.iter().map(|it| it.id.clone()).collect();
                 let at = Instant::now().into_std();
                 self.delete(queue, &filtered).await;
-                self.tell(Notice::Filtered { ids, at }).await;
+                self.notify(Notice::Filtered { ids, at }).await;
             }
             if self.mapping.is_fifo() {
                 // Later messages of a group must wait for a failed one, and return with it.
-                let failed = called.iter().filter(|it| outcome.has_failed(&it.id));
+                let failed = delivered.iter().filter(|it| outcome.has_failed(&it.id));
                 let blocked: BTreeSet<_> = failed.map(|it| &it.group).collect();
                 records.retain(|it| !blocked.contains(&it.group));
             }
-            let of_topic = called.first().filter(|_| self.mapping.source == Source::Topic);
-            remarks.attempt = remarks.attempt.or(of_topic.map(Attempt::of_topic));
-            if !called.is_empty() {
-                totals += self.settle(queue, called, &outcome, remarks).await;
+            let topic_record = delivered.first().filter(|_| self.mapping.source == Source::Topic);
+            remarks.attempt = remarks.attempt.or(topic_record.map(Attempt::of_topic));
+            if !delivered.is_empty() {
+                totals += self.settle(queue, delivered, &outcome, remarks).await;
             }
         }
         totals
     }
 
     /// Waits for the open call of another function with the same URL. The messages stay hidden meanwhile, and then get
-    /// their whole visibility timeout. Messages whose receipt handle has become invalid are removed from `records`, and
-    /// all if the trigger stops.
+    /// their whole visibility timeout. Messages whose receipt handle has become invalid are removed from `records`. If
+    /// the trigger stops, all messages are removed.
     async fn wait_for_turn(&self, queue: &Description, records: &mut Vec<Record>) -> Option<Turn> {
         let mut waiting = pin!(self.function.turn());
         let mut renewal = None;
@@ -124,9 +125,9 @@ impl Delivery {
                 // Without a visibility timeout, the messages are no longer in flight, and cannot be hidden.
                 Err(_) if queue.visibility_timeout.is_zero() => continue,
                 Err(_) if renewal.is_some_and(|at| Instant::now() < at) => continue,
-                Err(_) => HOLD,
+                Err(_) => HOLD_TIMEOUT,
             };
-            renewal = Some(Instant::now() + HOLD / 3);
+            renewal = Some(Instant::now() + HOLD_TIMEOUT / 3);
             let hidden = self.queue.hide(queue, records, time).await;
             *records = hidden.unwrap_or_default();
             if self.is_stopped() && time.is_zero() {
@@ -139,17 +140,17 @@ impl Delivery {
         }
     }
 
-    /// Keeps messages hidden until the function answers, so that their receive count does not grow. Returns those whose
-    /// receipt handles are still valid then, and none if the trigger stops.
+    /// Keeps messages hidden until the function answers, so that their receive count does not grow. Returns the
+    /// messages whose receipt handles are still valid then, or none if the trigger stops.
     async fn hold(&self, queue: &Description, mut records: Vec<Record>) -> Vec<Record> {
         let mut renewal = Instant::now();
         while !records.is_empty() {
             if Instant::now() >= renewal {
-                records = self.queue.hide(queue, &records, HOLD).await.unwrap_or_default();
-                renewal = Instant::now() + HOLD / 3;
+                records = self.queue.hide(queue, &records, HOLD_TIMEOUT).await.unwrap_or_default();
+                renewal = Instant::now() + HOLD_TIMEOUT / 3;
             }
             if self.is_stopped() {
-                // If this fails, the messages return after `HOLD`.
+                // If this fails, the messages return after `HOLD_TIMEOUT`.
                 let _ = self.queue.hide(queue, &records, Duration::ZERO).await;
                 break;
             }
@@ -162,8 +163,9 @@ impl Delivery {
         Vec::new()
     }
 
+    /// Deletes the messages that have succeeded, schedules retries, and reports the outcome of a call.
     async fn settle(&self, queue: &Description, records: Vec<Record>, outcome: &Outcome, remarks: Remarks) -> Totals {
-        let of = records.len();
+        let batch_size = records.len();
         let at = Instant::now().into_std();
         let (failed, mut done): (Vec<_>, Vec<_>) = records.into_iter().partition(|it| outcome.has_failed(&it.id));
         let totals = Totals { succeeded: done.len() as u64, failed: failed.len() as u64, requests: 0 };
@@ -172,9 +174,12 @@ impl Delivery {
             _ => remarks.reason.unwrap_or_else(|| "the function listed them in batchItemFailures".to_owned()),
         };
         let notice = match (failed.first(), remarks.attempt) {
-            (Some(_), None) => {
-                Some(Notice::BatchFailed { failed: failed.iter().map(|it| it.id.clone()).collect(), of, at, reason })
-            }
+            (Some(_), None) => Some(Notice::BatchFailed {
+                failed: failed.iter().map(|it| it.id.clone()).collect(),
+                of: batch_size,
+                at,
+                reason,
+            }),
             (Some(only), Some(attempt)) => {
                 let retry_in = attempt.retry_in();
                 match retry_in {
@@ -203,13 +208,13 @@ impl Delivery {
         self.delete(queue, &done).await;
         if let Some(target) = remarks.target.filter(|_| !done.is_empty()) {
             let ids = done.into_iter().map(|it| it.id).collect();
-            self.tell(Notice::PassedOn { ids, target, at }).await;
+            self.notify(Notice::PassedOn { ids, target, at }).await;
         }
         if let Some(notice) = notice {
-            self.tell(notice).await;
+            self.notify(notice).await;
         }
         if self.is_failing.swap(!failed.is_empty(), Ordering::Relaxed) && failed.is_empty() {
-            self.tell(Notice::Recovered).await;
+            self.notify(Notice::Recovered).await;
         }
         totals
     }
@@ -220,18 +225,18 @@ impl Delivery {
         {
             let count = records.len();
             let reason = error.to_string();
-            self.tell(Notice::NotDeleted { count, reason }).await;
+            self.notify(Notice::NotDeleted { count, reason }).await;
         }
     }
 
     /// Notes that nothing can be delivered, reports that once if it lasts, and waits a moment.
     pub(crate) async fn note_pause(&self, reason: String) {
-        let is_news = self.pause.send_if_modified(|pause| {
+        let should_report = self.pause.send_if_modified(|pause| {
             let (since, is_reported) = pause.get_or_insert((Instant::now(), false));
             since.elapsed() >= REPORT_PAUSE_AFTER && !std::mem::replace(is_reported, true)
         });
-        if is_news {
-            self.tell(Notice::Paused(reason)).await;
+        if should_report {
+            self.notify(Notice::Paused(reason)).await;
         }
         sleep(RETRY_PAUSE).await;
     }
@@ -239,11 +244,11 @@ impl Delivery {
     /// Ends a pause.
     pub(crate) async fn note_progress(&self) {
         if let Some((_, true)) = self.pause.send_replace(None) {
-            self.tell(Notice::Resumed).await;
+            self.notify(Notice::Resumed).await;
         }
     }
 
-    pub(crate) async fn tell(&self, notice: Notice) {
+    pub(crate) async fn notify(&self, notice: Notice) {
         // Deliveries continue even if the receiver of notices is gone.
         let _ = self.notices.send(notice).await;
     }

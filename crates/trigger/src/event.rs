@@ -1,11 +1,11 @@
-//! The events that Lambda gives a function, made of received messages. Pure.
+//! The events that Lambda gives a function, built from received messages. This module does no I/O.
 
 use std::collections::BTreeMap;
 
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
 
-/// The most bytes of an event, and of the response to it.
+/// The maximum size of an event, and of the response to it.
 pub(crate) const MAX_PAYLOAD_BYTES: usize = 6 << 20;
 const EMPTY_EVENT: &str = r#"{"Records":[]}"#;
 
@@ -83,7 +83,7 @@ impl Message {
         self.into_record(&record)
     }
 
-    /// The record in the event of a topic. A body that is no envelope of SNS is taken for the text of a message.
+    /// The record in the event of a topic. A body that is not an SNS envelope is used as the message text.
     pub(crate) fn into_topic_record(self) -> Record {
         let envelope = serde_json::from_str::<Map<String, Value>>(&self.body).ok();
         let mut sns = envelope
@@ -138,7 +138,7 @@ pub(crate) fn event(records: &[Record]) -> String {
 }
 
 /// How many of the first records fit into one event. The first one always counts, so that no message blocks the others.
-pub(crate) fn fitting(records: &[Record]) -> usize {
+pub(crate) fn count_fitting(records: &[Record]) -> usize {
     let sizes = records.iter().scan(EMPTY_EVENT.len(), |bytes, record| {
         *bytes += record.json.len() + 1;
         Some(*bytes)
@@ -231,9 +231,9 @@ mod tests {
     fn event_holds_as_many_records_as_fit_into_six_megabytes() {
         let record = |body: &str| message(body, json!({})).into_queue_record(ARN);
         let records = vec![record(&"x".repeat(1 << 20)); 10];
-        assert_eq!(fitting(&records), 5);
+        assert_eq!(count_fitting(&records), 5);
         assert!(event(&records[..5]).len() <= MAX_PAYLOAD_BYTES);
-        assert_eq!(fitting(&[record(&"x".repeat(7 << 20)), record("x")]), 1);
-        assert_eq!(fitting(&[]), 0);
+        assert_eq!(count_fitting(&[record(&"x".repeat(7 << 20)), record("x")]), 1);
+        assert_eq!(count_fitting(&[]), 0);
     }
 }

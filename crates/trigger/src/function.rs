@@ -21,7 +21,7 @@ use crate::response::Response;
 use crate::server::{Server, Turn};
 
 /// A server that has answered within this time is not probed.
-const TRUSTED_FOR: Duration = Duration::from_millis(500);
+const SKIP_PROBE_FOR: Duration = Duration::from_millis(500);
 const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 /// The forwarded port of a container accepts a connection, and closes it within this time if nothing listens inside.
 const FORWARDER_CLOSES_IN: Duration = Duration::from_millis(50);
@@ -95,7 +95,7 @@ pub(crate) struct Function {
     url: FunctionUrl,
     http: reqwest::Client,
     /// When the server last answered. `None` before the first answer, and after a failure.
-    answered: watch::Sender<Option<Instant>>,
+    last_answered_at: watch::Sender<Option<Instant>>,
     server: Arc<Server>,
     /// Whether calls must never overlap, because the runtime interface emulator would exit. A user who sets a
     /// concurrency above 1 must have another server.
@@ -117,7 +117,7 @@ impl Function {
         Function {
             server: Server::at(url.normalized()),
             takes_turns: concurrency == 1 && url.0.path().ends_with(EMULATOR_PATH),
-            answered: watch::Sender::new(None),
+            last_answered_at: watch::Sender::new(None),
             returns_nothing,
             is_trusted: false,
             url,
@@ -140,7 +140,7 @@ impl Function {
             let seconds = limit.as_secs_f64();
             Err(CallError::Failed(format!("the call timed out after {seconds} s")))
         });
-        self.answered.send_replace(posted.is_ok().then(Instant::now));
+        self.last_answered_at.send_replace(posted.is_ok().then(Instant::now));
         let (response, is_from_werkzeug) = posted?;
         let is_unexpectedly_empty = response.is_empty_success() && !self.returns_nothing;
         if is_unexpectedly_empty && is_from_werkzeug && self.is_sam().await {
@@ -207,13 +207,13 @@ impl Function {
         let request = request.header(CONTENT_TYPE, "application/json").body(event);
         let mut response = request.send().await.map_err(failed)?;
         let mut body = Vec::new();
-        let mut room = None;
+        let mut memory_permit = None;
         while let Some(chunk) = response.chunk().await.map_err(failed)? {
             let bytes = body.len() + chunk.len();
             if bytes > MAX_PAYLOAD_BYTES {
                 return Err(CallError::Failed("the response exceeds 6 MB".to_owned()));
-            } else if bytes > SMALL_RESPONSE_BYTES && room.is_none() {
-                room = self.memory.room_for_response().await;
+            } else if bytes > SMALL_RESPONSE_BYTES && memory_permit.is_none() {
+                memory_permit = self.memory.room_for_response().await;
                 // Growing by doubling would need up to twice as much.
                 body.reserve_exact(MAX_PAYLOAD_BYTES - body.len());
             }
@@ -229,7 +229,7 @@ impl Function {
             status: response.status().as_u16(),
             has_error_header: response.headers().contains_key("x-amz-function-error"),
             body,
-            _room: room,
+            _room: memory_permit,
         };
         Ok((response, is_from_werkzeug))
     }
@@ -243,26 +243,26 @@ impl Function {
                 self.url
             ));
         }
-        let answered = *self.answered.borrow();
-        if answered.is_some_and(|at| at.elapsed() < TRUSTED_FOR) {
+        let last_answered_at = *self.last_answered_at.borrow();
+        if last_answered_at.is_some_and(|at| at.elapsed() < SKIP_PROBE_FOR) {
             return Ok(());
         }
-        let is_in_doubt = answered.is_none() && !self.is_trusted;
-        let probed = timeout(PROBE_TIMEOUT, self.connect(is_in_doubt)).await;
+        let check_responsive = last_answered_at.is_none() && !self.is_trusted;
+        let probed = timeout(PROBE_TIMEOUT, self.connect(check_responsive)).await;
         let probed = probed.unwrap_or_else(|_| Err(std::io::ErrorKind::TimedOut.into()));
-        self.answered.send_replace(probed.is_ok().then(Instant::now));
+        self.last_answered_at.send_replace(probed.is_ok().then(Instant::now));
         probed.map_err(|error| self.no_answer(&error))
     }
 
     /// Connects to the server. The kernel also accepts connections for a process that is stopped, as in a debugger. So
-    /// with `is_in_doubt`, the server must keep the connection open at first, and react when this side closes it.
-    async fn connect(&self, is_in_doubt: bool) -> std::io::Result<()> {
+    /// with `check_responsive`, the server must keep the connection open at first, and react when this side closes it.
+    async fn connect(&self, check_responsive: bool) -> std::io::Result<()> {
         let url = &self.url.0;
         let host = url.host_str();
         let port = url.port_or_known_default();
         let address = format!("{}:{}", host.unwrap_or_default(), port.unwrap_or_default());
         let mut stream = TcpStream::connect(address).await?;
-        if is_in_doubt {
+        if check_responsive {
             if timeout(FORWARDER_CLOSES_IN, stream.read_u8()).await.is_ok() {
                 return Err(std::io::ErrorKind::ConnectionReset.into());
             }

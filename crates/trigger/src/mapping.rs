@@ -1,4 +1,4 @@
-//! The settings of a trigger, with the defaults and limits of an event source mapping. Pure.
+//! The settings of a trigger, with the defaults and limits of an event source mapping. This module does no I/O.
 
 use std::ops::RangeInclusive;
 use std::time::Duration;
@@ -7,7 +7,7 @@ use crate::function::FunctionUrl;
 
 /// The time for a call of a topic's function, unless the mapping has a timeout.
 pub const TOPIC_TIMEOUT: Duration = Duration::from_secs(30);
-/// The most messages in one request to SQS.
+/// The maximum number of messages in one request to SQS.
 pub(crate) const SQS_BATCH: usize = 10;
 const BATCH_SIZES: RangeInclusive<usize> = 1..=10_000;
 const WINDOW_SECONDS: RangeInclusive<usize> = 0..=300;
@@ -21,17 +21,17 @@ pub(crate) const MAX_TIMEOUT: Duration = Duration::from_mins(30);
 pub struct Mapping {
     /// The name of the queue.
     pub queue: String,
-    /// The account of the queue, unless it is that of the caller.
+    /// The account of the queue, if it differs from the caller's account.
     pub owner: Option<String>,
     /// Where events are posted.
     pub url: FunctionUrl,
     /// Which event the function gets.
     pub source: Source,
-    /// The most calls at a time.
+    /// The maximum number of concurrent calls.
     pub concurrency: usize,
     /// How long a call may take. By default, the visibility timeout of the queue.
     pub timeout: Option<Duration>,
-    /// Whether a success of the function has an empty body. Otherwise, that is how SAM reports a timeout.
+    /// Whether a success of the function has an empty body. If not, an empty body from the AWS SAM CLI means a timeout.
     pub returns_nothing: bool,
 }
 
@@ -47,7 +47,7 @@ pub enum Source {
 /// How the messages of a queue are combined into one event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Batching {
-    /// The most messages in an event.
+    /// The maximum number of messages in an event.
     pub size: usize,
     /// How long the first message of a batch waits for others.
     pub window: Duration,

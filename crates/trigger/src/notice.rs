@@ -1,4 +1,4 @@
-//! The notices of a trigger, each of which is one line for the user. Pure.
+//! The notices of a trigger, each of which is one line for the user. This module does no I/O.
 
 use std::fmt;
 use std::time::{Duration, Instant};
@@ -20,7 +20,8 @@ pub enum Notice {
         at: Instant,
         reason: String,
     },
-    /// An asynchronous call has failed, such as that for a message of a topic. Without `retry_in`, it is deleted.
+    /// An asynchronous call has failed, for example the call for a topic's message. Without `retry_in`, the message is
+    /// deleted.
     AttemptFailed {
         /// The id that the publisher got in its response.
         id: String,

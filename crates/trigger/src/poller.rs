@@ -78,7 +78,7 @@ impl Trigger {
         });
         let window = delivery.mapping.batching().window;
         if !window.is_zero() && window >= description.visibility_timeout {
-            delivery.tell(Notice::WindowAboveVisibility).await;
+            delivery.notify(Notice::WindowAboveVisibility).await;
         }
         let mut calls = JoinSet::new();
         let mut totals = Totals::default();
@@ -106,7 +106,7 @@ impl Trigger {
             }
         }
         if let Some(reason) = last_error {
-            delivery.tell(Notice::StoppedInPause(reason)).await;
+            delivery.notify(Notice::StoppedInPause(reason)).await;
         }
         for call in calls.join_all().await {
             totals += call;
@@ -123,14 +123,14 @@ async fn next_batch(delivery: &Delivery, queue: &mut Arc<Description>) -> Result
     let mut records = Vec::new();
     let mut began = None;
     loop {
-        let is_dispensable = async {
+        let stopping = async {
             // An error means that the sender is gone, which stops the trigger too.
             let _ = delivery.stop.clone().wait_for(|it| *it).await;
-            delivery.queue.until_dispensable(queue).await;
+            delivery.queue.until_receive_can_be_dropped(queue).await;
         };
         let received = tokio::select! {
             received = delivery.queue.receive(queue, batching.size - records.len()) => received,
-            () = is_dispensable => return Ok(records),
+            () = stopping => return Ok(records),
         };
         let messages = match received {
             Ok(messages) => messages,
@@ -147,7 +147,7 @@ async fn next_batch(delivery: &Delivery, queue: &mut Arc<Description>) -> Result
             Source::Queue(_) => it.into_queue_record(&queue.arn),
             Source::Topic => it.into_topic_record(),
         }));
-        let is_full = records.len() >= batching.size || event::fitting(&records) < records.len();
+        let is_full = records.len() >= batching.size || event::count_fitting(&records) < records.len();
         let is_due = began.get_or_insert_with(Instant::now).elapsed() >= batching.window;
         if records.is_empty() || is_full || is_due || delivery.is_stopped() {
             return Ok(records);

@@ -60,7 +60,7 @@ pub enum SqsError {
     Unavailable(String, String),
 }
 
-/// What a trigger needs to know of its queue.
+/// The URL and the attributes of a trigger's queue.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Description {
     url: String,
@@ -114,7 +114,7 @@ impl Queue {
 
     /// Resolves when a stopping trigger may abandon its open receive: the server is temporary, and the queue has no
     /// message that the receive could be returning.
-    pub(crate) async fn until_dispensable(&self, queue: &Description) {
+    pub(crate) async fn until_receive_can_be_dropped(&self, queue: &Description) {
         let names = ["ApproximateNumberOfMessages", "ApproximateNumberOfMessagesNotVisible"];
         let input = json!({ "QueueUrl": queue.url, "AttributeNames": names });
         let is_empty = |output: Value| names.iter().all(|it| output["Attributes"][it] == "0");
@@ -145,7 +145,7 @@ impl Queue {
 
     /// Deletes messages. A single entry fails only if its message is gone, or is with another receiver.
     pub(crate) async fn delete(&self, queue: &Description, records: &[Record]) -> Result<(), SqsError> {
-        self.for_each("DeleteMessageBatch", queue, records, &json!({})).await.map(drop)
+        self.send_batches("DeleteMessageBatch", queue, records, &json!({})).await.map(drop)
     }
 
     /// Hides messages for this time from now on, and returns those whose receipt handles were still valid.
@@ -156,12 +156,12 @@ impl Queue {
         time: Duration,
     ) -> Result<Vec<Record>, SqsError> {
         let change = json!({ "VisibilityTimeout": time.as_secs() });
-        let changed = self.for_each("ChangeMessageVisibilityBatch", queue, records, &change).await?;
+        let changed = self.send_batches("ChangeMessageVisibilityBatch", queue, records, &change).await?;
         Ok(changed.into_iter().cloned().collect())
     }
 
     /// Sends batches with an entry for each record, and returns the records whose entries have succeeded.
-    async fn for_each<'r>(
+    async fn send_batches<'r>(
         &self,
         operation: &str,
         queue: &Description,

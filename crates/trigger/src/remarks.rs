@@ -1,4 +1,4 @@
-//! The remarks of the bridge to `MiniStack` about a call, in a header beside the response of the function. Pure.
+//! Remarks: metadata about a call, which the bridge to `MiniStack` adds to the function's response as a header.
 
 use std::time::Duration;
 
@@ -27,7 +27,7 @@ pub(crate) struct Remarks {
 /// An attempt of an asynchronous call, and what follows if it has failed.
 #[derive(Debug, Deserialize)]
 pub(crate) struct Attempt {
-    /// The id that the publisher got in its response, or else that of the message in the queue.
+    /// The id that the publisher got in its response, or else the message's id in the queue.
     pub(crate) id: String,
     /// The number of the attempt, counted from 1.
     pub(crate) number: u32,

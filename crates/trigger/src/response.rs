@@ -1,4 +1,4 @@
-//! Decides from the response of a function which messages have failed, and what becomes of these. Pure.
+//! Decides from the response of a function which messages have failed. This module does no I/O.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -67,7 +67,7 @@ struct Entry<'b> {
     item_identifier: &'b RawValue,
 }
 
-/// What a call has done with its batch.
+/// The outcome of a call for the messages of its batch.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Outcome {
     Succeeded,

@@ -1,9 +1,10 @@
-//! What the triggers of this process know about the server behind a URL. Functions with the same URL share it.
+//! The state of the server behind a function's URL. All triggers of this process with the same URL share that state.
 //!
 //! Two of AWS's local servers need special care:
 //!
 //! - The runtime interface emulator exits when it gets a call while another one is open, even if the first caller has
-//!   disconnected. So a call needs the server's turn, and keeps it until the emulator has responded.
+//!   disconnected. So a call first takes a lock on the server (a [`Turn`]), and holds it until the emulator has
+//! responded.
 //! - `sam local start-lambda` answers a timeout with status 200 and an empty body, exactly like the success of a .NET handler
 //!   without a result. Only a setting of the function tells the two apart.
 

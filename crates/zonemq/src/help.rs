@@ -1,4 +1,4 @@
-//! What the help adds to the definition of the command line: groups of commands, examples, pages of the manual, and
+//! Additions to the help that clap generates: groups of commands, examples, pages of the manual, and
 //! which options are too rare for `-h`.
 
 use std::fmt::Write;
@@ -63,7 +63,7 @@ const EXAMPLES: &[(&str, &[&str])] = &[
     ("install", &["completions bash"]),
 ];
 
-/// Commands with too many options for a screen, and those that their `-h` shows.
+/// Commands with too many options for a screen, each with the options that its `-h` shows.
 #[rustfmt::skip]
 const COMMON_OPTIONS: [(&str, &str); 5] = [
     ("up", "data zones nodes-per-zone port fresh detach queues json"),
@@ -79,27 +79,27 @@ const IRREVERSIBLE: &str = "recover restore scale spread remove replace delete \
 
 /// The command line with all of its help.
 pub(crate) fn command_line() -> Command {
-    let mut all = Cli::command();
+    let mut root = Cli::command();
     for (page, examples) in EXAMPLES {
         let name = examples[0].split(' ').next().unwrap_or_default();
-        all = all.mut_subcommand(name, |it| with_example(it, name, page, examples));
+        root = root.mut_subcommand(name, |it| with_example(it, name, page, examples));
     }
     for (name, common) in COMMON_OPTIONS {
         let is_rare = |long: &str| !common.split(' ').any(|it| it == long);
-        all = all.mut_subcommand(name, |command| {
+        root = root.mut_subcommand(name, |command| {
             command.mut_args(|arg| {
                 let is_hidden = arg.get_long().is_some_and(is_rare);
                 arg.hide_short_help(is_hidden)
             })
         });
     }
-    with_groups(all)
+    with_groups(root)
 }
 
 /// Ends the help of a command and its subcommands with an example and a page. `-h` has nothing else after the options.
 fn with_example(command: Command, path: &str, page: &str, examples: &[&str]) -> Command {
-    let is_own = |it: &&&str| format!("{it} ").starts_with(&format!("{path} "));
-    let example = examples.iter().find(is_own).copied().unwrap_or_default();
+    let is_for_command = |it: &&&str| format!("{it} ").starts_with(&format!("{path} "));
+    let example = examples.iter().find(is_for_command).copied().unwrap_or_default();
     let short = format!("Example: zonemq {example}\nManual:  docs/{page}.md");
     let long = match command.get_after_help() {
         Some(notes) => format!("{notes}\n\n{short}"),
@@ -113,9 +113,9 @@ fn with_example(command: Command, path: &str, page: &str, examples: &[&str]) -> 
 }
 
 /// Lists the commands in their groups, for `-h` without their descriptions. clap itself prints only one list.
-fn with_groups(all: Command) -> Command {
-    let header = all.get_styles().get_header();
-    let literal = all.get_styles().get_literal();
+fn with_groups(root: Command) -> Command {
+    let header = root.get_styles().get_header();
+    let literal = root.get_styles().get_literal();
     let mut long = "To begin, run `zonemq up`. The manual begins at docs/README.md.".to_owned();
     let mut short = long.clone();
     for (task, names) in GROUPS {
@@ -123,7 +123,7 @@ fn with_groups(all: Command) -> Command {
         let list = names.replace(' ', ", ");
         let _ = write!(short, "{heading}\n  {literal}{list}{literal:#}");
         long.push_str(&heading);
-        for command in names.split(' ').filter_map(|name| all.find_subcommand(name)) {
+        for command in names.split(' ').filter_map(|name| root.find_subcommand(name)) {
             let name = command.get_name();
             let about = command.get_about().cloned().unwrap_or_default();
             let _ = write!(long, "\n  {literal}{name:12}{literal:#} {about}");
@@ -133,17 +133,18 @@ fn with_groups(all: Command) -> Command {
         "{{about-with-newline}}\n{{usage-heading}} {{usage}}\n\n{{before-help}}\
          {header}Options:{header:#}\n{{options}}\n\nFor the options of a command, run `zonemq help COMMAND`."
     );
-    all.before_help(short).before_long_help(long).help_template(template)
+    root.before_help(short).before_long_help(long).help_template(template)
 }
 
-/// Removes clap's suggestions of what cannot be undone, and adds advice for words that people expect to work.
+/// Removes clap's suggestions of commands and options that cannot be undone, and adds advice for words that people
+/// expect to work.
 pub(crate) fn with_safe_advice(mut error: clap::Error) -> clap::Error {
     // `webhooks resume` cannot be undone, unlike `fault resume`.
     let usage = error.get(ContextKind::Usage);
-    let is_of_webhooks = usage.is_some_and(|it| it.to_string().contains(" webhooks "));
+    let is_webhooks_command = usage.is_some_and(|it| it.to_string().contains(" webhooks "));
     let is_safe = |text: &str| {
         let mut words = text.split([' ', '\'']);
-        !words.any(|word| IRREVERSIBLE.split(' ').any(|it| it == word) || is_of_webhooks && word == "resume")
+        !words.any(|word| IRREVERSIBLE.split(' ').any(|it| it == word) || is_webhooks_command && word == "resume")
     };
     for kind in [ContextKind::SuggestedSubcommand, ContextKind::SuggestedArg, ContextKind::Suggested] {
         let safe = match error.remove(kind) {
@@ -158,9 +159,9 @@ pub(crate) fn with_safe_advice(mut error: clap::Error) -> clap::Error {
         };
         error.insert(kind, safe);
     }
-    let wrong = error.get(ContextKind::InvalidSubcommand);
-    let wrong = wrong.or(error.get(ContextKind::InvalidArg));
-    let advice = match wrong.map(ToString::to_string).as_deref() {
+    let unknown_word = error.get(ContextKind::InvalidSubcommand);
+    let unknown_word = unknown_word.or(error.get(ContextKind::InvalidArg));
+    let advice = match unknown_word.map(ToString::to_string).as_deref() {
         Some("receive") => "`zonemq peek` shows messages, and SDKs receive them".to_owned(),
         Some("purge") => "the console and SDKs can purge a queue".to_owned(),
         Some(name) if Behaviour::ALL.iter().any(|it| it.to_string() == name) => {
@@ -190,15 +191,15 @@ mod tests {
     }
 
     fn commands() -> Vec<Command> {
-        let mut all = command_line().term_width(100);
-        all.build();
-        visible_below(&all)
+        let mut root = command_line().term_width(100);
+        root.build();
+        visible_below(&root)
     }
 
     #[test]
     fn each_visible_command_is_in_one_help_group() {
-        let all = Cli::command();
-        let visible = all.get_subcommands().filter(|it| !it.is_hide_set());
+        let root = Cli::command();
+        let visible = root.get_subcommands().filter(|it| !it.is_hide_set());
         let mut visible: Vec<_> = visible.map(Command::get_name).collect();
         let mut grouped: Vec<_> = GROUPS.iter().flat_map(|(_, names)| names.split(' ')).collect();
         visible.sort_unstable();

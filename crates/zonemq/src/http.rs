@@ -33,7 +33,7 @@ const ENDPOINT_TIMEOUT: Duration = Duration::from_secs(6);
 const WORK_TIMEOUT: Duration = Duration::from_secs(30);
 const JSON: &str = "application/json";
 /// The service and the region in the signatures of an operator.
-const OPERATOR: (&str, &str) = ("zonemq", "cluster");
+const OPERATOR_SCOPE: (&str, &str) = ("zonemq", "cluster");
 
 /// How requests are sent. By default, they are unsigned, and no CA is trusted.
 #[derive(Clone, Debug, Default)]
@@ -44,7 +44,7 @@ pub(crate) struct Client {
     /// The URL that the user has named.
     endpoint: Option<String>,
     /// Added to each timeout, to allow for the latency of the network.
-    allowance: Duration,
+    extra_timeout: Duration,
     /// Connections that are shared by clones. Commands that poll would otherwise use up the local ports.
     pool: Arc<OnceLock<reqwest::Client>>,
 }
@@ -57,7 +57,7 @@ pub(crate) struct Response {
 }
 
 impl Client {
-    /// A client that trusts the CA in this file, or else those of this machine, if the endpoint uses TLS.
+    /// A client that trusts the CA in this file, or else this machine's CAs, if the endpoint uses TLS.
     pub(crate) fn trusting(endpoint: &str, ca: Option<&Path>) -> Result<Client, Failure> {
         Ok(Client { trust: trust(endpoint.parse().ok().as_slice(), ca)?, ..Client::default() })
     }
@@ -69,12 +69,12 @@ impl Client {
 
     /// Gives all nodes more time if the first request to the cluster `took` long.
     pub(crate) fn after_first_request(self, took: Duration) -> Client {
-        Client { allowance: 2 * took, ..self }
+        Client { extra_timeout: 2 * took, ..self }
     }
 
     fn timeout(&self, url: &str) -> Duration {
         let is_named = self.endpoint.as_ref().is_some_and(|it| url.starts_with(it));
-        self.timeout.unwrap_or(if is_named { ENDPOINT_TIMEOUT } else { TIMEOUT }) + self.allowance
+        self.timeout.unwrap_or(if is_named { ENDPOINT_TIMEOUT } else { TIMEOUT }) + self.extra_timeout
     }
 
     /// Signs requests with the root access key, if there is one.
@@ -105,7 +105,7 @@ impl Client {
 
     /// Sends a request whose body is JSON or empty, and reads the response.
     pub(crate) async fn send(&self, method: Method, url: &str, json: String) -> anyhow::Result<Response> {
-        self.exchange(method, url, (json, JSON), OPERATOR).await
+        self.exchange(method, url, (json, JSON), OPERATOR_SCOPE).await
     }
 
     /// Calls an operation of SQS or SNS, with parameters in the Query protocol.
@@ -123,7 +123,7 @@ impl Client {
     pub(crate) async fn open(&self, method: Method, url: &str, json: String) -> anyhow::Result<::http::Response<Body>> {
         let timeout = self.timeout(url);
         let http = self.builder()?.connect_timeout(timeout).build()?;
-        let request = self.request(&http, method, url, (json, JSON), OPERATOR)?;
+        let request = self.request(&http, method, url, (json, JSON), OPERATOR_SCOPE)?;
         let response = Box::pin(request.send()).await;
         Ok(response.map_err(|error| cause(&error))?.into())
     }
@@ -296,7 +296,7 @@ mod tests {
     fn user_and_password_in_a_url_become_basic_authentication() {
         let client = Client::default();
         let (http, url) = (client.pool().unwrap(), "http://ann:p%40ss@proxy/health");
-        let request = client.request(http, Method::GET, url, (String::new(), JSON), OPERATOR);
+        let request = client.request(http, Method::GET, url, (String::new(), JSON), OPERATOR_SCOPE);
         let request = request.unwrap().build().unwrap();
         assert_eq!(request.url().as_str(), "http://proxy/health");
         assert_eq!(request.headers()[HOST], "proxy:80");

@@ -1,16 +1,16 @@
 //! The `zonemq` command. `zonemq node` is the server; every other command talks to nodes over HTTP, or to the
 //! processes of the local cluster that a data folder describes.
 //!
-//! Read `cli` first: it names all subcommands. The folders below it, each of which imports only what follows it:
+//! Read `cli` first: it names all subcommands. Each of these folders imports only from the ones listed after it:
 //!
 //! - `lab`: for experiments: faults, scenarios, lessons, load, and the verdict on a history
 //! - `testing`: servers for the tests of applications: `with`, `test`, and the container image
 //! - `operate`: for people who run a cluster
-//! - `setup`: what a server gets before it is ready: queue files, init scripts, and the settings of the image
+//! - `setup`: the initial contents of a server: queue files, init scripts, and the settings of the image
 //! - `server`: the node itself, and the router
 //! - `client`: requests to nodes
 //! - `local`: the local cluster, its folder and its processes
-//! - `options`, `terminal`, `files`: what all of them need
+//! - `options`, `terminal`, `files`: shared helpers
 
 // `println!` and `eprintln!` panic if the output is closed; `print_line` does not.
 #![deny(clippy::print_stdout, clippy::print_stderr)]
@@ -75,13 +75,13 @@ fn run() -> ExitCode {
 /// The command in the arguments and the environment, or the exit code after help or an error was printed.
 fn parse() -> Result<Command, ExitCode> {
     let words = testing::container::with_default_command(std::env::args_os().collect());
-    let mut all = environment::below_typed(environment::lenient(help::command_line()), &words);
-    all = testing::own_server::as_default_endpoint(all, &words);
-    let matches = all.try_get_matches_from_mut(words);
+    let mut root_command = environment::without_overruled_variables(environment::lenient(help::command_line()), &words);
+    root_command = testing::own_server::as_default_endpoint(root_command, &words);
+    let matches = root_command.try_get_matches_from_mut(words);
     let matches = matches.map_err(|error| reject(&help::with_safe_advice(error)))?;
     operate::up::hold_warnings_for_json(&matches);
-    environment::check_comments(&all, &matches).map_err(|failure| fail(&failure))?;
-    operate::ignored_input::of_command(&Cli::command(), &matches);
+    environment::check_comments(&root_command, &matches).map_err(|failure| fail(&failure))?;
+    operate::ignored_input::warn_for_command(&Cli::command(), &matches);
     let cli = Cli::from_arg_matches(&matches).map_err(|error| reject(&error))?;
     Ok(cli.command)
 }
@@ -123,7 +123,7 @@ async fn run_command(command: Command) -> Result<ExitCode, Failure> {
         Command::Bench(args) => lab::bench::run(args).await,
         Command::Learn(args) => lab::learn::run(args).await,
         Command::Sandbox(args) => lab::sandbox::run(args).await,
-        Command::Play(args) => return Ok(verdict(lab::play::run(&args).await)),
+        Command::Play(args) => return Ok(verdict_exit_code(lab::play::run(&args).await)),
         Command::Check(args) => return Ok(lab::check::run(&args)),
         Command::Health(args) => operate::health::run(args).await,
         Command::Completions { shell } => {
@@ -133,8 +133,8 @@ async fn run_command(command: Command) -> Result<ExitCode, Failure> {
         Command::Container(args) => testing::container::run(args).await,
         Command::ManualPages { folder } => manual::write_pages(&folder),
         Command::Compare(args) => lab::compare::run(&args),
-        Command::Sweep(args) => return Ok(verdict(lab::sweep::run(&args).await)),
-        Command::Run(args) => return Ok(verdict(lab::run::run(&args).await)),
+        Command::Sweep(args) => return Ok(verdict_exit_code(lab::sweep::run(&args).await)),
+        Command::Run(args) => return Ok(verdict_exit_code(lab::run::run(&args).await)),
         Command::With(args) if args.scenario.is_some() => {
             return Box::pin(lab::application::run(args)).await;
         }
@@ -145,7 +145,7 @@ async fn run_command(command: Command) -> Result<ExitCode, Failure> {
 
 /// The exit code of a command that judges a run. A failure gets a code of its own, because the usual ones would look
 /// like verdicts.
-fn verdict(judged: Result<ExitCode, Failure>) -> ExitCode {
+fn verdict_exit_code(judged: Result<ExitCode, Failure>) -> ExitCode {
     judged.unwrap_or_else(|failure| {
         print_error!("{failure}");
         lab::simulator::NO_VERDICT.into()
@@ -181,10 +181,10 @@ fn reject(error: &clap::Error) -> ExitCode {
 /// Shortens an error message of clap to what is wrong and which alternative may be meant. The help describes the
 /// usage better.
 fn one_sentence(message: &str, words: impl IntoIterator<Item = OsString>) -> String {
-    let joined = |text: &str| text.split_whitespace().collect::<Vec<_>>().join(" ");
-    let mut paragraphs = message.split("\n\n").map(joined);
-    let wrong = paragraphs.next().unwrap_or_default();
-    let mut sentence = wrong.trim_start_matches("error: ").to_owned();
+    let single_spaced = |text: &str| text.split_whitespace().collect::<Vec<_>>().join(" ");
+    let mut paragraphs = message.split("\n\n").map(single_spaced);
+    let problem = paragraphs.next().unwrap_or_default();
+    let mut sentence = problem.trim_start_matches("error: ").to_owned();
     for paragraph in paragraphs {
         if let Some(tip) = paragraph.strip_prefix("tip: ") {
             sentence.push_str("; ");
@@ -196,15 +196,15 @@ fn one_sentence(message: &str, words: impl IntoIterator<Item = OsString>) -> Str
 
 /// The subcommand that was meant, as far as it can be recognized.
 fn command_of(words: impl IntoIterator<Item = OsString>) -> String {
-    let all = Cli::command();
-    let mut known = &all;
+    let root_command = Cli::command();
+    let mut current = &root_command;
     let mut name = "zonemq".to_owned();
     for word in words.into_iter().skip(1) {
-        let Some(command) = known.find_subcommand(&word) else {
+        let Some(command) = current.find_subcommand(&word) else {
             break;
         };
         name = format!("{name} {}", command.get_name());
-        known = command;
+        current = command;
     }
     name
 }

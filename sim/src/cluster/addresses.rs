@@ -28,7 +28,7 @@ impl Default for AddressBook {
 
 impl AddressBook {
     /// Changes the addresses of all nodes from their next start on.
-    pub(crate) fn move_on(&self) {
+    pub(crate) fn change_peer_port(&self) {
         self.0.lock().peer_port += 1;
     }
 

@@ -85,12 +85,12 @@ impl Builds {
 
     /// A sentence for the report, unless all nodes always have the newest build.
     pub(crate) fn describe(&self) -> Option<String> {
-        let (RulesVersion(old), then) = match self {
+        let (RulesVersion(old), on_restart) = match self {
             Builds::Newest => return None,
             Builds::Mixed(old, _) => (old, "a restart may upgrade or downgrade a node"),
             Builds::Upgraded(old) => (old, "a restart upgrades a node"),
         };
-        Some(format!("The nodes begin with an older release (rules version {old}), and {then}."))
+        Some(format!("The nodes begin with an older release (rules version {old}), and {on_restart}."))
     }
 
     /// The first build of a host.
@@ -106,8 +106,8 @@ impl Builds {
         let Builds::Mixed(old, random) = self else {
             return installed.upgrade();
         };
-        let share = if installed.knows() == RulesVersion::NEWEST { 0.2 } else { 0.7 };
-        if random.draw(|rng| rng.random_bool(share)) {
+        let probability = if installed.knows() == RulesVersion::NEWEST { 0.2 } else { 0.7 };
+        if random.draw(|rng| rng.random_bool(probability)) {
             installed.replace(if installed.knows() == RulesVersion::NEWEST { *old } else { RulesVersion::NEWEST });
         }
     }

@@ -136,15 +136,15 @@ impl Transport for AnyNode {
     type Error = anyhow::Error;
 
     async fn send(&mut self, request: &AdminRequest) -> anyhow::Result<Answer> {
-        let mut why = anyhow!("there is no node");
+        let mut last_error = anyhow!("there is no node");
         for node in &self.nodes {
             match timeout(TIMEOUT, send(&self.network, *node, request)).await {
                 Ok(Ok(body)) => return Ok(Ok(body)),
-                Ok(Err(error)) => why = error,
-                Err(_) => why = anyhow!("{node} does not answer"),
+                Ok(Err(error)) => last_error = error,
+                Err(_) => last_error = anyhow!("{node} does not answer"),
             }
         }
-        as_answer(Err(why))
+        as_answer(Err(last_error))
     }
 }
 

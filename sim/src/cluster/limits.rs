@@ -10,7 +10,7 @@ use zonemq_scenario::{Scenario, Store};
 use crate::world::SimRandom;
 
 /// The ranges of small limits, with which a run can still finish.
-const SMALL: [(Limit, &str, RangeInclusive<usize>); 5] = [
+const SMALL_LIMITS: [(Limit, &str, RangeInclusive<usize>); 5] = [
     (Limit::RequestsInAnEntry, "requests in an entry", 1..=4),
     (Limit::MaintenanceSteps, "steps of upkeep", 5..=50),
     (Limit::MessagesInFlight, "messages in flight", 10..=40),
@@ -33,11 +33,11 @@ const SMALL_SEGMENT_BYTES: u64 = 16 << 10;
 /// Sets the limits of all nodes in a run. Returns descriptions of those that the seed has made small.
 pub(crate) fn set(scenario: &Scenario, seed: u64, store: &mut Store, has_channels: bool) -> Vec<String> {
     let mut limits = BTreeMap::new();
-    let mut words = Vec::new();
+    let mut descriptions = Vec::new();
     let random = SimRandom::new(seed, "limits");
     // Half of the runs keep the usual limits.
     if scenario.run.surprises && !random.draw(|rng| rng.random_bool(0.5)) {
-        (limits, words) = draw(&random, store, has_channels);
+        (limits, descriptions) = draw(&random, store, has_channels);
     }
     let timeout = scenario.raft.election_timeout_millis.and_then(|millis| usize::try_from(millis).ok());
     limits.extend(timeout.map(|millis| (Limit::ElectionTimeoutMillis, millis)));
@@ -45,43 +45,43 @@ pub(crate) fn set(scenario: &Scenario, seed: u64, store: &mut Store, has_channel
     let open = SimRandom::new(seed, "open messages").draw(|rng| rng.random_range(OPEN_MESSAGES));
     limits.insert(Limit::OpenMessages, open);
     // The regional router uses its link for all requests, for the shorter ones, or for none.
-    let in_a_frame = SimRandom::new(seed, "frames").draw(|rng| {
+    let frame_bytes = SimRandom::new(seed, "frames").draw(|rng| {
         let is_small = rng.random_bool(0.6);
         is_small.then(|| rng.random_range(SMALL_FRAME_BYTES))
     });
-    limits.extend(in_a_frame.map(|most| (Limit::BytesInAFrame, most)));
+    limits.extend(frame_bytes.map(|value| (Limit::BytesInAFrame, value)));
     let is_first = zonemq_bug_injection::make_small(limits);
     assert!(is_first, "a process runs one simulation");
-    words
+    descriptions
 }
 
 fn draw(random: &SimRandom, store: &mut Store, has_channels: bool) -> (BTreeMap<Limit, usize>, Vec<String>) {
     let mut small = BTreeMap::new();
-    let mut words = Vec::new();
-    for (limit, name, range) in SMALL {
-        if let Some(most) = random.draw(|rng| rng.random_bool(0.5).then(|| rng.random_range(range))) {
-            small.insert(limit, most);
-            words.push(format!("{most} {name}"));
+    let mut descriptions = Vec::new();
+    for (limit, name, range) in SMALL_LIMITS {
+        if let Some(value) = random.draw(|rng| rng.random_bool(0.5).then(|| rng.random_range(range))) {
+            small.insert(limit, value);
+            descriptions.push(format!("{value} {name}"));
         }
     }
     if store.segment_bytes > SMALL_SEGMENT_BYTES && random.draw(|rng| rng.random_bool(0.5)) {
         store.segment_bytes = SMALL_SEGMENT_BYTES;
-        words.push(format!("{SMALL_SEGMENT_BYTES} bytes in a segment"));
+        descriptions.push(format!("{SMALL_SEGMENT_BYTES} bytes in a segment"));
     }
     if has_channels && random.draw(|rng| rng.random_bool(0.5)) {
-        let most = random.draw(|rng| rng.random_range(SMALL_DELIVERY_BYTES));
-        small.insert(Limit::BytesInADelivery, most);
-        words.push(format!("{most} bytes in a delivery"));
+        let value = random.draw(|rng| rng.random_range(SMALL_DELIVERY_BYTES));
+        small.insert(Limit::BytesInADelivery, value);
+        descriptions.push(format!("{value} bytes in a delivery"));
     }
     if random.draw(|rng| rng.random_bool(0.5)) {
-        let most = random.draw(|rng| rng.random_range(SMALL_RECEIVE_BYTES));
-        small.insert(Limit::BytesInAReceive, most);
-        words.push(format!("{most} bytes in a receive"));
+        let value = random.draw(|rng| rng.random_range(SMALL_RECEIVE_BYTES));
+        small.insert(Limit::BytesInAReceive, value);
+        descriptions.push(format!("{value} bytes in a receive"));
     }
     if random.draw(|rng| rng.random_bool(0.5)) {
-        let most = random.draw(|rng| rng.random_range(SMALL_STEP_BYTES));
-        small.insert(Limit::BytesInAnApplyStep, most);
-        words.push(format!("{most} bytes in a step of applying"));
+        let value = random.draw(|rng| rng.random_range(SMALL_STEP_BYTES));
+        small.insert(Limit::BytesInAnApplyStep, value);
+        descriptions.push(format!("{value} bytes in a step of applying"));
     }
-    (small, words)
+    (small, descriptions)
 }

@@ -329,8 +329,8 @@ impl Cluster {
     /// All replicas of all groups on the nodes that are running and ready.
     pub(crate) fn replicas(&self) -> Vec<(HostIndex, Arc<Group>)> {
         let groups = |index| self.host(index).handle.with(|state| state.groups.clone());
-        let of_host = |index| groups(index).into_iter().map(move |group| (index, group));
-        self.indexes().flat_map(of_host).collect()
+        let replicas_on = |index| groups(index).into_iter().map(move |group| (index, group));
+        self.indexes().flat_map(replicas_on).collect()
     }
 
     /// The Raft status of the cluster's own group on a host, while its node runs.

@@ -63,8 +63,8 @@ pub(crate) struct NodeHandleState {
 }
 
 impl NodeHandle {
-    pub(crate) fn with<T>(&self, look: impl FnOnce(&mut NodeHandleState) -> T) -> T {
-        look(&mut self.0.lock())
+    pub(crate) fn with<T>(&self, access: impl FnOnce(&mut NodeHandleState) -> T) -> T {
+        access(&mut self.0.lock())
     }
 }
 
@@ -106,12 +106,12 @@ async fn run_node(world: SimWorld, mut config: NodeConfig, handle: NodeHandle) -
     let disk = world.disk().clone();
     let end = match Node::start(AnyWorld::new(world), config).await {
         Ok(node) => {
-            let mut news = node.group_news();
-            let show_groups = async {
+            let mut group_changes = node.group_news();
+            let publish_groups = async {
                 loop {
                     handle.with(|state| state.groups = node.groups());
                     // The sender lives as long as the node.
-                    let _ = news.changed().await;
+                    let _ = group_changes.changed().await;
                 }
             };
             let shutdown = handle.with(|state| state.shutdown.clone());
@@ -119,7 +119,7 @@ async fn run_node(world: SimWorld, mut config: NodeConfig, handle: NodeHandle) -
                 biased;
                 failure = node.failed() => Some(failure),
                 () = shutdown.notified() => None,
-                never = show_groups => never,
+                never = publish_groups => never,
             };
             let Some(failure) = failure else {
                 Box::pin(node.shutdown()).await;
@@ -196,8 +196,8 @@ impl From<Store> for Layout {
 }
 
 pub(crate) fn memory_budget(store: Store, host: &Host) -> MemoryBudget {
-    let own = store.first_node_memory_bytes.filter(|_| host.id == 1);
-    MemoryBudget(own.unwrap_or(store.memory_bytes))
+    let first_node_bytes = store.first_node_memory_bytes.filter(|_| host.id == 1);
+    MemoryBudget(first_node_bytes.unwrap_or(store.memory_bytes))
 }
 
 /// The configuration of one of the initial nodes.

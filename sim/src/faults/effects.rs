@@ -58,7 +58,7 @@ impl Injector {
     ) -> Vec<LinkFault> {
         let Fault { kind, amount, .. } = *fault;
         let Links::Of(target) = &fault.target else {
-            return self.between(cluster, fault, members);
+            return self.listed_links(cluster, fault, members);
         };
         let is_zone = target.is_zone();
         let mut inside: Vec<IpAddr> = hosts.iter().map(|i| cluster.host(*i).ip).collect();
@@ -68,28 +68,28 @@ impl Injector {
         if is_zone && routers.is_empty() && matches!(kind, Kind::Isolate | Kind::IsolateFromAll) {
             // Clients in the zone remain connected to it. All others are outside.
             let zone = &cluster.host(hosts[0]).zone;
-            let (here, there): (Vec<IpAddr>, Vec<IpAddr>) =
+            let (in_zone, outside): (Vec<IpAddr>, Vec<IpAddr>) =
                 clients.iter().partition(|ip| cluster.zone_of(**ip) == Some(zone));
-            inside.extend(here);
-            nodes.extend(&there);
-            clients = there;
+            inside.extend(in_zone);
+            nodes.extend(&outside);
+            clients = outside;
         }
         let everyone: Vec<IpAddr> = nodes.iter().chain(&clients).copied().collect();
         let mut all: Vec<IpAddr> = cluster.node_ips().collect();
         self.random.draw(|rng| all.shuffle(rng));
-        let cut = self.cut();
+        let cut = self.cut_rule();
         let held = LinkRule::passing(Passage::Held);
         let swallowed = LinkRule::passing(Passage::Swallowed);
-        let both = |a: &[IpAddr], b: &[IpAddr], rule: LinkRule| {
+        let both_ways = |a: &[IpAddr], b: &[IpAddr], rule: LinkRule| {
             vec![(a.to_vec(), b.to_vec(), rule), (b.to_vec(), a.to_vec(), rule)]
         };
         match kind {
-            Kind::Isolate => both(&inside, &nodes, cut),
-            Kind::IsolateFromAll => both(&inside, &everyone, cut),
-            Kind::Pause => both(&inside, &everyone, held),
+            Kind::Isolate => both_ways(&inside, &nodes, cut),
+            Kind::IsolateFromAll => both_ways(&inside, &everyone, cut),
+            Kind::Pause => both_ways(&inside, &everyone, held),
             Kind::CutInbound => vec![(nodes, inside, cut)],
             Kind::CutOutbound => vec![(inside, nodes, cut)],
-            Kind::CutClients => both(&inside, &clients, cut),
+            Kind::CutClients => both_ways(&inside, &clients, cut),
             Kind::LoseResponses => {
                 // As on real processes, the router still gets responses, so its probes succeed. If the fault hits the
                 // leader, the router's clients lose their responses.
@@ -99,17 +99,17 @@ impl Injector {
                 }
                 vec![(inside, clients, swallowed)]
             }
-            Kind::HalfOpen => both(&inside, &everyone, swallowed),
+            Kind::HalfOpen => both_ways(&inside, &everyone, swallowed),
             Kind::Delay | Kind::SlowNode | Kind::Jitter | Kind::Loss | Kind::SlowLink => {
-                both(&inside, &everyone, quality(kind, amount))
+                both_ways(&inside, &everyone, quality(kind, amount))
             }
             _ => between_groups(&kind.partitions(&all), cut),
         }
     }
 
-    /// The rule of a cut link: blocked packets are either retransmitted later, or lost with the connection. Unless the
-    /// scenario chooses, the seed does.
-    fn cut(&self) -> LinkRule {
+    /// The rule of a cut link: blocked packets are either retransmitted later, or lost with the connection. The seed
+    /// decides which, unless the scenario specifies it.
+    fn cut_rule(&self) -> LinkRule {
         let is_lost = match self.network.cut {
             Some(cut) => cut == Cut::Drop,
             None => self.random.draw(|rng| rng.random_bool(0.25)),
@@ -118,9 +118,9 @@ impl Injector {
     }
 
     /// The links and rules of a fault whose target is a list of links.
-    fn between(&self, cluster: &Cluster, fault: &Fault, members: &Members) -> Vec<LinkFault> {
+    fn listed_links(&self, cluster: &Cluster, fault: &Fault, members: &Members) -> Vec<LinkFault> {
         let rule = match fault.kind {
-            Kind::Isolate => self.cut(),
+            Kind::Isolate => self.cut_rule(),
             Kind::HalfOpen => LinkRule::passing(Passage::Swallowed),
             kind => quality(kind, fault.amount),
         };
@@ -129,8 +129,8 @@ impl Injector {
             hosts.map(|index| cluster.host(index).ip).collect()
         };
         let links = fault.target.resolve(members).unwrap_or_default();
-        let ruled = links.into_iter().map(|(from, to)| (ips(from), ips(to), rule));
-        ruled.collect()
+        let with_rule = links.into_iter().map(|(from, to)| (ips(from), ips(to), rule));
+        with_rule.collect()
     }
 }
 
@@ -142,11 +142,11 @@ pub(super) fn why_no_effect(
     links: &[LinkFault],
 ) -> Option<&'static str> {
     let connects = |(from, to, _): &LinkFault| from.iter().any(|it| to.iter().any(|to| to != it));
-    let is_of_links = kind.applies_to_links() || kind == Kind::Ring || (!links.is_empty() && kind != Kind::SlowNode);
+    let affects_links = kind.applies_to_links() || kind == Kind::Ring || (!links.is_empty() && kind != Kind::SlowNode);
     let are_down = || hosts.iter().all(|it| !cluster.host(*it).is_up);
     if lasts.is_zero() && kind.needs_duration() {
         Some(NO_DURATION)
-    } else if is_of_links && !links.iter().any(connects) {
+    } else if affects_links && !links.iter().any(connects) {
         Some("there is no such link")
     } else {
         (matches!(kind, Kind::Kill | Kind::Pause) && are_down()).then_some("its target is not running")

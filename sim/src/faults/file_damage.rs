@@ -19,11 +19,11 @@ pub(super) const NO_NODE_TO_DAMAGE: &str =
     "its target is not running with a complete log, or another node has lost data";
 
 /// By default, a node need not notice the loss of writes that became durable within this time before a crash.
-const WINDOW: Duration = Duration::from_millis(100);
+const UNNOTICED_LOSS_WINDOW: Duration = Duration::from_millis(100);
 /// After a start or a fault of its disk, a node has this time to record the end of its log.
 const CATCH_UP: Duration = Duration::from_secs(1);
 
-/// The state of these faults in a run.
+/// The state of the faults that damage files, during a run.
 #[derive(Debug, Default)]
 pub(super) struct FileDamages {
     is_planned: bool,
@@ -56,7 +56,7 @@ impl FileDamages {
         let now = cluster.now();
         let impaired = self.impaired.get(&host).filter(|it| now < it.end + CATCH_UP);
         // The sync of the end mark may have to wait for the previous sync.
-        let window = WINDOW + 2 * cluster.host(host).world.disk().extra_sync_time();
+        let window = UNNOTICED_LOSS_WINDOW + 2 * cluster.host(host).world.disk().extra_sync_time();
         impaired.map_or(now, |it| it.start).saturating_sub(window)
     }
 }
@@ -88,10 +88,10 @@ impl Injector {
         let replicas = cluster.replicas();
         hosts.retain(|host| {
             let mut harmed = self.destroyed.iter().chain(&self.file_damages.damaged);
-            let mut own = replicas.iter().filter(|(at, _)| at == host);
+            let mut host_replicas = replicas.iter().filter(|(at, _)| at == host);
             cluster.group(*host).is_some()
                 && harmed.all(|it| it == host)
-                && own.all(|(_, it)| it.status().copy == CopyState::Complete)
+                && host_replicas.all(|(_, it)| it.status().copy == CopyState::Complete)
         });
         self.random.draw(|rng| hosts.choose(rng).copied())
     }
@@ -104,16 +104,16 @@ impl Injector {
             0 => now,
             1 => {
                 // The network fails first. Otherwise, the end of a busy log would always be within the window.
-                let own = vec![cluster.host(host).ip];
+                let target = vec![cluster.host(host).ip];
                 let all: Vec<_> = cluster.node_ips().chain(cluster.client_ips()).collect();
-                active.links = vec![(all, own, LinkRule::passing(Passage::Held))];
+                active.links = vec![(all, target, LinkRule::passing(Passage::Held))];
                 self.links_are_stale = true;
-                now + self.random.draw(|rng| rng.random_range(WINDOW..2 * WINDOW))
+                now + self.random.draw(|rng| rng.random_range(UNNOTICED_LOSS_WINDOW..2 * UNNOTICED_LOSS_WINDOW))
             }
             _ => {
                 cluster.begin_shutdown(host);
                 // Requests can hold up the stop for longer than the fault lasts.
-                active.until.saturating_sub(WINDOW)
+                active.until.saturating_sub(UNNOTICED_LOSS_WINDOW)
             }
         };
         active.down = vec![host];

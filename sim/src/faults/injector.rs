@@ -83,9 +83,9 @@ pub(crate) struct Injector {
 
 impl Injector {
     pub(crate) fn new(plan: Vec<Planned>, seed: u64, network: Network) -> Injector {
-        let goes_back = |planned: &Planned| planned.fault.kind == Kind::DiskRolledBack;
+        let rolls_back_disk = |planned: &Planned| planned.fault.kind == Kind::DiskRolledBack;
         Injector {
-            disk_histories: plan.iter().any(goes_back).then(DiskHistories::default),
+            disk_histories: plan.iter().any(rolls_back_disk).then(DiskHistories::default),
             file_damages: FileDamages::new(&plan),
             origin: None,
             waiting: plan.into(),
@@ -140,15 +140,15 @@ impl Injector {
             self.begin(cluster, planned);
         }
         if let Some(disk_histories) = &mut self.disk_histories {
-            disk_histories.keep(cluster);
+            disk_histories.save(cluster);
         }
         self.repeat_restarts(cluster, now);
         self.continue_damage(cluster);
         self.kill_leader_in_joint(cluster);
-        let (over, active) = std::mem::take(&mut self.active).into_iter().partition(|active| active.until <= now);
+        let (expired, active) = std::mem::take(&mut self.active).into_iter().partition(|active| active.until <= now);
         self.active = active;
-        let over: Vec<Active> = over;
-        for fault in over {
+        let expired: Vec<Active> = expired;
+        for fault in expired {
             self.end(cluster, &fault);
         }
         self.apply(cluster, now);
@@ -305,16 +305,16 @@ impl Injector {
             }
             Kind::NodeRemoved => self.remove(cluster),
             Kind::AddressesChanged => {
-                cluster.addresses.move_on();
+                cluster.addresses.change_peer_port();
                 active.hosts = cluster.indexes().collect();
                 take_down(cluster, &mut active, Crash::Process);
                 cluster.coverage.add("node: addresses changed", 1);
             }
             Kind::SmallDisk => {
-                let mut left = whole(fault.amount);
+                let mut free_bytes = whole(fault.amount);
                 for index in &active.hosts {
-                    cluster.host(*index).world.disk().leave(Some(left));
-                    left *= 2;
+                    cluster.host(*index).world.disk().limit_free_space(Some(free_bytes));
+                    free_bytes *= 2;
                 }
             }
             Kind::RestartStorm => active.next_restart = Some(now),
@@ -363,8 +363,8 @@ impl Injector {
         match fault.kind {
             Kind::Kill if !fault.pause.is_zero() => {
                 for index in &fault.hosts {
-                    let late = fault.pause.mul_f64(self.random.draw(RngExt::random::<f64>));
-                    let at = cluster.now() + late;
+                    let delay = fault.pause.mul_f64(self.random.draw(RngExt::random::<f64>));
+                    let at = cluster.now() + delay;
                     self.restarts.insert(*index, at);
                 }
             }
@@ -375,7 +375,7 @@ impl Injector {
             }
             Kind::SmallDisk => {
                 for index in &fault.hosts {
-                    cluster.host(*index).world.disk().leave(None);
+                    cluster.host(*index).world.disk().limit_free_space(None);
                 }
             }
             kind if kind.damages_a_file() => self.finish_damage(cluster),
@@ -437,10 +437,10 @@ impl Injector {
     }
 }
 
-/// The given fraction of `of` nodes, rounded up to at least one.
+/// The given fraction of `total` nodes, rounded up to at least one.
 #[expect(clippy::cast_precision_loss, reason = "a few nodes")]
-fn share(of: usize, share: f64) -> usize {
-    (1..of).find(|count| *count as f64 >= of as f64 * share).unwrap_or(of)
+fn share(total: usize, share: f64) -> usize {
+    (1..total).find(|count| *count as f64 >= total as f64 * share).unwrap_or(total)
 }
 
 fn take_down(cluster: &mut Cluster, active: &mut Active, crash: Crash) {

@@ -21,8 +21,8 @@ impl Injector {
         active.hosts.truncate(1);
         // One of the initial nodes must stay, because clients only know these.
         let initial_nodes = cluster.initial_nodes();
-        let leave = (0..initial_nodes).filter(|index| is_leaving(&HostIndex(*index)));
-        let is_last = leave.count() + 1 >= initial_nodes;
+        let leaving_nodes = (0..initial_nodes).filter(|index| is_leaving(&HostIndex(*index)));
+        let is_last = leaving_nodes.count() + 1 >= initial_nodes;
         if is_last || !has_room(cluster) {
             active.hosts.clear();
         }
@@ -40,7 +40,7 @@ impl Injector {
     }
 
     /// A new machine joins in a new zone, with limited bandwidth until the fault ends.
-    pub(super) fn add(&mut self, cluster: &mut Cluster, active: &mut Active, speed: f64) {
+    pub(super) fn add(&mut self, cluster: &mut Cluster, active: &mut Active, bytes_per_second: f64) {
         active.hosts.clear();
         if !has_room(cluster) {
             return;
@@ -51,7 +51,7 @@ impl Injector {
         self.note(cluster.now(), format!("{name} is to join"));
         let others = cluster.node_ips().chain(cluster.client_ips());
         let others = others.filter(|other| *other != ip).collect();
-        let rule = quality(Kind::SlowLink, speed);
+        let rule = quality(Kind::SlowLink, bytes_per_second);
         active.links.push((others, vec![ip], rule));
         self.plan_leader_kill();
     }

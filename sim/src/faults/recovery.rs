@@ -52,9 +52,9 @@ impl Injector {
     /// others to recover.
     fn leave_dead(&mut self, cluster: &mut Cluster) {
         // A new node may need all others to get its copy, and a node that is being removed will leave soon.
-        let changes =
+        let members_are_changing =
             cluster.hosts.iter().any(|host| host.id == 0) || self.leaving.iter().any(|it| !self.dead.contains(it));
-        let Some(voters) = cluster.settled_voters().filter(|_| !changes) else {
+        let Some(voters) = cluster.settled_voters().filter(|_| !members_are_changing) else {
             return;
         };
         let members = cluster.hosts_of(&voters);
@@ -63,13 +63,13 @@ impl Injector {
         intact.retain(|index| !self.destroyed.contains(index) && !self.refused.contains(index));
         intact.retain(|index| self.damaged() != Some(*index));
         let impaired = members.len() - intact.len();
-        let most = minority.saturating_sub(impaired);
-        if most == 0 {
+        let max_dead = minority.saturating_sub(impaired);
+        if max_dead == 0 {
             return;
         }
         let count = self.random.draw(|rng| {
             intact.shuffle(rng);
-            rng.random_range(1..=most)
+            rng.random_range(1..=max_dead)
         });
         let Some(placement) = cluster.placement() else {
             return;

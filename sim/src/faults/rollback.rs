@@ -28,22 +28,22 @@ struct DiskState {
 /// The saved states of all disks.
 #[derive(Debug, Default)]
 pub(super) struct DiskHistories {
-    kept_at: Duration,
+    saved_at: Duration,
     /// The voters at the last saved state.
     voters: BTreeSet<u64>,
-    of_disks: BTreeMap<HostIndex, Vec<DiskState>>,
+    states: BTreeMap<HostIndex, Vec<DiskState>>,
     /// The disk times that each node had reported to its peers at its last saved state.
     reported: BTreeMap<HostIndex, ReportedDiskTimestamps>,
 }
 
 impl DiskHistories {
     /// Saves the states of the disks of running nodes.
-    pub(super) fn keep(&mut self, cluster: &Cluster) {
+    pub(super) fn save(&mut self, cluster: &Cluster) {
         let now = cluster.now();
-        if now < self.kept_at + SAVE_INTERVAL {
+        if now < self.saved_at + SAVE_INTERVAL {
             return;
         }
-        self.kept_at = now;
+        self.saved_at = now;
         let voters = cluster.voters();
         if !voters.is_empty() {
             self.voters = voters;
@@ -56,7 +56,7 @@ impl DiskHistories {
             self.reported.insert(index, reported.clone());
             let disk = cluster.host(index).world.disk().durable();
             let past = DiskState { at: now, disk, reported };
-            self.of_disks.entry(index).or_default().push(past);
+            self.states.entry(index).or_default().push(past);
         }
     }
 
@@ -67,7 +67,7 @@ impl DiskHistories {
         let me = cluster.host(index).id;
         let others = self.voters.iter().filter(|voter| **voter != me);
         let reported = self.reported.get(&index)?;
-        let disk_histories = self.of_disks.get_mut(&index)?;
+        let disk_histories = self.states.get_mut(&index)?;
         let is_noticed = |past: &DiskState| {
             let mut others = others.clone();
             past.at + by <= now && others.all(|peer| past.reported.differs_for(*peer, reported))
@@ -86,14 +86,14 @@ impl Injector {
     pub(super) fn roll_back(&mut self, cluster: &Cluster, hosts: &[HostIndex], by: Duration) {
         for &index in hosts {
             let name = &cluster.host(index).name;
-            let back = self.disk_histories.as_mut();
-            let back = back.and_then(|disk_histories| disk_histories.roll_back(cluster, index, by));
-            let what = match back {
+            let histories = self.disk_histories.as_mut();
+            let rolled_back = histories.and_then(|disk_histories| disk_histories.roll_back(cluster, index, by));
+            let what = match rolled_back {
                 Some(by) => format!("the disk of {name} is as it was {:.2} s ago", by.as_secs_f64()),
                 None => format!("{name} has no former state that all others would notice"),
             };
             self.note(cluster.now(), what);
-            if back.is_some() {
+            if rolled_back.is_some() {
                 self.destroyed.insert(index);
                 // The data that the node refused to read may be gone.
                 self.refused.remove(&index);

@@ -37,8 +37,8 @@ impl Injector {
 
     /// Undoes the faults with these numbers, and restarts their nodes unless another fault keeps them down.
     pub(crate) fn undo(&mut self, cluster: &mut Cluster, numbers: &[usize]) {
-        let over = self.active.extract_if(.., |it| numbers.contains(&it.number));
-        for fault in over.collect::<Vec<_>>() {
+        let ended = self.active.extract_if(.., |it| numbers.contains(&it.number));
+        for fault in ended.collect::<Vec<_>>() {
             self.end(cluster, &fault);
             for host in fault.down {
                 self.restart_unless_kept_down(cluster, host, cluster.now());

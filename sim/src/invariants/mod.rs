@@ -20,7 +20,7 @@ use crate::run::spread;
 /// Checks the invariants, and remembers the earlier states with which it compares the nodes.
 #[derive(Debug, Default)]
 pub(crate) struct Invariants {
-    groups: BTreeMap<GroupId, Seen>,
+    groups: BTreeMap<GroupId, GroupHistory>,
     /// The node of each id.
     ids: BTreeMap<u64, HostIndex>,
     /// New nodes that were seen as voters.
@@ -37,9 +37,9 @@ pub(crate) struct Invariants {
     pub(crate) hidden_entries: u64,
 }
 
-/// What was seen of one group.
+/// The earlier states of one group, with which the checks compare.
 #[derive(Debug, Default)]
-struct Seen {
+struct GroupHistory {
     leaders: BTreeMap<u64, HostIndex>,
     /// By term: the last entry that a node in this term has known to be committed, as its index and its own term.
     committed: BTreeMap<u64, (u64, u64)>,
@@ -47,12 +47,12 @@ struct Seen {
     applied: BTreeMap<u64, (u64, HostIndex)>,
     /// The hash of the state after an entry, and the first node that had it.
     states: BTreeMap<u64, (u64, HostIndex)>,
-    hosts: BTreeMap<HostIndex, Known>,
+    hosts: BTreeMap<HostIndex, ReplicaHistory>,
 }
 
 /// The known state of a replica on a host, which outlives its node.
 #[derive(Debug, Default)]
-struct Known {
+struct ReplicaHistory {
     /// Tells a restarted node from the previous one. The reference is weak, so that a stopped node is dropped.
     group: Weak<Group>,
     vote_term: u64,
@@ -110,18 +110,18 @@ impl Invariants {
                     self.check_copies(cluster, &group);
                 }
             }
-            let last = self.seen(id).committed.entry(status.term).or_default();
+            let last = self.history(id).committed.entry(status.term).or_default();
             *last = (status.committed_index, status.committed_term).max(*last);
         }
     }
 
-    fn seen(&mut self, group: GroupId) -> &mut Seen {
+    fn history(&mut self, group: GroupId) -> &mut GroupHistory {
         self.groups.entry(group).or_default()
     }
 
     /// Durable data survives every restart: the vote, and all entries that count as committed.
     fn check_durability(&mut self, cluster: &Cluster, index: HostIndex, group: &Arc<Group>, status: GroupStatus) {
-        let known = self.seen(group.id()).hosts.entry(index).or_default();
+        let known = self.history(group.id()).hosts.entry(index).or_default();
         let voted = known.vote_term;
         let durable = known.durable;
         known.vote_term = voted.max(status.vote_term);
@@ -137,14 +137,14 @@ impl Invariants {
         let awaited = group.missing_until().filter(|_| is_damaged);
         let lowest_term = status.vote_term.max(awaited.map_or(0, |(term, _)| term));
         if lowest_term < voted && !abstains {
-            self.report_of(
+            self.report_in_group(
                 group.id(),
                 Broken::DurableVotes,
                 &format!("{name} has voted in term {voted}, and then only knows of term {}", status.vote_term),
             );
         }
         if is_new && status.last_log_index < durable && !knows_its_loss {
-            self.report_of(
+            self.report_in_group(
                 group.id(),
                 Broken::DurableEntries,
                 &format!(
@@ -174,7 +174,7 @@ impl Invariants {
             if let Some(host) = host {
                 // Later entries can still be replaced by another leader.
                 let certain = durable.min(status.committed_index);
-                let known = self.seen(group.id()).hosts.entry(host).or_default();
+                let known = self.history(group.id()).hosts.entry(host).or_default();
                 known.durable = known.durable.max(certain);
             }
         }
@@ -185,7 +185,7 @@ impl Invariants {
         let group = replica.id();
         let term = status.term;
         let mut is_new = false;
-        let known = *self.seen(group).leaders.entry(term).or_insert_with(|| {
+        let known = *self.history(group).leaders.entry(term).or_insert_with(|| {
             is_new = true;
             index
         });
@@ -195,23 +195,23 @@ impl Invariants {
         let name = &cluster.host(index).name;
         if known != index {
             let other = &cluster.host(known).name;
-            self.report_of(group, Broken::ElectionSafety, &format!("{other} and {name} both led in term {term}"));
+            self.report_in_group(group, Broken::ElectionSafety, &format!("{other} and {name} both led in term {term}"));
         }
-        let earlier = self.seen(group).committed.range(..term);
-        let Some((entry, its_term)) = earlier.map(|(_, last)| *last).max().filter(|_| is_new) else {
+        let earlier = self.history(group).committed.range(..term);
+        let Some((entry, entry_term)) = earlier.map(|(_, last)| *last).max().filter(|_| is_new) else {
             return;
         };
         // Logs that agree on one entry agree on all earlier ones. A purged entry was applied, which `check_log` covers.
         let instead = match replica.term_at(entry) {
             _ if entry > status.last_log_index => self.describe_log(status),
-            Some(other) if other != its_term => format!("one of term {other} in its place"),
+            Some(other) if other != entry_term => format!("one of term {other} in its place"),
             _ => return,
         };
-        self.report_of(
+        self.report_in_group(
             group,
             Broken::LeaderCompleteness,
             &format!(
-                "entry {} of term {its_term} is committed, but {name} leads in term {term} with {instead}",
+                "entry {} of term {entry_term} is committed, but {name} leads in term {term} with {instead}",
                 self.number(entry)
             ),
         );
@@ -246,11 +246,11 @@ impl Invariants {
                 continue;
             };
             self.voters.insert(voter);
-            let has = own.last_log_index;
-            if has < status.committed_index / 2 {
+            let entries = own.last_log_index;
+            if entries < status.committed_index / 2 {
                 self.report(
                     Broken::VoterWithoutData,
-                    format!("node {voter} votes, and has {has} of {} entries", status.committed_index),
+                    format!("node {voter} votes, and has {entries} of {} entries", status.committed_index),
                 );
             }
         }
@@ -260,7 +260,7 @@ impl Invariants {
     fn check_copies(&mut self, cluster: &Cluster, group: &Group) {
         let fewest = group.members().voters.iter().map(BTreeSet::len).min();
         if let Some(fewest) = fewest.filter(|it| *it < cluster.initial_nodes().min(3)) {
-            self.report_of(group.id(), Broken::TooFewVoters(group.id()), &format!("only {fewest} nodes vote"));
+            self.report_in_group(group.id(), Broken::TooFewVoters(group.id()), &format!("only {fewest} nodes vote"));
         }
     }
 
@@ -294,10 +294,10 @@ impl Invariants {
     fn check_log(&mut self, cluster: &Cluster, index: HostIndex, group: GroupId, status: GroupStatus) {
         let applied = status.applied_index;
         let term = status.applied_term;
-        let (known, first) = *self.seen(group).applied.entry(applied).or_insert((term, index));
+        let (known, first) = *self.history(group).applied.entry(applied).or_insert((term, index));
         if known != term {
             let (one, other) = names(cluster, first, index);
-            self.report_of(
+            self.report_in_group(
                 group,
                 Broken::LogMatching,
                 &format!("entry {} is of term {known} at {one} and of term {term} at {other}", self.number(applied)),
@@ -311,15 +311,15 @@ impl Invariants {
         for &(index, ref group) in &groups {
             // Hashing a state costs more than all other checks, so it is done only if there is a hash to compare with.
             let applied = group.applied_index();
-            let there = groups.iter().filter(|(_, it)| it.id() == group.id() && it.applied_index() == applied);
-            if !self.seen(group.id()).states.contains_key(&applied) && there.count() < 2 {
+            let same_index = groups.iter().filter(|(_, it)| it.id() == group.id() && it.applied_index() == applied);
+            if !self.history(group.id()).states.contains_key(&applied) && same_index.count() < 2 {
                 continue;
             }
             let (applied, hash) = group.fingerprint();
-            let (known, first) = *self.seen(group.id()).states.entry(applied).or_insert((hash, index));
+            let (known, first) = *self.history(group.id()).states.entry(applied).or_insert((hash, index));
             if known != hash {
                 let (one, other) = names(cluster, first, index);
-                self.report_of(
+                self.report_in_group(
                     group.id(),
                     Broken::StateMachineSafety,
                     &format!("{one} and {other} have applied entry {} and differ", self.number(applied)),
@@ -339,8 +339,8 @@ impl Invariants {
     fn latest_states(&self, replicas: &[(HostIndex, Arc<Group>)]) -> Option<BTreeMap<GroupId, State>> {
         let has_spread = |(_, it): &(HostIndex, Arc<Group>)| it.read(State::spread_count) > 0;
         replicas.iter().any(has_spread).then_some(())?;
-        let of_group = |(group, seen): (&GroupId, &Seen)| {
-            let (last, _) = seen.applied.last_key_value()?;
+        let latest_state = |(group, history): (&GroupId, &GroupHistory)| {
+            let (last, _) = history.applied.last_key_value()?;
             // `last` misses what a leader applied in the step in which it crashed. The next leader has those entries
             // once it has applied one of its own term.
             let is_latest = |it: &Group| {
@@ -351,7 +351,7 @@ impl Invariants {
             let (_, latest) = replicas.iter().find(|(_, it)| is_latest(it))?;
             Some((*group, latest.read(State::clone)))
         };
-        self.groups.iter().map(of_group).collect()
+        self.groups.iter().map(latest_state).collect()
     }
 
     /// Removes the violations, and returns them as text.
@@ -361,13 +361,13 @@ impl Invariants {
 
     /// Forgets the past of a group, because a recovery gives up committed entries.
     pub(crate) fn forget(&mut self, group: GroupId) {
-        *self.seen(group) = Seen::default();
+        *self.history(group) = GroupHistory::default();
         if group == GroupId::CLUSTER {
             self.memberships.clear();
         }
     }
 
-    fn report_of(&mut self, group: GroupId, kind: Broken, evidence: &str) {
+    fn report_in_group(&mut self, group: GroupId, kind: Broken, evidence: &str) {
         self.report(kind, format!("{evidence} (group {})", group.0));
     }
 

@@ -34,19 +34,19 @@ impl Cluster {
         };
         let members = leader.members();
         let last = leader.status().last_log_index;
-        let waits_in_vain = self.hosts_of(wanted).iter().any(|at| excused.contains(at));
+        let needs_excused_node = self.hosts_of(wanted).iter().any(|at| excused.contains(at));
         let wanted: BTreeSet<u64> = wanted.iter().copied().collect();
         let is_placed = members.voters == [wanted.clone()] && members.learners.is_empty();
         if !is_placed {
-            return (!waits_in_vain).then(|| format!("has {members:?} instead of {wanted:?}"));
+            return (!needs_excused_node).then(|| format!("has {members:?} instead of {wanted:?}"));
         }
         let mut hosts = self.indexes().filter(|at| !excused.contains(at));
         hosts.find_map(|at| {
             let host = self.host(at);
             let replica = self.replica(at, group);
             let applied = replica.map(|it| it.applied_index());
-            let due = wanted.contains(&host.id).then_some(last);
-            (applied != due).then(|| format!("has applied {applied:?} on {} instead of {due:?}", host.name))
+            let expected = wanted.contains(&host.id).then_some(last);
+            (applied != expected).then(|| format!("has applied {applied:?} on {} instead of {expected:?}", host.name))
         })
     }
 }

@@ -17,7 +17,7 @@ use crate::cluster::software::memory_budget;
 /// Maximum time until a call of each kind succeeds, and until other faults have no more effects.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
 /// The time in which a cluster adapts to slower or faster disks.
-const ADAPTATION: Duration = Duration::from_secs(5);
+const ADAPTATION_TIME: Duration = Duration::from_secs(5);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum CallKind {
@@ -89,8 +89,8 @@ fn is_disturbed(call: &Call, faults: &[&Fault]) -> bool {
     faults.iter().any(|fault| fault.from < call.at + within && call.at < fault.to + within)
 }
 
-/// Describes the first call that `counts` selects and after which no call of its kind succeeded in time.
-fn unserved(calls: &[Call], counts: impl Fn(&Call) -> bool) -> Option<String> {
+/// Describes the first call that `is_checked` selects and after which no call of its kind succeeded in time.
+fn unserved(calls: &[Call], is_checked: impl Fn(&Call) -> bool) -> Option<String> {
     let served = calls.iter().filter_map(|it| match it.end {
         End::Served(at) => Some((at, it.kind)),
         _ => None,
@@ -102,20 +102,20 @@ fn unserved(calls: &[Call], counts: impl Fn(&Call) -> bool) -> Option<String> {
         let mut soon = later.take_while(|(at, _)| *at <= call.at + micros(RESPONSE_TIMEOUT));
         soon.any(|(_, kind)| *kind == call.kind)
     };
-    let call = calls.iter().find(|it| counts(it) && !is_served(it))?;
+    let call = calls.iter().find(|it| is_checked(it) && !is_served(it))?;
     Some(call.violation(&format!("was not served, nor any other within {RESPONSE_TIMEOUT:?}")))
 }
 
-fn split(faults: &[Fault], kind: Kind) -> (Vec<&Fault>, Vec<&Fault>) {
+fn split_by_kind(faults: &[Fault], kind: Kind) -> (Vec<&Fault>, Vec<&Fault>) {
     faults.iter().partition(|fault| fault.kind == kind.to_string())
 }
 
 /// Receives and deletes must continue while full disks are the only fault, because deletes free space.
 pub(crate) fn with_full_disks(events: &[Event], faults: &[Fault]) -> Option<String> {
-    let (small, others) = split(faults, Kind::SmallDisk);
+    let (small, others) = split_by_kind(faults, Kind::SmallDisk);
     let is_full = |at| small.iter().any(|it| it.from <= at && at + micros(RESPONSE_TIMEOUT) <= it.to);
-    let counts = |it: &Call| it.kind != CallKind::Send && is_full(it.at) && !is_disturbed(it, &others);
-    Some(unserved(&calls(events), counts)? + ", while disks were full")
+    let is_checked = |it: &Call| it.kind != CallKind::Send && is_full(it.at) && !is_disturbed(it, &others);
+    Some(unserved(&calls(events), is_checked)? + ", while disks were full")
 }
 
 /// While memory or throttled disks are the only limit, each call is served or refused in time, and calls of each kind
@@ -123,21 +123,21 @@ pub(crate) fn with_full_disks(events: &[Event], faults: &[Fault]) -> Option<Stri
 /// at which the senders stop.
 pub(crate) fn with_backpressure(events: &[Event], faults: &[Fault], until: Duration) -> Option<String> {
     let calls = calls(events);
-    let (throttled, others) = split(faults, Kind::ThrottledDisk);
-    let is_adapting = |at| throttled.iter().any(|it| it.from.abs_diff(at) < micros(ADAPTATION));
-    let counts = |it: &Call| {
+    let (throttled, others) = split_by_kind(faults, Kind::ThrottledDisk);
+    let is_adapting = |at| throttled.iter().any(|it| it.from.abs_diff(at) < micros(ADAPTATION_TIME));
+    let is_checked = |it: &Call| {
         it.at + micros(RESPONSE_TIMEOUT) < micros(until) && !is_adapting(it.at) && !is_disturbed(it, &others)
     };
-    let normal_from = throttled.iter().map(|it| it.to + micros(ADAPTATION)).max();
-    let wrong = calls.iter().find_map(|it| match it.end {
-        End::Unknown if counts(it) => Some(it.violation("was neither served nor refused in time")),
+    let normal_from = throttled.iter().map(|it| it.to + micros(ADAPTATION_TIME)).max();
+    let violation = calls.iter().find_map(|it| match it.end {
+        End::Unknown if is_checked(it) => Some(it.violation("was neither served nor refused in time")),
         End::Throttled if it.kind != CallKind::Send => Some(it.violation("was throttled")),
         End::Throttled if normal_from.is_some_and(|from| it.at > from) => {
             Some(it.violation("was throttled, although the disks were fast again"))
         }
         _ => None,
     });
-    wrong.or_else(|| unserved(&calls, counts))
+    violation.or_else(|| unserved(&calls, is_checked))
 }
 
 /// Describes a node whose states take more than half of its budget, so that a snapshot could exhaust its memory.

@@ -15,11 +15,11 @@ const SETTLING: Duration = Duration::from_secs(4);
 /// A new cluster has no outdated status reports, so it settles sooner.
 const FIRST_SETTLING: Duration = Duration::from_secs(1);
 /// Comparing the positions of all replicas costs more than a step.
-const MILLIS_BETWEEN_LOOKS: u128 = 10;
+const MILLIS_BETWEEN_CHECKS: u128 = 10;
 /// Logs and work are compared over periods of this length.
 const PERIOD: Duration = Duration::from_secs(2);
 /// The background work of a period, such as move tasks, expirations and upgrades, counts as this many calls.
-const OWN_CALLS: u64 = 10;
+const BACKGROUND_CALLS: u64 = 10;
 
 /// The entries in all logs and the calls of all clients, until some time.
 #[derive(Clone, Copy, Debug)]
@@ -58,13 +58,13 @@ impl Progress {
     }
 
     /// Records changes of the cluster's health in the history. Call this after each step.
-    pub(crate) fn look(&mut self, cluster: &Cluster, injector: &Injector, recorder: &Recorder) {
+    pub(crate) fn observe(&mut self, cluster: &Cluster, injector: &Injector, recorder: &Recorder) {
         let now = cluster.now();
         let best = injector.best_health(cluster);
         let changes = std::mem::replace(&mut self.changes, injector.changes());
         if best == Health::Faulty || changes != self.changes {
             self.next = None;
-        } else if now.as_millis().is_multiple_of(MILLIS_BETWEEN_LOOKS) {
+        } else if now.as_millis().is_multiple_of(MILLIS_BETWEEN_CHECKS) {
             self.settle(cluster, injector, best);
         }
         let due = self.next.filter(|(_, from)| *from <= now);
@@ -107,8 +107,8 @@ impl Progress {
     fn compare_with_work(&mut self, cluster: &Cluster, recorder: &Recorder) {
         let replicas = cluster.replicas();
         let last_of = |group: &GroupId| {
-            let own = replicas.iter().filter(|(_, it)| it.id() == *group);
-            own.map(|(_, it)| it.applied_index()).max()
+            let group_replicas = replicas.iter().filter(|(_, it)| it.id() == *group);
+            group_replicas.map(|(_, it)| it.applied_index()).max()
         };
         let now = Totals {
             at: recorder.scenario_time(cluster.now()),
@@ -120,7 +120,7 @@ impl Progress {
         };
         let entries = now.entries - before.entries;
         let calls = now.calls - before.calls;
-        if entries > (calls + OWN_CALLS) * (1 + 2 * self.groups.len() as u64) {
+        if entries > (calls + BACKGROUND_CALLS) * (1 + 2 * self.groups.len() as u64) {
             self.violations.push(format!(
                 "log growth: {entries} entries were written for {calls} calls between {:.3} s and {:.3} s",
                 before.at.as_secs_f64(),

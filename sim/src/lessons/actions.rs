@@ -20,28 +20,28 @@ use crate::script::Scripted;
 /// of a leader.
 pub(super) const FAULT_SHOWN: Duration = Duration::from_millis(700);
 /// How long machines have no power in a power failure.
-const WITHOUT_POWER: Duration = Duration::from_millis(1500);
+const POWER_OUTAGE: Duration = Duration::from_millis(1500);
 /// Time between a fault and the message that is sent "at the same moment".
 const FAULT_LEAD: Duration = Duration::from_millis(5);
 
 /// How an action has ended.
-pub(super) enum Done {
+pub(super) enum Performed {
     /// The action has no result of its own, so the step describes its consequences.
-    Plainly,
+    Done,
     /// The action succeeded, and this sentence describes it.
-    With(String),
+    Described(String),
     /// The action had no effect, or its request failed, for this reason.
-    Not(String),
+    Failed(String),
 }
 
-impl Done {
-    pub(super) fn no_target() -> Done {
-        Done::Not("no node has this role now, so nothing was done.".to_owned())
+impl Performed {
+    pub(super) fn no_target() -> Performed {
+        Performed::Failed("no node has this role now, so nothing was done.".to_owned())
     }
 }
 
 impl LessonRunner {
-    pub(super) fn perform(&mut self, step: &Step) -> anyhow::Result<Done> {
+    pub(super) fn perform(&mut self, step: &Step) -> anyhow::Result<Performed> {
         let is_possible = match &step.act {
             Action::Control(control) => return self.control(control),
             Action::DestroyDisk { who } => return self.destroy_disks(who),
@@ -49,20 +49,20 @@ impl LessonRunner {
             Action::Restart { who } => {
                 let hosts = self.resolve(who);
                 self.faults.end(&mut self.cluster, |effect| effect.stopped().is_some_and(|host| hosts.contains(&host)));
-                self.begin_anew()?;
+                self.recreate_queues()?;
                 !hosts.is_empty()
             }
             Action::Reconnect { who } => {
                 let hosts = self.resolve(who);
                 self.faults.end(&mut self.cluster, |effect| {
                     let is_end = |host: &HostIndex| effect.host == *host || effect.peer == Some(*host);
-                    effect.is_of_links() && hosts.iter().any(is_end)
+                    effect.affects_links() && hosts.iter().any(is_end)
                 });
                 !hosts.is_empty()
             }
             Action::Heal => {
                 self.heal();
-                self.begin_anew()?;
+                self.recreate_queues()?;
                 true
             }
             Action::Wait { millis } => self.pass(Duration::from_millis(*millis)).map(|()| true)?,
@@ -78,27 +78,27 @@ impl LessonRunner {
             Action::ReplaceNode => {
                 // The first node stays, because clients usually connect to it.
                 let Some(old) = self.followers().into_iter().find(|id| *id != 1) else {
-                    return Ok(Done::Not("no node can be replaced now.".to_owned()));
+                    return Ok(Performed::Failed("no node can be replaced now.".to_owned()));
                 };
                 return self.change_members(old, MemberChange::Replace { node: old });
             }
             _ => true,
         };
         if !is_possible {
-            return Ok(Done::no_target());
+            return Ok(Performed::no_target());
         }
         if step.act.queue().is_none() {
-            return Ok(Done::Plainly);
+            return Ok(Performed::Done);
         }
         let contacts = self.contacts(step.via)?;
-        for (number, mute) in self.faults.active(|it| it.kind == Kind::LoseResponses) {
+        for (number, fault) in self.faults.active(|it| it.kind == Kind::LoseResponses) {
             // Only responses to requests shall get lost, so the fault is suspended while the client connects.
             self.faults.suspend(number, &mut self.cluster);
-            let _ = self.ask(Task::Connect(self.cluster.host(mute.host).api))?;
+            let _ = self.ask(Task::Connect(self.cluster.host(fault.host).api))?;
             self.faults.resume(number, &mut self.cluster);
         }
         let task = Task::Perform(step.act.clone(), contacts);
-        if let (Action::Send(message), Check::Done, true) = (&step.act, &step.check, self.gates.hold_any()) {
+        if let (Action::Send(message), Check::Done, true) = (&step.act, &step.check, self.gates.is_holding()) {
             let (through, _) = match message.through {
                 EntryNode::FormerLeader => contacts.former,
                 EntryNode::Other => contacts.other,
@@ -106,9 +106,9 @@ impl LessonRunner {
             return self.begin_send(task, (message.queue, &message.body), through);
         }
         Ok(match self.ask(task)? {
-            Ok(()) => Done::Plainly,
-            Err(CallError::Failed(why)) => Done::Not(format!("the request failed: {why}")),
-            Err(CallError::Unknown(_)) => Done::Not(format!("n{} gave no answer.", contacts.other.0)),
+            Ok(()) => Performed::Done,
+            Err(CallError::Failed(why)) => Performed::Failed(format!("the request failed: {why}")),
+            Err(CallError::Unknown(_)) => Performed::Failed(format!("n{} gave no answer.", contacts.other.0)),
         })
     }
 
@@ -122,15 +122,15 @@ impl LessonRunner {
     }
 
     /// Asks the leader for a change after which this node leaves.
-    pub(super) fn change_members(&mut self, leaving: u64, change: MemberChange) -> anyhow::Result<Done> {
+    pub(super) fn change_members(&mut self, leaving: u64, change: MemberChange) -> anyhow::Result<Performed> {
         let Some(leader) = self.cluster.leader() else {
-            return Ok(Done::Not("only a leader changes the members, and there is none.".to_owned()));
+            return Ok(Performed::Failed("only a leader changes the members, and there is none.".to_owned()));
         };
         if let Err(error) = self.ask(Task::Change(self.cluster.host(leader).api, change))? {
-            return Ok(Done::Not(format!("the change was rejected: {error}")));
+            return Ok(Performed::Failed(format!("the change was rejected: {error}")));
         }
         self.notes.leaving = Some(leaving);
-        Ok(Done::Plainly)
+        Ok(Performed::Done)
     }
 
     /// The nodes of a target; none if no node has the role.
@@ -171,11 +171,11 @@ impl LessonRunner {
         }
         let is_one_way = matches!(fault.target, Links::OneWay(..));
         let cut = fault.cut;
-        let of_host = |host| {
+        let faults_of_host = |host| {
             let others = peers.iter().filter(move |peer| **peer != Some(host));
             others.map(move |&peer| HostFault { kind, host, peer, is_one_way, cut })
         };
-        let effects: Vec<HostFault> = hosts.into_iter().flat_map(of_host).collect();
+        let effects: Vec<HostFault> = hosts.into_iter().flat_map(faults_of_host).collect();
         for effect in &effects {
             self.faults.begin(*effect, &mut self.cluster);
             if matches!(kind, Kind::Isolate | Kind::Kill) && effect.peer.is_none() {
@@ -184,7 +184,7 @@ impl LessonRunner {
             }
         }
         if let Timing::Brief { .. } = fault.timing {
-            self.pass(WITHOUT_POWER)?;
+            self.pass(POWER_OUTAGE)?;
             self.faults.end(&mut self.cluster, |effect| effects.contains(&effect));
         }
         // Lets the fault take effect before the client sends.
@@ -194,7 +194,7 @@ impl LessonRunner {
 
     /// Whether a step ends after a moment, so that the next message can be chosen before any node gives up waiting.
     pub(super) fn is_brief(&self, act: &Action) -> bool {
-        self.gates.hold_any()
+        self.gates.is_holding()
             && matches!(
                 act,
                 Action::Send(_)
@@ -209,7 +209,7 @@ impl LessonRunner {
     }
 
     /// Runs the simulation long enough to show the consequences of a step that has no expectation.
-    pub(super) fn let_happen(&mut self, act: &Action) -> anyhow::Result<()> {
+    pub(super) fn show_consequences(&mut self, act: &Action) -> anyhow::Result<()> {
         match act {
             _ if self.is_brief(act) => Ok(()),
             Action::Fault { send: None, .. } => self.pass(FAULT_SHOWN),
@@ -220,8 +220,8 @@ impl LessonRunner {
             | Action::ReplaceNode
             | Action::Control(Control::StartTimers | Control::Release(_) | Control::Repair(_)) => {
                 self.pass(FAULT_SHOWN)?;
-                let is_directed = self.gates.hold_any() || are_election_timers_stopped();
-                let is_over = |runner: &LessonRunner| is_directed || runner.is_quiet();
+                let is_scripted = self.gates.is_holding() || are_election_timers_stopped();
+                let is_over = |runner: &LessonRunner| is_scripted || runner.is_quiet();
                 self.until(SHORT_WAIT.saturating_sub(FAULT_SHOWN), is_over).map(drop)
             }
             _ => Ok(()),

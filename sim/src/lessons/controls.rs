@@ -1,4 +1,4 @@
-//! The steps that decide what is usually left to timers and to the network: time-outs, single messages, snapshots.
+//! Steps that control by hand what timers and the network usually decide: time-outs, single messages, snapshots.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use zonemq_recording::{Fault as RecordedFault, FaultEffect, Recording, micros};
 use zonemq_scenario::{Kind, Links, Target};
 use zonemq_world::World;
 
-use super::actions::{Done, FAULT_SHOWN};
+use super::actions::{FAULT_SHOWN, Performed};
 use super::faults::HostFault;
 use super::nodes::wait_for;
 use super::runner::LessonRunner;
@@ -30,7 +30,7 @@ const PURGE_WITHIN: Duration = Duration::from_secs(5);
 /// A node writes the end mark of its log in the background, and notices the loss only of entries before that mark.
 const END_MARKED_WITHIN: Duration = Duration::from_millis(200);
 /// A file is cut this many bytes after the end of its data, which may lack the zeros at the end of a write.
-const INTO_A_WRITE: u64 = 16;
+const CUT_OFFSET_BYTES: u64 = 16;
 
 /// A new voter must first keep up with the leader for five seconds, and a leader must hand over.
 const REMOVED_WITHIN: Duration = Duration::from_secs(15);
@@ -64,7 +64,7 @@ impl Timers {
 }
 
 impl LessonRunner {
-    pub(super) fn control(&mut self, control: &Control) -> anyhow::Result<Done> {
+    pub(super) fn control(&mut self, control: &Control) -> anyhow::Result<Performed> {
         let now = self.now();
         let sentences = match control {
             Control::TimeOut { who } => return self.time_out(who),
@@ -77,7 +77,7 @@ impl LessonRunner {
             }
             Control::StartTimers => {
                 self.timers.set_stopped(false, now);
-                return Ok(Done::Plainly);
+                return Ok(Performed::Done);
             }
             Control::Hold { links, only_entries } => {
                 for (from, to) in self.directions(links) {
@@ -99,17 +99,17 @@ impl LessonRunner {
                 for (from, to) in self.directions(links) {
                     self.gates.release(self.link(from, to));
                 }
-                return Ok(Done::Plainly);
+                return Ok(Performed::Done);
             }
             Control::Repair(links) => {
                 let directions = self.directions(links);
                 self.faults.end(&mut self.cluster, |effect| {
                     effect.peer.is_some() && directions.iter().any(|(from, to)| effect.cuts(*from, *to))
                 });
-                return Ok(Done::Plainly);
+                return Ok(Performed::Done);
             }
         };
-        Ok(Done::With(sentences.to_owned()))
+        Ok(Performed::Described(sentences.to_owned()))
     }
 
     /// The senders and receivers of a target.
@@ -134,7 +134,7 @@ impl LessonRunner {
         (self.cluster.host(from).ip, self.cluster.host(to).ip)
     }
 
-    fn next_messages(&self, links: &Links, take: fn(&Gates, Link) -> Option<RaftMessage>, result: &str) -> Done {
+    fn next_messages(&self, links: &Links, take: fn(&Gates, Link) -> Option<RaftMessage>, result: &str) -> Performed {
         let name = |host| &self.cluster.host(host).name;
         let sentences = self.directions(links).into_iter().filter_map(|(from, to)| {
             if self.faults.any(|fault| fault.cuts(from, to)) {
@@ -144,8 +144,8 @@ impl LessonRunner {
             Some(format!("the {} from {} to {} {result}", self.describe(message), name(from), name(to)))
         });
         match sentences.collect::<Vec<_>>() {
-            sentences if sentences.is_empty() => Done::Not("no message waits there.".to_owned()),
-            sentences => Done::With(sentences.join("; ") + "."),
+            sentences if sentences.is_empty() => Performed::Failed("no message waits there.".to_owned()),
+            sentences => Performed::Described(sentences.join("; ") + "."),
         }
     }
 
@@ -169,13 +169,13 @@ impl LessonRunner {
         held.collect()
     }
 
-    fn time_out(&mut self, who: &Target) -> anyhow::Result<Done> {
+    fn time_out(&mut self, who: &Target) -> anyhow::Result<Performed> {
         let voters = self.cluster.voters();
         let groups = self.resolve(who).into_iter().filter_map(|host| self.cluster.group(host));
         let followers = groups.filter(|group| group.led_term().is_none() && voters.contains(&group.me()));
         let followers: Vec<_> = followers.collect();
         if followers.is_empty() {
-            return Ok(Done::Not("only a running follower with a vote has an election timer.".to_owned()));
+            return Ok(Performed::Failed("only a running follower with a vote has an election timer.".to_owned()));
         }
         let statuses = self.cluster.indexes().filter_map(|host| self.cluster.status(host));
         let latest = statuses.map(|status| status.vote_term).max().unwrap_or(0);
@@ -183,8 +183,8 @@ impl LessonRunner {
         for group in &followers {
             group.time_out();
         }
-        if self.gates.hold_votes() {
-            return Ok(Done::Plainly);
+        if self.gates.is_holding_votes() {
+            return Ok(Performed::Done);
         }
         // In its first round, a node that has missed an election only learns the term.
         if !behind.is_empty() {
@@ -194,10 +194,10 @@ impl LessonRunner {
             }
         }
         self.pass(ROUND)?;
-        Ok(Done::Plainly)
+        Ok(Performed::Done)
     }
 
-    fn take_snapshots(&mut self, who: &Target) -> anyhow::Result<Done> {
+    fn take_snapshots(&mut self, who: &Target) -> anyhow::Result<Performed> {
         let mut sentences = Vec::new();
         for host in self.resolve(who) {
             let Some(group) = self.cluster.group(host) else {
@@ -218,9 +218,9 @@ impl LessonRunner {
             });
         }
         Ok(if sentences.is_empty() {
-            Done::Not("only a running node takes a snapshot.".to_owned())
+            Performed::Failed("only a running node takes a snapshot.".to_owned())
         } else {
-            Done::With(sentences.join("; ") + ".")
+            Performed::Described(sentences.join("; ") + ".")
         })
     }
 
@@ -230,24 +230,24 @@ impl LessonRunner {
         self.log_ends = self.cluster.indexes().filter_map(end_of).collect();
     }
 
-    fn truncate_logs(&mut self, who: &Target) -> anyhow::Result<Done> {
+    fn truncate_logs(&mut self, who: &Target) -> anyhow::Result<Performed> {
         self.pass(END_MARKED_WITHIN)?;
         let cut_of = |host: HostIndex| {
             self.cluster.group(host)?;
             let (path, end) = self.cluster.host(host).world.disk().log_end()?;
             let (earlier_path, earlier) = self.log_ends.get(&host)?;
-            let length = earlier + INTO_A_WRITE;
+            let length = earlier + CUT_OFFSET_BYTES;
             (path == *earlier_path && length < end).then_some((host, path, length))
         };
         let cuts: Vec<_> = self.resolve(who).into_iter().filter_map(cut_of).collect();
         if cuts.is_empty() {
             let why = "this needs a running node whose log file has grown since the last send began.";
-            return Ok(Done::Not(why.to_owned()));
+            return Ok(Performed::Failed(why.to_owned()));
         }
         if !self.survives_damage_of(cuts.iter().map(|(host, ..)| *host)) {
             let why =
                 "no cluster survives the damage of most of its logs, so a script truncates only those of a minority.";
-            return Ok(Done::Not(why.to_owned()));
+            return Ok(Performed::Failed(why.to_owned()));
         }
         for (host, path, length) in cuts {
             self.faults.begin(HostFault::new(Kind::FileTruncated, host), &mut self.cluster);
@@ -257,14 +257,14 @@ impl LessonRunner {
         self.pass(MOMENT)?;
         self.faults.end(&mut self.cluster, |it| it.kind == Kind::FileTruncated);
         self.pass(FAULT_SHOWN)?;
-        Ok(Done::Plainly)
+        Ok(Performed::Done)
     }
 
-    fn remove(&mut self, who: &Target) -> anyhow::Result<Done> {
+    fn remove(&mut self, who: &Target) -> anyhow::Result<Performed> {
         let Some(id) = self.resolve(who).first().map(|host| self.cluster.host(*host).id) else {
-            return Ok(Done::no_target());
+            return Ok(Performed::no_target());
         };
-        if let refused @ Done::Not(_) = self.change_members(id, MemberChange::Remove { node: id })? {
+        if let refused @ Performed::Failed(_) = self.change_members(id, MemberChange::Remove { node: id })? {
             return Ok(refused);
         }
         let is_member = |runner: &LessonRunner| {
@@ -272,10 +272,10 @@ impl LessonRunner {
             leader.is_none_or(|group| group.members().all().contains(&id))
         };
         if !self.until(REMOVED_WITHIN, |runner| !is_member(runner))? {
-            return Ok(Done::With(format!("n{id} will be removed when the other nodes can do without it.")));
+            return Ok(Performed::Described(format!("n{id} will be removed when the other nodes can do without it.")));
         }
         self.pass(FAULT_SHOWN)?;
         let voters: Vec<String> = self.cluster.voters().iter().map(|id| format!("n{id}")).collect();
-        Ok(Done::With(format!("n{id} is removed; {} vote.", voters.join(", "))))
+        Ok(Performed::Described(format!("n{id} is removed; {} vote.", voters.join(", "))))
     }
 }

@@ -1,4 +1,4 @@
-//! Destroys disks. A node with peers gets its data back from them, and a single node begins anew.
+//! Destroys disks. A node with peers gets its data back from them, and a single node starts empty.
 
 use std::collections::BTreeSet;
 
@@ -6,7 +6,7 @@ use zonemq_lessons::Queue;
 use zonemq_raft::GroupId;
 use zonemq_scenario::{Kind, Target};
 
-use super::actions::{Done, FAULT_SHOWN};
+use super::actions::{FAULT_SHOWN, Performed};
 use super::client::Task;
 use super::faults::HostFault;
 use super::nodes::Logs;
@@ -14,7 +14,7 @@ use super::runner::{LessonRunner, QUIET_AFTER};
 use crate::cluster::HostIndex;
 use crate::script::Scripted;
 
-/// What the cluster had before the first step.
+/// The initial state of the cluster, which is set up again if its only disk is destroyed.
 #[derive(Debug, Default)]
 pub(super) struct Beginning {
     /// The last entry before the queues were created.
@@ -26,20 +26,20 @@ pub(super) struct Beginning {
 
 impl LessonRunner {
     /// Creates the queues of the lesson.
-    pub(super) fn begin_with(&mut self, queues: Vec<Queue>) -> anyhow::Result<()> {
+    pub(super) fn create_queues(&mut self, queues: Vec<Queue>) -> anyhow::Result<()> {
         self.beginning = Beginning { entries: self.applied_by_leader(), queues: queues.clone(), is_lost: false };
         Ok(self.ask(Task::Create(queues, self.contacts(None)?.former.1))??)
     }
 
     /// If a single node has started with an empty disk, creates its queues again, as its operator would.
-    pub(super) fn begin_anew(&mut self) -> anyhow::Result<()> {
+    pub(super) fn recreate_queues(&mut self) -> anyhow::Result<()> {
         if !self.beginning.is_lost || self.faults.any(|it| it.stopped().is_some()) {
             return Ok(());
         }
         self.invariants.forget(GroupId::CLUSTER);
         self.logs = Logs::default();
         self.until(QUIET_AFTER, |runner| runner.applied_by_leader() >= runner.beginning.entries)?;
-        self.begin_with(self.beginning.queues.clone())
+        self.create_queues(self.beginning.queues.clone())
     }
 
     pub(super) fn applied_by_leader(&self) -> u64 {
@@ -59,16 +59,16 @@ impl LessonRunner {
         2 * damaged.len() < voters
     }
 
-    pub(super) fn destroy_disks(&mut self, who: &Target) -> anyhow::Result<Done> {
+    pub(super) fn destroy_disks(&mut self, who: &Target) -> anyhow::Result<Performed> {
         let hosts = self.resolve(who);
         if hosts.is_empty() {
-            return Ok(Done::no_target());
+            return Ok(Performed::no_target());
         }
         let is_single = self.cluster.hosts.len() == 1;
         if !is_single && !self.survives_damage_of(hosts.iter().copied()) {
             let why =
                 "no cluster survives the loss of most of its disks, so a script destroys only those of a minority.";
-            return Ok(Done::Not(why.to_owned()));
+            return Ok(Performed::Failed(why.to_owned()));
         }
         self.beginning.is_lost = is_single;
         let mut sentences = Vec::new();
@@ -78,6 +78,6 @@ impl LessonRunner {
             sentences.push(format!("{} has lost its disk", self.cluster.host(host).name));
         }
         self.pass(FAULT_SHOWN)?;
-        Ok(Done::With(sentences.join("; ") + "."))
+        Ok(Performed::Described(sentences.join("; ") + "."))
     }
 }

@@ -34,7 +34,7 @@ pub(super) struct Disks {
 
 impl Disks {
     /// Records the disks that have changed. Call this after each step of the simulation.
-    pub(super) fn look(&mut self, cluster: &Cluster, faults: &Faults) {
+    pub(super) fn observe(&mut self, cluster: &Cluster, faults: &Faults) {
         for index in cluster.indexes() {
             let name = &cluster.host(index).name;
             let last = self.changes.get(name).and_then(|changes| changes.last());

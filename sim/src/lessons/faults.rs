@@ -13,7 +13,7 @@ use crate::world::VOTE_LATENCY;
 /// vote reaches the candidate, whether or not the node waits for the disk.
 const SLOW_DISK_MILLIS: f64 = 10.0;
 /// The time in which a vote reaches the candidate.
-const VOTE_TRAVELS: Duration = VOTE_LATENCY.saturating_add(Duration::from_millis(3));
+const VOTE_TRAVEL_TIME: Duration = VOTE_LATENCY.saturating_add(Duration::from_millis(3));
 /// The fault that a node has until it votes, and loses power.
 pub(super) const AWAITS_VOTE: Kind = Kind::SlowDisk;
 
@@ -39,7 +39,7 @@ impl HostFault {
             .then_some(self.host)
     }
 
-    pub(super) fn is_of_links(self) -> bool {
+    pub(super) fn affects_links(self) -> bool {
         matches!(self.kind, Kind::Isolate | Kind::LoseResponses)
     }
 
@@ -122,12 +122,12 @@ pub(super) struct Faults {
     /// The index of a fault is its number in the injector.
     all: Vec<Injected>,
     /// Nodes that have voted, with the times at which they lose power.
-    doomed: Vec<(HostIndex, Duration)>,
+    pending_power_cuts: Vec<(HostIndex, Duration)>,
 }
 
 impl Faults {
     pub(super) fn new(seed: u64) -> Faults {
-        Faults { injector: Injector::for_script(seed), all: Vec::new(), doomed: Vec::new() }
+        Faults { injector: Injector::for_script(seed), all: Vec::new(), pending_power_cuts: Vec::new() }
     }
 
     /// The active faults that `selects` accepts, with their numbers.
@@ -152,8 +152,8 @@ impl Faults {
             return;
         }
         let term = cluster.status(effect.host).map(|status| status.vote_term);
-        let stopped_it = |fault: &&Injected| fault.effect.stopped() == Some(effect.host);
-        let earlier = self.all.iter().rfind(stopped_it).map(|fault| fault.term);
+        let stopped_host = |fault: &&Injected| fault.effect.stopped() == Some(effect.host);
+        let earlier = self.all.iter().rfind(stopped_host).map(|fault| fault.term);
         self.all.push(Injected { effect, from: cluster.now(), to: None, term: term.or(earlier).unwrap_or(0) });
         // Responses get lost from the next request on, which needs a connection first.
         if effect.kind != Kind::LoseResponses {
@@ -178,7 +178,7 @@ impl Faults {
         let mut numbers = Vec::new();
         for (number, effect) in self.active(ends) {
             self.all[number].to = Some(cluster.now());
-            self.doomed.retain(|(host, _)| effect != HostFault::new(AWAITS_VOTE, *host));
+            self.pending_power_cuts.retain(|(host, _)| effect != HostFault::new(AWAITS_VOTE, *host));
             numbers.push(number);
         }
         self.injector.undo(cluster, &numbers);
@@ -190,12 +190,12 @@ impl Faults {
             let HostFault { kind, host, .. } = fault.effect;
             if kind == AWAITS_VOTE
                 && cluster.status(host).is_some_and(|status| status.vote_term > fault.term)
-                && self.doomed.iter().all(|(doomed, _)| *doomed != host)
+                && self.pending_power_cuts.iter().all(|(pending, _)| *pending != host)
             {
-                self.doomed.push((host, cluster.now() + VOTE_TRAVELS));
+                self.pending_power_cuts.push((host, cluster.now() + VOTE_TRAVEL_TIME));
             }
         }
-        while let Some(&(host, _)) = self.doomed.first().filter(|(_, at)| *at <= cluster.now()) {
+        while let Some(&(host, _)) = self.pending_power_cuts.first().filter(|(_, at)| *at <= cluster.now()) {
             self.begin(HostFault::new(Kind::PowerLoss, host), cluster);
             self.end(cluster, |effect| effect == HostFault::new(AWAITS_VOTE, host));
         }
@@ -204,18 +204,18 @@ impl Faults {
     /// Adds all faults to a recording that begins at `start`.
     pub(super) fn add_to(&self, recording: &mut Recording, start: Duration, cluster: &Cluster) {
         let at = |time: Duration| micros(time.saturating_sub(start));
-        let place = |host: HostIndex| recording.nodes.iter().position(|node| node.name == cluster.host(host).name);
+        let node_index = |host: HostIndex| recording.nodes.iter().position(|node| node.name == cluster.host(host).name);
         for fault in self.all.iter().filter(|fault| fault.to.is_none_or(|to| to >= start)) {
             let links = cluster.indexes().flat_map(|one| cluster.indexes().map(move |other| (one, other)));
             let cut = links.filter(|(one, other)| fault.effect.cuts(*one, *other));
             recording.faults.push(RecordedFault {
                 words: fault.effect.description(cluster),
-                cut: cut.filter_map(|(one, other)| place(one).zip(place(other))).collect(),
+                cut: cut.filter_map(|(one, other)| node_index(one).zip(node_index(other))).collect(),
                 effect: Some(fault.effect.as_recorded(cluster)),
                 from: at(fault.from),
                 to: fault.to.map(at),
             });
-            recording.roles.extend(fault.effect.stopped().and_then(place).map(|node| RoleChange {
+            recording.roles.extend(fault.effect.stopped().and_then(node_index).map(|node| RoleChange {
                 at: at(fault.from),
                 node,
                 role: Role::Down,

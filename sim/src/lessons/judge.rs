@@ -23,12 +23,12 @@ const PROGRESS_WITHIN: Duration = Duration::from_secs(10);
 
 impl LessonRunner {
     fn judges_progress(&self) -> bool {
-        !self.without.is_some_and(Rule::protects_the_log)
+        !self.disabled_rule.is_some_and(Rule::protects_the_log)
     }
 
     /// Whether a majority of the voters runs without faults, and none of them has a leader.
     fn lacks_leader(&self) -> bool {
-        if !self.judges_progress() || are_election_timers_stopped() || self.gates.hold_any() {
+        if !self.judges_progress() || are_election_timers_stopped() || self.gates.is_holding() {
             return false;
         }
         let voters = self.cluster.hosts_of(&Vec::from_iter(self.cluster.voters()));
@@ -87,11 +87,11 @@ impl LessonRunner {
     /// if the pre-vote is switched off: otherwise, a leader is deposed only for good reasons, such as entries that a
     /// script holds back. The elections of the paper make no such promise.
     pub(super) fn check_leader_stays(&mut self) {
-        if self.without != Some(Rule::PreVote) || self.elections == Elections::Paper {
+        if self.disabled_rule != Some(Rule::PreVote) || self.elections == Elections::Paper {
             return;
         }
-        let is_free = !self.gates.hold_any() && self.notes.leaving.is_none();
-        let is_reached = |host: &HostIndex| is_free && self.reaches_majority(*host);
+        let is_undisturbed = !self.gates.is_holding() && self.notes.leaving.is_none();
+        let is_reached = |host: &HostIndex| is_undisturbed && self.reaches_majority(*host);
         let led_term = |host: HostIndex| self.cluster.group(host)?.led_term();
         let before = self.stable_leader.filter(|(host, _)| is_reached(host));
         let deposed = before.filter(|(host, term)| led_term(*host) != Some(*term));
@@ -134,7 +134,7 @@ impl LessonRunner {
             return Ok(self.ranked_violations());
         }
         self.heal();
-        self.begin_anew()?;
+        self.recreate_queues()?;
         self.until(self.expected_within(), LessonRunner::is_quiet)?;
         let mut drained = Err(CallError::Failed("no node leads".to_owned()));
         // After a long isolation, the nodes can need several elections.
@@ -239,16 +239,16 @@ fn missed_by_a_read(history: &History) -> Option<&str> {
         })
         .collect();
     let acknowledged_at = |body: &str| {
-        let is_its_send = |call: &&Call| match (&call.operation, &call.end) {
+        let sends_body = |call: &&Call| match (&call.operation, &call.end) {
             (Operation::Send { messages, .. }, End::Ok(_)) => messages.iter().any(|it| it.body == body),
             _ => false,
         };
-        Some(history.calls().iter().find(is_its_send)?.ended_at)
+        Some(history.calls().iter().find(sends_body)?.ended_at)
     };
     receives.iter().find_map(|(later, deliveries)| {
         let is_missed = |body: &str| {
-            receives.iter().any(|(empty, got)| {
-                got.is_empty()
+            receives.iter().any(|(empty, received)| {
+                received.is_empty()
                     && empty.ended_at <= later.invoked_at
                     && acknowledged_at(body).is_some_and(|at| at <= empty.invoked_at)
             })

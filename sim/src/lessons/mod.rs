@@ -63,7 +63,7 @@ fn record_one(args: &LectureArgs, lesson: &Lesson) -> anyhow::Result<()> {
         };
         std::fs::write(&path, json + "\n").with_context(|| format!("{} cannot be written", path.display()))
     };
-    let story = played(lesson, None)?;
+    let story = play_lesson(lesson, None)?;
     if let Some((number, seen)) = story.first_miss() {
         bail!("step {number} does not show what it says: {seen}");
     }
@@ -76,7 +76,7 @@ fn record_one(args: &LectureArgs, lesson: &Lesson) -> anyhow::Result<()> {
     );
     write(&lesson.name, serde_json::to_string(&story.steps)?)?;
     if let Some(contrast) = &lesson.contrast {
-        let story = played(lesson, Some(contrast.without))?;
+        let story = play_lesson(lesson, Some(contrast.without))?;
         let expected = guarantee_of(contrast.without);
         ensure!(
             story.broken.iter().any(|it| it.guarantee == expected),
@@ -99,8 +99,8 @@ fn guarantee_of(rule: Rule) -> &'static str {
 }
 
 /// Runs a lesson in its own process, because a process can run only one simulation.
-fn played(lesson: &Lesson, without: Option<Rule>) -> anyhow::Result<Story<Recording>> {
-    let option = without.map_or("--check-recording".to_owned(), |rule| format!("--without={}", rule.name()));
+fn play_lesson(lesson: &Lesson, disabled_rule: Option<Rule>) -> anyhow::Result<Story<Recording>> {
+    let option = disabled_rule.map_or("--check-recording".to_owned(), |rule| format!("--without={}", rule.name()));
     play_in_new_process(lesson.name.as_ref(), &option)
 }
 

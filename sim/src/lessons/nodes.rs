@@ -1,4 +1,4 @@
-//! What the nodes have recorded, and whether it agrees with the trace of the simulator.
+//! Merges the recordings of the nodes, and compares them with the trace of the simulator.
 
 use std::collections::BTreeMap;
 use std::future::Future;
@@ -18,6 +18,7 @@ use crate::cluster::HostIndex;
 use crate::report::observer::Seen;
 use crate::script::Scripted;
 
+/// Messages this close to the start or the end of a recording are not compared.
 const EDGE_MICROS: u64 = 20_000;
 
 /// How many entries of each log a recording begins with.
@@ -122,7 +123,7 @@ pub(super) fn wait_for<T>(runner: &mut LessonRunner, future: impl Future<Output 
     }
 }
 
-/// Fails if the nodes have recorded anything else than the simulator has seen, or in another order.
+/// Fails if the nodes have recorded anything other than what the simulator has seen, or in another order.
 pub(super) fn compare(recording: &Recording, seen: &mut Seen) -> anyhow::Result<()> {
     for node in 0..recording.nodes.len() {
         compare_roles(recording, seen, node)?;
@@ -177,9 +178,9 @@ fn compare_messages(recorded: &[Rpc], traced: &[Rpc]) -> anyhow::Result<()> {
         bail!("no message between nodes was recorded");
     };
     // Messages at the edges may have been recorded in part.
-    let whole = first.sent + EDGE_MICROS..last.sent.saturating_sub(EDGE_MICROS);
+    let compared_range = first.sent + EDGE_MICROS..last.sent.saturating_sub(EDGE_MICROS);
     let ordered = |rpcs: &[Rpc]| {
-        let rpcs = rpcs.iter().filter(|rpc| whole.contains(&rpc.sent));
+        let rpcs = rpcs.iter().filter(|rpc| compared_range.contains(&rpc.sent));
         // The simulator's trace has a message's description, but not its structured fields.
         let in_words = |rpc: &Rpc| Rpc { says: None, answers: None, ..rpc.clone() };
         let mut rpcs: Vec<Rpc> = rpcs.map(in_words).collect();

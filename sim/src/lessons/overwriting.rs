@@ -28,7 +28,7 @@ pub(super) struct Overwriting {
 impl Overwriting {
     /// Restarts the followers that would keep an entry which the leader lacks. Call this before each step of the
     /// simulation.
-    pub(super) fn look(&mut self, cluster: &mut Cluster, faults: &mut Faults) {
+    pub(super) fn observe(&mut self, cluster: &mut Cluster, faults: &mut Faults) {
         let now = cluster.now();
         for (host, _) in self.down.extract_if(.., |(_, until)| *until <= now) {
             faults.end(cluster, |it| it == HostFault::new(Kind::Kill, host));
@@ -41,12 +41,12 @@ impl Overwriting {
             return;
         };
         let would_keep = |host: &HostIndex| {
-            cluster.group(*host).is_some_and(|own| {
-                let status = own.status();
+            cluster.group(*host).is_some_and(|follower| {
+                let status = follower.status();
                 let index = status.committed_index.min(status.last_log_index);
-                index > own.purged_index().max(log.purged_index())
+                index > follower.purged_index().max(log.purged_index())
                     && status.vote_term <= term
-                    && own.term_at(index) != log.term_at(index)
+                    && follower.term_at(index) != log.term_at(index)
                     && !faults.any(|fault| fault.cuts(leader, *host))
             })
         };
@@ -61,7 +61,7 @@ impl Overwriting {
     }
 
     /// A sentence about the restarts since the last call, if there were any.
-    pub(super) fn take_words(&mut self) -> Option<String> {
+    pub(super) fn take_restart_report(&mut self) -> Option<String> {
         let names = std::mem::take(&mut self.unreported).join(" and ");
         (!names.is_empty()).then(|| {
             format!("The simulator restarted {names}, because a running zonemq never overwrites a committed entry.")

@@ -20,9 +20,9 @@ use crate::args::PlayArgs;
 use crate::case;
 use crate::report::observer::Observer;
 
-/// All that the page of the sandbox needs of a run.
+/// The data of a run for the page of the sandbox.
 #[derive(Serialize)]
-struct ForPage<'a> {
+struct PageData<'a> {
     /// The file as data, to which the page adds steps.
     keys: toml::Table,
     lesson: &'a Lesson,
@@ -60,7 +60,7 @@ pub(crate) fn play(args: &PlayArgs) -> anyhow::Result<ExitCode> {
     let is_undecided = rule.is_some() && story.rule.is_none();
     let grade = exercise.as_ref().filter(|_| !is_undecided).map(|it| it.grade(&lesson, &story));
     if args.for_page {
-        let for_page = ForPage {
+        let for_page = PageData {
             keys: toml::from_str(&text)?,
             lesson: &lesson,
             story: &story,
@@ -103,22 +103,26 @@ fn prepared(rule: &WrittenRule, number: usize) -> anyhow::Result<Script> {
 
 /// Tries a rule in the student's own script, whose number is 0, or in a prepared one. The story has a verdict if it shows
 /// harm, or if this is the last prepared script: the caller has then tried the earlier ones.
-fn try_once(own: Script, rule: &WrittenRule, number: usize) -> anyhow::Result<(Script, Story<Recording>)> {
-    let without_harm = written_rule::verdict_without_harm(rule)?;
-    let script = if number == 0 { own } else { prepared(rule, number)? };
+fn try_once(student_script: Script, rule: &WrittenRule, number: usize) -> anyhow::Result<(Script, Story<Recording>)> {
+    let harmless_verdict = written_rule::verdict_without_harm(rule)?;
+    let script = if number == 0 { student_script } else { prepared(rule, number)? };
     let mut story = run(&script.lesson, false)?;
     if number == written_rule::scripts(rule.decision).len() {
-        story.rule.get_or_insert(without_harm);
+        story.rule.get_or_insert(harmless_verdict);
     }
     Ok((script, story))
 }
 
 /// Tries a rule in one script after the other, each in a new process. Returns the one that has led to the verdict.
-fn try_all(own: Script, rule: &WrittenRule, shows_progress: bool) -> anyhow::Result<(Script, Story<Recording>)> {
+fn try_all(
+    student_script: Script,
+    rule: &WrittenRule,
+    shows_progress: bool,
+) -> anyhow::Result<(Script, Story<Recording>)> {
     written_rule::verdict_without_harm(rule)?;
     // Each trial reads a copy of the script, because the original may be a pipe.
     let file = tempfile::NamedTempFile::new()?;
-    std::fs::write(file.path(), &own.text)?;
+    std::fs::write(file.path(), &student_script.text)?;
     let harm_in = |number: usize, title: &str| {
         let story = play_in_new_process(file.path().as_ref(), &format!("--trial={number}"))?;
         let is_broken = matches!(story.rule, Some(RuleVerdict::Broken(_)));
@@ -138,10 +142,10 @@ fn try_all(own: Script, rule: &WrittenRule, shows_progress: bool) -> anyhow::Res
     };
     // The student's own steps come last, because they may end before the harm can be seen.
     if !is_broken
-        && !own.lesson.steps.is_empty()
+        && !student_script.lesson.steps.is_empty()
         && let (story, true) = harm_in(0, "Your script")?
     {
-        return Ok((own, story));
+        return Ok((student_script, story));
     }
     Ok((last, story))
 }
@@ -201,8 +205,9 @@ fn bug_of(rule: Rule) -> Bug {
 fn run(lesson: &Lesson, check_recording: bool) -> anyhow::Result<Story<Recording>> {
     let observer = check_recording.then(Observer::default);
     tracing_subscriber::registry().with(observer.as_ref().map(Observer::layer)).init();
-    let mut runner = LessonRunner::enter(lesson, observer)?;
-    // Only now, so that both runs of a contrast begin with the same cluster, whose queues are durable.
+    let mut runner = LessonRunner::start(lesson, observer)?;
+    // The rules are changed only after the start, so that both runs of a contrast begin with the same cluster, whose
+    // queues are durable.
     if lesson.elections == Elections::Paper {
         zonemq_bug_injection::hold_paper_elections();
     }
@@ -215,7 +220,7 @@ fn run(lesson: &Lesson, check_recording: bool) -> anyhow::Result<Story<Recording
     }
     let mut steps = Vec::new();
     for (step, number) in lesson.steps.iter().zip(1..) {
-        steps.push(runner.take(step, number).map_err(|error| match error.downcast() {
+        steps.push(runner.run_step(step, number).map_err(|error| match error.downcast() {
             Ok(BadScript(problem)) => BadScript(format!("step {number}: {problem}")).into(),
             Err(error) if error.is::<BadRule>() => error,
             Err(error) => error.context(format!("step {number}")),

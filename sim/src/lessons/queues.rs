@@ -29,7 +29,7 @@ pub(super) struct Queues(BTreeMap<String, Changes>);
 
 impl Queues {
     /// Records the queues that have changed. Call this after each step of the simulation.
-    pub(super) fn look(&mut self, cluster: &Cluster) {
+    pub(super) fn observe(&mut self, cluster: &Cluster) {
         for index in cluster.indexes() {
             let name = &cluster.host(index).name;
             let group = cluster.group(index);

@@ -16,7 +16,7 @@ use zonemq_scenario::{Kind, Size, Store};
 use zonemq_sim_determinism as determinism;
 use zonemq_workload::{CallError, Contacts, Recorder};
 
-use super::actions::Done;
+use super::actions::Performed;
 use super::client::{self, Order, Task};
 use super::controls::{MOMENT, Timers};
 use super::destruction::Beginning;
@@ -46,7 +46,7 @@ const TIMEOUT: Duration = Duration::from_secs(40);
 const EXPECTED_WITHIN: Duration = Duration::from_secs(20);
 /// The longest wait for a result that may never come: after a repair, or with a rule of Raft switched off.
 pub(super) const SHORT_WAIT: Duration = Duration::from_secs(3);
-/// What is recorded before and after a step.
+/// The time that is recorded before and after a step.
 const MARGIN: Duration = Duration::from_millis(50);
 /// Time for the followers to learn of the last commit, before the next step.
 const PAUSE: Duration = Duration::from_millis(100);
@@ -71,7 +71,8 @@ pub(super) struct LessonRunner {
     pub(super) faults: Faults,
     pub(super) gates: Gates,
     pub(super) timers: Timers,
-    pub(super) without: Option<Rule>,
+    /// The rule of Raft that the lesson switches off, if any.
+    pub(super) disabled_rule: Option<Rule>,
     pub(super) elections: Elections,
     pub(super) beginning: Beginning,
     /// Nodes that the cluster has removed, and when.
@@ -97,7 +98,7 @@ pub(super) struct LessonRunner {
     pub(super) log_ends: BTreeMap<HostIndex, (PathBuf, u64)>,
     /// The first violation of each guarantee.
     pub(super) broken: Vec<BrokenGuarantee>,
-    /// What the simulator sees of the nodes, if that is compared with their recordings.
+    /// The simulator's own observations of the nodes. Present only if they are compared with the nodes' recordings.
     observer: Option<Observer>,
 }
 
@@ -107,20 +108,20 @@ impl Scripted for LessonRunner {
     }
 
     fn step(&mut self) -> anyhow::Result<()> {
-        if self.without == Some(Rule::CompareLogs) {
-            self.overwriting.look(&mut self.cluster, &mut self.faults);
+        if self.disabled_rule == Some(Rule::CompareLogs) {
+            self.overwriting.observe(&mut self.cluster, &mut self.faults);
         }
         let (_, ended) = self.cluster.step()?;
         determinism::advance(EPOCH + self.cluster.now());
         if let Some(observer) = &self.observer {
-            observer.look(&self.cluster);
+            observer.observe(&self.cluster);
         }
         self.invariants.check(&self.cluster, &self.truncated);
         self.faults.watch_votes(&mut self.cluster);
-        self.disks.look(&self.cluster, &self.faults);
-        self.queues.look(&self.cluster);
+        self.disks.observe(&self.cluster, &self.faults);
+        self.queues.observe(&self.cluster);
         if let Some(trial) = &mut self.trial {
-            trial.look(&self.cluster, self.has_ended)?;
+            trial.observe(&self.cluster, self.has_ended)?;
         }
         if self.now().as_millis().is_multiple_of(MILLIS_BETWEEN_ELECTION_CHECKS) {
             self.check_elections();
@@ -145,10 +146,11 @@ impl Scripted for LessonRunner {
 
 impl LessonRunner {
     /// Starts a cluster, and creates the queues of the lesson.
-    pub(super) fn enter(lesson: &Lesson, observer: Option<Observer>) -> anyhow::Result<LessonRunner> {
+    pub(super) fn start(lesson: &Lesson, observer: Option<Observer>) -> anyhow::Result<LessonRunner> {
         run::watch_panics();
-        let most = lesson.entries_per_message.map(|most| (Limit::EntriesInAnAppend, most.get().into()));
-        zonemq_bug_injection::make_small(most.into_iter().collect());
+        let entry_limit =
+            lesson.entries_per_message.map(|entry_limit| (Limit::EntriesInAnAppend, entry_limit.get().into()));
+        zonemq_bug_injection::make_small(entry_limit.into_iter().collect());
         // Without jitter, a browser shows the same run as the program.
         let sim = run::simulation_with_jitter(lesson.seed, Duration::ZERO);
         let size = Size { zones: lesson.voters, ..Size::default() };
@@ -171,7 +173,7 @@ impl LessonRunner {
             notes: Notes::of(lesson),
             faults: Faults::new(lesson.seed),
             timers: Timers::default(),
-            without: lesson.without,
+            disabled_rule: lesson.without,
             elections: lesson.elections,
             beginning: Beginning::default(),
             removed: Vec::new(),
@@ -195,7 +197,7 @@ impl LessonRunner {
         runner.notes.note_leader(&runner.views());
         // The standard queue is always created, because a new step of a script must not change the earlier ones.
         let queues: BTreeSet<Queue> = lesson.queues.iter().copied().chain([Queue::Standard]).collect();
-        runner.begin_with(queues.into_iter().collect())?;
+        runner.create_queues(queues.into_iter().collect())?;
         runner.pass(PAUSE)?;
         let now = runner.now();
         // This reads the logs before a node can be down.
@@ -209,7 +211,7 @@ impl LessonRunner {
     }
 
     /// Carries out a step, and returns its recording.
-    pub(super) fn take(&mut self, step: &Step, number: usize) -> anyhow::Result<RecordedStep<Recording>> {
+    pub(super) fn run_step(&mut self, step: &Step, number: usize) -> anyhow::Result<RecordedStep<Recording>> {
         if self.now() > QUIET_AFTER + MAX_SCRIPT {
             bail!(BadScript(format!(
                 "a script takes at most {} simulated minutes: remove some steps",
@@ -220,7 +222,7 @@ impl LessonRunner {
         if !step.act.messages().is_empty() {
             self.note_log_ends();
         }
-        let is_held = self.gates.hold_any();
+        let is_held = self.gates.is_holding();
         let start = self.now().saturating_sub(if is_held { LEAD_IN } else { MARGIN });
         let shown_from = self.shown_until;
         let before = self.notes.client.clone();
@@ -242,7 +244,7 @@ impl LessonRunner {
         let is_answered = was_waiting && after.sent.len() > before.sent.len() && step.act.messages().is_empty();
         let answer = is_answered.then(|| after.describe_last_send());
         after.sent.extend(self.waiting.iter().map(|(sent, _)| sent.clone()));
-        let restarts = self.overwriting.take_words();
+        let restarts = self.overwriting.take_restart_report();
         let requests = client::requests(&before, after, start);
         Ok(RecordedStep {
             missed: seen.is_err() && !matches!(step.check, Check::Done),
@@ -263,13 +265,13 @@ impl LessonRunner {
         })
     }
 
-    /// Waits for the result of a step. Says what was seen, and whether the step expects that.
-    fn result(&mut self, step: &Step, done: Done) -> anyhow::Result<Result<String, String>> {
+    /// Waits for the result of a step. The inner result describes it, and is `Ok` if the step expects it.
+    fn result(&mut self, step: &Step, done: Performed) -> anyhow::Result<Result<String, String>> {
         Ok(match (done, &step.check) {
-            (Done::Not(why), check) if !matches!(check, Check::ReceiveFailed) => Err(why),
-            (Done::With(told), Check::Done) => Ok(told),
+            (Performed::Failed(why), check) if !matches!(check, Check::ReceiveFailed) => Err(why),
+            (Performed::Described(description), Check::Done) => Ok(description),
             (_, Check::Done) => {
-                self.let_happen(&step.act)?;
+                self.show_consequences(&step.act)?;
                 let seen = self.notes.describe(&step.act, &self.views());
                 Ok(match step.act {
                     Action::AddNode => seen + WHEN_NEW_NODES_VOTE,
@@ -278,10 +280,10 @@ impl LessonRunner {
             }
             (_, check) => {
                 if let Check::NoLeader = check {
-                    self.let_happen(&step.act)?;
+                    self.show_consequences(&step.act)?;
                 }
                 // If a rule of Raft is switched off, describe what happened instead of the unmet expectation.
-                self.evaluate(check)?.map_err(|missed| match self.without {
+                self.evaluate(check)?.map_err(|missed| match self.disabled_rule {
                     None => missed,
                     Some(_) => self.notes.describe(&step.act, &self.views()),
                 })
@@ -317,7 +319,7 @@ impl LessonRunner {
         task: Task,
         (queue, body): (Queue, &str),
         through: u64,
-    ) -> anyhow::Result<Done> {
+    ) -> anyhow::Result<Performed> {
         let report = self.order(task)?;
         let sent = Sent {
             queue: queue.name().to_owned(),
@@ -329,25 +331,25 @@ impl LessonRunner {
         };
         self.waiting = Some((sent, report));
         Ok(if self.until(MOMENT, |runner| runner.waiting.is_none())? {
-            Done::Plainly
+            Performed::Done
         } else {
-            Done::With(format!("the client of “{body}” waits for an answer."))
+            Performed::Described(format!("the client of “{body}” waits for an answer."))
         })
     }
 
     pub(super) fn expected_within(&self) -> Duration {
-        if self.without.is_none() && self.trial.is_none() { EXPECTED_WITHIN } else { SHORT_WAIT }
+        if self.disabled_rule.is_none() && self.trial.is_none() { EXPECTED_WITHIN } else { SHORT_WAIT }
     }
 
     /// Waits until the check is fulfilled. The inner result says what was seen, in both cases.
     fn evaluate(&mut self, check: &Check) -> anyhow::Result<Result<String, String>> {
         let end = self.cluster.now() + self.expected_within();
         loop {
-            let is_over = self.cluster.now() > end;
+            let is_timed_out = self.cluster.now() > end;
             // The leader of a new term writes some entries. The step waits for them, so that its text agrees with its
             // replay.
-            let is_early = matches!(check, Check::Converged) && !self.is_quiet() && !is_over;
-            if !is_early && let Some(seen) = self.notes.evaluate(check, &self.views()).settle(is_over) {
+            let is_early = matches!(check, Check::Converged) && !self.is_quiet() && !is_timed_out;
+            if !is_early && let Some(seen) = self.notes.evaluate(check, &self.views()).settle(is_timed_out) {
                 return Ok(seen);
             }
             self.step()?;
@@ -362,10 +364,10 @@ impl LessonRunner {
     /// All nodes as they describe themselves, without those that the cluster has removed.
     fn views(&self) -> Vec<NodeView> {
         let voters = self.cluster.voters();
-        let left = self.notes.leaving;
+        let leaving = self.notes.leaving;
         let hosts = self.cluster.indexes().filter(|index| {
             let id = self.cluster.host(*index).id;
-            id != 0 && (voters.contains(&id) || left != Some(id))
+            id != 0 && (voters.contains(&id) || leaving != Some(id))
         });
         let view = |index: HostIndex| {
             let id = self.cluster.host(index).id;
@@ -383,7 +385,7 @@ impl LessonRunner {
     }
 
     /// Whether a node is cut off from all others.
-    fn is_away(&self, id: u64) -> bool {
+    fn is_isolated(&self, id: u64) -> bool {
         let hosts = self.cluster.hosts_of(&[id]);
         self.faults.any(|fault| hosts.iter().any(|host| fault.isolates(*host)))
     }
@@ -391,7 +393,7 @@ impl LessonRunner {
     /// The followers that vote and are not cut off, the last one first.
     pub(super) fn followers(&self) -> Vec<u64> {
         let views = self.views().into_iter().rev();
-        let followers = views.filter(|node| node.role == "follower" && node.votes && !self.is_away(node.id));
+        let followers = views.filter(|node| node.role == "follower" && node.votes && !self.is_isolated(node.id));
         followers.map(|node| node.id).collect()
     }
 
@@ -399,13 +401,13 @@ impl LessonRunner {
     pub(super) fn contacts(&self, via: Option<u64>) -> anyhow::Result<Contacts> {
         let former = via.unwrap_or(self.notes.former);
         let mut others = self.views();
-        others.retain(|node| via.is_none() && !self.is_away(node.id));
+        others.retain(|node| via.is_none() && !self.is_isolated(node.id));
         let address = |id| Some(self.cluster.host(*self.cluster.hosts_of(&[id]).first()?).api);
         Contacts::choose(former, &others, address)
             .with_context(|| BadScript(format!("n{former} has not joined the cluster yet")))
     }
 
-    /// Fails if what the nodes have recorded is not what the simulator has seen of them.
+    /// Fails if the nodes' recordings differ from the simulator's own observations.
     pub(super) fn check_recording(&mut self) -> anyhow::Result<()> {
         let Some(observer) = self.observer.clone() else {
             return Ok(());

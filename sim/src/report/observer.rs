@@ -77,16 +77,17 @@ impl Observer {
     }
 
     /// Records the current positions of all nodes.
-    pub(crate) fn look(&self, cluster: &Cluster) {
+    pub(crate) fn observe(&self, cluster: &Cluster) {
         let at = micros(cluster.now());
         let mut seen = self.0.lock();
         let replicas = cluster.replicas();
         for HostIndex(node) in cluster.indexes() {
-            let own = replicas
+            let queue_groups = replicas
                 .iter()
                 .filter(|(host, it)| host.0 == node && it.id().0 > 0)
                 .map(|(_, it)| (it.id().0, it.status()));
-            let led = own.filter(|(_, it)| it.hears_majority == Some(true)).map(|(group, it)| (group, it.term));
+            let led =
+                queue_groups.filter(|(_, it)| it.hears_majority == Some(true)).map(|(group, it)| (group, it.term));
             seen.group_leaders.note(at, node, &led.collect());
             let status = cluster.status(HostIndex(node));
             let known = seen.last_roles.get(&node).copied();

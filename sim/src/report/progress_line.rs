@@ -9,7 +9,7 @@ use std::time::Duration;
 use zonemq_sim_determinism::wall_elapsed;
 
 /// Shorter runs show no progress.
-const QUIET: Duration = Duration::from_secs(2);
+const SHOW_AFTER: Duration = Duration::from_secs(2);
 const REDRAW_INTERVAL: Duration = Duration::from_millis(500);
 
 /// A line on standard error, which is erased when it is dropped.
@@ -27,7 +27,7 @@ impl ProgressLine {
     /// `None` if standard error is not a terminal.
     pub(crate) fn on_terminal(length: Duration) -> Option<ProgressLine> {
         let began = wall_elapsed();
-        io::stderr().is_terminal().then(|| ProgressLine { length, began, next_redraw: began + QUIET, width: 0 })
+        io::stderr().is_terminal().then(|| ProgressLine { length, began, next_redraw: began + SHOW_AFTER, width: 0 })
     }
 
     /// Shows this time of the scenario, if a redraw is due.
@@ -56,13 +56,13 @@ impl Drop for ProgressLine {
 
 fn text(simulated: Duration, length: Duration, took: Duration) -> String {
     let done = simulated.as_secs();
-    let all = length.as_secs();
+    let total = length.as_secs();
     match length.checked_sub(simulated) {
         None => format!("simulated {done} s: draining the queues, and judging the run"),
-        Some(_) if done == 0 => format!("simulated 0 of {all} s"),
+        Some(_) if done == 0 => format!("simulated 0 of {total} s"),
         Some(rest) => {
             let left = (took.as_secs_f64() * rest.div_duration_f64(simulated)).ceil();
-            format!("simulated {done} of {all} s, about {left} s left")
+            format!("simulated {done} of {total} s, about {left} s left")
         }
     }
 }

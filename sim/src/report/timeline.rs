@@ -92,9 +92,9 @@ fn all_faults(finished: &Finished) -> Vec<Fault> {
     all
 }
 
-fn limit<T>(items: &mut Vec<T>, most: usize, what: &str, left_out: &mut Vec<String>) {
-    if items.len() > most {
-        left_out.push(format!("{} {what}, the last ones", items.len() - most));
-        items.truncate(most);
+fn limit<T>(items: &mut Vec<T>, max_items: usize, what: &str, left_out: &mut Vec<String>) {
+    if items.len() > max_items {
+        left_out.push(format!("{} {what}, the last ones", items.len() - max_items));
+        items.truncate(max_items);
     }
 }

@@ -22,10 +22,10 @@ pub(crate) const QUIET: Duration = Duration::from_secs(3);
 
 /// The application of a seed. Policies need signatures.
 pub(crate) fn draw(seed: u64, has_queue_groups: bool, is_signed: bool) -> Application {
-    let of_cluster = [(Feature::Groups, has_queue_groups), (Feature::Policies, is_signed)];
-    let of_cluster = of_cluster.into_iter().filter_map(|(it, has)| has.then_some(it));
-    let of_cluster: BTreeSet<Feature> = of_cluster.collect();
-    Application::draw(&of_cluster, &mut SimRandom::new(seed, "application"))
+    let cluster_features = [(Feature::Groups, has_queue_groups), (Feature::Policies, is_signed)];
+    let cluster_features = cluster_features.into_iter().filter_map(|(it, is_enabled)| is_enabled.then_some(it));
+    let cluster_features: BTreeSet<Feature> = cluster_features.collect();
+    Application::draw(&cluster_features, &mut SimRandom::new(seed, "application"))
 }
 
 /// The clients of an application, and its operators, who stop after the clients' working time `busy`.

@@ -24,13 +24,13 @@ pub(crate) fn lines(application: &Application, history: &History) -> Vec<String>
 
 /// The deliveries from a queue, with their receives.
 fn deliveries<'h>(history: &'h History, from: &'h str) -> impl Iterator<Item = (&'h Call, &'h Delivery)> {
-    let each = history.calls().iter().filter_map(move |call| match (&call.operation, &call.end) {
+    let per_call = history.calls().iter().filter_map(move |call| match (&call.operation, &call.end) {
         (Operation::Receive { queue, .. }, End::Ok(Outcome::Received { messages })) if queue == from => {
             Some(messages.iter().map(move |it| (call, it)))
         }
         _ => None,
     });
-    each.flatten()
+    per_call.flatten()
 }
 
 /// Whether a feature has had an effect on the messages of a queue.
@@ -39,13 +39,13 @@ fn has_happened(feature: Feature, queue: &DrawnQueue, history: &History) -> bool
     let succeeded = || history.calls().iter().filter(|call| matches!(call.end, End::Ok(_)));
     // An operation counts only if a message was delivered after it.
     let last_delivery = deliveries(history, name).last().map_or(0, |(call, _)| call.invoked_at);
-    let was_done = |is_it: &dyn Fn(&Operation) -> bool| {
-        succeeded().any(|call| is_it(&call.operation) && call.ended_at < last_delivery)
+    let was_done = |is_match: &dyn Fn(&Operation) -> bool| {
+        succeeded().any(|call| is_match(&call.operation) && call.ended_at < last_delivery)
     };
-    let was_sent = |least: usize, published: bool| {
+    let was_sent = |min_messages: usize, published: bool| {
         was_done(&|it| {
             matches!(it, Operation::Send { queue, messages }
-                if queue == name && messages.len() >= least && messages[0].published == published)
+                if queue == name && messages.len() >= min_messages && messages[0].published == published)
         })
     };
     let was_changed = |changed: &str| {
@@ -88,8 +88,8 @@ impl Pairs {
     /// Adds the pairs that the output of a run names.
     pub(crate) fn add(&mut self, output: &str) {
         for line in output.lines().filter_map(|it| it.strip_prefix(PREFIX)) {
-            let has = |(_, name): &(Feature, &str)| line.split(' ').any(|it| it == *name);
-            let features = Feature::ALL.into_iter().filter(has).map(|(it, _)| it);
+            let is_named = |(_, name): &(Feature, &str)| line.split(' ').any(|it| it == *name);
+            let features = Feature::ALL.into_iter().filter(is_named).map(|(it, _)| it);
             let pairs = features.clone().flat_map(|one| features.clone().map(move |other| (one, other)));
             self.0.get_or_insert_default().extend(pairs);
         }

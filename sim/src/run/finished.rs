@@ -10,7 +10,7 @@ use zonemq_workload::{ClientPool, calls};
 use crate::cluster::builds::Builds;
 use crate::faults::LogLine;
 
-/// What has happened in a run.
+/// The verdict, the history and the figures of a finished run.
 pub(crate) struct Finished {
     pub(crate) verdict: Verdict,
     pub(crate) happened: Vec<LogLine>,

@@ -48,7 +48,7 @@ pub(crate) const STEP: Duration = Duration::from_millis(1);
 
 static PANICS: Mutex<Vec<String>> = Mutex::new(Vec::new());
 
-/// tokio catches panics of tasks, but they must be reported here.
+/// Installs a hook that records all panics. tokio catches the panics of tasks, but they must fail the run.
 pub(crate) fn watch_panics() {
     let report = std::panic::take_hook();
     std::panic::set_hook(Box::new(move |panic| {
@@ -268,7 +268,7 @@ struct Run {
     configured_disks: usize,
     /// The checks of progress, if the scenario asks for them.
     progress: Option<Progress>,
-    /// A queue is empty if nothing arrives for this long.
+    /// A queue counts as empty if nothing arrives for this long.
     quiet: Duration,
     /// If backpressure is checked: when the senders stop.
     backpressure_until: Option<Duration>,
@@ -280,7 +280,7 @@ struct Run {
 impl Run {
     /// Advances the simulation by one step. Returns whether all clients have finished.
     fn step(&mut self) -> anyhow::Result<bool> {
-        self.tend_disks();
+        self.configure_and_write_back_disks();
         let (is_finished, ended) = self.cluster.step()?;
         determinism::advance(EPOCH + self.cluster.now());
         self.injector.step(&mut self.cluster, ended);
@@ -296,7 +296,7 @@ impl Run {
             self.injector.note(self.cluster.now(), what);
         }
         if let Some(observer) = &self.observer {
-            observer.look(&self.cluster);
+            observer.observe(&self.cluster);
         }
         if self.steps.is_multiple_of(STEPS_BETWEEN_STATE_CHECKS) {
             self.invariants.check_states(&self.cluster);
@@ -307,7 +307,7 @@ impl Run {
             }
         }
         for jumps in &mut self.time_jumps {
-            jumps.look(&self.cluster, &self.pool.recorder);
+            jumps.observe(&self.cluster, &self.pool.recorder);
         }
         self.note_health();
         Ok(is_finished)
@@ -326,11 +326,11 @@ impl Run {
 
     fn note_health(&mut self) {
         if let Some(progress) = &mut self.progress {
-            progress.look(&self.cluster, &self.injector, &self.pool.recorder);
+            progress.observe(&self.cluster, &self.injector, &self.pool.recorder);
         }
     }
 
-    fn tend_disks(&mut self) {
+    fn configure_and_write_back_disks(&mut self) {
         for host in &self.cluster.hosts[self.configured_disks..] {
             host.world.disk().configure(self.disk);
         }

@@ -20,7 +20,7 @@ use crate::invariants::violation::{Broken, Violation};
 use crate::run::workload::{self, Task};
 use crate::world::{SimNetwork, SimRandom};
 
-fn up_to(longest: Duration, random: &SimRandom) -> Duration {
+fn random_pause(longest: Duration, random: &SimRandom) -> Duration {
     random.draw(|rng| rng.random_range(Duration::ZERO..=longest))
 }
 
@@ -36,7 +36,7 @@ pub(crate) fn at_a_random_moment(
     let request = workload::operate(cluster, request, random.clone());
     let recorder = recorder.clone();
     let coverage = cluster.coverage.clone();
-    let pause = up_to(latest, random);
+    let pause = random_pause(latest, random);
     let queue = queue.to_owned();
     async move {
         sleep(pause).await;
@@ -62,7 +62,7 @@ pub(crate) fn all_queues(cluster: &Cluster, recorder: &Recorder, load: &Load, se
         workload::at_most(busy, async move {
             spreading.await;
             for number in 0_u64..=u64::MAX {
-                sleep(up_to(busy / 2, &random)).await;
+                sleep(random_pause(busy / 2, &random)).await;
                 let input = json!({"QueueUrl": Names::default().url(&queue), "Tags": {"change": number.to_string()}});
                 // The invariants must hold whether or not this call succeeds.
                 let _ = client.call("TagQueue", &input, REQUEST_TIMEOUT).await;

@@ -39,18 +39,18 @@ impl TimeJumps {
     }
 
     /// Records a jump of queue time, if it is permitted now.
-    pub(crate) fn look(&mut self, cluster: &Cluster, recorder: &Recorder) {
+    pub(crate) fn observe(&mut self, cluster: &Cluster, recorder: &Recorder) {
         let has_just_started = |index: &HostIndex| {
             let group = cluster.replica(*index, self.group);
             cluster.host(*index).is_up && !group.is_some_and(|group| group.time().is_known())
         };
         let just_started: Vec<HostIndex> = cluster.indexes().filter(has_just_started).collect();
-        let nobody_may_know = !just_started.is_empty() && {
+        let time_may_be_unknown = !just_started.is_empty() && {
             let voters = cluster.voters_of(self.group);
             let started = just_started.iter().map(|index| cluster.host(*index).id);
             2 * started.filter(|id| voters.contains(id)).count() > voters.len()
         };
-        self.may_jump |= nobody_may_know;
+        self.may_jump |= time_may_be_unknown;
         let Some((term, lead)) = queue_time_error_millis(cluster, self.group).filter(|(term, _)| *term >= self.term)
         else {
             return;
@@ -66,7 +66,7 @@ impl TimeJumps {
             recorder.ok(call, Outcome::Done);
         }
         self.lead_millis = Some(lead);
-        self.may_jump = nobody_may_know;
+        self.may_jump = time_may_be_unknown;
     }
 }
 
@@ -75,7 +75,7 @@ impl TimeJumps {
 pub(crate) fn queue_time_error_millis(cluster: &Cluster, group: GroupId) -> Option<(u64, i64)> {
     let group = cluster.replica(cluster.leader_of(group)?, group)?;
     let time = group.time().is_known().then(|| group.time().now().0)?;
-    let right = (EPOCH + cluster.now()).as_millis();
-    let lead = i64::try_from(time).ok()? - i64::try_from(right).ok()?;
+    let correct = (EPOCH + cluster.now()).as_millis();
+    let lead = i64::try_from(time).ok()? - i64::try_from(correct).ok()?;
     Some((group.led_term()?, lead))
 }

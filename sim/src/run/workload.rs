@@ -31,14 +31,14 @@ pub(crate) fn recorder() -> Recorder {
 }
 
 /// The name and the host of a client. Clients are distributed evenly.
-fn place(cluster: &Cluster, number: usize) -> (String, &ClientHost) {
+fn name_and_host(cluster: &Cluster, number: usize) -> (String, &ClientHost) {
     let hosts = cluster.clients();
     (format!("c{}", number + 1), &hosts[number % hosts.len()])
 }
 
 /// The zone of each of this many clients.
 pub(crate) fn homes(cluster: &Cluster, clients: usize) -> BTreeMap<String, String> {
-    let places = (0..clients).map(|number| place(cluster, number));
+    let places = (0..clients).map(|number| name_and_host(cluster, number));
     places.map(|(name, host)| (name, host.zone.clone())).collect()
 }
 
@@ -49,7 +49,7 @@ pub(crate) fn config(
     seed: u64,
     calls: Option<&Calls>,
 ) -> ClientConfig<SimNetwork, SimRandom> {
-    let (name, host) = place(cluster, number);
+    let (name, host) = name_and_host(cluster, number);
     ClientConfig {
         network: SimNetwork::new(&cluster.fabric, host.ip),
         nodes: match cluster.router_of(&host.zone) {
@@ -76,7 +76,7 @@ pub(crate) fn workers(
     let roles = load.roles().into_iter().enumerate();
     let workers = roles.map(|(number, (workload, role))| -> Task {
         let config = config(cluster, number, seed, calls);
-        let zone = &place(cluster, number).1.zone;
+        let zone = &name_and_host(cluster, number).1.zone;
         Box::pin(pool.worker(workload, config).in_zone(zone).run(role))
     });
     workers.collect()
@@ -112,8 +112,8 @@ pub(crate) fn operate(cluster: &Cluster, request: AdminRequest, random: SimRando
     let nodes: Vec<_> = cluster.hosts.iter().map(|host| host.api).collect();
     async move {
         while let Some(node) = random.draw(|rng| nodes.choose(rng).copied()) {
-            let asked = admin_client::send(&network, node, &request);
-            if matches!(timeout(REQUEST_TIMEOUT, asked).await, Ok(Ok(_))) {
+            let sending = admin_client::send(&network, node, &request);
+            if matches!(timeout(REQUEST_TIMEOUT, sending).await, Ok(Ok(_))) {
                 return;
             }
             sleep(RETRY_PAUSE).await;

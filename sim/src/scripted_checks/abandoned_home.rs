@@ -18,7 +18,7 @@ use crate::invariants::Invariants;
 use crate::script::Scripted;
 
 /// With six nodes, the topic's group and the home group have no node in common.
-const OF_TOPIC: GroupId = GroupId(1);
+const TOPIC_GROUP: GroupId = GroupId(1);
 const HOME: GroupId = GroupId(2);
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -26,13 +26,13 @@ const SECOND: Duration = Duration::from_secs(1);
 pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
     let mut operator = Operator::in_three_zones(seed, 2, 2)?;
     let fifo = Fifo { queue: operator.name_in(HOME)? + ".fifo", group: operator.message_group_of(HOME)? };
-    let result = deleted(&mut operator, &fifo)
+    let result = check_deleted_queue(&mut operator, &fifo)
         .context("deleted")
-        .and_then(|()| abandoned(&mut operator, &fifo).context("abandoned"));
+        .and_then(|()| check_abandoned_home(&mut operator, &fifo).context("abandoned"));
     Ok(operator.violations(result))
 }
 
-fn deleted(operator: &mut Operator, fifo: &Fifo) -> anyhow::Result<()> {
+fn check_deleted_queue(operator: &mut Operator, fifo: &Fifo) -> anyhow::Result<()> {
     let publish = subscribe(operator, fifo)?;
     let other = operator.name_in(HOME)?;
     operator.create_queue(&other, &json!({}))?;
@@ -43,15 +43,15 @@ fn deleted(operator: &mut Operator, fifo: &Fifo) -> anyhow::Result<()> {
     operator.pass(61 * SECOND)?;
     operator.create_queue(&other, &json!({}))?;
     operator.sns(&format!("{publish}&MessageDeduplicationId=1&Message=late"))?;
-    let topic = operator.name_in(OF_TOPIC)?;
+    let topic = operator.name_in(TOPIC_GROUP)?;
     let to_other = operator.subscribe(&topic, &other)?;
     operator.sns(&format!("{to_other}&Message=behind"))?;
-    expect(operator, &other, "behind")?;
+    expect_message(operator, &other, "behind")?;
     operator.set_link(link, LinkRule::default());
     operator.settle()
 }
 
-fn abandoned(operator: &mut Operator, fifo: &Fifo) -> anyhow::Result<()> {
+fn check_abandoned_home(operator: &mut Operator, fifo: &Fifo) -> anyhow::Result<()> {
     let publish = subscribe(operator, fifo)?;
     let lost = operator.hosts_of(HOME);
     let mut request = RecoveryRequest {
@@ -78,7 +78,7 @@ fn abandoned(operator: &mut Operator, fifo: &Fifo) -> anyhow::Result<()> {
     operator.recovery_plan(operator.contact, &request)?;
     operator.pass(10 * SECOND)?;
     ensure!(operator.views_of(&fifo.queue).iter().all(Option::is_some), "the queue is not restored");
-    expect(operator, &fifo.queue, "waiting")?;
+    expect_message(operator, &fifo.queue, "waiting")?;
     operator.set_link(link, LinkRule::default());
     operator.wait_for("the home has its voters again", |it| it.hosts_of(HOME).len() == 3 && it.is_settled())?;
     // A recovery gives up committed entries and voters, so the invariants begin anew when it has ended.
@@ -90,7 +90,7 @@ fn abandoned(operator: &mut Operator, fifo: &Fifo) -> anyhow::Result<()> {
 fn subscribe(operator: &mut Operator, fifo: &Fifo) -> anyhow::Result<String> {
     fifo.create(operator, 0)?;
     operator.spread(&fifo.queue)?;
-    let topic = operator.name_in(OF_TOPIC)? + ".fifo";
+    let topic = operator.name_in(TOPIC_GROUP)? + ".fifo";
     let publish = operator.subscribe(&topic, &fifo.queue)?;
     operator.settle()?;
     Ok(format!("{publish}&MessageGroupId={}", fifo.group))
@@ -101,14 +101,14 @@ fn cut_off(operator: &mut Operator, host: HostIndex) -> anyhow::Result<[HostInde
     let link = [host, operator.cluster.leader().context("there is no leader")?];
     ensure!(link[0] != link[1], "one node leads both groups");
     operator.contact =
-        operator.hosts_of(OF_TOPIC).into_iter().find(|it| !link.contains(it)).context("there is no third node")?;
+        operator.hosts_of(TOPIC_GROUP).into_iter().find(|it| !link.contains(it)).context("there is no third node")?;
     operator.set_link(link, LinkRule::passing(Passage::Held));
     // Wait until requests take the detour.
     operator.pass(3 * SECOND)?;
     Ok(link)
 }
 
-fn expect(operator: &mut Operator, queue: &str, body: &str) -> anyhow::Result<()> {
+fn expect_message(operator: &mut Operator, queue: &str, body: &str) -> anyhow::Result<()> {
     let input = json!({"WaitTimeSeconds": 20});
     let response = operator.sqs("ReceiveMessage", queue, input)?;
     ensure!(response["Messages"][0]["Body"] == body, "the message {body:?} has not arrived");

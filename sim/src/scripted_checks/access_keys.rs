@@ -27,16 +27,16 @@ pub(super) fn check_deleted(seed: u64) -> anyhow::Result<Vec<String>> {
     let mut operator = Operator::in_three_zones(with_signatures(seed)?, 2, 2)?;
     let hosts = operator.hosts_of(GROUP);
     let queue = operator.name_in(GROUP)?;
-    let away = operator.cluster.leader_of(GROUP).context("the group has no leader")?;
-    operator.contact = *hosts.iter().find(|it| **it != away).context("it has one voter")?;
+    let stopped = operator.cluster.leader_of(GROUP).context("the group has no leader")?;
+    operator.contact = *hosts.iter().find(|it| **it != stopped).context("it has one voter")?;
     operator.sqs("CreateQueue", &queue, json!({}))?;
 
     let root = operator.credentials.clone().context("clients sign")?;
     let user = create_key(&mut operator)?;
-    ensure!(is_accepted(&mut operator, &user, away, &queue)?, "the key does not work");
+    ensure!(is_accepted(&mut operator, &user, stopped, &queue)?, "the key does not work");
     operator.pass(Duration::from_secs(2))?;
 
-    operator.cluster.crash(away, Crash::Process);
+    operator.cluster.crash(stopped, Crash::Process);
     let delete = AdminRequest::change_key(&KeyChange::Delete { id: KEY.to_owned() });
     operator.retry_until_ok(operator.contact, &delete)?;
     operator.pass(Duration::from_secs(1))?;
@@ -156,15 +156,15 @@ pub(super) fn change_key(operator: &mut Operator, change: &KeyChange) -> anyhow:
 }
 
 /// The number of nodes that accept a send to the queue of a group.
-fn accepted_by(operator: &mut Operator, by: &Credentials, group: GroupId) -> anyhow::Result<usize> {
+fn accepted_by(operator: &mut Operator, signer: &Credentials, group: GroupId) -> anyhow::Result<usize> {
     let queue = operator.name_in(group)?;
     let hosts = operator.cluster.indexes();
-    hosts.map(|host| is_accepted(operator, by, host, &queue).map(usize::from)).sum()
+    hosts.map(|host| is_accepted(operator, signer, host, &queue).map(usize::from)).sum()
 }
 
-fn is_accepted(operator: &mut Operator, by: &Credentials, host: HostIndex, queue: &str) -> anyhow::Result<bool> {
-    let own = operator.credentials.replace(by.clone());
+fn is_accepted(operator: &mut Operator, signer: &Credentials, host: HostIndex, queue: &str) -> anyhow::Result<bool> {
+    let previous = operator.credentials.replace(signer.clone());
     let response = operator.ask(host, sqs("SendMessage", queue, json!({"MessageBody": "m"})));
-    operator.credentials = own;
+    operator.credentials = previous;
     Ok(response?.is_ok())
 }

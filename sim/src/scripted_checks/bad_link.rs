@@ -25,16 +25,16 @@ pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
     operator.create_queue(QUEUE, &json!({}))?;
     let slow = LinkRule { latency_millis: 600, ..LinkRule::default() };
     let narrow = LinkRule { bytes_per_second: Some(200_000), ..LinkRule::default() };
-    let result = given_up(&mut operator, leader)
+    let result = check_late_request(&mut operator, leader)
         .context("late requests")
-        .and_then(|()| serves(&mut operator, leader, slow, 1).context("slow link"))
-        .and_then(|()| serves(&mut operator, leader, narrow, 200_000).context("narrow link"))
+        .and_then(|()| check_serving(&mut operator, leader, slow, 1).context("slow link"))
+        .and_then(|()| check_serving(&mut operator, leader, narrow, 200_000).context("narrow link"))
         .and_then(|()| long_transfer(&mut operator, leader, narrow).context("long transfer"))
-        .and_then(|()| serves(&mut operator, leader, LinkRule::passing(Passage::Held), 1).context("cut link"));
+        .and_then(|()| check_serving(&mut operator, leader, LinkRule::passing(Passage::Held), 1).context("cut link"));
     Ok(operator.violations(result))
 }
 
-fn given_up(operator: &mut Operator, leader: HostIndex) -> anyhow::Result<()> {
+fn check_late_request(operator: &mut Operator, leader: HostIndex) -> anyhow::Result<()> {
     let follower = operator.contact;
     operator.set_links(&[follower], LinkRule::passing(Passage::Held));
     ensure!(operator.sqs("PurgeQueue", QUEUE, json!({})).is_err(), "an isolated node has served a purge");
@@ -55,7 +55,7 @@ fn long_transfer(operator: &mut Operator, leader: HostIndex, rule: LinkRule) -> 
 }
 
 /// A receiver waits for longer than a lease, and gets one of four messages that are sent at once.
-fn serves(operator: &mut Operator, leader: HostIndex, rule: LinkRule, bytes: usize) -> anyhow::Result<()> {
+fn check_serving(operator: &mut Operator, leader: HostIndex, rule: LinkRule, bytes: usize) -> anyhow::Result<()> {
     let follower = operator.contact;
     let [one, other] = [leader, follower].map(|it| operator.cluster.host(it).ip);
     operator.cluster.fabric.set(one, other, rule);

@@ -20,14 +20,14 @@ const DEAD_LETTERS: GroupId = GroupId(2);
 const WAIT_SECONDS: u64 = 4;
 /// The message in flight has become a dead letter by then.
 const NEXT_MESSAGE_AFTER: Duration = Duration::from_secs(2);
-/// Enough for a few commits.
-const AT_ONCE: Duration = Duration::from_millis(100);
+/// The allowed delay of a response, which is enough for a few commits.
+const TOLERANCE: Duration = Duration::from_millis(100);
 /// The log entries that a poll may take: for the dead letter, its delivery, and the next message.
 const USUAL_ENTRIES: u64 = 10;
 /// The limit on log entries for a poll that never finds the message that it is woken for.
-const MOST_ENTRIES: u64 = 120;
+const MAX_ENTRIES: u64 = 120;
 
-/// What a poll has returned, and what it has cost.
+/// The message that a poll has returned, its duration, and the number of log entries that it caused.
 struct Poll {
     message: Value,
     took: Duration,
@@ -54,21 +54,21 @@ pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
     // Poll through the leader and through its followers, with the wait time of the request and that of the queue.
     let inputs = [json!({"WaitTimeSeconds": WAIT_SECONDS}), json!({})];
     let rounds = hosts.iter().flat_map(|host| [(*host, true), (*host, false)]);
-    for (round, (host, is_fed)) in rounds.enumerate() {
+    for (round, (host, sends_next)) in rounds.enumerate() {
         let input = inputs[(round + round / 2) % 2].clone();
-        let Poll { message, took, entries } = poll(&mut operator, (host, &queue), input, is_fed)?;
-        if took > wait + AT_ONCE || entries > MOST_ENTRIES {
+        let Poll { message, took, entries } = poll(&mut operator, (host, &queue), input, sends_next)?;
+        if took > wait + TOLERANCE || entries > MAX_ENTRIES {
             violations.push(format!("endless poll: it took {took:?} and {entries} entries"));
         }
-        if is_fed && message["Body"] != "next" {
+        if sends_next && message["Body"] != "next" {
             violations.push("hidden message: a poll did not get the next message".to_owned());
             return Ok(violations);
         }
-        let due = if is_fed { NEXT_MESSAGE_AFTER } else { wait };
-        if !(due..due + AT_ONCE).contains(&took) || entries > USUAL_ENTRIES {
+        let due = if sends_next { NEXT_MESSAGE_AFTER } else { wait };
+        if !(due..due + TOLERANCE).contains(&took) || entries > USUAL_ENTRIES {
             violations.push(format!("untimely poll: it took {took:?} instead of {due:?}, and {entries} entries"));
         }
-        if is_fed {
+        if sends_next {
             let handle = json!({"ReceiptHandle": message["ReceiptHandle"]});
             operator.sqs("DeleteMessage", &queue, handle)?;
         }
@@ -83,11 +83,11 @@ pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
     }
     let began = operator.now();
     let pending = operator.begin(hosts[0], sqs("ReceiveMessage", &queue, json!({})));
-    operator.pass(AT_ONCE)?;
+    operator.pass(TOLERANCE)?;
     operator.set_links(&hosts[..1], LinkRule::passing(Passage::Held));
     let has_failed = operator.finish(pending)?.is_err();
     let took = operator.now().saturating_sub(began);
-    if took > wait + REQUEST_TIMEOUT + AT_ONCE || !has_failed {
+    if took > wait + REQUEST_TIMEOUT + TOLERANCE || !has_failed {
         violations.push(format!("endless poll: without a majority, it took {took:?}"));
     }
     violations.extend(operator.invariants.take_violations());
@@ -111,15 +111,20 @@ fn move_during_read_errors(operator: &mut Operator, queue: &str, dead: &str) -> 
     operator.pass(NEXT_MESSAGE_AFTER)?;
     set_reads_fail(operator, true);
     operator.sqs("ReceiveMessage", queue, short_poll.clone())?;
-    operator.pass(AT_ONCE)?;
+    operator.pass(TOLERANCE)?;
     set_reads_fail(operator, false);
     operator.pass(Duration::from_secs(1))?;
     let left = operator.sqs("ReceiveMessage", queue, short_poll)?;
     Ok((left, operator.receive_all(dead)?))
 }
 
-/// Polls while a message in flight becomes a dead letter. If `is_fed`, another message is sent afterwards.
-fn poll(operator: &mut Operator, (host, queue): (HostIndex, &str), input: Value, is_fed: bool) -> anyhow::Result<Poll> {
+/// Polls while a message in flight becomes a dead letter. If `sends_next`, another message is sent afterwards.
+fn poll(
+    operator: &mut Operator,
+    (host, queue): (HostIndex, &str),
+    input: Value,
+    sends_next: bool,
+) -> anyhow::Result<Poll> {
     let last_index = |it: &Operator| {
         let leader = it.cluster.leader_of(SOURCE);
         let leader = leader.and_then(|leader| it.cluster.replica(leader, SOURCE));
@@ -130,7 +135,7 @@ fn poll(operator: &mut Operator, (host, queue): (HostIndex, &str), input: Value,
     let began = operator.now();
     let before = last_index(operator)?;
     let pending = operator.begin(host, sqs("ReceiveMessage", queue, input));
-    if is_fed {
+    if sends_next {
         operator.pass(NEXT_MESSAGE_AFTER)?;
         operator.sqs("SendMessage", queue, json!({"MessageBody": "next"}))?;
     }

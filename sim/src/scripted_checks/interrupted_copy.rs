@@ -25,27 +25,27 @@ pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
         operator.sqs("SendMessage", &queue, json!({"MessageBody": "x".repeat(BODY_BYTES)}))?;
     }
     operator.pass(Duration::from_secs(3))?;
-    let whole = operator.stored_bytes(HostIndex(0));
+    let original_bytes = operator.stored_bytes(HostIndex(0));
 
     let new = operator.add_node("d")?;
     operator.set_links(&[new], LinkRule { bytes_per_second: Some(BYTES_PER_SECOND), ..LinkRule::default() });
-    let mut most = 0;
+    let mut peak_bytes = 0;
     for _ in 0..10 {
-        let goal = operator.stored_bytes(new) + whole / 5;
+        let goal = operator.stored_bytes(new) + original_bytes / 5;
         operator.wait_for("the copy goes on", |it| {
             let is_due = it.now().as_millis().is_multiple_of(200);
             is_due && (it.stored_bytes(new) > goal || it.is_settled())
         })?;
         let leader = operator.cluster.leader().context("there is no leader")?;
         operator.restart(&[leader], Duration::from_millis(500))?;
-        most = most.max(operator.stored_bytes(new));
+        peak_bytes = peak_bytes.max(operator.stored_bytes(new));
     }
     operator.settle()?;
-    most = most.max(operator.stored_bytes(new));
+    peak_bytes = peak_bytes.max(operator.stored_bytes(new));
 
     let mut violations = operator.invariants.take_violations();
-    if 2 * most > 3 * whole {
-        violations.push(format!("size of a copy: it took {most} bytes, and the original {whole}"));
+    if 2 * peak_bytes > 3 * original_bytes {
+        violations.push(format!("size of a copy: it took {peak_bytes} bytes, and the original {original_bytes}"));
     }
     Ok(violations)
 }

@@ -145,9 +145,9 @@ impl Operator {
 
     /// A name that belongs to this group, for a queue or a topic.
     pub(super) fn name_in(&self, group: GroupId) -> anyhow::Result<String> {
-        let is_there = |name: &String| self.is_home(group, name);
+        let belongs_to_group = |name: &String| self.is_home(group, name);
         let mut names = (0..1_000).map(|number| format!("name-{number}"));
-        names.find(is_there).context("no name belongs to the group")
+        names.find(belongs_to_group).context("no name belongs to the group")
     }
 
     pub(super) fn is_home(&self, group: GroupId, queue: &str) -> bool {
@@ -172,9 +172,9 @@ impl Operator {
     }
 
     /// Waits for a condition that is expensive to check.
-    pub(super) fn wait_for(&mut self, what: &str, is_so: impl Fn(&Operator) -> bool) -> anyhow::Result<()> {
+    pub(super) fn wait_for(&mut self, what: &str, condition: impl Fn(&Operator) -> bool) -> anyhow::Result<()> {
         let is_due = |it: &Operator| it.now().as_millis().is_multiple_of(STEPS_BETWEEN_CHECKS);
-        ensure!(self.until(TIMEOUT, |it| is_due(it) && is_so(it))?, "not within {TIMEOUT:?}: {what}");
+        ensure!(self.until(TIMEOUT, |it| is_due(it) && condition(it))?, "not within {TIMEOUT:?}: {what}");
         Ok(())
     }
 
@@ -281,7 +281,7 @@ impl Operator {
         response.map(drop).context("spread")
     }
 
-    /// What each group knows of a spread queue, beginning with the cluster's own.
+    /// Each group's record of a spread queue, beginning with the cluster's own group.
     pub(super) fn views_of(&self, queue: &str) -> Vec<Option<Spread>> {
         let key = QueueKey::of_arn(&arn("sqs", queue));
         let view = |group| {

@@ -14,7 +14,7 @@ use crate::run::time_jumps::queue_time_error_millis;
 use crate::script::Scripted;
 
 const TOLERANCE_MILLIS: u64 = 200;
-const HIDDEN: Duration = Duration::from_secs(10);
+const VISIBILITY_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Returns the violations.
 pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
@@ -51,14 +51,17 @@ pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
     operator.pass(Duration::from_secs(2))?;
     let queue = &queues[0];
     let hidden_at = operator.now();
-    let hide = json!({"VisibilityTimeout": HIDDEN.as_secs(), "WaitTimeSeconds": 20});
+    let hide = json!({"VisibilityTimeout": VISIBILITY_TIMEOUT.as_secs(), "WaitTimeSeconds": 20});
     operator.sqs("ReceiveMessage", queue, hide.clone())?;
     operator.restart(&operator.cluster.indexes().collect::<Vec<_>>(), Duration::from_secs(1))?;
     operator.settle()?;
     let response = operator.ask(operator.contact, sqs("ReceiveMessage", queue, hide))??;
     let hidden = operator.now().saturating_sub(hidden_at);
-    if !response["Messages"][0].is_object() || hidden.abs_diff(HIDDEN) > Duration::from_millis(TOLERANCE_MILLIS) {
-        violations.push(format!("visibility: a message that was hidden for {HIDDEN:?} is back after {hidden:?}"));
+    if !response["Messages"][0].is_object()
+        || hidden.abs_diff(VISIBILITY_TIMEOUT) > Duration::from_millis(TOLERANCE_MILLIS)
+    {
+        violations
+            .push(format!("visibility: a message that was hidden for {VISIBILITY_TIMEOUT:?} is back after {hidden:?}"));
     }
     let result = restart_after_sleep(&mut operator, &queues);
     violations.extend(operator.violations(result));

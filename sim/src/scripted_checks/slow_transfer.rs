@@ -15,8 +15,8 @@ use crate::world::SimRandom;
 pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
     let mut operator = Operator::in_three_zones(seed, 1, 0)?;
     let random = SimRandom::new(seed, "slow transfer");
-    let result = (100..300).step_by(50).try_for_each(|least| {
-        let delay = Duration::from_millis(random.draw(|rng| rng.random_range(least..least + 50)));
+    let result = (100..300).step_by(50).try_for_each(|min_millis| {
+        let delay = Duration::from_millis(random.draw(|rng| rng.random_range(min_millis..min_millis + 50)));
         transfer(&mut operator, delay).with_context(|| format!("with syncs of {delay:?}"))
     });
     Ok(operator.violations(result))

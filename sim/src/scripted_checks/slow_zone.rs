@@ -21,9 +21,9 @@ const SECOND: Duration = Duration::from_secs(1);
 /// Leadership has left a slow zone after this time.
 const MOVE_LIMIT: Duration = Duration::from_secs(20);
 /// Longer than the pause between two hand-overs of the placement.
-const WATCHED: Duration = Duration::from_secs(40);
+const WATCH_TIME: Duration = Duration::from_secs(40);
 /// For a moment, each sync takes this much longer. That must not make the slow zone look as good as the others.
-const HICCUP: Duration = Duration::from_millis(300);
+const BRIEF_SYNC_DELAY: Duration = Duration::from_millis(300);
 
 /// The leader and the term of each group that has a leader.
 type Leaders = BTreeMap<GroupId, (HostIndex, u64)>;
@@ -62,7 +62,7 @@ fn equal_links(operator: &mut Operator, rule: LinkRule) -> anyhow::Result<()> {
     operator.sqs("CreateQueue", "q", json!({}))?;
     let before = leaders(operator);
     set_all_links(operator, rule);
-    stays_for(operator, WATCHED, &before)
+    expect_same_leaders(operator, WATCH_TIME, &before)
 }
 
 fn slow_zone(operator: &mut Operator, near: LinkRule, slow: LinkRule) -> anyhow::Result<()> {
@@ -79,12 +79,12 @@ fn slow_zone(operator: &mut Operator, near: LinkRule, slow: LinkRule) -> anyhow:
         moved.len() == wanted.len() && moved.values().all(|(host, _)| outside.contains(host)),
         "with {slow:?}, the leaders are {moved:?} after {MOVE_LIMIT:?}"
     );
-    send_for(operator, WATCHED / 2)?;
+    send_for(operator, WATCH_TIME / 2)?;
     let all: Vec<HostIndex> = operator.cluster.indexes().collect();
-    operator.set_sync_delay(&all, HICCUP);
+    operator.set_sync_delay(&all, BRIEF_SYNC_DELAY);
     send_for(operator, 2 * SECOND)?;
     operator.set_sync_delay(&all, Duration::ZERO);
-    stays_for(operator, WATCHED, &moved)?;
+    expect_same_leaders(operator, WATCH_TIME, &moved)?;
 
     set_all_links(operator, near);
     let is_back = |operator: &Operator| {
@@ -109,10 +109,10 @@ fn hub(operator: &mut Operator) -> anyhow::Result<()> {
     send_for(operator, MOVE_LIMIT)?;
     let moved = leaders(operator);
     ensure!(moved.values().all(|(host, _)| *host == hub), "the leaders are {moved:?}");
-    stays_for(operator, WATCHED, &moved)
+    expect_same_leaders(operator, WATCH_TIME, &moved)
 }
 
-fn stays_for(operator: &mut Operator, time: Duration, before: &Leaders) -> anyhow::Result<()> {
+fn expect_same_leaders(operator: &mut Operator, time: Duration, before: &Leaders) -> anyhow::Result<()> {
     send_for(operator, time)?;
     let after = leaders(operator);
     ensure!(after == *before, "leaders have moved from {before:?} to {after:?}");

@@ -224,8 +224,8 @@ impl Fifo {
             operator.settle()?;
         }
         let mut others = operator.hosts_of(OTHER).into_iter();
-        let of_other = leader(operator, OTHER)?;
-        let stale = others.find(|it| *it != of_other).context("the group has no follower")?;
+        let other_leader = leader(operator, OTHER)?;
+        let stale = others.find(|it| *it != other_leader).context("the group has no follower")?;
         let link = [stale, leader(operator, GroupId::CLUSTER)?];
         operator.set_link(link, LinkRule::passing(Passage::Held));
         operator.sqs("DeleteQueue", &self.queue, json!({}))?;

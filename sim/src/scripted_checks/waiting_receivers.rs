@@ -31,8 +31,8 @@ enum Failure {
 /// Returns the violations.
 pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
     let random = SimRandom::new(seed, "waiting receivers");
-    let below = |end: usize| random.draw(|rng| rng.random_range(0..end));
-    let (nodes_per_zone, queue_groups) = [(1, 0), (1, 0), (1, 3), (2, 3)][below(4)];
+    let random_below = |end: usize| random.draw(|rng| rng.random_range(0..end));
+    let (nodes_per_zone, queue_groups) = [(1, 0), (1, 0), (1, 3), (2, 3)][random_below(4)];
     let mut operator = Operator::in_three_zones(seed, nodes_per_zone, queue_groups)?;
     let group = operator.groups()[0];
     let queue = operator.name_in(group)?;
@@ -45,21 +45,21 @@ pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
         // Nodes that were gone connect again.
         operator.pass(Duration::from_secs(2))?;
         let leader = operator.cluster.leader_of(group).context("there is no leader")?;
-        let failure =
-            [Failure::None, Failure::LeaderCrashes, Failure::LeaderIsCutOff, Failure::ReceiverIsCutOff][below(4)];
+        let failure = [Failure::None, Failure::LeaderCrashes, Failure::LeaderIsCutOff, Failure::ReceiverIsCutOff]
+            [random_below(4)];
         let others = operator.cluster.others(leader);
-        let victim = if failure == Failure::ReceiverIsCutOff { others[below(others.len())] } else { leader };
+        let victim = if failure == Failure::ReceiverIsCutOff { others[random_below(others.len())] } else { leader };
         let is_safe = |host: &HostIndex| failure == Failure::None || *host != victim;
         let hosts: Vec<HostIndex> = operator.cluster.indexes().filter(is_safe).collect();
-        let any_host = || hosts[below(hosts.len())];
+        let any_host = || hosts[random_below(hosts.len())];
 
         let receive = || sqs("ReceiveMessage", &queue, json!({"WaitTimeSeconds": 20}));
         let cut_off = (victim != leader).then(|| operator.begin(victim, receive()));
         operator.pass(Duration::from_millis(200))?;
         let mut receivers: Vec<Pending> = (0..6).map(|_| operator.begin(any_host(), receive())).collect();
         operator.pass(Duration::from_millis(200))?;
-        for _ in 0..below(5) {
-            receivers.swap_remove(below(receivers.len()));
+        for _ in 0..random_below(5) {
+            receivers.swap_remove(random_below(receivers.len()));
         }
         operator.pass(Duration::from_millis(200))?;
         if cut_off.is_some() {
@@ -70,14 +70,14 @@ pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
 
         let bodies: BTreeSet<String> = (0..receivers.len()).map(|it| format!("{round}-{it}")).collect();
         let sends = bodies.iter().map(|body| {
-            let request = match below(2) {
+            let request = match random_below(2) {
                 0 => sqs("SendMessage", &queue, json!({"MessageBody": body})),
                 _ => Request::Sns(format!("{publish}&Message={body}")),
             };
             operator.begin(any_host(), request)
         });
         let sends: Vec<Pending> = sends.collect();
-        let delay = Duration::from_millis(below(8) as u64);
+        let delay = Duration::from_millis(random_below(8) as u64);
         fail_leader(&mut operator, (leader, group), failure, delay)?;
         let mut violations = Vec::new();
         for send in sends {

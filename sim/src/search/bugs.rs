@@ -139,7 +139,7 @@ fn print_results(detections: &[Detection]) -> ExitCode {
     if caught == detections.len() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
-/// Not a scenario, but a command of the simulator, like those that begin with `groups`.
+/// The simulator's command `flips`. [`scenario_for`] returns it, and the `groups` commands, in place of a scenario.
 const FLIPS: &str = "flips";
 
 fn needs_queue_groups(bug: Bug) -> bool {

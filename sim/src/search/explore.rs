@@ -20,10 +20,10 @@ pub(crate) fn explore(command: &str, args: &ExploreArgs) -> anyhow::Result<ExitC
     let total = args.seeds.end - args.seeds.start;
     let bar = parallel::progress(total, "seeds, {eta} left  {msg}")?;
 
-    let stops = AtomicBool::new(false);
+    let should_stop = AtomicBool::new(false);
     let codes: Mutex<BTreeMap<u8, u64>> = Mutex::default();
     let pairs: Mutex<Pairs> = Mutex::default();
-    let seeds = args.seeds.clone().take_while(|_| !stops.load(Ordering::Relaxed));
+    let seeds = args.seeds.clone().take_while(|_| !should_stop.load(Ordering::Relaxed));
     parallel::for_each(args.jobs, seeds, |seed| {
         let run = Run { program: &program, command, scenario: &args.scenario, seed, groups: args.groups };
         let (code, text) = if args.twice { run.twice() } else { run.once(&[]) };
@@ -37,7 +37,7 @@ pub(crate) fn explore(command: &str, args: &ExploreArgs) -> anyhow::Result<ExitC
         bar.set_message(format!("{} not passed", failed.sum::<u64>()));
         bar.inc(1);
         if code != 0 && !args.keep_going {
-            stops.store(true, Ordering::Relaxed);
+            should_stop.store(true, Ordering::Relaxed);
         }
     });
     bar.finish();
@@ -73,7 +73,7 @@ struct Run<'r> {
 
 impl Run<'_> {
     /// The exit code and the output.
-    fn once(&self, more: &[&str]) -> (u8, String) {
+    fn once(&self, extra_args: &[&str]) -> (u8, String) {
         let Run { program, command, scenario, seed, groups } = self;
         let count = groups.queue_groups.map(|count| format!("--queue-groups={count}"));
         let output = Command::new(program)
@@ -81,7 +81,7 @@ impl Run<'_> {
             .args((*command == "run").then_some("--brief"))
             .args(count)
             .args(groups.spread.then_some("--spread"))
-            .args(more)
+            .args(extra_args)
             .output();
         let output = match output {
             Ok(output) => output,

@@ -11,11 +11,11 @@ use crate::report::HARNESS_FAILED;
 /// Most kinds take effect in this time. The others get the whole time of their scenario.
 const ENOUGH_SECONDS: &str = "5";
 
-fn run(program: &Path, kind: Kind, seed: u64, more: &[&str]) -> anyhow::Result<Output> {
+fn run(program: &Path, kind: Kind, seed: u64, extra_args: &[&str]) -> anyhow::Result<Output> {
     Command::new(program)
         .args(["run", &format!("{PREFIX}{kind}"), "--verbose", "--brief"])
         .args(["--seed", &seed.to_string()])
-        .args(more)
+        .args(extra_args)
         .output()
         .with_context(|| format!("the scenario of {kind} was not run"))
 }
@@ -30,7 +30,7 @@ fn effect_in(output: &Output, kind: Kind) -> Option<(&'static str, u64)> {
 /// Runs the scenario of each kind. Fails if a kind has no effect, or breaks a guarantee.
 pub(crate) fn check_kinds(seed: u64) -> anyhow::Result<ExitCode> {
     let program = std::env::current_exe().context("this program's own file is not known")?;
-    let mut shown = 0;
+    let mut effective = 0;
     let kinds: Vec<Kind> = Kind::ALL.into_iter().filter(|it| *it != Kind::FailService).collect();
     for &kind in &kinds {
         let mut output = run(&program, kind, seed, &["--seconds", ENOUGH_SECONDS])?;
@@ -50,11 +50,11 @@ pub(crate) fn check_kinds(seed: u64) -> anyhow::Result<ExitCode> {
             None => println!("{:<20} {:>8}  {:<40} {verdict}", kind.to_string(), 0, "had no effect"),
         }
         let code = output.status.code();
-        shown += usize::from(counted.is_some() && matches!(code, Some(0 | 2)));
+        effective += usize::from(counted.is_some() && matches!(code, Some(0 | 2)));
     }
-    println!("{shown} of {} kinds took effect", kinds.len());
-    let all_shown = shown == kinds.len();
-    Ok(if all_shown { ExitCode::SUCCESS } else { ExitCode::from(HARNESS_FAILED) })
+    println!("{effective} of {} kinds took effect", kinds.len());
+    let all_effective = effective == kinds.len();
+    Ok(if all_effective { ExitCode::SUCCESS } else { ExitCode::from(HARNESS_FAILED) })
 }
 
 /// The count of an effect in the output of a run; `None` if it did not happen.

@@ -16,7 +16,7 @@ use zonemq_report::{Verdict, Violation};
 use zonemq_scenario::Planned;
 
 use crate::args::ShrinkArgs;
-use crate::case::{Calls, Case, FILE_END, check_output};
+use crate::case::{Calls, Case, FAILURE_EXTENSION, check_output};
 use crate::faults;
 
 /// Working times to try, in seconds.
@@ -37,7 +37,7 @@ pub(crate) fn shrink(args: &ShrinkArgs) -> anyhow::Result<ExitCode> {
     case.scenario()?;
     let out = args.out.clone().unwrap_or_else(|| case.default_file());
     // This command writes failure files, so it may overwrite one to shrink it further.
-    if !out.ends_with(FILE_END) {
+    if !out.ends_with(FAILURE_EXTENSION) {
         check_output(Path::new(&out))?;
     }
     let folder = tempfile::tempdir().context("no folder for the tries")?;
@@ -48,7 +48,7 @@ pub(crate) fn shrink(args: &ShrinkArgs) -> anyhow::Result<ExitCode> {
         program: std::env::current_exe().context("this program's own file is not known")?,
         folder: folder.path().to_owned(),
         tries: AtomicU64::new(0),
-        ends: Instant::now() + Duration::from_secs(args.within_seconds),
+        deadline: Instant::now() + Duration::from_secs(args.within_seconds),
         enough: args.enough,
         jobs: crate::parallel::count(None),
         guarantee: String::new(),
@@ -66,7 +66,7 @@ pub(crate) fn shrink(args: &ShrinkArgs) -> anyhow::Result<ExitCode> {
     shrinker.guarantee.clone_from(guarantee);
     let before = size(&case, &first.calls)?;
     let mut small = shrinker.run(case)?;
-    let is_cut_short = !shrinker.is_small_enough(&small)? && Instant::now() >= shrinker.ends;
+    let is_cut_short = !shrinker.is_small_enough(&small)? && Instant::now() >= shrinker.deadline;
     let last = shrinker.attempt(&small)?;
     let after = size(&small, &last.calls)?;
     let violation = last.violation_of(guarantee).context("the shrunk run does not repeat its failure")?;
@@ -138,7 +138,7 @@ struct Shrinker {
     program: PathBuf,
     folder: PathBuf,
     tries: AtomicU64,
-    ends: Instant,
+    deadline: Instant,
     enough: usize,
     jobs: usize,
     /// The guarantee that the case must still break.
@@ -153,7 +153,7 @@ impl Shrinker {
         let first_fault = planned_faults(&case)?.first().map_or(0.0, |it| it.at.as_secs_f64());
         self.shorten(&mut case, |seconds| first_fault < seconds && seconds < length)?;
         let faults = fault_numbers(&case)?;
-        let faults = self.fewest(&mut case, faults, |case, faults| {
+        let faults = self.minimize(&mut case, faults, |case, faults| {
             case.faults = Some(faults.to_vec());
         })?;
         if faults.is_empty() {
@@ -167,18 +167,18 @@ impl Shrinker {
             }
         };
         let clients: BTreeSet<String> = calls.iter().map(|(client, ..)| client.clone()).collect();
-        let of = |clients: &[String]| -> Vec<CallName> {
+        let calls_of = |clients: &[String]| -> Vec<CallName> {
             let kept = calls.iter().filter(|(client, ..)| clients.contains(client));
             kept.cloned().collect()
         };
         let clients = clients.into_iter().collect();
-        let clients = self.fewest(&mut case, clients, |case, clients| {
-            case.calls = Some(by_client(&of(clients)));
+        let clients = self.minimize(&mut case, clients, |case, clients| {
+            case.calls = Some(by_client(&calls_of(clients)));
         })?;
-        let mut calls = of(&clients);
+        let mut calls = calls_of(&clients);
         loop {
             let before = calls.len();
-            calls = self.fewest(&mut case, calls, |case, calls| {
+            calls = self.minimize(&mut case, calls, |case, calls| {
                 case.calls = Some(by_client(calls));
             })?;
             if calls.len() == before {
@@ -186,7 +186,7 @@ impl Shrinker {
             }
         }
         let faults = case.faults.clone().unwrap_or_default();
-        self.fewest(&mut case, faults, |case, faults| {
+        self.minimize(&mut case, faults, |case, faults| {
             case.faults = Some(faults.to_vec());
         })?;
         Ok(case)
@@ -196,8 +196,8 @@ impl Shrinker {
     fn shorten(&self, case: &mut Case, is_tried: impl Fn(f64) -> bool) -> anyhow::Result<()> {
         let lengths = LENGTHS.into_iter().filter(|it| is_tried(*it));
         let cases = lengths.map(|seconds| Case { seconds: Some(seconds), ..case.clone() });
-        for some in cases.collect::<Vec<_>>().chunks(self.jobs) {
-            if let Some((_, shorter)) = self.first_that_fails(some, MIN_TIMINGS)? {
+        for batch in cases.collect::<Vec<_>>().chunks(self.jobs) {
+            if let Some((_, shorter)) = self.first_that_fails(batch, MIN_TIMINGS)? {
                 *case = shorter;
                 break;
             }
@@ -206,11 +206,11 @@ impl Shrinker {
     }
 
     /// Removes items: first long ranges, then single ones.
-    fn fewest<T: Clone>(
+    fn minimize<T: Clone>(
         &self,
         case: &mut Case,
         mut items: Vec<T>,
-        put: impl Fn(&mut Case, &[T]),
+        set_items: impl Fn(&mut Case, &[T]),
     ) -> anyhow::Result<Vec<T>> {
         let mut length = items.len();
         while length > 0 {
@@ -227,12 +227,12 @@ impl Shrinker {
                         (from, [&items[..from], &items[until..]].concat())
                     })
                     .collect();
-                let without = |(_, items): &(usize, Vec<T>)| {
+                let case_with = |(_, items): &(usize, Vec<T>)| {
                     let mut case = case.clone();
-                    put(&mut case, items);
+                    set_items(&mut case, items);
                     case
                 };
-                let cases: Vec<Case> = tried.iter().map(without).collect();
+                let cases: Vec<Case> = tried.iter().map(case_with).collect();
                 if let Some((place, smaller)) = self.first_that_fails(&cases, timings)? {
                     *case = smaller;
                     (at, items) = tried.into_iter().nth(place).unwrap_or_default();
@@ -247,7 +247,7 @@ impl Shrinker {
 
     /// Whether the time is over, or the case is small enough.
     fn is_done(&self, case: &Case) -> anyhow::Result<bool> {
-        Ok(self.is_small_enough(case)? || Instant::now() >= self.ends)
+        Ok(self.is_small_enough(case)? || Instant::now() >= self.deadline)
     }
 
     fn is_small_enough(&self, case: &Case) -> anyhow::Result<bool> {
@@ -275,16 +275,16 @@ impl Shrinker {
                 (place, Case { timing, ..case })
             })
             .collect();
-        for some in tries.chunks(self.jobs) {
-            if Instant::now() >= self.ends {
+        for batch in tries.chunks(self.jobs) {
+            if Instant::now() >= self.deadline {
                 break;
             }
             let attempts: Vec<anyhow::Result<Attempt>> = std::thread::scope(|scope| {
-                let threads: Vec<_> = some.iter().map(|(_, case)| scope.spawn(|| self.attempt(case))).collect();
+                let threads: Vec<_> = batch.iter().map(|(_, case)| scope.spawn(|| self.attempt(case))).collect();
                 let joined = threads.into_iter().map(std::thread::ScopedJoinHandle::join);
                 joined.map(|tried| tried.unwrap_or_else(|_| bail!("a try panicked"))).collect()
             });
-            for (tried, attempt) in some.iter().zip(attempts) {
+            for (tried, attempt) in batch.iter().zip(attempts) {
                 if attempt?.violation_of(&self.guarantee).is_some() {
                     return Ok(Some(tried.clone()));
                 }

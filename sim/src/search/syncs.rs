@@ -90,12 +90,12 @@ pub(crate) fn syncs(args: &SyncsArgs) -> anyhow::Result<ExitCode> {
 
     let counts: Mutex<Counts> = Mutex::default();
     parallel::for_each(args.jobs, calls.iter(), |call| {
-        let ran = runs.with(call);
-        if ran.code != 0 {
-            bar.suspend(|| println!("{}", ran.text.trim_end()));
+        let result = runs.run_failing(call);
+        if result.code != 0 {
+            bar.suspend(|| println!("{}", result.text.trim_end()));
         }
         let mut counts = counts.lock();
-        counts.add(&ran);
+        counts.add(&result);
         bar.set_message(format!("{} not passed", counts.not_passed()));
         bar.inc(1);
     });
@@ -113,21 +113,21 @@ struct Counts {
     unknown: u64,
     failures: u64,
     /// Number of runs in which the call belonged to the log.
-    of_log: u64,
+    log_calls: u64,
     /// Number of these runs in which a node stopped by itself.
     stopped: u64,
 }
 
 impl Counts {
-    fn add(&mut self, ran: &RunResult) {
-        match ran.code {
+    fn add(&mut self, result: &RunResult) {
+        match result.code {
             0 => self.passed += 1,
             1 => self.violations += 1,
             2 => self.unknown += 1,
             _ => self.failures += 1,
         }
-        self.of_log += u64::from(ran.call == Call::OfLog);
-        self.stopped += u64::from(ran.call == Call::OfLog && ran.stops > 0);
+        self.log_calls += u64::from(result.call == Call::OfLog);
+        self.stopped += u64::from(result.call == Call::OfLog && result.stops > 0);
     }
 
     fn not_passed(&self) -> u64 {
@@ -151,11 +151,11 @@ impl Counts {
 impl fmt::Display for Counts {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let total = self.passed + self.not_passed();
-        let Counts { passed, violations, unknown, failures, of_log, stopped } = self;
+        let Counts { passed, violations, unknown, failures, log_calls, stopped } = self;
         write!(
             f,
             "{total} sync calls failed once each: {passed} passed, {violations} violations, \
-             {unknown} unknown, {failures} failures of the simulator; {of_log} of the calls were \
+             {unknown} unknown, {failures} failures of the simulator; {log_calls} of the calls were \
              on the log, and the node stopped after {stopped} of these"
         )
     }
@@ -219,7 +219,7 @@ impl Runs<'_> {
     }
 
     /// Runs the scenario with this failed call.
-    fn with(&self, call: &FailingSync) -> RunResult {
+    fn run_failing(&self, call: &FailingSync) -> RunResult {
         let mut command = self.command();
         let output = command.args(["--failing-sync", &call.to_string()]).output();
         let failed = |text: String| RunResult {
@@ -239,10 +239,10 @@ impl Runs<'_> {
         let (Some(code), Some(1)) = (code, count(&stdout, "disk: syncs failed")) else {
             return failed(format!("{stdout}{}", String::from_utf8_lossy(&output.stderr)));
         };
-        let of_log = count(&stdout, "disk: syncs of the log failed");
+        let log_calls = count(&stdout, "disk: syncs of the log failed");
         RunResult {
             code,
-            call: of_log.map_or(Call::OfSnapshots, |_| Call::OfLog),
+            call: log_calls.map_or(Call::OfSnapshots, |_| Call::OfLog),
             stops: count(&stdout, "node: gave up by itself").unwrap_or(0),
             text: verdict(&stdout),
         }

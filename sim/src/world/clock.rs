@@ -70,11 +70,11 @@ fn millis(duration: Duration) -> i64 {
 impl Clock for SimClock {
     fn now_millis(&self) -> u64 {
         let now = millis(elapsed());
-        let wrong = self.errors.offset_millis.load(Ordering::SeqCst) + self.drifted(now);
-        if wrong != 0 {
+        let error_millis = self.errors.offset_millis.load(Ordering::SeqCst) + self.drifted(now);
+        if error_millis != 0 {
             self.coverage.add("clock: wrong readings", 1);
         }
-        u64::try_from(millis(EPOCH) + now + wrong).unwrap_or(0)
+        u64::try_from(millis(EPOCH) + now + error_millis).unwrap_or(0)
     }
 
     fn elapsed(&self) -> Duration {

@@ -11,12 +11,12 @@ pub(crate) struct Coverage(Arc<Mutex<BTreeMap<String, u64>>>);
 
 impl Coverage {
     /// Adds to a counter, named in plain words.
-    pub(crate) fn add(&self, what: &str, count: u64) {
+    pub(crate) fn add(&self, name: &str, count: u64) {
         let mut counters = self.0.lock();
-        match counters.get_mut(what) {
+        match counters.get_mut(name) {
             Some(counter) => *counter += count,
             None => {
-                counters.insert(what.to_owned(), count);
+                counters.insert(name.to_owned(), count);
             }
         }
     }

@@ -148,7 +148,7 @@ impl Fabric {
     }
 
     /// Additional latency of a packet.
-    pub(super) fn lateness(&self, rule: &LinkRule) -> Duration {
+    pub(super) fn extra_latency(&self, rule: &LinkRule) -> Duration {
         let delay = rule.delay(&self.random);
         let retransmission = rule.retransmission(&self.random);
         if !retransmission.is_zero() {

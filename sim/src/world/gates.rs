@@ -63,7 +63,8 @@ impl State {
         let (end, first) = frames.pop_front()?;
         let stream = first.stream;
         let mut taken = vec![first];
-        let is_same = |(its, frame): &(u64, TappedFrame)| *its == end && stream.is_some() && frame.stream == stream;
+        let is_same =
+            |(frame_end, frame): &(u64, TappedFrame)| *frame_end == end && stream.is_some() && frame.stream == stream;
         while let Some(at) = frames.iter().position(is_same)
             && frames[at].1.message.is_none()
         {
@@ -123,7 +124,7 @@ impl Gates {
         let mut state = self.0.lock();
         let (end, frames) = state.take_next(link)?;
         if frames[0].stream.is_some() {
-            state.discard(link, |its, _| its == end);
+            state.discard(link, |frame_end, _| frame_end == end);
             state.broken.insert(end);
             state.pass(end, Bytes::new());
         }
@@ -137,12 +138,12 @@ impl Gates {
     }
 
     /// Whether any link holds messages back.
-    pub(crate) fn hold_any(&self) -> bool {
+    pub(crate) fn is_holding(&self) -> bool {
         !self.0.lock().held.is_empty()
     }
 
     /// Whether any link holds votes back as well.
-    pub(crate) fn hold_votes(&self) -> bool {
+    pub(crate) fn is_holding_votes(&self) -> bool {
         self.0.lock().held.values().any(|held| !held.only_entries)
     }
 }
@@ -176,15 +177,15 @@ impl Gate {
                 }
                 _ => {}
             }
-            let is_of_its_stream =
+            let is_same_stream =
                 |end, other: &TappedFrame| end == self.end && frame.stream.is_some() && other.stream == frame.stream;
             if frame.cancels {
-                state.discard(self.link, is_of_its_stream);
+                state.discard(self.link, is_same_stream);
             }
             let held = state.held.get_mut(&self.link).filter(|held| {
                 let is_selected = |message: RaftMessage| message.has_entries() || !held.only_entries;
                 frame.message.is_some_and(is_selected)
-                    || held.frames.iter().any(|(end, other)| is_of_its_stream(*end, other))
+                    || held.frames.iter().any(|(end, other)| is_same_stream(*end, other))
             });
             match held {
                 Some(held) => held.frames.push_back((self.end, frame)),

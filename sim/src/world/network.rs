@@ -2,7 +2,8 @@
 //!
 //! Each packet passes the rules of its link when it is read: it is delivered immediately, later, after the link is
 //! repaired, or never. turmoil's own partitions are not used, because they have no retransmission, but TCP survives
-//! short partitions. What a link holds still arrives after its sender has closed the connection, but not after a reset.
+//! short partitions. Data that a link holds back still arrives after its sender has closed the connection, but not
+//! after a reset.
 
 use std::collections::VecDeque;
 use std::io;
@@ -26,7 +27,7 @@ use crate::cluster::addresses::FIRST_PEER_PORT;
 /// Number of bytes that a reader takes from turmoil in advance.
 const INBOX_BYTES: usize = 4 << 20;
 const READ_BYTES: usize = 16 << 10;
-/// The most that a slow reader accepts in one write.
+/// The maximum number of bytes that a slow reader accepts in one write.
 const WINDOW_BYTES: usize = 32 << 10;
 
 /// The network of a host.
@@ -41,7 +42,7 @@ impl SimNetwork {
         SimNetwork { fabric: fabric.clone(), me }
     }
 
-    /// `port` is that of the listener.
+    /// Wraps a turmoil connection. `port` is the listener's port.
     fn stream(&self, inner: turmoil::net::TcpStream, peer: IpAddr, port: u16) -> SimStream {
         let gates = self.fabric.state.lock().gates.clone().filter(|_| port == FIRST_PEER_PORT);
         let rate = self.fabric.state.lock().slow_readers.get(&peer).copied();
@@ -60,9 +61,9 @@ impl SimNetwork {
             inbox_bytes: 0,
             last_due: Duration::ZERO,
             has_ended: false,
-            is_dumb: false,
+            has_lost_data: false,
             timer: None,
-            space: vec![0; READ_BYTES].into(),
+            read_buffer: vec![0; READ_BYTES].into(),
         }
     }
 }
@@ -86,11 +87,11 @@ impl Network for SimNetwork {
         if !is_refused {
             self.fabric.passable(self.me, ip).await;
         }
-        let there = self.fabric.rule(self.me, address.ip());
-        let back = self.fabric.rule(address.ip(), self.me);
-        let late = self.fabric.lateness(&there) + self.fabric.lateness(&back);
-        if !late.is_zero() {
-            sleep(late).await;
+        let outbound = self.fabric.rule(self.me, address.ip());
+        let inbound = self.fabric.rule(address.ip(), self.me);
+        let latency = self.fabric.extra_latency(&outbound) + self.fabric.extra_latency(&inbound);
+        if !latency.is_zero() {
+            sleep(latency).await;
         }
         if is_refused || self.fabric.state.lock().closed.contains(&address) {
             // Time must pass, or a client without pauses would try for ever within one step.
@@ -153,7 +154,7 @@ impl Drop for Reset {
     }
 }
 
-/// What a slow reader accepts next.
+/// The receive window of a slow reader: its rate, and the time at which it accepts the next write.
 struct Window {
     bytes_per_second: usize,
     opens: Pin<Box<Sleep>>,
@@ -179,10 +180,10 @@ pub(crate) struct SimStream {
     inbox_bytes: usize,
     last_due: Duration,
     has_ended: bool,
-    /// Data was lost, so nothing more arrives.
-    is_dumb: bool,
+    /// Whether a packet was dropped, after which nothing more arrives on this connection.
+    has_lost_data: bool,
     timer: Option<Pin<Box<Sleep>>>,
-    space: Box<[u8]>,
+    read_buffer: Box<[u8]>,
 }
 
 impl SimStream {
@@ -195,8 +196,8 @@ impl SimStream {
         }
         while !self.has_ended && self.inbox_bytes < INBOX_BYTES {
             let is_lost = self.gate.is_some()
-                && (self.is_dumb || self.fabric.rule(self.peer, self.me).passage == Passage::Swallowed);
-            let mut buffer = ReadBuf::new(&mut self.space);
+                && (self.has_lost_data || self.fabric.rule(self.peer, self.me).passage == Passage::Swallowed);
+            let mut buffer = ReadBuf::new(&mut self.read_buffer);
             let mut latency = Duration::ZERO;
             let arrival = match Pin::new(&mut self.inner).poll_read(context, &mut buffer) {
                 Poll::Pending => return,
@@ -228,9 +229,9 @@ impl SimStream {
         match rule.passage {
             Passage::Open => {}
             Passage::Held => self.fabric.coverage.add("network: packets held", 1),
-            Passage::Swallowed | Passage::Refused => self.is_dumb = true,
+            Passage::Swallowed | Passage::Refused => self.has_lost_data = true,
         }
-        if self.is_dumb {
+        if self.has_lost_data {
             self.fabric.coverage.add("network: packets swallowed", 1);
             return;
         }
@@ -238,7 +239,7 @@ impl SimStream {
             // The gate holds all of it.
             return;
         }
-        let mut due = elapsed() + latency + self.fabric.lateness(&rule);
+        let mut due = elapsed() + latency + self.fabric.extra_latency(&rule);
         // Packets can overtake each other, but TCP delivers them in order.
         due = due.max(self.last_due);
         if rule.bytes_per_second.is_some() {
@@ -260,7 +261,7 @@ impl SimStream {
         state.wait(self.peer, self.me, reader);
         match state.rule(self.peer, self.me).passage {
             Passage::Refused => true,
-            Passage::Open => self.is_dumb && self.gate.is_some(),
+            Passage::Open => self.has_lost_data && self.gate.is_some(),
             Passage::Held | Passage::Swallowed => false,
         }
     }
@@ -271,8 +272,8 @@ impl SimStream {
             return Poll::Pending;
         };
         let mut state = self.fabric.state.lock();
-        let of_replies = state.replies.get(&(self.peer, self.me)).filter(|_| self.is_opener).copied();
-        if of_replies.unwrap_or_else(|| state.rule(self.peer, self.me).passage) != Passage::Open {
+        let reply_passage = state.replies.get(&(self.peer, self.me)).filter(|_| self.is_opener).copied();
+        if reply_passage.unwrap_or_else(|| state.rule(self.peer, self.me).passage) != Passage::Open {
             state.wait(self.peer, self.me, context.waker());
             return Poll::Pending;
         }
@@ -302,7 +303,7 @@ impl AsyncRead for SimStream {
             // Nothing is retransmitted, not even the reset. This end learns of it when it writes.
             this.inbox = VecDeque::new();
             this.inbox_bytes = 0;
-            this.is_dumb = true;
+            this.has_lost_data = true;
         }
         if this.is_reset(context.waker()) {
             return Poll::Ready(Err(io::ErrorKind::ConnectionReset.into()));
@@ -319,7 +320,7 @@ impl AsyncRead for SimStream {
                 }
                 Poll::Ready(Ok(()))
             }
-            // It remains, so that it is read again.
+            // The end of the stream stays in the inbox, so that later reads see it too.
             Some((_, Arrival::End(Ok(())))) => Poll::Ready(Ok(())),
             Some((_, Arrival::End(Err(error)))) => Poll::Ready(Err(error.kind().into())),
             None => Poll::Pending,

@@ -18,8 +18,8 @@ impl Sweep {
         if self.plot == Plot::OverTime {
             let series = figures.iter().filter_map(|it| series::all().find(|series| series.key == it.key));
             let charts = series.flat_map(|series| {
-                let each = self.parts_of_charts(series.is_of_queue()).into_iter();
-                each.map(move |parts| self.over_time(series, &parts))
+                let chart_parts = self.parts_of_charts(series.is_of_queue()).into_iter();
+                chart_parts.map(move |parts| self.over_time(series, &parts))
             });
             return charts.filter(|it| it.values().any(|value| value > 0.0)).collect();
         }
@@ -27,30 +27,31 @@ impl Sweep {
             let values = self.values(&|run| figure.of(run), |_| true);
             figure.key == AVAILABILITY.key || values.iter().any(|value| *value > 0.0)
         });
-        let each = figures.iter().flat_map(|figure| {
-            let each = self.parts_of_charts(figure.is_of_queue()).into_iter();
-            each.map(move |parts| (figure, parts))
+        let chart_parts = figures.iter().flat_map(|figure| {
+            let chart_parts = self.parts_of_charts(figure.is_of_queue()).into_iter();
+            chart_parts.map(move |parts| (figure, parts))
         });
-        let each = each.filter(|(figure, parts)| {
-            let has_it = |part: &Option<Part<'_>>| {
+        let chart_parts = chart_parts.filter(|(figure, parts)| {
+            let has_figure = |part: &Option<Part<'_>>| {
                 part.is_none() || self.measurements().any(|run| figure.of_part(run, *part).is_some())
             };
-            parts.iter().any(has_it)
+            parts.iter().any(has_figure)
         });
         if self.plot == Plot::Distributions {
-            return each.map(|(figure, parts)| self.distributions(figure, &parts)).collect();
+            return chart_parts.map(|(figure, parts)| self.distributions(figure, &parts)).collect();
         }
-        let overall = each.map(|(figure, parts)| self.medians(figure, &parts));
+        let overall = chart_parts.map(|(figure, parts)| self.medians(figure, &parts));
         let zones = self.zones();
         let by_zone = of_zones(&figures).into_iter().filter(|_| zones.len() > 1);
         let by_zone = by_zone.map(|figure| {
-            let of_zone = |zone: &&str| self.curves(Some(&format!("zone {zone}")), &|run| (figure.value)(run, zone));
-            self.over_first_key(&figure.title("by zone"), zones.iter().flat_map(of_zone).collect())
+            let zone_curves =
+                |zone: &&str| self.curves(Some(&format!("zone {zone}")), &|run| (figure.value)(run, zone));
+            self.over_first_key(&figure.title("by zone"), zones.iter().flat_map(zone_curves).collect())
         });
         overall.chain(by_zone).collect()
     }
 
-    /// For each chart of a figure, what gets a curve: each queue, each tenant, or the whole run.
+    /// For each chart of a figure, the parts that get a curve: each queue, each tenant, or the whole run.
     fn parts_of_charts(&self, is_of_queue: bool) -> Vec<Vec<Option<Part<'_>>>> {
         let divisions = divisions(&self.measurements()).into_iter().filter(|_| is_of_queue);
         let charts: Vec<Vec<_>> = divisions.map(|(_, parts)| parts.into_iter().map(Some).collect()).collect();
@@ -137,10 +138,10 @@ impl Sweep {
 
     fn medians(&self, figure: &Figure, parts: &[Option<Part<'_>>]) -> Chart {
         let (title, divisor) = self.scale(figure, parts);
-        let of_part = |part: &Option<Part<'_>>| {
+        let part_curves = |part: &Option<Part<'_>>| {
             self.curves(part.map(|it| it.1), &|run| Some(figure.of_part(run, *part)? / divisor))
         };
-        let chart = self.over_first_key(&title, parts.iter().flat_map(of_part).collect());
+        let chart = self.over_first_key(&title, parts.iter().flat_map(part_curves).collect());
         self.with_limits(chart, (figure.key, divisor), parts)
     }
 
@@ -170,7 +171,7 @@ impl Sweep {
             });
             let mut bars: Vec<(f64, Spread)> = bars.collect();
             bars.sort_by(|one, other| one.0.total_cmp(&other.0));
-            // Nothing lies between two words, so only numbers are connected.
+            // Only numeric values are connected by a line, because there are no values between two names.
             let points = bars.iter().filter(|_| numbers.is_some());
             Curve {
                 name: self.legend(subject, 1, values),

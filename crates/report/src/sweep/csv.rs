@@ -27,11 +27,12 @@ impl Sweep {
         header.extend(RARE.iter().chain(due).map(|it| it.key.to_owned()));
         header.extend(by_zone().map(|(it, zone)| format!("{}_{zone}", it.overall.key)));
         let has_queue = self.runs.iter().any(|run| run.measurements.queue.is_some());
-        let (queue, later) = if has_queue { QUEUE.split_at(FIRST_QUEUE_FIGURES) } else { Default::default() };
+        let (queue, later_queue_figures) =
+            if has_queue { QUEUE.split_at(FIRST_QUEUE_FIGURES) } else { Default::default() };
         header.extend(queue.iter().map(|it| it.key.to_owned()));
         let has_limits = self.runs.iter().any(|run| !run.expectations.is_empty());
         header.extend(has_limits.then(|| "missed_expectations".to_owned()));
-        header.extend(later.iter().map(|it| it.key.to_owned()));
+        header.extend(later_queue_figures.iter().map(|it| it.key.to_owned()));
         header.extend(has_queue.then(|| "recovered".to_owned()));
         let parts = parts(&self.measurements());
         let by_part = || parts.iter().flat_map(|part| QUEUE.iter().map(move |it| (*part, it)));
@@ -51,7 +52,7 @@ impl Sweep {
             cells.extend([run.seed.to_string(), run.verdict.name().to_owned()]);
             cells.extend(numbers.map(number));
             cells.extend(has_limits.then(|| run.missed().join(" ")));
-            cells.extend(later.iter().map(value).map(number));
+            cells.extend(later_queue_figures.iter().map(value).map(number));
             let recovered = value(&RECOVERY).map(|it| it.is_finite().to_string());
             cells.extend(has_queue.then(|| recovered.unwrap_or_default()));
             cells.extend(by_part().map(|(part, it)| number(it.of_part(&run.measurements, Some(part)))));

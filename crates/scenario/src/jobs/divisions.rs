@@ -51,7 +51,7 @@ pub(crate) struct Tenant {
 }
 
 #[derive(Clone, Copy, Debug, Deserialize)]
-struct Within<const LEAST: u64, const MOST: u64>(#[serde(deserialize_with = "number::<_, LEAST, MOST>")] u64);
+struct Within<const MIN: u64, const MAX: u64>(#[serde(deserialize_with = "number::<_, MIN, MAX>")] u64);
 
 #[derive(Clone, Copy, Debug, Deserialize)]
 struct Percent(#[serde(deserialize_with = "percent")] f64);
@@ -62,25 +62,25 @@ struct Rate(#[serde(deserialize_with = "rate")] f64);
 #[derive(Clone, Debug, Deserialize)]
 struct Bursts(#[serde(deserialize_with = "listed")] Vec<Burst>);
 
-/// The queue of each subscriber, or without subscribers the `usual` one.
+/// The queue of each subscriber, or only `defaults` if there are no subscribers.
 pub(super) fn queues(
-    usual: WorkQueue,
+    defaults: WorkQueue,
     is_fifo: bool,
     subscribers: &BTreeMap<Name, Subscriber>,
 ) -> Result<Vec<WorkQueue>, String> {
     if subscribers.is_empty() {
-        return Ok(vec![usual]);
+        return Ok(vec![defaults]);
     }
-    let queues = subscribers.iter().map(|(Name(name), own)| WorkQueue {
+    let queues = subscribers.iter().map(|(Name(name), overrides)| WorkQueue {
         name: format!("{name}{}", if is_fifo { ".fifo" } else { "" }),
         workers: Workers {
-            count: own.workers.map_or(usual.workers.count, |it| it.0),
-            work_millis: own.work_millis.map_or(usual.workers.work_millis, |it| it.0),
-            work: own.work.unwrap_or(usual.workers.work),
-            fail_percent: own.fail_percent.map_or(usual.workers.fail_percent, |it| it.0),
+            count: overrides.workers.map_or(defaults.workers.count, |it| it.0),
+            work_millis: overrides.work_millis.map_or(defaults.workers.work_millis, |it| it.0),
+            work: overrides.work.unwrap_or(defaults.workers.work),
+            fail_percent: overrides.fail_percent.map_or(defaults.workers.fail_percent, |it| it.0),
         },
-        visibility_seconds: own.visibility_seconds.map_or(usual.visibility_seconds, |it| it.0),
-        max_receives: own.max_receives.map_or(usual.max_receives, |it| it.0),
+        visibility_seconds: overrides.visibility_seconds.map_or(defaults.visibility_seconds, |it| it.0),
+        max_receives: overrides.max_receives.map_or(defaults.max_receives, |it| it.0),
     });
     let queues: Vec<WorkQueue> = queues.collect();
     let workers: u64 = queues.iter().map(|it| it.workers.count).sum();
@@ -93,17 +93,17 @@ pub(super) fn queues(
     }
 }
 
-/// The source of each tenant, or without tenants the `usual` one.
-pub(super) fn sources(usual: Source, tenants: &BTreeMap<Name, Tenant>) -> Result<Vec<Source>, String> {
+/// The source of each tenant, or only `defaults` if there are no tenants.
+pub(super) fn sources(defaults: Source, tenants: &BTreeMap<Name, Tenant>) -> Result<Vec<Source>, String> {
     if tenants.is_empty() {
-        return Ok(vec![usual]);
+        return Ok(vec![defaults]);
     } else if tenants.len() > MAX_TENANTS {
         return Err(format!("a scenario has at most {MAX_TENANTS} tenants"));
     }
-    let sources = tenants.iter().map(|(Name(name), own)| Source {
+    let sources = tenants.iter().map(|(Name(name), overrides)| Source {
         tenant: Some(name.clone()),
-        per_second: own.per_second.map_or(usual.per_second, |it| it.0),
-        burst: own.burst.as_ref().map_or(&usual.burst, |it| &it.0).clone(),
+        per_second: overrides.per_second.map_or(defaults.per_second, |it| it.0),
+        burst: overrides.burst.as_ref().map_or(&defaults.burst, |it| &it.0).clone(),
     });
     Ok(sources.collect())
 }

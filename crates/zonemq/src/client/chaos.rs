@@ -1,4 +1,5 @@
-//! Switches chaos on in a local cluster, and reads what it has done.
+//! Switches chaos on in a local cluster, and reads the nodes' reports. Chaos is a behaviour that AWS permits but rarely
+//! shows, such as a duplicate delivery.
 
 use ::http::Method;
 use anyhow::Context;
@@ -49,18 +50,18 @@ pub(crate) async fn report(folder: &DataFolder, cluster: &Cluster) -> (Report, b
         let response = client.get(&http::url(node.api, "/admin/chaos")).await;
         reports.extend(response.and_then(|response| response.json::<Report>()).ok());
     }
-    let is_whole = reports.len() == cluster.nodes.len();
+    let all_responded = reports.len() == cluster.nodes.len();
     // A finding counts as proven only if one node has got all requests. Otherwise the client may have corrected its
     // mistake at another node.
-    let is_proof = is_whole && reports.iter().filter(|it| it.requests > 0).count() <= 1;
-    let mut all = Report::default();
+    let can_prove = all_responded && reports.iter().filter(|it| it.requests > 0).count() <= 1;
+    let mut merged = Report::default();
     for mut report in reports {
         for finding in &mut report.findings {
-            finding.is_proven &= is_proof;
+            finding.is_proven &= can_prove;
         }
-        all.merge(report);
+        merged.merge(report);
     }
-    (all, is_whole)
+    (merged, all_responded)
 }
 
 /// Whether the first node says that no behaviour is on.

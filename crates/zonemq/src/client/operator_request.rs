@@ -115,7 +115,7 @@ impl Transport for SignedHttp {
 
     async fn send(&mut self, request: &AdminRequest) -> Result<Answer, Failure> {
         let timeout = if request.method == Method::GET && self.nodes.len() > 1 { READ_TIMEOUT } else { TIMEOUT };
-        let mut silent = String::new();
+        let mut errors = String::new();
         for node in &self.nodes {
             let client = Client::trusting(&node.to_string(), self.ca.as_deref())?
                 .signing(Some(self.root.clone()))
@@ -126,11 +126,11 @@ impl Transport for SignedHttp {
                     return Ok(answer(response.status, &response.headers, response.text));
                 }
                 Err(error) => {
-                    let _ = write!(silent, "; {node}: {error:#}");
+                    let _ = write!(errors, "; {node}: {error:#}");
                 }
             }
         }
-        Err(anyhow!("no node responds{silent}").into())
+        Err(anyhow!("no node responds{errors}").into())
     }
 }
 

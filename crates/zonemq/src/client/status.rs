@@ -63,7 +63,7 @@ pub(crate) struct NodeStatus {
     pub(crate) zone: String,
     pub(crate) pid: Option<i32>,
     pub(crate) api: String,
-    /// Whether its process exists, even if it is paused.
+    /// Whether the node's process exists, even if it is paused.
     pub(crate) alive: bool,
     pub(crate) role: Option<Role>,
     pub(crate) term: Option<u64>,
@@ -211,13 +211,13 @@ async fn ask_others(view: &View, statuses: &[Status]) -> Vec<Status> {
     let named = statuses.iter().flat_map(|it| it.members.iter().chain(&it.leaving));
     let others = named.filter(|member| view.nodes.iter().all(|node| node.id != member.id));
     let others: BTreeMap<u64, &str> = others.map(|member| (member.id, member.api.as_str())).collect();
-    let mut asked = JoinSet::new();
+    let mut requests = JoinSet::new();
     for (id, api) in others {
         let client = view.client.clone();
         let api = api.to_owned();
-        asked.spawn(async move { client.status(api).await.ok().filter(|status| status.id == id) });
+        requests.spawn(async move { client.status(api).await.ok().filter(|status| status.id == id) });
     }
-    asked.join_all().await.into_iter().flatten().collect()
+    requests.join_all().await.into_iter().flatten().collect()
 }
 
 /// The node at `--endpoint`. Otherwise the leader, which has the latest state, or any node that responds.
@@ -251,8 +251,8 @@ impl ClusterStatus {
     pub(crate) fn temporary_problems(&self) -> Vec<String> {
         let is_empty = |node: &NodeStatus| node.copy == Some(ReplicaCopy::Empty);
         if self.nodes.len() > 1 && self.nodes.iter().all(is_empty) {
-            let says = "No node has data yet. To create the cluster, start one node with --bootstrap.";
-            return vec![says.to_owned()];
+            let sentence = "No node has data yet. To create the cluster, start one node with --bootstrap.";
+            return vec![sentence.to_owned()];
         }
         let committed = self.nodes.iter().filter_map(|node| node.committed_index);
         let committed = committed.max().unwrap_or(0);

@@ -39,11 +39,11 @@ pub(crate) struct ViewedNode {
 /// State of a node's process, as far as it is known without a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Process {
-    /// It is running on this machine.
+    /// The process is running on this machine.
     Lives(Pid),
-    /// It has ended. Another process may use its port.
+    /// The process has ended. Another process may use its port.
     Ended,
-    /// It may run on another machine.
+    /// The process may run on another machine.
     Unknown,
 }
 

@@ -32,7 +32,8 @@ pub(crate) fn write(disk: &FileSystem, file: &Path, text: &str) -> anyhow::Resul
     replace(disk, file, text).with_context(|| format!("{} cannot be written", file.display()))
 }
 
-/// The JSON in a file; `None` if there is no such file. `invalid` follows its name if it has other contents.
+/// The JSON in a file; `None` if there is no such file. If the JSON is invalid, the error message has the file's name
+/// followed by `invalid`.
 pub(crate) fn read_json<T: DeserializeOwned>(file: &Path, invalid: &str) -> Result<Option<T>, Failure> {
     let shown = file.display();
     let text = match fs::read(file) {
@@ -43,7 +44,7 @@ pub(crate) fn read_json<T: DeserializeOwned>(file: &Path, invalid: &str) -> Resu
     parsed.map_err(|error| Failure::Usage(format!("{shown} {invalid}: {error}")))
 }
 
-/// The result of a removal, for which it is no error that there was nothing to remove.
+/// Treats the error "not found" of a removal as success.
 pub(crate) fn ignore_missing(removed: io::Result<()>) -> io::Result<()> {
     match removed {
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),

@@ -65,7 +65,7 @@ pub(crate) fn read_file(path: &Path) -> Result<ClusterKey, Failure> {
     read_secret(path, "as a cluster key", ClusterKey::parse)
 }
 
-/// Reads a file with keys, and warns if other users can read it. `purpose` says in an error what it was named for.
+/// Reads a file with keys, and warns if other users can read it. `purpose` describes the file's use in error messages.
 pub(crate) fn read_secret<T, E: Display>(
     path: &Path,
     purpose: &str,
@@ -90,8 +90,8 @@ fn warn_if_open(path: &Path) {
     }
 }
 
-/// What to do about this mode, if anything. Kubernetes and systemd hand over secrets in files that the node cannot
-/// change, and that it reads through the permissions of the group.
+/// Advice on how to restrict a file with this mode, if it is too open. Kubernetes and systemd hand over secrets in
+/// files that the node cannot change, and that it reads through the permissions of the group.
 fn remedy(path: &Path, mode: u32, can_change: bool) -> Option<String> {
     if can_change {
         (mode & (GROUP | EVERYONE) != 0).then(|| format!("run `chmod 600 {}`", path.display()))

@@ -28,10 +28,11 @@ pub(crate) struct Held {
     _file: File,
 }
 
-/// Locked only by the holder.
-const HOLDER: libc::off_t = 0;
-/// Also locked by the holder, and briefly by each process that has waited for its end.
-const END: libc::off_t = 1;
+/// The offset of the byte that only the holder locks.
+const HOLDER_BYTE: libc::off_t = 0;
+/// The offset of the byte on which other processes wait. The holder locks it too, and each waiting process locks it
+/// briefly after the holder has ended.
+const WAIT_BYTE: libc::off_t = 1;
 
 /// How long a killed process may keep its locks and ports. `kill -9` returns before the kernel has released them.
 pub(crate) const RELEASE_TIMEOUT: Duration = Duration::from_secs(2);
@@ -53,12 +54,12 @@ pub(crate) fn take_when_released(path: &Path) -> io::Result<Option<Held>> {
 /// [`holder`].
 pub(crate) fn take(path: &Path) -> io::Result<Option<Held>> {
     let mut file = durable_file::open_or_create(OpenOptions::new().write(true), path)?;
-    match fcntl(&file, FcntlArg::F_SETLK(&byte(HOLDER, libc::F_WRLCK))) {
+    match fcntl(&file, FcntlArg::F_SETLK(&byte_lock(HOLDER_BYTE, libc::F_WRLCK))) {
         Ok(_) => {}
         Err(Errno::EACCES | Errno::EAGAIN) => return Ok(None),
         Err(error) => return Err(error.into()),
     }
-    wait_for(&file, &byte(END, libc::F_WRLCK))?;
+    wait_for(&file, &byte_lock(WAIT_BYTE, libc::F_WRLCK))?;
     file.set_len(0)?;
     writeln!(file, "{}", std::process::id())?;
     Ok(Some(Held { _file: file }))
@@ -71,16 +72,16 @@ pub(crate) fn holder(path: &Path) -> io::Result<Option<Pid>> {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
         Err(error) => return Err(error),
     };
-    let mut lock = byte(HOLDER, libc::F_WRLCK);
+    let mut lock = byte_lock(HOLDER_BYTE, libc::F_WRLCK);
     fcntl(&file, FcntlArg::F_GETLK(&mut lock))?;
-    let free = lock.l_type == short(libc::F_UNLCK);
+    let free = lock.l_type == to_short(libc::F_UNLCK);
     Ok((!free).then(|| Pid::from_raw(lock.l_pid)))
 }
 
 /// Blocks until no process holds the lock.
 pub(crate) fn wait_until_free(path: &Path) -> io::Result<()> {
     let file = File::open(path)?;
-    wait_for(&file, &byte(END, libc::F_RDLCK))
+    wait_for(&file, &byte_lock(WAIT_BYTE, libc::F_RDLCK))
 }
 
 fn wait_for(file: &File, lock: &libc::flock) -> io::Result<()> {
@@ -94,12 +95,12 @@ fn wait_for(file: &File, lock: &libc::flock) -> io::Result<()> {
 }
 
 /// The constants of locks are small and fit; their types differ between systems.
-fn short(constant: impl TryInto<libc::c_short>) -> libc::c_short {
+fn to_short(constant: impl TryInto<libc::c_short>) -> libc::c_short {
     constant.try_into().unwrap_or_default()
 }
 
-fn byte(which: libc::off_t, kind: impl TryInto<libc::c_short>) -> libc::flock {
-    libc::flock { l_type: short(kind), l_whence: short(libc::SEEK_SET), l_start: which, l_len: 1, l_pid: 0 }
+fn byte_lock(offset: libc::off_t, kind: impl TryInto<libc::c_short>) -> libc::flock {
+    libc::flock { l_type: to_short(kind), l_whence: to_short(libc::SEEK_SET), l_start: offset, l_len: 1, l_pid: 0 }
 }
 
 #[cfg(test)]
@@ -149,7 +150,7 @@ mod tests {
         let folder = tempfile::tempdir().expect("a folder");
         let path = folder.path().join("node.pid");
         std::fs::write(&path, "").expect("writable");
-        let both = libc::flock { l_len: 2, ..byte(HOLDER, libc::F_WRLCK) };
+        let both = libc::flock { l_len: 2, ..byte_lock(HOLDER_BYTE, libc::F_WRLCK) };
         let mut child = process_with_lock("lock_is_released_when_its_process_dies", &path, &both);
 
         let pid = Pid::from_raw(i32::try_from(child.id()).expect("a pid"));
@@ -169,7 +170,7 @@ mod tests {
         let path = folder.path().join("node.pid");
         std::fs::write(&path, "").expect("writable");
         let test = "lock_of_a_killed_process_is_taken_without_waiting_for_its_end_first";
-        let mut child = process_with_lock(test, &path, &byte(HOLDER, libc::F_WRLCK));
+        let mut child = process_with_lock(test, &path, &byte_lock(HOLDER_BYTE, libc::F_WRLCK));
         let began = Instant::now();
         assert!(take_when_released(&path).expect("writable").is_none());
         assert!(began.elapsed() >= RELEASE_TIMEOUT);
@@ -186,7 +187,7 @@ mod tests {
         std::fs::write(&path, "").expect("writable");
         // What `wait_until_free` has for a moment.
         let test = "process_that_waits_for_a_lock_is_not_reported_as_its_holder";
-        let mut child = process_with_lock(test, &path, &byte(END, libc::F_RDLCK));
+        let mut child = process_with_lock(test, &path, &byte_lock(WAIT_BYTE, libc::F_RDLCK));
         assert_eq!(holder(&path).expect("readable"), None);
         let taking = std::thread::spawn(move || take(&path).expect("writable").is_some());
         child.kill().expect("a living child");

@@ -54,13 +54,13 @@ pub(crate) fn last_key(folder: &Path) -> Option<String> {
     Some(text.trim().to_owned()).filter(|it| !it.is_empty())
 }
 
-/// Records that fingerprint.
+/// Records the fingerprint that [`last_key`] returns.
 pub(crate) fn note_key(disk: &FileSystem, folder: &Path, fingerprint: &str) -> anyhow::Result<()> {
     let file = key_fingerprint_file(folder);
     durable_file::write(disk, &file, &format!("{fingerprint}\n"))
 }
 
-/// The marks of the stored data.
+/// The marker files of the stored data, which say for example that it is a copy, or that its node was removed.
 pub(crate) fn marks(folder: &Path) -> Vec<FolderMark> {
     FolderMark::all_of(&store_folder(folder), Path::exists)
 }

@@ -26,9 +26,9 @@ pub(crate) fn read(path: &Path) -> Result<Timeline, Failure> {
 /// Refuses an output that would replace a file which a person has written: one of the command's `inputs`, or any
 /// scenario, lesson or queue file.
 pub(crate) fn check_output(output: &Path, inputs: impl IntoIterator<Item = impl AsRef<Path>>) -> Result<(), Failure> {
-    let is_source = |end: &str| {
+    let is_source = |extension: &str| {
         let ending = output.extension();
-        ending.is_some_and(|it| it.eq_ignore_ascii_case(end)) && output.is_file()
+        ending.is_some_and(|it| it.eq_ignore_ascii_case(extension)) && output.is_file()
     };
     if ["toml", "conf"].into_iter().any(is_source) || inputs.into_iter().any(|it| is_same(it.as_ref(), output)) {
         return Err(Failure::Usage(format!(
@@ -50,9 +50,9 @@ pub(crate) fn is_same(one: &Path, other: &Path) -> bool {
 
 /// Like [`is_same`], for files that may not exist yet.
 pub(crate) fn will_be_same(one: &Path, other: &Path) -> bool {
-    let place =
+    let resolved =
         |path: &Path| Some(std::path::absolute(path).ok()?.parent()?.canonicalize().ok()?.join(path.file_name()?));
-    is_same(one, other) || (!one.exists() && place(one).is_some_and(|it| Some(it) == place(other)))
+    is_same(one, other) || (!one.exists() && resolved(one).is_some_and(|it| Some(it) == resolved(other)))
 }
 
 /// Creates or replaces a file.

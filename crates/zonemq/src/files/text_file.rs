@@ -18,20 +18,20 @@ pub(crate) fn read(path: &Path) -> io::Result<String> {
 }
 
 /// Reads a text file in which comments can have any encoding.
-pub(crate) fn read_lossy(path: &Path, most_bytes: u64) -> io::Result<String> {
-    Ok(decode_lossy(&bytes(path, most_bytes)?))
+pub(crate) fn read_lossy(path: &Path, max_bytes: u64) -> io::Result<String> {
+    Ok(decode_lossy(&bytes(path, max_bytes)?))
 }
 
 /// Reads certificates or keys. Their parser would skip a block that is indented, or follows a byte order mark.
-pub(crate) fn read_pem(path: &Path, most_bytes: u64) -> io::Result<Vec<u8>> {
-    let text = read_lossy(path, most_bytes)?.replace('\u{feff}', "");
+pub(crate) fn read_pem(path: &Path, max_bytes: u64) -> io::Result<Vec<u8>> {
+    let text = read_lossy(path, max_bytes)?.replace('\u{feff}', "");
     let lines = text.lines().flat_map(|line| [line.trim(), "\n"]);
     Ok(lines.collect::<String>().into_bytes())
 }
 
-pub(crate) fn bytes(path: &Path, most_bytes: u64) -> io::Result<Vec<u8>> {
+pub(crate) fn bytes(path: &Path, max_bytes: u64) -> io::Result<Vec<u8>> {
     let mut bytes = Vec::new();
-    Limited::open(path, most_bytes)?.read_to_end(&mut bytes)?;
+    Limited::open(path, max_bytes)?.read_to_end(&mut bytes)?;
     Ok(bytes)
 }
 
@@ -53,14 +53,14 @@ fn with_line_feeds(text: String) -> String {
 /// Passes the lines of a long file to `consume`, without holding all of them.
 pub(crate) fn with_lines<T>(
     path: &Path,
-    most_bytes: u64,
+    max_bytes: u64,
     consume: impl FnOnce(&mut dyn Iterator<Item = String>) -> T,
 ) -> io::Result<T> {
-    let mut file = BufReader::new(Limited::open(path, most_bytes)?);
+    let mut file = BufReader::new(Limited::open(path, max_bytes)?);
     // No text in UTF-8 has these bytes.
     let is_utf_16 = matches!(file.fill_buf()?, [0xfe | 0xff, ..]);
     let mut text: Box<dyn BufRead> = if is_utf_16 {
-        file.get_mut().most_bytes = most_bytes.min(MAX_UTF_16_BYTES);
+        file.get_mut().max_bytes = max_bytes.min(MAX_UTF_16_BYTES);
         let mut bytes = Vec::new();
         file.read_to_end(&mut bytes)?;
         Box::new(Cursor::new(decode(&bytes)?))
@@ -85,8 +85,8 @@ fn next_line(text: &mut dyn BufRead, number: usize) -> io::Result<Option<String>
         return Ok(None);
     }
     if rest.limit() == 0 {
-        let most = MAX_LINE_BYTES >> 20;
-        return Err(invalid(format!("line {number} is longer than {most} MiB")));
+        let max_mib = MAX_LINE_BYTES >> 20;
+        return Err(invalid(format!("line {number} is longer than {max_mib} MiB")));
     }
     if number > MAX_LINES {
         return Err(invalid(format!("it has more than {MAX_LINES} lines")));
@@ -106,20 +106,20 @@ fn invalid(why: String) -> io::Error {
 struct Limited {
     file: File,
     read_bytes: u64,
-    most_bytes: u64,
+    max_bytes: u64,
 }
 
 impl Limited {
-    fn open(path: &Path, most_bytes: u64) -> io::Result<Limited> {
-        let limited = Limited { file: File::open(path)?, read_bytes: 0, most_bytes };
+    fn open(path: &Path, max_bytes: u64) -> io::Result<Limited> {
+        let limited = Limited { file: File::open(path)?, read_bytes: 0, max_bytes };
         limited.check(limited.file.metadata()?.len())?;
         Ok(limited)
     }
 
     fn check(&self, bytes: u64) -> io::Result<()> {
-        if bytes > self.most_bytes {
-            let most = self.most_bytes >> 20;
-            return Err(invalid(format!("it is longer than {most} MiB")));
+        if bytes > self.max_bytes {
+            let max_mib = self.max_bytes >> 20;
+            return Err(invalid(format!("it is longer than {max_mib} MiB")));
         }
         Ok(())
     }

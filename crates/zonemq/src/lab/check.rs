@@ -39,7 +39,7 @@ const UNREADABLE: u8 = 3;
 
 /// Prints the verdict. The exit code is 0 if all guarantees were kept.
 pub(crate) fn run(args: &CheckArgs) -> ExitCode {
-    let verdict = match judged(&args.history) {
+    let verdict = match judge_file(&args.history) {
         Ok(verdict) => verdict,
         Err(error) => {
             print_error!("{error:#}");
@@ -81,12 +81,12 @@ fn as_json(verdict: &Verdict) -> Value {
     })
 }
 
-fn judged(path: &Path) -> anyhow::Result<Verdict> {
+fn judge_file(path: &Path) -> anyhow::Result<Verdict> {
     let shown = path.display();
-    let mut named = BTreeSet::new();
+    let mut reported = BTreeSet::new();
     let warn = |(line, number): (String, u64)| {
         for field in unknown_fields(&line) {
-            if named.len() < MAX_WARNINGS && named.insert(field.clone()) {
+            if reported.len() < MAX_WARNINGS && reported.insert(field.clone()) {
                 let UnknownField { name, known } = field;
                 let hint = match likely_meant(&name, known.iter().map(String::as_str)) {
                     Some(meant) => format!("did you mean \"{meant}\"?"),

@@ -20,7 +20,7 @@ use crate::terminal::output::{self, print_error};
 /// Excel reads a file as UTF-8 only if it begins with this mark.
 const BYTE_ORDER_MARK: &str = "\u{feff}";
 
-/// What a student has handed in.
+/// The submission of one student.
 #[derive(Debug, PartialEq, Eq)]
 struct Answer {
     name: String,
@@ -78,7 +78,7 @@ pub(super) async fn run(
 
 /// The scripts of a row that may answer the exercise: the last link that names it, or else all of them.
 fn to_grade<'s>(scripts: &'s [String], exercise: Option<&LinkedExercise>) -> &'s [String] {
-    let names_it = |link: &String| match (exercise_in_link(link), exercise) {
+    let names_exercise = |link: &String| match (exercise_in_link(link), exercise) {
         // A browser changes the line ends of a pasted file.
         (Some(Ok(LinkedExercise::Own(linked))), Some(LinkedExercise::Own(own))) => {
             linked.split_whitespace().eq(own.split_whitespace())
@@ -86,7 +86,7 @@ fn to_grade<'s>(scripts: &'s [String], exercise: Option<&LinkedExercise>) -> &'s
         (Some(Ok(linked)), Some(exercise)) => linked == *exercise,
         _ => false,
     };
-    let last = scripts.iter().rposition(names_it);
+    let last = scripts.iter().rposition(names_exercise);
     last.map_or(scripts, |at| &scripts[at..=at])
 }
 

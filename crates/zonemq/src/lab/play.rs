@@ -60,7 +60,7 @@ pub(crate) async fn run(args: &PlayArgs) -> Result<ExitCode, Failure> {
             return Err(Failure::usage("several scripts can only be graded: add --exercise, or play one at a time"));
         }
     };
-    let file = saved(&Script::read(name)?.text)?;
+    let file = temporary_copy(&Script::read(name)?.text)?;
     let mut command = simulator::command("play")?;
     command
         .arg(file.path())
@@ -102,7 +102,7 @@ impl ExerciseOption {
     fn of_argument(argument: &str) -> Result<ExerciseOption, Failure> {
         match exercise_in_link(argument).filter(|_| !Path::new(argument).exists()) {
             Some(linked) => Self::of_link(&linked.map_err(|it| Failure::Usage(it.to_string()))?),
-            None => Ok(Self::naming(argument, None)),
+            None => Ok(Self::with_name(argument, None)),
         }
     }
 
@@ -110,19 +110,19 @@ impl ExerciseOption {
         match linked {
             // The simulator would take any other name for a file.
             LinkedExercise::Named(name) => match Exercise::named(name) {
-                Some(_) => Ok(Self::naming(name, None)),
+                Some(_) => Ok(Self::with_name(name, None)),
                 None => Err(Failure::Usage("there is no such exercise".to_owned())),
             },
             LinkedExercise::Own(text) => {
                 Exercise::parse("", text)
                     .map_err(|error| Failure::Usage(format!("the exercise in the link: {error}")))?;
-                let file = saved(text)?;
-                Ok(Self::naming(&file.path().display().to_string(), Some(file)))
+                let file = temporary_copy(text)?;
+                Ok(Self::with_name(&file.path().display().to_string(), Some(file)))
             }
         }
     }
 
-    fn naming(name: &str, file: Option<NamedTempFile>) -> ExerciseOption {
+    fn with_name(name: &str, file: Option<NamedTempFile>) -> ExerciseOption {
         // Only regular files are read here, because a pipe can be read only once.
         let in_links = match Exercise::named(name) {
             Some(_) => Some(LinkedExercise::Named(name.to_owned())),
@@ -136,7 +136,7 @@ impl ExerciseOption {
 }
 
 /// The simulator gets a copy of each file, because the original may be a pipe or a link.
-fn saved(text: &str) -> anyhow::Result<NamedTempFile> {
+fn temporary_copy(text: &str) -> anyhow::Result<NamedTempFile> {
     let mut file = NamedTempFile::new().context("cannot create a temporary file")?;
     file.write_all(text.as_bytes()).context("cannot write a temporary file")?;
     Ok(file)
@@ -171,7 +171,7 @@ impl Script {
         Ok(script)
     }
 
-    /// Whether it has neither steps nor a written rule.
+    /// Whether the script has neither steps nor a written rule.
     pub(super) fn is_blank(&self) -> bool {
         self.lesson.steps.is_empty() && self.lesson.written_rule.is_none()
     }
@@ -196,7 +196,7 @@ impl Script {
         format: &str,
         options: impl IntoIterator<Item = String>,
     ) -> Result<String, Failure> {
-        let file = saved(&self.text)?;
+        let file = temporary_copy(&self.text)?;
         let mut command = simulator::command("play")?;
         command.arg(file.path()).arg(format).args(options);
         let recorded = tokio::time::timeout(TIMEOUT, simulator::capture(command)).await;

@@ -76,7 +76,7 @@ async fn capture_with(mut command: Command, errors: Stdio) -> Result<String, Fai
     Ok(String::from_utf8_lossy(&stdout).into_owned())
 }
 
-/// Adds to a failure that the simulator has another version, if it has.
+/// If the simulator has a different version than zonemq, adds that to the failure as its likely cause.
 pub(super) async fn with_cause(failure: Failure) -> Failure {
     match other_version().await {
         Some(cause) => anyhow!("{cause}. {failure}").into(),
@@ -87,22 +87,23 @@ pub(super) async fn with_cause(failure: Failure) -> Failure {
 async fn other_version() -> Option<String> {
     let printed = command("--version").ok()?.output().await.ok()?.stdout;
     let printed = String::from_utf8_lossy(&printed);
-    let own = env!("CARGO_PKG_VERSION");
+    let own_version = env!("CARGO_PKG_VERSION");
     let version = printed.split_whitespace().nth(1).unwrap_or("unknown");
-    let program = find().filter(|_| version != own)?;
+    let program = find().filter(|_| version != own_version)?;
     Some(format!(
-        "the likely cause is that the simulator {} has version {version}, and zonemq {own}: install the same version of both",
+        "the likely cause is that the simulator {} has version {version}, and zonemq {own_version}: install the \
+         same version of both",
         program.display()
     ))
 }
 
 /// Finds the simulator: next to this program, in its target folder, or in PATH.
 fn find() -> Option<PathBuf> {
-    let me = env::current_exe().unwrap_or_default();
-    let mut built_into = me.ancestors().skip(1);
-    let beside = built_into.next().map(|folder| folder.join(PROGRAM));
-    let in_its_profile = built_into.next().map(|target| target.join(PROFILE).join(PROGRAM));
+    let this_program = env::current_exe().unwrap_or_default();
+    let mut parent_folders = this_program.ancestors().skip(1);
+    let beside = parent_folders.next().map(|folder| folder.join(PROGRAM));
+    let in_profile_folder = parent_folders.next().map(|target| target.join(PROFILE).join(PROGRAM));
     let path = env::var_os("PATH").unwrap_or_default();
     let in_path = env::split_paths(&path).map(|folder| folder.join(PROGRAM));
-    beside.into_iter().chain(in_its_profile).chain(in_path).find(|file| file.is_file())
+    beside.into_iter().chain(in_profile_folder).chain(in_path).find(|file| file.is_file())
 }

@@ -18,7 +18,7 @@ use crate::terminal::output::{print_error, print_line};
 use crate::terminal::stop_signal::StopSignal;
 use crate::terminal::table;
 
-/// The most runs of a sweep. On real processes, they take a night.
+/// The maximum number of runs in a sweep. On real processes, this many take a night.
 const MAX_RUNS: usize = 2_000;
 /// The limit for the texts of all variants, which are checked before the first run, and stay in memory.
 const MAX_VARIANTS_BYTES: usize = 64 << 20;
@@ -73,7 +73,7 @@ enum PlotArg {
     Time,
 }
 
-/// Runs the sweep. The exit code is that of its worst run.
+/// Runs the sweep. The worst run decides the exit code.
 pub(crate) async fn run(args: &SweepArgs) -> Result<ExitCode, Failure> {
     let mut stop = StopSignal::catch().context("cannot handle signals")?;
     args.bug.check(args.engine)?;
@@ -118,8 +118,8 @@ pub(crate) async fn run(args: &SweepArgs) -> Result<ExitCode, Failure> {
             let scenario = variant_file(number);
             report_file::write(&scenario, &variant.text)?;
             let name = format!("variant-{number}-seed-{seed}.html");
-            let once = RunArgs::quiet(&scenario, args.engine, seed, folder.join(&name), &args.bug);
-            let mut timeline = run::once(&once, &mut stop).await?;
+            let run_args = RunArgs::quiet(&scenario, args.engine, seed, folder.join(&name), &args.bug);
+            let mut timeline = run::once(&run_args, &mut stop).await?;
             retitle(&folder.join(&name), &args.scenario, &variant.settings)?;
             accept_baseline(&mut timeline, &args.set, variant);
             let report = Path::new(folder.file_name().unwrap_or_default()).join(name);
@@ -175,8 +175,8 @@ fn print_results(sweep: &Sweep) {
 }
 
 fn check_plot(args: &SweepArgs) -> Result<(), Failure> {
-    let has_course = |key: &String| series_keys().any(|it| it == key);
-    if matches!(args.plot, PlotArg::Time) && !args.figures.is_empty() && !args.figures.iter().any(has_course) {
+    let has_series = |key: &String| series_keys().any(|it| it == key);
+    if matches!(args.plot, PlotArg::Time) && !args.figures.is_empty() && !args.figures.iter().any(has_series) {
         let keys = series_keys().collect::<Vec<_>>().join(", ");
         return Err(Failure::Usage(format!("--plot time needs one of the figures {keys}")));
     }

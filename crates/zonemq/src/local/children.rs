@@ -25,11 +25,11 @@ impl Children {
         for node in &cluster.nodes {
             let mut child = launch::start(folder, cluster, node, lifetime, &[])?;
             let node = node.clone();
-            let mut may_live = keep_running.subscribe();
+            let mut kill_signal = keep_running.subscribe();
             processes.spawn(async move {
                 let ended = tokio::select! {
                     ended = child.wait() => ended,
-                    _ = may_live.changed() => match child.start_kill() {
+                    _ = kill_signal.changed() => match child.start_kill() {
                         Ok(()) => child.wait().await,
                         Err(error) => Err(error),
                     },
@@ -45,8 +45,8 @@ impl Children {
         let Some(ended) = self.processes.join_next().await else {
             return Ok(None);
         };
-        let (node, how) = ended.context("cannot wait for a node")?;
-        Ok(Some((node, how.context("cannot wait for a node")?)))
+        let (node, status) = ended.context("cannot wait for a node")?;
+        Ok(Some((node, status.context("cannot wait for a node")?)))
     }
 
     /// Stops all nodes, and kills those that are too early in their start to handle a signal. Afterwards none of them

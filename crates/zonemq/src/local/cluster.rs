@@ -25,7 +25,7 @@ const HOST: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
 pub(crate) const DEFAULT_PORT: u16 = 9324;
 const DEFAULT_ZONES: [&str; 3] = ["a", "b", "c"];
 pub(crate) const PEER_PORT_OFFSET: u16 = 100;
-/// The most nodes of a local cluster.
+/// The maximum number of nodes in a local cluster.
 pub(crate) const MAX_NODES: usize = 9;
 /// Range for `--port 0`. It is below the ports that systems use for outgoing connections, which could otherwise take
 /// the port of a stopped node.
@@ -121,7 +121,7 @@ impl Audience {
     }
 
     /// Whether it is a server for tests, which runs until it is stopped.
-    pub(crate) fn is_of_tests(self) -> bool {
+    pub(crate) fn is_test_server(self) -> bool {
         matches!(self, Audience::LocalTests | Audience::Tests)
     }
 }
@@ -144,10 +144,10 @@ impl Cluster {
             Some(zones) => zones.clone(),
             None => DEFAULT_ZONES.map(str::to_owned).to_vec(),
         };
-        if let Some(twice) =
+        if let Some(duplicate) =
             zones.iter().enumerate().find_map(|(index, zone)| zones[..index].contains(zone).then_some(zone))
         {
-            return Err(Failure::Usage(format!("zone {twice} is named twice in --zones")));
+            return Err(Failure::Usage(format!("zone {duplicate} is named twice in --zones")));
         }
         let count = zones.len() * shape.nodes_per_zone.unwrap_or(1);
         if count == 0 || count > MAX_NODES {
@@ -202,9 +202,9 @@ impl Cluster {
 
     /// Checks that the options of `up` match the existing cluster.
     pub(crate) fn agrees_with(&self, shape: &ShapeArgs, folder: &DataFolder) -> Result<(), Failure> {
-        let differs = |what: &str, has: String| {
+        let differs = |setting: &str, current: String| {
             Err(Failure::Usage(format!(
-                "the cluster in {} has {what} {has}, which cannot be changed: omit the option to use it, or \
+                "the cluster in {} has {setting} {current}, which cannot be changed: omit the option to use it, or \
                  delete its data with --fresh",
                 folder.path().display()
             )))
@@ -225,8 +225,8 @@ impl Cluster {
     pub(crate) fn on_port(mut self, first: Option<u16>) -> Result<Cluster, Failure> {
         if let Some(first) = first.filter(|first| *first != 0) {
             let ports = ports_from(first, self.nodes.len())?;
-            let stays = self.first_address().port() == first;
-            self.regional = self.regional.filter(|_| stays);
+            let keeps_port = self.first_address().port() == first;
+            self.regional = self.regional.filter(|_| keeps_port);
             for (node, port) in self.nodes.iter_mut().zip(ports) {
                 node.api.set_port(port);
                 node.peer.set_port(port + PEER_PORT_OFFSET);
@@ -243,7 +243,7 @@ impl Cluster {
 
     /// Whether the nodes allow chaos. A server for tests that keeps its data does not, since its messages may matter.
     pub(crate) fn allows_chaos(&self) -> bool {
-        (self.temporary || !self.audience.is_of_tests()) && self.service.auth != Some(Auth::On)
+        (self.temporary || !self.audience.is_test_server()) && self.service.auth != Some(Auth::On)
     }
 
     /// The address of the first node, for clients.
@@ -328,9 +328,9 @@ fn ports_from(first: u16, count: usize) -> Result<Vec<u16>, Failure> {
 pub(super) fn free_ports(count: usize) -> Result<Vec<u16>, Failure> {
     const TRIES: usize = 100;
     let world = RealWorld::new();
-    let room = u64::from(PICKED_PORTS.end - PICKED_PORTS.start);
+    let port_count = u64::from(PICKED_PORTS.end - PICKED_PORTS.start);
     for _ in 0..TRIES {
-        let offset = world.random().next_u64() % room;
+        let offset = world.random().next_u64() % port_count;
         let first = PICKED_PORTS.start + u16::try_from(offset).unwrap_or_default();
         let ports = ports_from(first, count)?;
         let free = |port: u16| check_free(SocketAddr::new(HOST, port)).is_ok();

@@ -16,10 +16,10 @@ use crate::local::launch::log_file;
 use crate::terminal::output::print_error;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
-/// The most lines that are remembered, because several nodes can see the same mistake.
+/// The maximum number of lines that are remembered, because several nodes can see the same mistake.
 const MAX_REMEMBERED: usize = 10_000;
 
-/// Prints until it is dropped, and then prints the rest.
+/// Prints hints in a background thread. When it is dropped, it prints the remaining ones.
 pub(crate) struct HintPrinter(Option<(mpsc::Sender<()>, JoinHandle<()>)>);
 
 impl HintPrinter {

@@ -126,13 +126,13 @@ pub(crate) fn start(
         command.args(["--member", &member.member().to_string()]);
     }
     if cluster.audience.is_remote() {
-        let everywhere = if cluster.listens_on_ipv6 {
+        let all_interfaces = if cluster.listens_on_ipv6 {
             // This socket takes IPv4 too.
             SocketAddr::from((Ipv6Addr::UNSPECIFIED, node.api.port()))
         } else {
             SocketAddr::from((Ipv4Addr::UNSPECIFIED, node.api.port()))
         };
-        command.args(["--listen", &everywhere.to_string()]);
+        command.args(["--listen", &all_interfaces.to_string()]);
     }
     if cluster.audience == Audience::Tests {
         command.args(["--admin-from", PRIVATE_NETWORKS]);
@@ -224,20 +224,20 @@ pub(crate) async fn stop(folder: &DataFolder, nodes: &[LocalNode]) -> anyhow::Re
     if wait_until_gone(folder, nodes, STOP_TIMEOUT).await? {
         return Ok(Vec::new());
     }
-    let stubborn = folder.living(nodes)?;
-    for (_, pid) in &stubborn {
+    let still_running = folder.living(nodes)?;
+    for (_, pid) in &still_running {
         signal(*pid, Signal::SIGKILL)?;
     }
     wait_until_gone(folder, nodes, STOP_TIMEOUT).await?;
-    Ok(stubborn.iter().map(|(node, _)| node.name()).collect())
+    Ok(still_running.iter().map(|(node, _)| node.name()).collect())
 }
 
 /// Stops the process that holds this lock, if there is one, and kills it if that takes too long.
 pub(crate) async fn stop_holder(lock: &Path) -> anyhow::Result<()> {
     for signals in [&[Signal::SIGTERM, Signal::SIGCONT][..], &[Signal::SIGKILL]] {
         let Some(pid) = holder(lock)? else { break };
-        for one in signals {
-            signal(pid, *one)?;
+        for next_signal in signals {
+            signal(pid, *next_signal)?;
         }
         wait_until(HOLDER_STOP_TIMEOUT, || Ok(holder(lock)?.is_none())).await?;
     }
@@ -254,9 +254,9 @@ pub(crate) async fn wait_until_gone(
 }
 
 /// Waits until the condition holds. Returns `false` after the timeout.
-pub(crate) async fn wait_until(within: Duration, is_so: impl Fn() -> anyhow::Result<bool>) -> anyhow::Result<bool> {
+pub(crate) async fn wait_until(within: Duration, condition: impl Fn() -> anyhow::Result<bool>) -> anyhow::Result<bool> {
     let deadline = Instant::now() + within;
-    while !is_so()? {
+    while !condition()? {
         if Instant::now() > deadline {
             return Ok(false);
         }

@@ -10,7 +10,7 @@ use crate::failure::Failure;
 
 /// The budget if no limit can be found. It is too large to have an effect.
 const UNKNOWN_BYTES: u64 = 1 << 40;
-/// The least that `ulimit -d` counts although it is not used: stacks, and pages that the allocator has freed.
+/// The minimum of unused memory that still counts towards `ulimit -d`: stacks, and pages that the allocator has freed.
 const UNUSED_DATA_BYTES: u64 = 38 << 20;
 /// The part of `ulimit -d` that a thread needs for its stack and for its own pages of the allocator.
 const BYTES_OF_THREAD: u64 = 64 << 20;
@@ -21,12 +21,12 @@ pub(crate) fn budget(given: Option<u64>, nodes: NonZero<u64>) -> Result<MemoryBu
     if found.0 >= MemoryBudget::SMALLEST.0 {
         return Ok(given.map_or(found, |it| MemoryBudget(it.min(found.0))));
     }
-    let whose = match nodes.get() {
+    let recipient = match nodes.get() {
         1 => "this process".to_owned(),
         nodes => format!("each of {nodes} nodes"),
     };
     Err(Failure::Usage(format!(
-        "the memory limits leave {} MiB to {whose}, which is too little: it needs 90 MiB in a container, and at \
+        "the memory limits leave {} MiB to {recipient}, which is too little: it needs 90 MiB in a container, and at \
          least 128 MiB of `ulimit -d`",
         found.0 >> 20
     )))
@@ -36,13 +36,13 @@ pub(crate) fn budget(given: Option<u64>, nodes: NonZero<u64>) -> Result<MemoryBu
 /// but not those of a process.
 pub(crate) fn default_budget(nodes: NonZero<u64>) -> MemoryBudget {
     let read = |path: &Path| std::fs::read_to_string(path).ok();
-    let shared = [of_cgroups(read), of_machine(read)].into_iter().flatten().map(|it| it / nodes);
+    let shared = [cgroup_limit(read), machine_memory(read)].into_iter().flatten().map(|it| it / nodes);
     // `ulimit -d` and `-v` also count memory that is reserved but never used, so only a part of each is available.
-    let own = [
+    let process_limits = [
         getrlimit(Resource::Data).current.map(|it| (it / 10 * 9).min(it.saturating_sub(UNUSED_DATA_BYTES))),
         getrlimit(Resource::As).current.map(|it| it / 2),
     ];
-    MemoryBudget(own.into_iter().flatten().chain(shared).min().unwrap_or(UNKNOWN_BYTES))
+    MemoryBudget(process_limits.into_iter().flatten().chain(shared).min().unwrap_or(UNKNOWN_BYTES))
 }
 
 /// The number of cores, but no more than `ulimit -d` has room for.
@@ -55,7 +55,7 @@ pub(crate) fn usable_cores() -> usize {
 
 /// The lowest limit of the control groups of this process and their parents, in both versions. A container may see its
 /// own group as the root.
-fn of_cgroups(read: impl Fn(&Path) -> Option<String>) -> Option<u64> {
+fn cgroup_limit(read: impl Fn(&Path) -> Option<String>) -> Option<u64> {
     let mut limits = Vec::new();
     for line in read(Path::new("/proc/self/cgroup"))?.lines() {
         let (controllers, group) = line.split_once(':')?.1.split_once(':')?;
@@ -81,7 +81,7 @@ fn limit_in(file: &str) -> Option<u64> {
     lines.find_map(|it| it.trim_start_matches("hierarchical_memory_limit").trim().parse().ok())
 }
 
-fn of_machine(read: impl Fn(&Path) -> Option<String>) -> Option<u64> {
+fn machine_memory(read: impl Fn(&Path) -> Option<String>) -> Option<u64> {
     if cfg!(target_os = "macos") {
         let answer = std::process::Command::new("/usr/sbin/sysctl").args(["-n", "hw.memsize"]).output();
         return String::from_utf8(answer.ok()?.stdout).ok()?.trim().parse().ok();
@@ -96,7 +96,7 @@ mod tests {
     use super::*;
 
     fn limit(groups: &str, files: &[(&str, &str)]) -> Option<u64> {
-        of_cgroups(|path| match path.strip_prefix("/sys/fs/cgroup") {
+        cgroup_limit(|path| match path.strip_prefix("/sys/fs/cgroup") {
             Ok(path) => files.iter().find(|(name, _)| Path::new(name) == path).map(|(_, it)| format!("{it}\n")),
             Err(_) => Some(groups.to_owned()),
         })

@@ -85,7 +85,7 @@ const SOURCES: &[(&str, &str)] = sources![
     "views.py"
 ];
 
-/// All that the start of the process needs.
+/// The prepared command, socket and settings for starting the `MiniStack` process.
 pub(crate) struct Launch {
     home: PathBuf,
     command: Command,
@@ -97,7 +97,7 @@ pub(crate) struct Launch {
 }
 
 impl Launch {
-    /// `None` unless the cluster's options ask for `MiniStack`. They are replaced by its address.
+    /// `None` unless the cluster's options ask for `MiniStack`. That option is then replaced by `MiniStack`'s address.
     pub(crate) fn prepare(
         folder: &DataFolder,
         cluster: &mut Cluster,
@@ -127,7 +127,7 @@ impl Launch {
             .process_group(0);
         if lifetime == Lifetime::Detached {
             let file = folder.ministack_log();
-            // It may have the cause of a crash. An error means that there is none yet.
+            // The old log may show the cause of a crash. An error means that there is no log yet.
             let _ = fs::rename(&file, file.with_extension("log.old"));
             let log = durable_file::open_or_create(fs::OpenOptions::new().write(true).truncate(true), &file);
             command.stderr(log.with_context(|| format!("{} cannot be written", file.display()))?);
@@ -155,7 +155,7 @@ impl Launch {
         let home = self.home.display();
         write_sources(&self.home).with_context(|| format!("{home} cannot be written"))?;
         let process = self.command.stdout(OwnedFd::from(self.listener)).spawn();
-        // It has a copy of the socket, at which calls would wait for ever after the end of the process.
+        // The command holds a copy of the socket, at which calls would wait for ever after the end of the process.
         drop(self.command);
         let mut process = process.context("its Python cannot be started")?;
         let group = process.id().and_then(|id| i32::try_from(id).ok());
@@ -199,7 +199,7 @@ pub(crate) fn check_stop(folder: &DataFolder) -> anyhow::Result<()> {
     match fs::read_to_string(&file) {
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
         Err(error) => Err(error).with_context(|| format!("{} cannot be read", file.display())),
-        // A full disk can leave it empty.
+        // A full disk can leave the file empty.
         Ok(losses) if losses.is_empty() => Err(anyhow!("MiniStack has not stopped in order")),
         Ok(losses) => Err(anyhow!("MiniStack has not stopped in order: {losses}")),
     }
@@ -245,7 +245,7 @@ fn interpreter_of(program: &Path) -> Option<PathBuf> {
     named.or_else(|| Some(program.with_file_name("python3")).filter(|it| it.exists()))
 }
 
-/// Also removes what an earlier process has left, apart from its state.
+/// Writes the bridge's Python files. Removes the files of an earlier process first, except its state.
 fn write_sources(home: &Path) -> std::io::Result<()> {
     for folder in [BRIDGE, TEMPORARY].map(|it| home.join(it)) {
         durable_file::ignore_missing(fs::remove_dir_all(&folder))?;
@@ -258,25 +258,25 @@ fn write_sources(home: &Path) -> std::io::Result<()> {
 fn variables(cluster: &Cluster, home: &Path) -> Vec<(&'static str, OsString)> {
     let service = &cluster.service;
     let address = cluster.regional.unwrap_or(cluster.first_address());
-    let nowhere = home.join("none").display().to_string();
+    let missing_path = home.join("none").display().to_string();
     let texts = [
         ("SERVICES", cluster.other_services.other_service_names.join(",")),
         ("MINISTACK_ACCOUNT_ID", service.account.clone()),
         ("MINISTACK_REGION", service.region.clone()),
-        // It writes this port into URLs, and does not listen on it.
+        // MiniStack writes this port into URLs, and does not listen on it.
         ("GATEWAY_PORT", address.port().to_string()),
         ("S3_PERSIST", u8::from(!cluster.temporary).to_string()),
         ("BIND_HOST", "127.0.0.1".to_owned()),
         ("IOT_MTLS_ENABLED", "0".to_owned()),
         ("SFTP_ENABLED", "0".to_owned()),
-        // At its start, it would remove the containers of the user's own MiniStack.
-        ("DOCKER_HOST", format!("unix://{nowhere}")),
+        // With access to Docker, MiniStack would remove the containers of the user's own MiniStack.
+        ("DOCKER_HOST", format!("unix://{missing_path}")),
         // No function may call AWS, or find the user's keys.
         ("AWS_ENDPOINT_URL", http::url(address, "")),
         ("AWS_ACCESS_KEY_ID", ANY_KEY.to_owned()),
         ("AWS_SECRET_ACCESS_KEY", ANY_KEY.to_owned()),
-        ("AWS_CONFIG_FILE", nowhere.clone()),
-        ("AWS_SHARED_CREDENTIALS_FILE", nowhere),
+        ("AWS_CONFIG_FILE", missing_path.clone()),
+        ("AWS_SHARED_CREDENTIALS_FILE", missing_path),
         ("AWS_EC2_METADATA_DISABLED", "true".to_owned()),
     ];
     let folders = [

@@ -5,7 +5,7 @@ use zonemq_edge::file_descriptors::FileDescriptors;
 
 use crate::failure::Failure;
 
-/// What macOS always allows (`OPEN_MAX`). Its hard limit is infinite by default, or more than it grants.
+/// The limit that macOS always allows (`OPEN_MAX`). Its hard limit is infinite by default, or more than it grants.
 const MACOS_OPEN_MAX: rlim_t = 10_240;
 
 /// Raises the limit as far as allowed, and returns it. Shells and service managers set 1,024 for the sake of old

@@ -50,7 +50,7 @@ pub(crate) async fn are_free(cluster: &Cluster) -> Result<(), Failure> {
     let deadline = began + NODE_STOP_TIMEOUT;
     let client = http::Client::default();
     let mut foreign_node = None;
-    while let Some((address, purpose, error)) = taken(cluster) {
+    while let Some((address, purpose, error)) = first_used_port(cluster) {
         let answered = client.status(address).await.ok();
         let is_behind_router =
             |it: &&Status| it.api.parse::<SocketAddr>().is_ok_and(|api| api.port() != address.port());
@@ -75,7 +75,7 @@ pub(crate) async fn are_free(cluster: &Cluster) -> Result<(), Failure> {
 }
 
 /// The first port that is not free, and who connects to it.
-fn taken(cluster: &Cluster) -> Option<(SocketAddr, &'static str, io::Error)> {
+fn first_used_port(cluster: &Cluster) -> Option<(SocketAddr, &'static str, io::Error)> {
     let nodes = cluster.nodes.iter();
     let mut addresses = nodes.flat_map(|node| {
         [(node.api, "for clients"), (node.peer, "for the other nodes, a hundred above the one for clients")]
@@ -87,7 +87,7 @@ fn taken(cluster: &Cluster) -> Option<(SocketAddr, &'static str, io::Error)> {
 }
 
 fn refusal(address: SocketAddr, purpose: &str, error: &io::Error, foreign_node: Option<&Status>) -> Failure {
-    let who = foreign_node.map_or_else(
+    let cause = foreign_node.map_or_else(
         || error.to_string(),
         |Status { id, pid, .. }| {
             format!(
@@ -97,7 +97,7 @@ fn refusal(address: SocketAddr, purpose: &str, error: &io::Error, foreign_node: 
         },
     );
     Failure::Usage(format!(
-        "port {} of {}, {purpose}, cannot be used ({who}): choose another one with --port",
+        "port {} of {}, {purpose}, cannot be used ({cause}): choose another one with --port",
         address.port(),
         address.ip()
     ))

@@ -81,13 +81,13 @@ impl Processes {
     /// Waits until resumed nodes respond. Returns whether all did in time.
     pub(crate) async fn wait_for_answers(&self, ids: &[u64]) -> bool {
         let nodes = self.nodes(ids);
-        let asking: JoinSet<()> = nodes.iter().map(Self::answers).collect();
-        let all = tokio::time::timeout(RESUME_TIMEOUT, asking.join_all());
+        let polls: JoinSet<()> = nodes.iter().map(Self::wait_for_status).collect();
+        let all = tokio::time::timeout(RESUME_TIMEOUT, polls.join_all());
         all.await.is_ok()
     }
 
     /// Resolves when the node responds.
-    fn answers(node: &LocalNode) -> impl Future<Output = ()> + use<> {
+    fn wait_for_status(node: &LocalNode) -> impl Future<Output = ()> + use<> {
         let api = node.api;
         async move {
             let client = http::Client::default();
@@ -114,11 +114,11 @@ impl Processes {
     async fn wait_for_answer(&self, node: &LocalNode, child: &mut Child) -> Result<(), Failure> {
         let log = launch::log_file(&self.folder, node);
         tokio::select! {
-            () = Self::answers(node) => Ok(()),
+            () = Self::wait_for_status(node) => Ok(()),
             ended = child.wait() => {
-                let how = ended.context("cannot wait for the process")?;
+                let status = ended.context("cannot wait for the process")?;
                 Err(anyhow!(
-                    "{} ended immediately ({how}); its log is {}", node.name(), log.display()
+                    "{} ended immediately ({status}); its log is {}", node.name(), log.display()
                 ).into())
             }
             () = tokio::time::sleep(START_TIMEOUT) => Err(anyhow!(

@@ -20,11 +20,12 @@ use crate::local::launch::{self, Lifetime};
 use crate::local::{open_files, ports};
 use crate::terminal::output;
 
-/// From the port of the first node. It is no round number, at which people start a second cluster.
+/// The default regional port is the first node's port plus this offset. The offset is not a round number, because
+/// people use round offsets for a second cluster.
 const PORT_OFFSET: u16 = 555;
-/// Random ports are nearly always free.
+/// How many random ports are tried. They are nearly always free.
 const TRIES: usize = 10;
-/// The nodes are ready, and have to answer a probe.
+/// How long the router may take to start. The nodes are already running, and only have to answer a probe.
 const START_TIMEOUT: Duration = Duration::from_secs(10);
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
@@ -35,14 +36,14 @@ pub(crate) fn running(folder: &DataFolder, cluster: &Cluster) -> Option<SocketAd
 }
 
 /// Whether a node has this port, or may get it when it joins.
-fn is_of_nodes(cluster: &Cluster, port: u16) -> bool {
+fn is_reserved_for_nodes(cluster: &Cluster, port: u16) -> bool {
     let mut distances = cluster.nodes.iter().filter_map(|it| port.checked_sub(it.api.port()));
     distances.any(|distance| distance < 2 * PEER_PORT_OFFSET)
 }
 
 /// Rejects a `--regional-port` among those of the nodes.
 pub(crate) fn check_port(cluster: &Cluster, given: Option<u16>) -> Result<(), Failure> {
-    match given.filter(|port| is_of_nodes(cluster, *port)) {
+    match given.filter(|port| is_reserved_for_nodes(cluster, *port)) {
         Some(port) => Err(Failure::Usage(format!(
             "--regional-port {port} is among the 200 ports from that of a node on, which nodes use: choose another one"
         ))),
@@ -60,9 +61,11 @@ pub(crate) async fn choose_address(
     let wanted = given.or(cluster.regional.map(|it| it.port())).or_else(usual);
     let wanted = wanted.filter(|port| *port != 0);
     if let Some(port) = wanted {
-        ports::wait_for_release(listened(cluster, port)).await;
+        ports::wait_for_release(listen_address(cluster, port)).await;
     }
-    let is_free = |port: &u16| !is_of_nodes(cluster, *port) && ports::check_free(listened(cluster, *port)).is_ok();
+    let is_free = |port: &u16| {
+        !is_reserved_for_nodes(cluster, *port) && ports::check_free(listen_address(cluster, *port)).is_ok()
+    };
     let others = (0..TRIES).map_while(|_| free_ports(1).ok()?.first().copied());
     let port = wanted.into_iter().chain(others).find(is_free);
     let port = port.context("no free port was found for the regional address")?;
@@ -73,7 +76,7 @@ pub(crate) async fn choose_address(
 }
 
 /// The router listens where the nodes do.
-fn listened(cluster: &Cluster, port: u16) -> SocketAddr {
+fn listen_address(cluster: &Cluster, port: u16) -> SocketAddr {
     let ip = if cluster.audience.is_remote() { Ipv4Addr::UNSPECIFIED } else { Ipv4Addr::LOCALHOST };
     SocketAddr::new(IpAddr::V4(ip), port)
 }
@@ -88,7 +91,7 @@ pub(crate) async fn start(
     let log_file = folder.router_log();
     let mut command = launch::server("router", folder, &log_file, lifetime)?;
     command
-        .args(["--listen", &listened(cluster, address.port()).to_string()])
+        .args(["--listen", &listen_address(cluster, address.port()).to_string()])
         .arg("--cluster-key")
         .arg(folder.key_file())
         .arg("--lock")
@@ -103,7 +106,7 @@ pub(crate) async fn start(
     }
     let mut child = command.spawn().context("the router cannot be started")?;
     let started = tokio::select! {
-        started = until_it_serves(address) => started,
+        started = wait_until_serving(address) => started,
         ended = child.wait() => Err(ended.map_or_else(anyhow::Error::from, |how| anyhow!("it ended ({how})"))),
     };
     if started.is_err() {
@@ -141,7 +144,7 @@ pub(crate) async fn start_here(
     let key = key_file::read_file(&folder.key_file())?;
     let other_services = cluster.other_services.for_server(Some(&key), output::error_text);
     let config = RouterConfig {
-        address: listened(cluster, port),
+        address: listen_address(cluster, port),
         nodes: cluster.nodes.iter().map(|node| node.api.into()).collect(),
         keys: vec![key],
         host_names: Vec::new(),
@@ -154,19 +157,19 @@ pub(crate) async fn start_here(
     };
     let router = RegionalRouter::start(world, config).await;
     let router = router.context("the router cannot be started")?;
-    until_it_serves(router.address()).await?;
+    wait_until_serving(router.address()).await?;
     Ok(router)
 }
 
-async fn until_it_serves(address: SocketAddr) -> anyhow::Result<()> {
+async fn wait_until_serving(address: SocketAddr) -> anyhow::Result<()> {
     let client = Client::default();
     let url = http::url(address, "/health/live");
-    let asking = async {
+    let polling = async {
         while !client.get(&url).await.is_ok_and(|it| it.status.is_success()) {
             tokio::time::sleep(POLL_INTERVAL).await;
         }
     };
-    let served = timeout(START_TIMEOUT, asking).await;
+    let served = timeout(START_TIMEOUT, polling).await;
     served.context("the router reaches no node")
 }
 

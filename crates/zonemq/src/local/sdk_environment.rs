@@ -64,22 +64,22 @@ impl SdkEnvironment {
                 }
             }
         }
-        let own = folder.path().join("command");
-        let added = fs::create_dir_all(&own)
-            .and_then(|()| environment.keep_authorities(&own))
-            .and_then(|()| environment.wrap_aws_cli(&own));
-        added.with_context(|| format!("{} cannot be written", own.display()))?;
+        let command_folder = folder.path().join("command");
+        let added = fs::create_dir_all(&command_folder)
+            .and_then(|()| environment.keep_authorities(&command_folder))
+            .and_then(|()| environment.wrap_aws_cli(&command_folder));
+        added.with_context(|| format!("{} cannot be written", command_folder.display()))?;
         Ok(environment)
     }
 
-    /// Adds the user's certificate authorities to that of the cluster.
+    /// Adds the user's certificate authorities to the cluster's own.
     fn keep_authorities(&mut self, folder: &Path) -> std::io::Result<()> {
         for name in CA_VARIABLES {
-            let users = std::env::var_os(name).and_then(|file| fs::read(file).ok());
-            if let Some((ours, users)) = self.0.get(name).zip(users) {
-                let both = folder.join(format!("{name}.pem"));
-                fs::write(&both, [fs::read(ours)?, users].join(&b'\n'))?;
-                self.set(name, both);
+            let user_ca = std::env::var_os(name).and_then(|file| fs::read(file).ok());
+            if let Some((cluster_ca, user_ca)) = self.0.get(name).zip(user_ca) {
+                let bundle = folder.join(format!("{name}.pem"));
+                fs::write(&bundle, [fs::read(cluster_ca)?, user_ca].join(&b'\n'))?;
+                self.set(name, bundle);
             }
         }
         Ok(())
@@ -156,22 +156,22 @@ pub(crate) fn in_path(program: &str) -> Option<PathBuf> {
 /// Whether STS has an endpoint, other than the one that `zonemq up` printed for an earlier cluster. An emulator such as
 /// LocalStack serves SQS and STS at one address as well, so the access key decides.
 fn has_other_sts(variable: impl Fn(&str) -> Option<String>) -> bool {
-    let is_of_up = variable(STS) == variable("AWS_ENDPOINT_URL_SQS")
+    let is_from_up = variable(STS) == variable("AWS_ENDPOINT_URL_SQS")
         && variable("AWS_ACCESS_KEY_ID").is_some_and(|id| id == ANY_KEY || id.starts_with(ROOT_KEY_PREFIX));
-    variable(STS).is_some_and(|it| !it.is_empty()) && !is_of_up
+    variable(STS).is_some_and(|it| !it.is_empty()) && !is_from_up
 }
 
 /// The variables that exempt this machine from a proxy, because the proxy of a company network cannot reach this
 /// machine.
 fn without_proxy(variable: impl Fn(&str) -> Option<String>) -> [(&'static str, String); 2] {
-    const HERE: &str = "127.0.0.1,localhost";
+    const LOCAL_HOSTS: &str = "127.0.0.1,localhost";
     // Programs prefer either `no_proxy` or `NO_PROXY`, so each gets the user's exceptions.
     let given = |name| variable(name).filter(|others| !others.is_empty());
     [["NO_PROXY", "no_proxy"], ["no_proxy", "NO_PROXY"]].map(|[name, other]| {
         match given(name).or_else(|| given(other)) {
             Some(all) if all == "*" => (name, all),
-            Some(others) => (name, format!("{others},{HERE}")),
-            None => (name, HERE.to_owned()),
+            Some(others) => (name, format!("{others},{LOCAL_HOSTS}")),
+            None => (name, LOCAL_HOSTS.to_owned()),
         }
     })
 }

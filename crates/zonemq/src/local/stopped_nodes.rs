@@ -1,5 +1,5 @@
-//! Faults that have killed or paused a node, which cannot report them: `faults.json` in the data folder
-//! says which processes were stopped on purpose, and until when. Numbers of faults are given here.
+//! Records the faults that have killed or paused a node, because such a node cannot report them. `faults.json` in the
+//! data folder says which processes were stopped on purpose, and until when. It also assigns the numbers of faults.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -52,7 +52,7 @@ impl StoppedNodes for FaultsFile {
 
 /// Changes the file under its lock.
 pub(crate) async fn change<T>(folder: &DataFolder, change: impl FnOnce(&mut Record) -> T) -> anyhow::Result<T> {
-    let _held = take(&folder.faults_lock(), LOCK_TIMEOUT).await?;
+    let _held = take_lock(&folder.faults_lock(), LOCK_TIMEOUT).await?;
     let mut record = read(folder);
     let done = change(&mut record);
     record.stopped.retain(|stopped| !stopped.nodes.is_empty());
@@ -67,10 +67,10 @@ pub(crate) async fn change<T>(folder: &DataFolder, change: impl FnOnce(&mut Reco
 /// Locks the cluster for a command that injects or undoes faults. Otherwise a command that undoes an expired fault
 /// could start a node with faults that a `heal` is undoing at the same time.
 pub(crate) async fn lock_for_change(folder: &DataFolder) -> anyhow::Result<Held> {
-    take(&folder.fault_change_lock(), CHANGE_TIMEOUT).await
+    take_lock(&folder.fault_change_lock(), CHANGE_TIMEOUT).await
 }
 
-async fn take(path: &Path, within: Duration) -> anyhow::Result<Held> {
+async fn take_lock(path: &Path, within: Duration) -> anyhow::Result<Held> {
     let deadline = Instant::now() + within;
     loop {
         let taken = lock::take(path);
@@ -78,8 +78,8 @@ async fn take(path: &Path, within: Duration) -> anyhow::Result<Held> {
             return Ok(held);
         }
         if Instant::now() > deadline {
-            let who = lock::holder(path).ok().flatten();
-            let pid = who.map_or(String::new(), |pid| format!(" (pid {pid})"));
+            let holder = lock::holder(path).ok().flatten();
+            let pid = holder.map_or(String::new(), |pid| format!(" (pid {pid})"));
             return Err(anyhow!(
                 "another `zonemq fault`{pid} has been running for {} s: stop it, and try again",
                 within.as_secs()

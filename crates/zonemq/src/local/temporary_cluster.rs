@@ -47,22 +47,22 @@ impl TemporaryCluster {
         let reader = up.stdout.take().context("cannot read the output of `zonemq up`")?;
         let mut reader = BufReader::new(reader);
         let mut line = String::new();
-        let heard = tokio::select! {
-            heard = reader.read_line(&mut line) => heard,
+        let read_result = tokio::select! {
+            read_result = reader.read_line(&mut line) => read_result,
             () = stop.received() => {
                 end(up).await?;
                 return Err(anyhow!("the command was interrupted").into());
             }
         };
-        heard.context("cannot read the output of `zonemq up`")?;
+        read_result.context("cannot read the output of `zonemq up`")?;
         if line.is_empty() {
-            let how = up.wait().await.context("cannot wait for `zonemq up`")?;
-            return Err(anyhow!("the cluster did not start ({how})").into());
+            let status = up.wait().await.context("cannot wait for `zonemq up`")?;
+            return Err(anyhow!("the cluster did not start ({status})").into());
         }
         let output: UpOutput = serde_json::from_str(&line).context("the output of `zonemq up` is not valid")?;
         let (_, cluster) = DataFolder::existing(&output.data)?;
-        let own = TemporaryCluster { up, _reader: reader, data: output.data };
-        Ok((own, cluster))
+        let temporary = TemporaryCluster { up, _reader: reader, data: output.data };
+        Ok((temporary, cluster))
     }
 
     pub(crate) fn data(&self) -> &Path {
@@ -79,8 +79,8 @@ impl TemporaryCluster {
 
 async fn end(mut up: Child) -> anyhow::Result<()> {
     drop(up.stdin.take());
-    let gone = tokio::time::timeout(STOP_TIMEOUT, up.wait()).await;
-    gone.context("the cluster did not stop")?.context("cannot wait for the cluster")?;
+    let exited = tokio::time::timeout(STOP_TIMEOUT, up.wait()).await;
+    exited.context("the cluster did not stop")?.context("cannot wait for the cluster")?;
     Ok(())
 }
 

@@ -21,7 +21,7 @@ const TIMEOUT: Duration = Duration::from_secs(15);
 pub(crate) async fn run(args: EndpointArgs) -> Result<(), Failure> {
     let nodes = match args.endpoint {
         Some(endpoint) => vec![format!("{}{PATH}", endpoint.trim_end_matches('/'))],
-        None => pages(&DataFolder::existing(&args.data.data)?.1),
+        None => ca_urls(&DataFolder::existing(&args.data.data)?.1),
     };
     let client = Client::trusting(nodes.first().map_or("", String::as_str), args.tls.ca.as_deref())?;
     text(&ask(&client, &nodes).await?);
@@ -34,24 +34,24 @@ pub(crate) async fn run(args: EndpointArgs) -> Result<(), Failure> {
 
 /// Saves the certificate in the file to which the environment variables of a local cluster refer.
 pub(crate) async fn save(folder: &DataFolder, cluster: &Cluster) -> Result<(), Failure> {
-    let certificate = ask(&Client::default(), &pages(cluster)).await?;
+    let certificate = ask(&Client::default(), &ca_urls(cluster)).await?;
     durable_file::write(RealWorld::new().disk(), &folder.ca_file(), &certificate)?;
     Ok(())
 }
 
-fn pages(cluster: &Cluster) -> Vec<String> {
+fn ca_urls(cluster: &Cluster) -> Vec<String> {
     let nodes = cluster.nodes.iter();
     nodes.map(|node| url(node.api, PATH)).collect()
 }
 
 /// Sends the request to the first node that responds.
-async fn ask(client: &Client, pages: &[String]) -> Result<String, Failure> {
-    let mut silent = String::new();
-    for page in pages {
-        let answer = match client.with_timeout(TIMEOUT).get(page).await {
+async fn ask(client: &Client, ca_urls: &[String]) -> Result<String, Failure> {
+    let mut errors = String::new();
+    for page_url in ca_urls {
+        let answer = match client.with_timeout(TIMEOUT).get(page_url).await {
             Ok(answer) => answer,
             Err(error) => {
-                let _ = write!(silent, "; {page}: {error:#}");
+                let _ = write!(errors, "; {page_url}: {error:#}");
                 continue;
             }
         };
@@ -61,5 +61,5 @@ async fn ask(client: &Client, pages: &[String]) -> Result<String, Failure> {
             _ => Err(anyhow!(answer.message()).into()),
         };
     }
-    Err(anyhow!("no node responds{silent}").into())
+    Err(anyhow!("no node responds{errors}").into())
 }

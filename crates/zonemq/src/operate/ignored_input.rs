@@ -15,13 +15,13 @@ const PREFIX: &str = "ZONEMQ_";
 /// Variables that belong to no option.
 const WITHOUT_OPTION: [&str; 3] = ["LOG", "BIN", "AWS_CLI"];
 /// Names that users' scripts often have, and that are close to the names of options. They get no warning.
-const OF_SCRIPTS: [&str; 4] = ["PID", "HOST", "QUEUE", "URL"];
-/// Settings of a node that one could expect of its router.
-const NOT_OF_ROUTERS: [&str; 3] = ["ZONEMQ_REQUIRE_TLS", "ZONEMQ_TLS_CERT", "ZONEMQ_TLS_KEY"];
+const COMMON_IN_SCRIPTS: [&str; 4] = ["PID", "HOST", "QUEUE", "URL"];
+/// Settings of a node that a user might expect the router to read too.
+const IGNORED_BY_ROUTERS: [&str; 3] = ["ZONEMQ_REQUIRE_TLS", "ZONEMQ_TLS_CERT", "ZONEMQ_TLS_KEY"];
 
 /// The variables that only `zonemq node` reads. `ZONEMQ_CLUSTER_KEY` and `ZONEMQ_CA` are left out, because commands for
 /// other clusters need them.
-const ONLY_OF_NODES: &[&str] = &[
+const NODE_ONLY: &[&str] = &[
     "ZONEMQ_ADMIN_FROM",
     "ZONEMQ_ADVERTISE",
     "ZONEMQ_BOOTSTRAP",
@@ -54,15 +54,15 @@ fn value_of(name: &str) -> Option<String> {
 }
 
 /// Names the variables that `zonemq node` reads, but a local cluster does not.
-pub(crate) fn of_local_cluster() {
-    for name in ONLY_OF_NODES.iter().filter(|it| value_of(it).is_some()) {
+pub(crate) fn warn_for_local_cluster() {
+    for name in NODE_ONLY.iter().filter(|it| value_of(it).is_some()) {
         let hint = if *name == "ZONEMQ_KMS_KEYS" { ": use --kms-keys" } else { "" };
         print_error!("{name} is ignored, because it is not for local clusters{hint}");
     }
 }
 
 /// Warns about the command that was parsed. `all` has every command with all its variables.
-pub(crate) fn of_command(all: &Command, matches: &ArgMatches) {
+pub(crate) fn warn_for_command(all: &Command, matches: &ArgMatches) {
     let mut parsed = Parsed { command: all, matches };
     while let Some((name, matches)) = parsed.matches.subcommand()
         && let Some(command) = parsed.command.find_subcommand(name)
@@ -76,8 +76,8 @@ pub(crate) fn of_command(all: &Command, matches: &ArgMatches) {
     let mut known = BTreeSet::from(WITHOUT_OPTION);
     add_variables(all, &mut known);
     let names: BTreeSet<String> = std::env::vars_os().filter_map(|(name, _)| name.into_string().ok()).collect();
-    let of_variables = names.iter().filter_map(|name| parsed.of_variable(name, &known));
-    for warning in of_variables.chain(parsed.of_options()).chain(parsed.of_rust_log()) {
+    let variable_warnings = names.iter().filter_map(|name| parsed.variable_warning(name, &known));
+    for warning in variable_warnings.chain(parsed.option_warnings()).chain(parsed.rust_log_warning()) {
         if parsed.text("log_format") == "json" {
             print_error!("{}", serde_json::json!({ "level": "WARN", "fields": { "message": warning } }));
         } else {
@@ -114,7 +114,7 @@ impl Parsed<'_> {
         first.unwrap_or_default()
     }
 
-    fn of_variable(&self, name: &str, known: &BTreeSet<&str>) -> Option<String> {
+    fn variable_warning(&self, name: &str, known: &BTreeSet<&str>) -> Option<String> {
         let upper = name.to_ascii_uppercase();
         let short = upper.strip_prefix(PREFIX)?;
         let value = value_of(name)?;
@@ -125,17 +125,18 @@ impl Parsed<'_> {
             let is_overruled = self.source(option.get_id().as_str()) < Some(ValueSource::EnvVariable);
             return is_overruled.then(|| format!("{name} is ignored, because a typed option excludes it"));
         }
-        let namesake = self.command.get_arguments().find(|it| it.get_long() == Some(&long) && !it.is_hide_set());
+        let same_named_option =
+            self.command.get_arguments().find(|it| it.get_long() == Some(&long) && !it.is_hide_set());
         // Kubernetes sets these for each service whose name begins with zonemq.
-        let is_of_service = value.starts_with("tcp://") || short.contains("SERVICE_") || short.contains("PORT_");
+        let is_from_kubernetes = value.starts_with("tcp://") || short.contains("SERVICE_") || short.contains("PORT_");
         // The servers that `with` starts inherit its variables. Those of `run` do not.
         let has_other_default =
             |it: &Arg| it.get_default_values().first().map_or(command == "run" && short != "DATA", |it| *it != *value);
         let is_known = name == upper && known.contains(short);
-        let advice = match namesake {
-            _ if is_of_service || OF_SCRIPTS.contains(&short) => return None,
-            _ if name == "ZONEMQ_LOG" => return of_log_levels(name, &value),
-            _ if command == "router" && NOT_OF_ROUTERS.contains(&name) => "only nodes read it".to_owned(),
+        let advice = match same_named_option {
+            _ if is_from_kubernetes || COMMON_IN_SCRIPTS.contains(&short) => return None,
+            _ if name == "ZONEMQ_LOG" => return log_level_warning(name, &value),
+            _ if command == "router" && IGNORED_BY_ROUTERS.contains(&name) => "only nodes read it".to_owned(),
             Some(option) if self.is_typed(option.get_id().as_str()) => return None,
             Some(_) if short == "ENDPOINT" && !self.is_typed("data") => format!("use --{long}"),
             Some(option) if is_known && has_other_default(option) => format!("use --{long}"),
@@ -151,12 +152,12 @@ impl Parsed<'_> {
         Some(format!("{name} is ignored: {advice}"))
     }
 
-    fn of_rust_log(&self) -> Option<String> {
+    fn rust_log_warning(&self) -> Option<String> {
         let is_read = ["node", "router", "up"].contains(&self.command.get_name()) && value_of("ZONEMQ_LOG").is_none();
-        of_log_levels("RUST_LOG", &value_of("RUST_LOG").filter(|_| is_read)?)
+        log_level_warning("RUST_LOG", &value_of("RUST_LOG").filter(|_| is_read)?)
     }
 
-    fn of_options(&self) -> Vec<String> {
+    fn option_warnings(&self) -> Vec<String> {
         let command = self.command.get_name();
         let workload = self.text("workload");
         let is_plain = !self.text("endpoint").is_empty() && !self.text("endpoint").starts_with("https://");
@@ -208,12 +209,12 @@ fn likely_variable<'k>(name: &str, known: &BTreeSet<&'k str>) -> Option<&'k str>
 }
 
 /// A warning about a misspelled log level, which is valid as the name of a module, and silences all others.
-fn of_log_levels(name: &str, value: &str) -> Option<String> {
-    let is_ours = |(module, level): (&str, LevelFilter)| {
+fn log_level_warning(name: &str, value: &str) -> Option<String> {
+    let enables_our_log = |(module, level): (&str, LevelFilter)| {
         level != LevelFilter::OFF && (module.starts_with("zonemq") || module.starts_with("openraft"))
     };
     let effect = match value.parse::<Targets>() {
-        Ok(levels) if levels.default_level().is_some() || levels.iter().any(is_ours) => {
+        Ok(levels) if levels.default_level().is_some() || levels.iter().any(enables_our_log) => {
             return None;
         }
         Ok(_) => "switches the log off",

@@ -84,7 +84,7 @@ struct NamedArgs {
     operator: ClusterArgs,
 }
 
-/// What is to happen to a member.
+/// A requested change of a member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Change {
     Replace,
@@ -107,33 +107,33 @@ pub(crate) async fn run(args: MemberArgs) -> Result<(), Failure> {
             Ok(())
         }
         MemberCommand::Add { zone, data } => add(zone, data).await,
-        MemberCommand::Replace(named) => carry_out(Change::Replace, named).await,
-        MemberCommand::Remove(named) => carry_out(Change::Remove, named).await,
-        MemberCommand::Drain(named) => carry_out(Change::Drain, named).await,
-        MemberCommand::Undrain(named) => carry_out(Change::Undrain, named).await,
+        MemberCommand::Replace(named) => apply_change(Change::Replace, named).await,
+        MemberCommand::Remove(named) => apply_change(Change::Remove, named).await,
+        MemberCommand::Drain(named) => apply_change(Change::Drain, named).await,
+        MemberCommand::Undrain(named) => apply_change(Change::Undrain, named).await,
     }
 }
 
-async fn carry_out(change: Change, NamedArgs { node, operator }: NamedArgs) -> Result<(), Failure> {
-    let is_for_good = matches!(change, Change::Replace | Change::Remove);
-    if is_for_good {
+async fn apply_change(change: Change, NamedArgs { node, operator }: NamedArgs) -> Result<(), Failure> {
+    let is_permanent = matches!(change, Change::Replace | Change::Remove);
+    if is_permanent {
         operator.announce().await?;
     }
     let accepted = request_change(change, node, &operator).await?;
     print_line!("{}", prediction(change, node, &accepted));
     match watch(&operator, change, node).await {
-        Watched::Over => {}
-        Watched::Silence => {
+        WatchResult::Complete => {}
+        WatchResult::NoResponse => {
             print_line!("The change continues by itself: `zonemq member status` shows its progress.");
             return Ok(());
         }
-        Watched::Late => {
+        WatchResult::TimedOut => {
             let why = "the change is not complete yet, and continues by itself: `zonemq member status` shows \
                        its progress";
             return Err(anyhow!(why).into());
         }
     }
-    if is_for_good && let Some(folder) = operator.local_folder()? {
+    if is_permanent && let Some(folder) = operator.local_folder()? {
         delete_node(&folder, node).await?;
     }
     print_line!("Done.");
@@ -154,7 +154,7 @@ async fn request_change(change: Change, node: u64, operator: &ClusterArgs) -> Re
 pub(crate) async fn replace_here(node: u64, data: &DataArgs) -> Result<(), Failure> {
     let operator = ClusterArgs::local(data);
     request_change(Change::Replace, node, &operator).await?;
-    if watch(&operator, Change::Replace, node).await != Watched::Over {
+    if watch(&operator, Change::Replace, node).await != WatchResult::Complete {
         let late = anyhow!("n{node} was not replaced within {} s", WATCH_TIMEOUT.as_secs());
         return Err(late.into());
     }
@@ -185,39 +185,39 @@ fn prediction(change: Change, node: u64, accepted: &AcceptedChange) -> String {
 
 /// The state of a change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Watched {
-    Over,
-    /// It takes longer than expected.
-    Late,
+enum WatchResult {
+    Complete,
+    /// The change takes longer than expected.
+    TimedOut,
     /// No node responds: the one that is asked may be the one that leaves.
-    Silence,
+    NoResponse,
 }
 
 /// Waits until the change of a node is complete.
-async fn watch(operator: &ClusterArgs, change: Change, node: u64) -> Watched {
+async fn watch(operator: &ClusterArgs, change: Change, node: u64) -> WatchResult {
     let until = Instant::now() + WATCH_TIMEOUT;
     while Instant::now() < until {
         let Ok(answer) = ask(operator, &AdminRequest::members()).await else {
-            return Watched::Silence;
+            return WatchResult::NoResponse;
         };
-        if parsed(&answer).is_ok_and(|listed: Vec<_>| is_over(&listed, change, node)) {
-            return Watched::Over;
+        if parsed(&answer).is_ok_and(|listed: Vec<_>| is_complete(&listed, change, node)) {
+            return WatchResult::Complete;
         }
         sleep(POLL_INTERVAL).await;
     }
-    Watched::Late
+    WatchResult::TimedOut
 }
 
 /// Whether the change is complete. A follower may not know of it yet.
-fn is_over(listed: &[MemberInfo], change: Change, node: u64) -> bool {
+fn is_complete(listed: &[MemberInfo], change: Change, node: u64) -> bool {
     let wanted = listed.iter().find(|it| it.id == node);
     let wanted = wanted.map(|it| it.wanted);
-    let is_heard = match change {
+    let is_applied = match change {
         Change::Replace | Change::Remove => wanted.is_none(),
         Change::Drain => wanted == Some(Drained),
         Change::Undrain => matches!(wanted, Some(Learner | Voter)),
     };
-    is_heard && listed.iter().all(is_settled)
+    is_applied && listed.iter().all(is_settled)
 }
 
 /// Deletes the data of a removed node, and stops its process.
@@ -225,13 +225,14 @@ pub(super) async fn delete_node(folder: &DataFolder, node: u64) -> Result<(), Fa
     let Some(mut cluster) = folder.load()? else {
         return Ok(());
     };
-    let (gone, stay): (Vec<LocalNode>, Vec<LocalNode>) = cluster.nodes.into_iter().partition(|it| it.id == node);
+    let (removed, remaining): (Vec<LocalNode>, Vec<LocalNode>) =
+        cluster.nodes.into_iter().partition(|it| it.id == node);
     // The removed node stops by itself, unless it is paused.
-    launch::stop(folder, &gone).await?;
-    cluster.nodes = stay;
+    launch::stop(folder, &removed).await?;
+    cluster.nodes = remaining;
     folder.save(&cluster)?;
     no_longer_stopped(folder, &[node]).await?;
-    for node in gone {
+    for node in removed {
         folder.remove_node(&node)?;
     }
     Ok(())
@@ -314,8 +315,8 @@ fn state(member: &MemberInfo) -> String {
     }
 }
 
-/// The progress of its copy.
-fn share(member: &MemberInfo) -> String {
+/// The progress of the member's copy of the data.
+fn copy_progress(member: &MemberInfo) -> String {
     if is_empty(member) {
         return "empty".to_owned();
     }
@@ -339,7 +340,8 @@ fn render_table(listed: &[MemberInfo]) -> String {
     let mut table = table::with_header(header);
     for member in listed {
         let groups: Vec<String> = member.queue_groups.iter().map(u32::to_string).collect();
-        let cells = [format!("n{}", member.id), member.zone.clone(), member.api.clone(), state(member), share(member)];
+        let cells =
+            [format!("n{}", member.id), member.zone.clone(), member.api.clone(), state(member), copy_progress(member)];
         table.add_row(cells.into_iter().chain(has_groups.then(|| groups.join(", "))).collect::<Vec<_>>());
     }
     table.to_string()
@@ -375,7 +377,7 @@ mod tests {
             copy: Some(ReplicaCopy::Empty),
             ..member(Some(MemberStanding::Voter), Voter, Some(0))
         };
-        let actual = (state(&empty), share(&empty));
+        let actual = (state(&empty), copy_progress(&empty));
         let expected = ("will vote once it has data", "empty");
         assert_eq!((actual.0.as_str(), actual.1.as_str()), expected);
     }
@@ -399,13 +401,13 @@ mod tests {
         let stays = member(Some(MemberStanding::Voter), Voter, None);
         let other = MemberInfo { id: 1, ..member(Some(MemberStanding::Voter), Voter, None) };
         for change in [Change::Replace, Change::Remove, Change::Drain] {
-            assert!(!is_over(&[stays.clone(), other.clone()], change, 2));
+            assert!(!is_complete(&[stays.clone(), other.clone()], change, 2));
         }
-        assert!(is_over(std::slice::from_ref(&other), Change::Remove, 2));
+        assert!(is_complete(std::slice::from_ref(&other), Change::Remove, 2));
         let drained = member(Some(MemberStanding::Learner), Drained, None);
         let drained_alone = std::slice::from_ref(&drained);
-        assert!(!is_over(drained_alone, Change::Undrain, 2));
-        assert!(is_over(&[drained, other], Change::Drain, 2));
+        assert!(!is_complete(drained_alone, Change::Undrain, 2));
+        assert!(is_complete(&[drained, other], Change::Drain, 2));
     }
 
     #[test]
@@ -414,6 +416,6 @@ mod tests {
         assert!(half.contains("50 %"), "{half}");
         let without_queue_groups =
             MemberInfo { copy: Some(ReplicaCopy::Filling), ..member(Some(MemberStanding::Voter), Voter, Some(200)) };
-        assert_eq!(share(&without_queue_groups), "incomplete");
+        assert_eq!(copy_progress(&without_queue_groups), "incomplete");
     }
 }

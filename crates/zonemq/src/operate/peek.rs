@@ -67,7 +67,7 @@ pub(crate) async fn run(args: PeekArgs) -> Result<(), Failure> {
         None => {
             let answer = view.get_text(node, "/admin/overview").await?;
             let overview: Overview = serde_json::from_str(&answer)?;
-            if args.json { serde_json::to_string(&overview)? + "\n" } else { listed(&overview, node.id) }
+            if args.json { serde_json::to_string(&overview)? + "\n" } else { render_queues(&overview, node.id) }
         }
         Some(queue) => {
             let filters = [("region", &args.region), ("account", &args.account)];
@@ -107,7 +107,7 @@ pub(crate) async fn run(args: PeekArgs) -> Result<(), Failure> {
     Ok(())
 }
 
-fn listed(overview: &Overview, node: u64) -> String {
+fn render_queues(overview: &Overview, node: u64) -> String {
     if overview.queues.is_empty() {
         return format!("There are no queues on n{node}.\n");
     }
@@ -173,9 +173,9 @@ fn render(queue: &str, peeked: &Peeked) -> String {
 
 /// The envelopes that were asked for, each below the id of its message.
 fn envelopes(peeked: &Peeked) -> String {
-    let each =
+    let blocks =
         peeked.messages.iter().filter_map(|it| Some(format!("\n{}\n{}\n", it.message.id, it.envelope.as_ref()?)));
-    each.collect()
+    blocks.collect()
 }
 
 fn in_channels(messages: &[ChannelMessage]) -> String {

@@ -191,11 +191,11 @@ impl Service {
 
     /// One element of the response; `None` if the queue or topic does not exist.
     async fn call(&self, action: &str, parameters: &Parameters, wanted: &str) -> Result<Option<String>, Failure> {
-        let response = self.respond(action, parameters).await?;
+        let response = self.request(action, parameters).await?;
         Ok(response.and_then(|xml| elements(&xml, wanted).next()))
     }
 
-    async fn respond(&self, action: &str, parameters: &Parameters) -> Result<Option<String>, Failure> {
+    async fn request(&self, action: &str, parameters: &Parameters) -> Result<Option<String>, Failure> {
         let version = if self.name == "sqs" { "2012-11-05" } else { "2010-03-31" };
         let mut form = vec![format!("Action={action}&Version={version}")];
         form.extend(
@@ -225,7 +225,7 @@ impl Service {
         Err(if response.status.is_client_error() { Failure::Usage(why) } else { anyhow!(why).into() })
     }
 
-    /// What a call has `found`, or the error for a missing queue or topic.
+    /// Returns the value in `found`, or the error for a missing queue or topic.
     async fn required(&self, found: Option<String>, kind: &str, name: &str) -> Result<String, Failure> {
         if let Some(found) = found {
             return Ok(found);
@@ -239,7 +239,7 @@ impl Service {
     async fn find_topic(&self, name: &str) -> Result<Option<String>, Failure> {
         let mut next = Vec::new();
         loop {
-            let page = self.respond("ListTopics", &next).await?.unwrap_or_default();
+            let page = self.request("ListTopics", &next).await?.unwrap_or_default();
             let found = elements(&page, "TopicArn").find(|arn| arn.rsplit(':').next() == Some(name));
             match (found, elements(&page, "NextToken").next()) {
                 (None, Some(token)) => next = vec![parameter("NextToken", &token)],

@@ -47,11 +47,11 @@ pub(crate) async fn run(args: StatusArgs) -> Result<(), Failure> {
     let data_option = args.cluster.data.as_option();
     let same_cluster = args.cluster.endpoint.as_ref().map_or(data_option, |it| format!(" --endpoint {it}"));
     let view = View::of(&args.cluster.into()).await?;
-    let beside = async {
+    let side_requests = async {
         let folder = local.as_ref().map(|(folder, _)| folder);
         tokio::join!(faults::active(&view, folder), regional(local.as_ref()))
     };
-    let (status, (faults, regional)) = tokio::join!(ask_all(&view), beside);
+    let (status, (faults, regional)) = tokio::join!(ask_all(&view), side_requests);
     let mut status = status?;
     add_queue_names(&view, &mut status.diagnosis).await;
     status.add_largest_queues(&view).await;
@@ -134,7 +134,7 @@ async fn regional(local: Option<&(DataFolder, Cluster)>) -> Option<String> {
     Some(format!("The regional address {} {state}.", cluster.endpoint(address)))
 }
 
-/// What is to be said besides the diagnosis.
+/// The sentences that are printed after the diagnosis.
 fn remarks(status: &ClusterStatus) -> Vec<String> {
     let mut remarks = Vec::new();
     if !status.unreachable.is_empty() {
@@ -153,12 +153,12 @@ fn remarks(status: &ClusterStatus) -> Vec<String> {
         remarks.extend(node.missing_data());
     }
     for hand_over in &status.hand_overs {
-        let of_group = match hand_over.group {
+        let group_suffix = match hand_over.group {
             0 => String::new(),
             group => format!(" of queue group {group}"),
         };
         remarks.push(format!(
-            "Leadership{of_group} left the slow n{} for n{} {} s ago: {}.",
+            "Leadership{group_suffix} left the slow n{} for n{} {} s ago: {}.",
             hand_over.from,
             hand_over.to,
             hand_over.seconds_ago,

@@ -20,7 +20,7 @@ use crate::options::ClusterArgs;
 use crate::terminal::output::{self, print_line};
 use crate::terminal::table;
 
-/// The most copies of a published message whose own events are shown.
+/// The maximum number of copies of a published message whose own events are shown.
 const MAX_FOLLOWED: usize = 10;
 
 #[derive(Args, Debug)]
@@ -38,7 +38,7 @@ pub(crate) struct TraceArgs {
     pub(crate) json: bool,
 }
 
-/// What a node knows about the message.
+/// The state and the events of the message on one node.
 #[derive(Debug, Serialize, Deserialize)]
 struct Trace {
     id: String,
@@ -70,7 +70,7 @@ struct Message {
     log_bytes: u32,
 }
 
-/// The combined response of one node.
+/// The response of a node that has collected the traces of all nodes.
 #[derive(Debug, Deserialize)]
 struct Traces {
     nodes: Vec<NodeTrace>,
@@ -100,10 +100,10 @@ pub(crate) async fn run(args: TraceArgs) -> Result<(), Failure> {
     } else {
         let events = story(&nodes).life.into_iter().filter(|it| it.event == "copied");
         // The copies are traced concurrently, because each trace would wait for a node that hangs.
-        let asking = events
+        let requests = events
             .take(MAX_FOLLOWED)
             .map(async |event| Some((event.queue, traces(&view, &event.other_id?).await.ok()?)));
-        let copies: Vec<_> = join_all(asking).await.into_iter().flatten().collect();
+        let copies: Vec<_> = join_all(requests).await.into_iter().flatten().collect();
         output::styled_text(&render(&nodes, &copies));
     }
     if nodes.iter().all(|node| node.trace.is_none()) {
@@ -115,8 +115,8 @@ pub(crate) async fn run(args: TraceArgs) -> Result<(), Failure> {
 }
 
 fn message_id(id: &str) -> Result<String, String> {
-    let fits = |byte: u8| byte.is_ascii_hexdigit() || byte == b'-';
-    if id.bytes().all(fits) && id.len() <= 36 {
+    let is_valid = |byte: u8| byte.is_ascii_hexdigit() || byte == b'-';
+    if id.bytes().all(is_valid) && id.len() <= 36 {
         Ok(id.to_owned())
     } else {
         Err("expected an id such as 123e4567-e89b-42d3-a456-426614174000".to_owned())
@@ -138,14 +138,14 @@ async fn ask_one_node(view: &View, node: &ViewedNode, id: &str) -> Result<Vec<No
 }
 
 async fn ask_each_node(view: &View, id: &str) -> Result<Vec<NodeTrace>, Failure> {
-    let mut asking = JoinSet::new();
+    let mut requests = JoinSet::new();
     for node in view.nodes.iter().cloned() {
         let url = node.url(&format!("/admin/messages/{id}"));
-        asking.spawn(ask(view.client.clone(), url, node));
+        requests.spawn(ask(view.client.clone(), url, node));
     }
     let mut nodes = Vec::new();
-    while let Some(asked) = asking.join_next().await {
-        nodes.push(asked.map_err(anyhow::Error::from)??);
+    while let Some(joined) = requests.join_next().await {
+        nodes.push(joined.map_err(anyhow::Error::from)??);
     }
     nodes.sort_by_key(|node| node.id);
     Ok(nodes)
@@ -175,8 +175,8 @@ fn render(nodes: &[NodeTrace], copies: &[(String, Vec<NodeTrace>)]) -> String {
         match &node.trace {
             None => row.extend(["-", "-", "-", "-", "no answer"].map(str::to_owned)),
             Some(trace) => {
-                row.extend(steps(trace.entry.as_ref()));
-                row.push(now(trace));
+                row.extend(entry_cells(trace.entry.as_ref()));
+                row.push(current_state(trace));
             }
         }
         table.add_row(row);
@@ -189,7 +189,7 @@ fn render(nodes: &[NodeTrace], copies: &[(String, Vec<NodeTrace>)]) -> String {
     parts.join("\n\n") + "\n"
 }
 
-/// What happened to the message, as all nodes have seen it.
+/// The history of the message, merged from the events of all nodes.
 fn story(nodes: &[NodeTrace]) -> Story {
     let traces = || nodes.iter().filter_map(|node| node.trace.as_ref());
     let held = traces().find_map(|trace| {
@@ -217,7 +217,7 @@ fn timeline(nodes: &[NodeTrace], title: &str) -> Option<String> {
     (!events.is_empty()).then(|| table.to_string())
 }
 
-fn steps(entry: Option<&EntryPosition>) -> [String; 4] {
+fn entry_cells(entry: Option<&EntryPosition>) -> [String; 4] {
     let mark = |done: bool| if done { "✓" } else { "✗" }.to_owned();
     match entry {
         Some(entry) => [entry.index.to_string(), mark(entry.durable), mark(entry.committed), mark(entry.applied)],
@@ -225,20 +225,20 @@ fn steps(entry: Option<&EntryPosition>) -> [String; 4] {
     }
 }
 
-fn now(trace: &Trace) -> String {
+fn current_state(trace: &Trace) -> String {
     let queue = trace.queue.as_deref().unwrap_or_default();
     match (&trace.message, &trace.entry) {
         (Some(message), _) => {
             let locked = message.group_locked_until_millis;
-            let left = message.until_millis.or(locked).map(|until| {
+            let remaining = message.until_millis.or(locked).map(|until| {
                 let seconds = until.saturating_sub(trace.now_millis) / 1000;
                 format!(" for {seconds} s")
             });
             let state = locked.map_or(&*message.state, |_| "group locked");
             let state = state.replace('_', " ");
             let count = message.receive_count;
-            let left = left.unwrap_or_default();
-            format!("{state}{left} in {queue}, received {count} times")
+            let remaining = remaining.unwrap_or_default();
+            format!("{state}{remaining} in {queue}, received {count} times")
         }
         (None, _) if !trace.on_its_way_to.is_empty() => {
             let copies = trace.copies.join(", ");
@@ -260,7 +260,7 @@ fn summary(nodes: &[NodeTrace]) -> String {
     let on_disk = traces.clone().filter_map(|trace| trace.entry.as_ref());
     let on_disk = on_disk.filter(|entry| entry.durable).count();
     let message = traces.clone().find_map(|it| it.message.as_ref().zip(it.queue.as_ref()));
-    let has_spread_changes = traces.clone().any(|trace| !trace.copies.is_empty());
+    let has_copies = traces.clone().any(|trace| !trace.copies.is_empty());
     let is_on_its_way = traces.clone().any(|trace| !trace.on_its_way_to.is_empty());
     let story = story(nodes);
     let has_events = !story.life.is_empty() || !story.deliveries.is_empty();
@@ -277,7 +277,7 @@ fn summary(nodes: &[NodeTrace]) -> String {
         None if !subscribers.is_empty() => {
             format!("Queues that got a copy: {}.", Vec::from_iter(subscribers).join(", "))
         }
-        None if has_spread_changes => "Each copy has its own id, which `zonemq peek` shows.".to_owned(),
+        None if has_copies => "Each copy has its own id, which `zonemq peek` shows.".to_owned(),
         None if on_disk > 0 || has_events => "No queue contains it.".to_owned(),
         None => "No queue contains it, and neither do the last entries of the log.".to_owned(),
     };

@@ -103,7 +103,7 @@ pub(crate) struct UpArgs {
 impl UpArgs {
     /// Whether another command has started this `up`, such as `with` or `run`.
     fn is_internal(&self) -> bool {
-        self.temporary && !self.audience.is_of_tests()
+        self.temporary && !self.audience.is_test_server()
     }
 
     fn lifetime(&self) -> Lifetime {
@@ -142,10 +142,10 @@ pub(crate) fn hold_warnings_for_json(matches: &ArgMatches) {
 fn read_input(args: &mut UpArgs) -> Result<SetupPlan, Failure> {
     // `with` warns of ignored variables itself, once for all its clusters.
     if !args.is_internal() {
-        ignored_input::of_local_cluster();
+        ignored_input::warn_for_local_cluster();
     }
     let plan = SetupPlan::read(&args.setup)?;
-    if args.audience.is_of_tests()
+    if args.audience.is_test_server()
         && let Some(folder) = persistence::folder(plan.storage())?
     {
         print_error!("queues and messages are kept in {}", folder.display());
@@ -167,7 +167,7 @@ async fn until_orphaned(args: &UpArgs) {
 pub(crate) async fn run(mut args: UpArgs) -> Result<(), Failure> {
     let started = Instant::now();
     let plan = read_input(&mut args)?;
-    // Removed when this function returns, whatever it returns.
+    // The temporary folder is removed when this function returns.
     let temporary = args.temporary.then(temporary_folder).transpose()?;
     let path = temporary.as_ref().map_or(&*args.data.data, TempDir::path);
     let folder = DataFolder::at(path)?;
@@ -183,8 +183,8 @@ pub(crate) async fn run(mut args: UpArgs) -> Result<(), Failure> {
     folder.save(&cluster)?;
     folder.make_key()?;
     let lifetime = args.lifetime();
-    let mut others = OtherServices::start(&folder, &mut cluster, lifetime)?;
-    let setup = plan.for_nodes(args.temporary || args.audience.is_of_tests());
+    let mut services = OtherServices::start(&folder, &mut cluster, lifetime)?;
+    let setup = plan.for_nodes(args.temporary || args.audience.is_test_server());
     folder.save_setup(&setup)?;
 
     let mut stop = StopSignal::catch().context("cannot handle signals")?;
@@ -209,11 +209,11 @@ pub(crate) async fn run(mut args: UpArgs) -> Result<(), Failure> {
         {
             print_error!("there is no regional address, so use those of the nodes: {error:#}");
         }
-        others.until_ready(&cluster).await?;
+        services.until_ready(&cluster).await?;
         set_up(&folder, &cluster, &plan, setup).await?;
         if args.is_internal() || args.detach {
             // From now on, the triggers run elsewhere: in `with`, or after `--detach` in a process of their own.
-            others.stop_triggers().await;
+            services.stop_triggers().await;
         }
         if let Some(behaviour) = args.chaos {
             chaos::switch_on(&folder, &cluster, behaviour).await?;
@@ -226,7 +226,7 @@ pub(crate) async fn run(mut args: UpArgs) -> Result<(), Failure> {
         () = &mut orphaned => Ok(None),
     };
     let Ok(Some(triggers)) = ready else {
-        let saved = others.stop().await;
+        let saved = services.stop().await;
         children.give_up(&folder, &cluster).await?;
         if let Some(temporary) = temporary.filter(|_| ready.is_err()) {
             keep_logs(&folder, &cluster).context("the temporary folder was not removed")?;
@@ -238,9 +238,9 @@ pub(crate) async fn run(mut args: UpArgs) -> Result<(), Failure> {
     undo.cancel();
     print_ready(&args, &folder, &cluster, lifetime, started.elapsed()).await?;
     // With `--json`, programs expect only that one line.
-    let announce = |news: &str| {
+    let announce = |message: &str| {
         if !args.json {
-            print_line!("{news}");
+            print_line!("{message}");
         }
     };
     if lifetime == Lifetime::Detached {
@@ -249,14 +249,14 @@ pub(crate) async fn run(mut args: UpArgs) -> Result<(), Failure> {
     let mut result = Ok(());
     tokio::select! {
         ended = supervise(&folder, &mut children, announce) => return ended,
-        failure = others.failed(&cluster) => result = Err(failure),
+        failure = services.failed(&cluster) => result = Err(failure),
         () = stop.received() => announce("Stopping."),
         () = &mut orphaned => {}
     }
     if let Some(triggers) = triggers {
         triggers.stop_soon().await;
     }
-    let saved = others.stop().await.map_err(Failure::from);
+    let saved = services.stop().await.map_err(Failure::from);
     stop_all(&folder, &cluster).await.and(result).and(saved)
 }
 
@@ -279,7 +279,7 @@ async fn print_ready(
         if let Some(behaviour) = args.chaos {
             print_line!("Chaos is on: {behaviour}. {}.", behaviour.description());
         }
-        if cluster.audience.is_of_tests() {
+        if cluster.audience.is_test_server() {
             print_line!("{READY_LINE}");
         } else {
             print_next(folder, cluster, &args.data.as_option(), lifetime);
@@ -312,11 +312,11 @@ fn keep_logs(folder: &DataFolder, cluster: &Cluster) -> std::io::Result<()> {
     let remove = |path: &Path| {
         if path.is_dir() { fs::remove_dir_all(path) } else { fs::remove_file(path) }
     };
-    let homes = cluster.nodes.iter().map(|node| folder.node_folder(node));
-    let homes: Vec<PathBuf> = homes.filter(|home| home.exists()).collect();
+    let node_folders = cluster.nodes.iter().map(|node| folder.node_folder(node));
+    let node_folders: Vec<PathBuf> = node_folders.filter(|home| home.exists()).collect();
     let logs = cluster.nodes.iter().map(|node| launch::log_file(folder, node));
-    let kept: Vec<PathBuf> = homes.iter().cloned().chain(logs).collect();
-    for parent in std::iter::once(folder.path()).chain(homes.iter().map(PathBuf::as_path)) {
+    let kept: Vec<PathBuf> = node_folders.iter().cloned().chain(logs).collect();
+    for parent in std::iter::once(folder.path()).chain(node_folders.iter().map(PathBuf::as_path)) {
         for entry in fs::read_dir(parent)? {
             let path = entry?.path();
             if !kept.contains(&path) {
@@ -345,7 +345,7 @@ async fn prepare_cluster(args: &UpArgs, plan: &SetupPlan, folder: &DataFolder) -
     let mut service = args.service();
     let stored = existing.as_ref().filter(|it| it.formed && !args.fresh);
     let mut kms_keys = args.kms_keys.clone();
-    if let Some(last) = stored.filter(|_| !audience.is_of_tests()) {
+    if let Some(last) = stored.filter(|_| !audience.is_test_server()) {
         let given = Protections { service: &mut service, kms_keys: &mut kms_keys };
         protections::announce(&given.complete_from(last), args.json);
     }
@@ -361,13 +361,13 @@ async fn prepare_cluster(args: &UpArgs, plan: &SetupPlan, folder: &DataFolder) -
         _ => Cluster::plan(&args.shape, &service)?,
     };
     router::check_port(&cluster, args.regional_port)?;
-    let last = existing.as_ref().filter(|_| !audience.is_of_tests());
+    let last = existing.as_ref().filter(|_| !audience.is_test_server());
     let other_services = args.other_services.clone().or_remembered(last.map(|it| &it.other_services));
     other_services.check(Some(cluster.first_address().port()))?;
     if other_services.starts_ministack() {
         other_services::check(&service, args.temporary)?;
     }
-    // Only now, so that a wrong option deletes nothing.
+    // The old cluster is deleted only after all options are checked, so that a wrong option deletes nothing.
     if let Some(old) = existing.filter(|_| args.fresh) {
         name_cluster(&old.name, format_args!("in {}", folder.path().display()));
         folder.clear()?;
@@ -385,7 +385,7 @@ async fn prepare_cluster(args: &UpArgs, plan: &SetupPlan, folder: &DataFolder) -
     };
     cluster.memory_budget()?;
     ports::are_free(&cluster).await?;
-    if !args.temporary && !audience.is_of_tests() {
+    if !args.temporary && !audience.is_test_server() {
         let (address, warning) = router::choose_address(&cluster, args.regional_port).await?;
         cluster.regional = Some(address);
         warning.inspect(|warning| print_error!("{warning}"));

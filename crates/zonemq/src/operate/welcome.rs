@@ -1,4 +1,4 @@
-//! What `zonemq up` prints when the cluster is ready.
+//! The output of `zonemq up` when the cluster is ready.
 
 use std::time::Duration;
 

@@ -25,7 +25,7 @@ pub(crate) fn lenient(command: Command) -> Command {
 }
 
 /// Ignores the variables that contradict an option among these words.
-pub(crate) fn below_typed(command: Command, words: &[OsString]) -> Command {
+pub(crate) fn without_overruled_variables(command: Command, words: &[OsString]) -> Command {
     let tolerant = command.clone().ignore_errors(true);
     match tolerant.try_get_matches_from(words) {
         Ok(matches) => without_overruled(command, &matches),
@@ -40,10 +40,10 @@ fn without_overruled(command: Command, matches: &ArgMatches) -> Command {
     }
     let is_typed = |arg: &&Arg| matches.value_source(arg.get_id().as_str()) == Some(ValueSource::CommandLine);
     let typed: Vec<&Arg> = command.get_arguments().filter(is_typed).collect();
-    let has = |id: &str| command.get_arguments().any(|arg| arg.get_id() == id);
+    let has_option = |id: &str| command.get_arguments().any(|arg| arg.get_id() == id);
     let was_typed = |id: &str| typed.iter().any(|arg| arg.get_id() == id);
     // A local cluster has its addresses and its key in its folder.
-    let means_folder = was_typed("data") && has("endpoint") && !was_typed("endpoint");
+    let means_folder = was_typed("data") && has_option("endpoint") && !was_typed("endpoint");
     let excludes = |one: &Arg, other: &Arg| command.get_arg_conflicts_with(one).contains(&other);
     let is_overruled = |arg: &&Arg| {
         (means_folder && ["endpoint", "cluster_key"].contains(&arg.get_id().as_str()))

@@ -78,8 +78,8 @@ impl OtherServicesArgs {
         self.other_services.as_deref() == Some(MINISTACK)
     }
 
-    /// These options without the value `none`. If they name no emulator, that of the cluster's last start is taken, but
-    /// never who may call it.
+    /// These options without the value `none`. If they name no emulator, the emulator of the cluster's last start is
+    /// used. The options for who may call it are never taken from that start.
     pub(crate) fn or_remembered(self, last: Option<&OtherServicesArgs>) -> OtherServicesArgs {
         let remembered = last.and_then(|it| {
             // The address of MiniStack was only for that start.
@@ -89,7 +89,7 @@ impl OtherServicesArgs {
         OtherServicesArgs { other_services: self.other_services.or(remembered).filter(|it| it != NONE), ..self }
     }
 
-    /// The same options for a command that this one starts.
+    /// These options as arguments for a child process.
     pub(crate) fn words(&self) -> Vec<OsString> {
         let address = self.other_services.iter().map(|it| match it.as_str() {
             MINISTACK | NONE => format!("--other-services={it}"),
@@ -107,9 +107,9 @@ impl OtherServicesArgs {
         address.chain(switches).chain(sts).map(OsString::from).collect()
     }
 
-    /// SDKs call STS at the cluster, which has the port `own`. Without it, they would call this URL.
-    pub(crate) fn with_sts_at(&self, url: &str, own: Option<u16>) -> OtherServicesArgs {
-        let is_other = |it: &String| it.parse::<Address>().is_ok_and(|it| Some(it.port) != own);
+    /// SDKs call STS at the cluster, which has the port `own_port`. Without it, they would call this URL.
+    pub(crate) fn with_sts_at(&self, url: &str, own_port: Option<u16>) -> OtherServicesArgs {
+        let is_other = |it: &String| it.parse::<Address>().is_ok_and(|it| Some(it.port) != own_port);
         OtherServicesArgs { other_sts: address(url).ok().filter(is_other), ..self.clone() }
     }
 
@@ -117,10 +117,10 @@ impl OtherServicesArgs {
     pub(crate) fn for_server(&self, key: Option<&ClusterKey>, print: fn(&str)) -> Option<OtherServices> {
         // No error is lost here: clap has checked the address.
         let address = self.other_services.as_ref().or(self.other_sts.as_ref())?.parse().ok()?;
-        let (warnings, mut waiting) = mpsc::channel::<String>(MAX_WARNINGS);
+        let (warnings, mut warning_receiver) = mpsc::channel::<String>(MAX_WARNINGS);
         tokio::spawn(async move {
             let mut printed = BTreeSet::new();
-            while let Some(warning) = waiting.recv().await {
+            while let Some(warning) = warning_receiver.recv().await {
                 if printed.len() < MAX_WARNINGS && printed.insert(warning.clone()) {
                     print(&format!("zonemq: warning: {warning}\n"));
                 }
@@ -141,13 +141,14 @@ impl OtherServicesArgs {
         })
     }
 
-    /// Rejects options without an effect, and the server's `own` port, at which a request would circle for ever.
-    pub(crate) fn check(&self, own: Option<u16>) -> Result<(), Failure> {
+    /// Rejects options without an effect, and an emulator at the server's `own_port`, which would forward requests in a
+    /// loop.
+    pub(crate) fn check(&self, own_port: Option<u16>) -> Result<(), Failure> {
         match self.other_services.as_deref().map(str::parse::<Address>) {
             None if self.other_services_from_anywhere => {
                 Err(Failure::usage("--other-services-from-anywhere needs --other-services"))
             }
-            Some(Ok(address)) if address.is_loopback() && Some(address.port) == own => {
+            Some(Ok(address)) if address.is_loopback() && Some(address.port) == own_port => {
                 Err(Failure::usage("--other-services names this server itself: give the other emulator another port"))
             }
             _ => Ok(()),
@@ -157,6 +158,6 @@ impl OtherServicesArgs {
 
 /// Hides one of these options, for the commands that run nodes and routers.
 pub(crate) fn hidden(option: clap::Arg) -> clap::Arg {
-    let is_ours = option.get_id().as_str().starts_with("other_services");
-    if is_ours { option.hide(true) } else { option }
+    let is_other_services_option = option.get_id().as_str().starts_with("other_services");
+    if is_other_services_option { option.hide(true) } else { option }
 }

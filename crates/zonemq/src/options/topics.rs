@@ -70,10 +70,10 @@ impl TopicArgs {
         let Some(file) = &self.webhooks_ca else {
             return Ok(Authorities::default());
         };
-        let wrong = |why: String| Failure::Usage(format!("--webhooks-ca {}: {why}", file.display()));
+        let usage_error = |why: String| Failure::Usage(format!("--webhooks-ca {}: {why}", file.display()));
         let pem = text_file::read_pem(file, text_file::MAX_BYTES);
-        let pem = pem.map_err(|why| wrong(why.to_string()))?;
-        Authorities::parse(&pem).map_err(|why| wrong(why.to_string()))
+        let pem = pem.map_err(|why| usage_error(why.to_string()))?;
+        Authorities::parse(&pem).map_err(|why| usage_error(why.to_string()))
     }
 
     /// Passes these options to a node.
@@ -95,12 +95,12 @@ impl TopicArgs {
 
 fn private_networks_without_metadata() -> Vec<String> {
     // An address of fc00::/7 is outside of EC2's network if it first differs from it in one of the bits 8 to 32.
-    let beside_metadata = (8..=32).map(|length| {
+    let ipv6_networks = (8..=32).map(|length| {
         let network = Ipv6Addr::from_bits(EC2_METADATA.to_bits() ^ (1 << (128 - length)));
         format!("{network}/{length}")
     });
-    let of_version_4 = PRIVATE_NETWORKS.split(',').filter(|it| it.contains('.'));
-    of_version_4.map(str::to_owned).chain(beside_metadata).collect()
+    let ipv4_networks = PRIVATE_NETWORKS.split(',').filter(|it| it.contains('.'));
+    ipv4_networks.map(str::to_owned).chain(ipv6_networks).collect()
 }
 
 /// Checks a network, and returns the original text.

@@ -1,4 +1,4 @@
-//! Adapts the allocator, mimalloc, to a server. Its own functions for that need `unsafe`.
+//! Adapts the allocator, mimalloc, to a server. mimalloc's own functions for this need `unsafe`, so they are not used.
 
 use std::hint::black_box;
 use std::os::unix::process::CommandExt;
@@ -7,12 +7,13 @@ use std::time::Duration;
 
 use rustix::process::{Resource, getrlimit};
 
-/// One round frees the pages, and the next one returns them.
+/// The pause between two rounds of [`return_free_memory`]. One round frees pages, and the next returns them to the
+/// system.
 const PAUSE: Duration = Duration::from_secs(2);
-/// The default of mimalloc's option `generic_collect`. They take about 0.2 ms.
+/// The allocations in each round, which take about 0.2 ms. This is the default of mimalloc's option `generic_collect`.
 const ALLOCATIONS: usize = 10_000;
-/// Allocations of up to 1 KiB take the fast path.
-const BYTES: usize = 2 << 10;
+/// The size of each allocation. It must exceed 1 KiB, because smaller allocations take the fast path.
+const ALLOCATION_BYTES: usize = 2 << 10;
 
 /// With the value 0, mimalloc makes its address space writable only as it is used.
 const EAGER_COMMIT: &str = "MIMALLOC_ARENA_EAGER_COMMIT";
@@ -28,10 +29,10 @@ pub(crate) fn fit_into_data_limit() {
         && let Ok(program) = std::env::current_exe()
     {
         let mut words = std::env::args_os();
-        let mut again = Command::new(program);
-        again.arg0(words.next().unwrap_or_default()).args(words);
-        // It returns only if it fails, and the program then goes on as it is.
-        let _ = again.env(EAGER_COMMIT, "0").exec();
+        let mut command = Command::new(program);
+        command.arg0(words.next().unwrap_or_default()).args(words);
+        // `exec` returns only if it fails. The program then continues with the default options.
+        let _ = command.env(EAGER_COMMIT, "0").exec();
     }
 }
 
@@ -43,7 +44,7 @@ pub(super) async fn return_free_memory() -> ! {
     loop {
         tokio::time::sleep(PAUSE).await;
         for _ in 0..ALLOCATIONS {
-            black_box(Vec::<u8>::with_capacity(BYTES));
+            black_box(Vec::<u8>::with_capacity(ALLOCATION_BYTES));
         }
     }
 }

@@ -16,7 +16,7 @@ use crate::options::other_services::{self, OtherServicesArgs};
 use crate::options::service::ServiceArgs;
 use crate::options::{DurationArg, zone};
 
-/// For service managers, which decide by them whether to start a node again.
+/// The exit codes in the help text. Service managers use them to decide whether to restart a node.
 const NODE_EXIT_CODES: &str = "\
 Exit codes:
    0  the node was asked to stop

@@ -25,33 +25,33 @@ pub(crate) struct ExpiryReminder {
 
 #[derive(Debug)]
 struct LastWarning {
-    of: Validity,
+    validity: Validity,
     expiry: Expiry,
     at: Duration,
 }
 
 impl ExpiryReminder {
     /// Returns the warning that is due at `now`, the time since the Unix epoch.
-    pub(crate) fn due(&mut self, of: Validity, now: Duration) -> Option<Expiry> {
-        let expiry = expiry(of, now)?;
+    pub(crate) fn due(&mut self, validity: Validity, now: Duration) -> Option<Expiry> {
+        let expiry = expiry(validity, now)?;
         let was_warned = self.last.as_ref().is_some_and(|warning| {
-            warning.of == of && warning.expiry == expiry && now < warning.at + REMINDER_INTERVAL
+            warning.validity == validity && warning.expiry == expiry && now < warning.at + REMINDER_INTERVAL
         });
         if was_warned {
             return None;
         }
         let at = now;
-        self.last = Some(LastWarning { of, expiry, at });
+        self.last = Some(LastWarning { validity, expiry, at });
         Some(expiry)
     }
 }
 
-fn expiry(of: Validity, now: Duration) -> Option<Expiry> {
-    let life = of.until.saturating_sub(of.from);
-    let near = MAX_WARNING_PERIOD.min(life / LIFETIME_DIVISOR);
-    match of.until.checked_sub(now) {
+fn expiry(validity: Validity, now: Duration) -> Option<Expiry> {
+    let lifetime = validity.until.saturating_sub(validity.from);
+    let warning_period = MAX_WARNING_PERIOD.min(lifetime / LIFETIME_DIVISOR);
+    match validity.until.checked_sub(now) {
         None => Some(Expiry::Past),
-        Some(left) if left < near => Some(Expiry::Near),
+        Some(left) if left < warning_period => Some(Expiry::Near),
         Some(_) => None,
     }
 }
@@ -68,19 +68,19 @@ mod tests {
     const SECOND: Duration = Duration::from_secs(1);
     const HOUR: Duration = Duration::from_hours(1);
 
-    fn valid_for(life: Duration) -> Validity {
-        Validity { from: ISSUED, until: ISSUED + life }
+    fn valid_for(lifetime: Duration) -> Validity {
+        Validity { from: ISSUED, until: ISSUED + lifetime }
     }
 
     #[test]
     fn expiry_warning_starts_in_the_last_fifth_of_validity_and_at_most_14_days_ahead() {
-        for (life, quiet) in [(90, 76), (365, 351), (10, 8)] {
-            let of = valid_for(days(life));
+        for (lifetime, quiet) in [(90, 76), (365, 351), (10, 8)] {
+            let validity = valid_for(days(lifetime));
             let quiet = ISSUED + days(quiet);
-            assert_eq!(expiry(of, quiet), None, "{life}");
-            assert_eq!(expiry(of, quiet + SECOND), Some(Expiry::Near), "{life}");
-            assert_eq!(expiry(of, of.until), Some(Expiry::Near));
-            assert_eq!(expiry(of, of.until + SECOND), Some(Expiry::Past));
+            assert_eq!(expiry(validity, quiet), None, "{lifetime}");
+            assert_eq!(expiry(validity, quiet + SECOND), Some(Expiry::Near), "{lifetime}");
+            assert_eq!(expiry(validity, validity.until), Some(Expiry::Near));
+            assert_eq!(expiry(validity, validity.until + SECOND), Some(Expiry::Past));
         }
     }
 

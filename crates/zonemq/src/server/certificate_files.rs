@@ -18,7 +18,7 @@ use crate::server::certificate_expiry::{Expiry, ExpiryReminder};
 
 /// Polling interval of the files.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
-/// More than any certificate chain needs.
+/// The maximum size of each file, which is more than any certificate chain needs.
 const MAX_BYTES: u64 = 1 << 20;
 
 /// The certificate for clients according to the options. Files are watched from now on.
@@ -33,7 +33,7 @@ pub(crate) fn client_tls(args: &NodeArgs, keys: &[ClusterKey]) -> Result<ClientT
         (true, _) => Ok(ClientTls::Auto),
         (false, Some((certificate, key))) => {
             let files = CertificateFiles { certificate: certificate.to_owned(), key: key.to_owned() };
-            Ok(ClientTls::Given(files.show()?))
+            Ok(ClientTls::Given(files.load_and_watch()?))
         }
         (false, None) if args.require_tls => {
             Err(Failure::usage("--require-tls needs a certificate: use --tls auto, or --tls-cert and --tls-key"))
@@ -53,7 +53,7 @@ struct CertificateFiles {
 type Texts = Result<[Vec<u8>; 2], String>;
 
 /// The last state of the files.
-struct Seen {
+struct FileState {
     texts: Texts,
     /// Whether the contents are in use, or their error was reported.
     is_settled: bool,
@@ -62,28 +62,28 @@ struct Seen {
 impl CertificateFiles {
     /// Uses the certificate in the files, and each new one. An invalid certificate is an error now; later the
     /// previous one stays in use.
-    fn show(self) -> Result<ShownCertificate, Failure> {
+    fn load_and_watch(self) -> Result<ShownCertificate, Failure> {
         let texts = self.read();
         let certificate = parse(&texts).map_err(|why| Failure::Usage(self.refusal(&why)))?;
         let shown = ShownCertificate::default();
         shown.show(certificate);
-        let seen = Seen { texts, is_settled: true };
-        let looked_after = shown.clone();
-        // In its own thread, so that a file system that hangs delays no request.
+        let state = FileState { texts, is_settled: true };
+        let watched = shown.clone();
+        // The files are watched in a separate thread, so that a file system that hangs delays no request.
         thread::Builder::new()
             .name("certificates".to_owned())
-            .spawn(move || self.watch(&looked_after, seen))
+            .spawn(move || self.watch(&watched, state))
             .context("cannot start a thread")?;
         Ok(shown)
     }
 
     /// Runs until the process ends.
-    fn watch(&self, shown: &ShownCertificate, mut seen: Seen) {
+    fn watch(&self, shown: &ShownCertificate, mut state: FileState) {
         let mut reminder = ExpiryReminder::default();
         loop {
             self.remind(&mut reminder, shown);
             thread::sleep(POLL_INTERVAL);
-            match seen.update(self.read()) {
+            match state.update(self.read()) {
                 None => {}
                 Some(Ok(certificate)) => {
                     shown.show(certificate);
@@ -126,7 +126,7 @@ impl CertificateFiles {
     }
 }
 
-impl Seen {
+impl FileState {
     /// Returns the new certificate, or an error to report. The files are written one after the other, so an error
     /// counts only if the next poll finds the same contents.
     fn update(&mut self, texts: Texts) -> Option<Result<Certificate, String>> {

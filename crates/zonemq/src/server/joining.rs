@@ -24,7 +24,7 @@ use crate::server::peer_keys;
 
 /// The contents of the file in the node's folder.
 #[derive(Debug, Serialize, Deserialize)]
-struct Joining {
+struct JoinState {
     /// Identifies the disk: after a crash, the same disk gets the same id.
     disk: String,
     joined: Option<Joined>,
@@ -39,9 +39,9 @@ pub(crate) async fn complete(mut args: NodeArgs) -> Result<NodeArgs, Failure> {
     let file = joined_file(&args.data);
     let mut joining = match durable_file::read_json(&file, "cannot be read")? {
         Some(joining) => joining,
-        None => new(&args)?,
+        None => new_join_state(&args)?,
     };
-    let keep = |joining: &Joining| {
+    let save = |joining: &JoinState| {
         let text = serde_json::to_string(joining).context("the state cannot be written as JSON")?;
         durable_file::write(world.disk(), &file, &(text + "\n"))
     };
@@ -50,11 +50,11 @@ pub(crate) async fn complete(mut args: NodeArgs) -> Result<NodeArgs, Failure> {
         warn_of_contradictions(&joined, &args);
         joined
     } else {
-        keep(&joining)?;
-        ask(&args, &join, &joining.disk).await?
+        save(&joining)?;
+        request_join(&args, &join, &joining.disk).await?
     };
-    for own in joined.members.iter_mut().filter(|it| it.id == joined.id) {
-        update_addresses(own, &args)?;
+    for own_member in joined.members.iter_mut().filter(|it| it.id == joined.id) {
+        update_addresses(own_member, &args)?;
     }
     // The stored addresses of a copy may lead to its original.
     if !args.members.is_empty() && marks(&args.data).contains(&FolderMark::Copied) {
@@ -65,7 +65,7 @@ pub(crate) async fn complete(mut args: NodeArgs) -> Result<NodeArgs, Failure> {
     joining.joined = Some(joined.clone());
     // Write only changes, because the disk may be full.
     if joining.joined != before {
-        keep(&joining)?;
+        save(&joining)?;
     }
     args.id = joined.id;
     args.cluster = joined.cluster;
@@ -80,14 +80,14 @@ pub(crate) async fn complete(mut args: NodeArgs) -> Result<NodeArgs, Failure> {
 
 /// Warns about options that contradict the data folder.
 fn warn_of_contradictions(joined: &Joined, args: &NodeArgs) {
-    let own = joined.members.iter().find(|it| it.id == joined.id);
-    let zone = own.map_or("", |own| &own.zone);
-    let is_other = [
+    let own_member = joined.members.iter().find(|it| it.id == joined.id);
+    let zone = own_member.map_or("", |own_member| &own_member.zone);
+    let differences = [
         args.id != 0 && args.id != joined.id,
         !args.cluster.is_empty() && args.cluster != joined.cluster,
         args.zone.as_ref().is_some_and(|given| given != zone),
     ];
-    if is_other.contains(&true) {
+    if differences.contains(&true) {
         warn!(
             "{} belongs to n{} of zone {zone} in cluster {}: ignoring the different value of --id, --zone \
                  or --cluster",
@@ -99,18 +99,18 @@ fn warn_of_contradictions(joined: &Joined, args: &NodeArgs) {
 }
 
 /// Updates the address of this node according to its options.
-fn update_addresses(own: &mut PeerInfo, args: &NodeArgs) -> Result<(), Failure> {
-    let configured = args.members.iter().find(|member| member.id == own.id);
+fn update_addresses(own_member: &mut PeerInfo, args: &NodeArgs) -> Result<(), Failure> {
+    let configured = args.members.iter().find(|member| member.id == own_member.id);
     let given = configured.map(|it| (&it.api, &it.peer)).or(args.advertise.as_ref().map(|it| (&it.api, &it.peer)));
     if let Some((api, peer)) = given {
-        own.api = api.to_string();
-        own.peer = peer.to_string();
+        own_member.api = api.to_string();
+        own_member.peer = peer.to_string();
         return Ok(());
     }
-    for (address, listen) in [(&mut own.api, args.listen), (&mut own.peer, args.listen_peers)] {
+    for (address, listen) in [(&mut own_member.api, args.listen), (&mut own_member.peer, args.listen_peers)] {
         let Some(listen) = listen else { continue };
         *address = if listen.ip().is_unspecified() {
-            let mut known = parsed(own.id, address)?;
+            let mut known = parse_address(own_member.id, address)?;
             known.port = listen.port();
             known.to_string()
         } else {
@@ -120,17 +120,17 @@ fn update_addresses(own: &mut PeerInfo, args: &NodeArgs) -> Result<(), Failure> 
     Ok(())
 }
 
-fn new(args: &NodeArgs) -> Result<Joining, Failure> {
+fn new_join_state(args: &NodeArgs) -> Result<JoinState, Failure> {
     if store_folder(&args.data).exists() || Identity::read(&args.data)?.is_some() {
         return Err(Failure::Usage(format!(
             "{} already belongs to a node: a node that joins needs an empty folder",
             args.data.display()
         )));
     }
-    Ok(Joining { disk: NewNode::disk_name(RealWorld::new().random().next_u128()), joined: None })
+    Ok(JoinState { disk: NewNode::disk_name(RealWorld::new().random().next_u128()), joined: None })
 }
 
-async fn ask(args: &NodeArgs, join: &str, disk: &str) -> Result<Joined, Failure> {
+async fn request_join(args: &NodeArgs, join: &str, disk: &str) -> Result<Joined, Failure> {
     let zone = args.zone.as_deref();
     let zone = zone.ok_or_else(|| Failure::usage("--join needs the availability zone of this node: add --zone"))?;
     let keys = peer_keys::read_all(args)?;
@@ -176,19 +176,19 @@ async fn local_address(url: &str) -> Result<IpAddr, Failure> {
     let authority = authority.split('/').next().unwrap_or(authority);
     let connected = tokio::net::TcpStream::connect(authority).await;
     let connected = connected.with_context(|| format!("{authority} does not respond"))?;
-    let here = connected.local_addr().context("this machine has no address")?;
-    Ok(here.ip())
+    let socket_address = connected.local_addr().context("this machine has no address")?;
+    Ok(socket_address.ip())
 }
 
 fn member_of(known: PeerInfo) -> Result<Member, Failure> {
     Ok(Member {
         id: known.id,
-        api: parsed(known.id, &known.api)?,
-        peer: parsed(known.id, &known.peer)?,
+        api: parse_address(known.id, &known.api)?,
+        peer: parse_address(known.id, &known.peer)?,
         zone: known.zone,
     })
 }
 
-fn parsed(id: u64, address: &str) -> Result<Address, Failure> {
+fn parse_address(id: u64, address: &str) -> Result<Address, Failure> {
     address.parse().map_err(|error| Failure::Usage(format!("the address {address} of n{id} is not valid: {error}")))
 }

@@ -12,7 +12,8 @@ use super::args::LogFormat;
 use crate::options::Switch;
 
 pub(super) fn start(format: LogFormat, hints: Option<Switch>, is_quiet: bool) {
-    // The option holds whatever the level is: that variable may be meant for the application under test.
+    // `--hints` overrides the log level, because the variable that sets the level may be meant for the application
+    // under test.
     let hints = hints.map(|it| match it {
         Switch::On => (HINT_TARGET, LevelFilter::WARN),
         Switch::Off => (HINT_TARGET, LevelFilter::OFF),

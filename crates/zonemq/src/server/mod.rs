@@ -100,14 +100,14 @@ pub(crate) async fn run(args: NodeArgs) -> Result<(), Failure> {
     let mut stop = StopSignal::catch().context("cannot handle signals")?;
     let mut parent_ended = Box::pin(parent_ended(args.stop_with.clone()));
 
-    let book = args.enable_faults.then(SharedFaultRules::new);
-    let world = with_faults(world, &args, book.as_ref());
+    let fault_rules = args.enable_faults.then(SharedFaultRules::new);
+    let world = with_faults(world, &args, fault_rules.as_ref());
     let progress = Progress::default();
     let clock = world.clock().clone();
     let config = NodeConfig {
         recorder: Recorder::new(move || clock.elapsed()),
         tls,
-        faults: active_faults(&args, book)?,
+        faults: active_faults(&args, fault_rules)?,
         webhooks_ca: args.service.topics.authorities()?,
         ..config(&args, &me, keys, open_files, memory_budget, progress.clone())
     };
@@ -130,7 +130,8 @@ pub(crate) async fn run(args: NodeArgs) -> Result<(), Failure> {
             // A leader hands over, so that the other nodes learn what is committed.
             let _ = tokio::time::timeout(SHUTDOWN_TIMEOUT, node.shutdown()).await;
             if !had_own_key && matches!(refusal, UnsafeSettings::MissingKey(_)) {
-                // A later start with the right key would let this one, which lies beside the data, decrypt it too.
+                // A later start with the right key would let the newly generated key, which is stored beside the data,
+                // decrypt the data too.
                 let _ = std::fs::remove_file(own_key_file(&args.data));
             }
             return Err(Failure::usage(refusal));
@@ -294,21 +295,21 @@ fn config(
 }
 
 /// The real world, wrapped with fault rules if faults are allowed.
-fn with_faults(world: RealWorld, args: &NodeArgs, book: Option<&SharedFaultRules>) -> FaultyWorld<RealWorld> {
-    let fault_hooks = book.map(|book| {
+fn with_faults(world: RealWorld, args: &NodeArgs, fault_rules: Option<&SharedFaultRules>) -> FaultyWorld<RealWorld> {
+    let fault_hooks = fault_rules.map(|fault_rules| {
         for member in &args.members {
-            book.locate(member.id, member.peer.clone());
+            fault_rules.locate(member.id, member.peer.clone());
         }
-        let book = book.clone();
-        FaultHooks { faults: book, me: args.id }
+        let fault_rules = fault_rules.clone();
+        FaultHooks { faults: fault_rules, me: args.id }
     });
     FaultyWorld::new(world, fault_hooks)
 }
 
 /// The active faults, which can include some from the start.
-fn active_faults(args: &NodeArgs, book: Option<SharedFaultRules>) -> Result<Option<ActiveFaults>, Failure> {
-    let Some(book) = book else { return Ok(None) };
-    let mut active_faults = ActiveFaults::new(args.id, book);
+fn active_faults(args: &NodeArgs, fault_rules: Option<SharedFaultRules>) -> Result<Option<ActiveFaults>, Failure> {
+    let Some(fault_rules) = fault_rules else { return Ok(None) };
+    let mut active_faults = ActiveFaults::new(args.id, fault_rules);
     if args.allow_chaos {
         active_faults = active_faults.allowing_chaos(args.count_chances);
     }

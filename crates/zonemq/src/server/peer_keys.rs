@@ -80,8 +80,8 @@ pub(crate) fn of_itself(
     Ok(Some(key))
 }
 
-/// Keeps the fingerprint of the key that decrypts the data in the node's folder, so that a start with another key can
-/// name it.
+/// Stores in the node's folder the fingerprint of the key that decrypts the data. A start with another key can then
+/// name the right one.
 pub(crate) async fn note_fingerprint(node: &Node, folder: &Path) -> ! {
     let mut written = last_key(folder);
     let mut pause = KEY_CHECK_PAUSES[0];

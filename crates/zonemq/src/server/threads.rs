@@ -11,7 +11,7 @@ use crate::local::memory_limit::usable_cores;
 /// processed together: with tokio's default of 61, the throughput of a follower's clients is 5 % lower.
 const TASKS_BETWEEN_POLLS: u32 = 256;
 
-/// Creates the runtime of a command that is no server, with a thread for each core.
+/// Creates the runtime of a command that is not a server, with a thread for each core.
 pub(crate) fn runtime_of_command() -> io::Result<Runtime> {
     Builder::new_multi_thread().worker_threads(usable_cores()).enable_all().build()
 }

@@ -23,7 +23,7 @@ const IMAGE: &str = "ZONEMQ_IMAGE";
 const USER: u32 = 65532;
 /// Only the image `zonemq-localstack` has this file. Variables cannot identify that image, since the entry point sets
 /// them.
-const FILE_OF_LOCALSTACK_IMAGE: &str = "/usr/share/zonemq/settings.sh";
+const LOCALSTACK_IMAGE_MARKER: &str = "/usr/share/zonemq/settings.sh";
 /// Where the image of `ElasticMQ` expects its configuration.
 const ELASTICMQ_FILE: &str = "/opt/elasticmq.conf";
 /// Where the image of `LocalStack` expects init scripts, and where its older releases did.
@@ -48,10 +48,10 @@ pub(crate) fn is_in_image() -> bool {
 
 /// Whether this process runs in the image `zonemq` or `zonemq-localstack`.
 pub(crate) fn is_in_any_image() -> bool {
-    is_in_image() || replaces_localstack() || Path::new(FILE_OF_LOCALSTACK_IMAGE).exists()
+    is_in_image() || replaces_localstack() || Path::new(LOCALSTACK_IMAGE_MARKER).exists()
 }
 
-/// What to do, if a command in the image `zonemq` has failed for lack of a permission.
+/// Advice for the user if a command in the image `zonemq` has failed for lack of a permission.
 pub(crate) fn advice_on_user(failure: &Failure) -> Option<String> {
     let is_denied = is_in_image() && failure.to_string().contains("Permission denied");
     is_denied.then(|| {

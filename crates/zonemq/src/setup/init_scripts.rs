@@ -21,7 +21,7 @@ use crate::setup::image;
 use crate::terminal::output::print_error;
 
 const MAX_FILES: usize = 1000;
-/// Also ends a circle of symbolic links.
+/// The maximum depth of folders. It also ends a cycle of symbolic links.
 const MAX_DEPTH: usize = 8;
 const MAX_FIRST_LINE_BYTES: u64 = 1024;
 const SCRIPT_TIMEOUT: Duration = Duration::from_mins(10);
@@ -60,8 +60,8 @@ fn list(folder: &Path, depth: usize, files: &mut Vec<PathBuf>) -> io::Result<()>
     let is_hidden = |name: &std::ffi::OsStr| name.as_encoded_bytes().starts_with(b".") || name == LOST_AND_FOUND;
     paths.retain(|path| !path.file_name().is_some_and(is_hidden));
     paths.sort();
-    let (mut folders, here): (Vec<_>, Vec<_>) = paths.into_iter().partition(|path| path.is_dir());
-    files.extend(here);
+    let (mut folders, plain_files): (Vec<_>, Vec<_>) = paths.into_iter().partition(|path| path.is_dir());
+    files.extend(plain_files);
     // The stages of LocalStack are boot, start, ready and shutdown. floci calls the last one stop.
     for last in folders.extract_if(.., |it| it.ends_with("shutdown.d") || it.ends_with("stop.d")) {
         print_error!("{} is not run: init scripts run only at the start", last.display());
@@ -87,9 +87,9 @@ impl ScriptRunner {
     /// Writes the files that scripts need into the folder of the cluster.
     pub(crate) fn new(folder: &DataFolder, cluster: &Cluster) -> Result<ScriptRunner, Failure> {
         let tools = folder.script_tools();
-        let is_test_server = cluster.audience.is_of_tests();
-        // That image leads all clients to this server by itself. Its scripts share keys, region and profiles with the
-        // health check and with `docker exec`, as they do in LocalStack.
+        let is_test_server = cluster.audience.is_test_server();
+        // The image `zonemq-localstack` directs all clients to this server by itself. Its scripts share keys, region
+        // and profiles with the health check and with `docker exec`, as they do in LocalStack.
         if is_test_server && image::replaces_localstack() {
             return Ok(ScriptRunner { environment: None });
         }
@@ -151,13 +151,13 @@ impl ScriptRunner {
         // The guard kills the script's process group. An error means that the group has ended by itself.
         let kill = |group| _ = killpg(Pid::from_raw(group), Signal::SIGKILL);
         let group = child.id().and_then(|id| i32::try_from(id).ok()).map(|it| DropGuard::new(it, kill));
-        let Ok(ended) = tokio::time::timeout(SCRIPT_TIMEOUT, child.wait()).await else {
+        let Ok(exit_status) = tokio::time::timeout(SCRIPT_TIMEOUT, child.wait()).await else {
             bail!("it was killed after {} s", SCRIPT_TIMEOUT.as_secs());
         };
         // Processes that the script has started in the background may go on.
         group.map(DropGuard::dismiss);
-        let ended = ended?;
-        ensure!(ended.success(), "{ended}");
+        let exit_status = exit_status?;
+        ensure!(exit_status.success(), "{exit_status}");
         Ok(())
     }
 }

@@ -1,11 +1,11 @@
 //! Prepares a server before it becomes ready: the queues of a file, and the effects of init scripts. The nodes apply
-//! the file. This side tells them when, runs the scripts, and reports the progress to all of them.
+//! the file. This module tells them when, runs the scripts, and reports the progress to all of them.
 //!
 //! 1. `zonemq up`, which `test` and `with` build on, reads the file (`queue_file/`), and gives its definitions to all nodes
 //!    when it starts them. The container's default command does the same for its one node.
 //! 2. Until the file is applied, the nodes are not healthy, and requests wait (`node/src/readiness.rs`).
 //! 3. The first node applies it with ordinary SQS and SNS requests (`node/src/api/queue_file.rs`), as it does again after a
-//!    reset. It answers with what is stored although the file does not have it.
+//!    reset. It responds with the stored settings that the file does not have.
 
 pub(crate) mod image;
 pub(crate) mod init_scripts;
@@ -122,7 +122,7 @@ impl SetupPlan {
         }
     }
 
-    /// The setup that nodes get at startup. One that replaces an emulator is for tests, whatever it keeps.
+    /// The setup that nodes get at startup. A server that replaces an emulator is for tests, even if it keeps its data.
     pub(crate) fn for_nodes(&self, is_for_tests: bool) -> Setup {
         let file = self.file.as_ref().map(QueueFile::definitions);
         let is_of_elasticmq = file.as_ref().is_some_and(|it| it.is_of_elasticmq);
@@ -168,7 +168,8 @@ impl SetupPlan {
         nodes.report(&self.progress_after_file()).await
     }
 
-    /// Runs the scripts in their order, and returns their results. As in LocalStack, one that fails stops nothing.
+    /// Runs the scripts in their order, and returns their results. As in LocalStack, a failed script does not stop the
+    /// others.
     pub(crate) async fn run_scripts(
         &self,
         nodes: &WaitingNodes,

@@ -32,14 +32,14 @@ const SCRIPT_FOLDERS: [&str; 5] = [
 const GOAWS_FILES: [&str; 2] = ["/conf/goaws.yaml", "/app/conf/goaws.yaml"];
 
 /// The value of a variable of LocalStack, with or without the prefix `LOCALSTACK_`.
-fn of_localstack(name: &str) -> String {
+fn localstack_variable(name: &str) -> String {
     let value = std::env::var(name).or_else(|_| std::env::var(format!("LOCALSTACK_{name}")));
     value.unwrap_or_default()
 }
 
 /// Whether `GATEWAY_LISTEN` has an IPv6 address for this port, and this machine has IPv6.
 pub(crate) fn asks_for_ipv6(port: u16) -> bool {
-    if !names_ipv6(&of_localstack("GATEWAY_LISTEN"), port) {
+    if !names_ipv6(&localstack_variable("GATEWAY_LISTEN"), port) {
         return false;
     }
     let bound = TcpListener::bind((Ipv6Addr::UNSPECIFIED, 0));
@@ -54,7 +54,7 @@ fn names_ipv6(addresses: &str, port: u16) -> bool {
 
 /// The hosts of the web pages that `EXTRA_CORS_ALLOWED_ORIGINS` allows.
 pub(crate) fn hosts_of_pages() -> Vec<String> {
-    let origins = of_localstack("EXTRA_CORS_ALLOWED_ORIGINS");
+    let origins = localstack_variable("EXTRA_CORS_ALLOWED_ORIGINS");
     let origins = origins.split(',').map(str::trim).filter(|it| !it.is_empty());
     let hosts = origins.filter_map(|origin| {
         let host = host_of_origin(origin);
@@ -77,11 +77,10 @@ fn host_of_origin(origin: &str) -> Option<String> {
 /// Warns of settings and files of other emulators that this server ignores. It runs the init scripts in `scripts`.
 pub(crate) fn warn_of_ignored(port: u16, service: &ServiceArgs, scripts: Option<&Path>) {
     let variable = |name: &str| std::env::var(name).ok().filter(|it| !it.is_empty());
-    let mut warnings = of_variables(variable, port, [&service.region, &service.account]);
+    let mut warnings = variable_warnings(variable, port, [&service.region, &service.account]);
     let is_run = |folder: &Path| scripts.is_some_and(|it| folder.starts_with(it) || it.starts_with(folder));
-    let of_old_localstack =
-        variable("INIT_SCRIPTS_PATH").filter(|it| !SCRIPT_FOLDERS.contains(&it.trim_end_matches('/')));
-    let folders = SCRIPT_FOLDERS.into_iter().chain(of_old_localstack.as_deref()).map(Path::new);
+    let legacy_folder = variable("INIT_SCRIPTS_PATH").filter(|it| !SCRIPT_FOLDERS.contains(&it.trim_end_matches('/')));
+    let folders = SCRIPT_FOLDERS.into_iter().chain(legacy_folder.as_deref()).map(Path::new);
     warnings.extend(folders.filter(|it| has_files(it) && !is_run(it)).map(|folder| {
         // floci's folder already has a subfolder for each stage.
         let stage = if folder.starts_with("/etc/floci") { "" } else { "/ready.d" };
@@ -99,8 +98,12 @@ pub(crate) fn warn_of_ignored(port: u16, service: &ServiceArgs, scripts: Option<
     }
 }
 
-/// A warning for each variable whose value differs from that of the server.
-fn of_variables(variable: impl Fn(&str) -> Option<String>, port: u16, [region, account]: [&str; 2]) -> Vec<String> {
+/// A warning for each variable whose value differs from the server's setting.
+fn variable_warnings(
+    variable: impl Fn(&str) -> Option<String>,
+    port: u16,
+    [region, account]: [&str; 2],
+) -> Vec<String> {
     let ports = PORT_VARIABLES.into_iter().filter_map(|name| {
         let value = variable(name)?;
         let mut ports = value.split(',').filter_map(|it| it.rsplit(':').next()?.trim().parse::<u16>().ok());
@@ -109,9 +112,9 @@ fn of_variables(variable: impl Fn(&str) -> Option<String>, port: u16, [region, a
     });
     let regions = REGION_VARIABLES.map(|name| (name, "region", region, "ZONEMQ_REGION"));
     let accounts = ACCOUNT_VARIABLES.map(|name| (name, "account", account, "ZONEMQ_ACCOUNT"));
-    let names = regions.into_iter().chain(accounts).filter_map(|(name, what, own, instead)| {
-        let other = variable(name).filter(|it| it != own)?;
-        Some(format!("{name} is ignored, so the {what} is {own}: set {instead} to {other}"))
+    let names = regions.into_iter().chain(accounts).filter_map(|(name, setting, actual, replacement)| {
+        let other = variable(name).filter(|it| it != actual)?;
+        Some(format!("{name} is ignored, so the {setting} is {actual}: set {replacement} to {other}"))
     });
     ports.chain(names).collect()
 }
@@ -159,7 +162,7 @@ mod tests {
             ("MINISTACK_ACCOUNT_ID", "123456789012", 1),
         ] {
             let variable = |it: &str| (it == name).then(|| value.to_owned());
-            let found = of_variables(variable, 4566, ["us-east-1", "000000000000"]);
+            let found = variable_warnings(variable, 4566, ["us-east-1", "000000000000"]);
             assert_eq!(found.len(), warnings, "{name}={value}: {found:?}");
         }
     }

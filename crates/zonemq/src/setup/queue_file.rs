@@ -52,11 +52,11 @@ impl QueueFile {
             print_error!("warning: {warning}");
         }
         let file = QueueFile { path: path.to_owned(), contents };
-        file.warn_of_what_does_nothing();
+        file.warn_about_ineffective_settings();
         Ok(file)
     }
 
-    fn warn_of_what_does_nothing(&self) {
+    fn warn_about_ineffective_settings(&self) {
         let shown = self.path.display();
         let all = self.definitions();
         if all.queues.is_empty() && all.topics.is_empty() && all.templates.is_none() && self.functions().is_empty() {

@@ -7,7 +7,7 @@ use crate::terminal::output::print_error;
 
 /// The services that zonemq has itself. `MiniStack` offers them too, for text messages, mobile push and the rest of
 /// STS.
-const OWN: [&str; 3] = ["sqs", "sns", "sts"];
+const BUILT_IN_SERVICES: [&str; 3] = ["sqs", "sns", "sts"];
 const SEPARATORS: [char; 6] = [',', ' ', '\t', '\n', '"', '\''];
 
 /// The options, with what the variable adds to them. An explicit `--other-services` wins.
@@ -44,7 +44,7 @@ pub(crate) fn with_variable(given: OtherServicesArgs) -> OtherServicesArgs {
     let callers = if given.other_services_from_anywhere { "all callers" } else { "callers from private networks" };
     print_error!("MiniStack serves {} of SERVICES at the same port, for {callers}", offered.join(", "));
     let streams = offered.iter().any(|it| it == "dynamodb").then_some("dynamodbstreams");
-    let implied = OWN.into_iter().chain(streams).map(str::to_owned);
+    let implied = BUILT_IN_SERVICES.into_iter().chain(streams).map(str::to_owned);
     OtherServicesArgs {
         other_services: Some(MINISTACK.to_owned()),
         other_services_from_private: true,
@@ -53,11 +53,12 @@ pub(crate) fn with_variable(given: OtherServicesArgs) -> OtherServicesArgs {
     }
 }
 
-/// The other services of a list that are offered, and those that are refused. Old lists have a port behind a name.
+/// The other services of a list that are offered, and those that are refused. In old lists, a name can be followed by a
+/// port.
 fn choose(list: &str, may_run_code: bool) -> (Vec<String>, Vec<String>) {
     let words = list.split(SEPARATORS);
     let names = words.filter_map(|it| Some(it.split(':').next()?.to_ascii_lowercase()));
-    let others = names.filter(|it| !it.is_empty() && !OWN.contains(&it.as_str()));
+    let others = names.filter(|it| !it.is_empty() && !BUILT_IN_SERVICES.contains(&it.as_str()));
     others.partition(|name| may_run_code || !RUN_CODE.iter().any(|it| name.starts_with(it)))
 }
 

@@ -6,9 +6,9 @@ use super::output::print_line;
 use super::paragraph::for_terminal;
 
 /// The commands in a next step that are for the same cluster.
-const ABOUT_THE_CLUSTER: [&str; 3] = ["zonemq recover", "zonemq status", "zonemq member replace"];
+const COMMANDS_WITH_ENDPOINT: [&str; 3] = ["zonemq recover", "zonemq status", "zonemq member replace"];
 
-/// Prints the groups that do not serve, with their queues, and what to do. Prints nothing if the cluster is whole.
+/// Prints the groups that do not serve, with their queues, and what to do. Prints nothing if the cluster is healthy.
 /// `endpoint` is added to the commands, so that they work as printed.
 pub(crate) fn print(diagnosis: &Diagnosis, endpoint: Option<&str>) {
     let description = diagnosis.describe();
@@ -21,7 +21,7 @@ pub(crate) fn print(diagnosis: &Diagnosis, endpoint: Option<&str>) {
 
 fn at_endpoint(step: &str, endpoint: Option<&str>) -> String {
     let completed = step.split('`').map(|part| match endpoint {
-        Some(endpoint) if ABOUT_THE_CLUSTER.iter().any(|it| part.starts_with(it)) => {
+        Some(endpoint) if COMMANDS_WITH_ENDPOINT.iter().any(|it| part.starts_with(it)) => {
             format!("{part} --endpoint {endpoint}")
         }
         _ => part.to_owned(),

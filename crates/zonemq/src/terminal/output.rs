@@ -37,11 +37,11 @@ pub(crate) use print_error;
 
 /// If the output is a regular file, closes it to all other users. Called before a secret is created and printed.
 pub(crate) fn make_private() -> anyhow::Result<()> {
-    let is_open_file = fstat(io::stdout()).is_ok_and(|it| {
+    let is_shared_file = fstat(io::stdout()).is_ok_and(|it| {
         let shared = Mode::from_raw_mode(it.st_mode).intersects(Mode::RWXG | Mode::RWXO);
         shared && FileType::from_raw_mode(it.st_mode) == FileType::RegularFile
     });
-    if is_open_file {
+    if is_shared_file {
         fchmod(io::stdout(), Mode::RUSR | Mode::WUSR).context(
             "other users can read the output file, and its mode cannot be changed: create it with `umask 077`",
         )?;
@@ -74,10 +74,10 @@ pub(crate) fn prompt(question: &str) -> io::Result<()> {
 }
 
 /// Writes to standard error. If that fails, there is no other way to report it.
-pub(crate) fn error_text(complaint: &str) {
+pub(crate) fn error_text(message: &str) {
     match &mut *held_errors() {
-        Some(held) => held.push_str(complaint),
-        None => drop(io::stderr().lock().write_all(escaped(complaint).as_bytes())),
+        Some(held) => held.push_str(message),
+        None => drop(io::stderr().lock().write_all(escaped(message).as_bytes())),
     }
 }
 

@@ -12,7 +12,7 @@ use zonemq_node::Progress;
 use super::output::print_error;
 
 /// Shorter reads need no progress.
-const QUIET: Duration = Duration::from_secs(1);
+const INITIAL_DELAY: Duration = Duration::from_secs(1);
 /// Update interval of the bar. Every tenth update is also logged.
 const STEP: Duration = Duration::from_millis(200);
 const STEPS_IN_A_LINE: u32 = 10;
@@ -25,17 +25,22 @@ pub(crate) async fn shown<T>(progress: &Progress, work: impl Future<Output = T>)
 }
 
 /// Like [`shown`], for a command without a log.
-pub(crate) async fn shown_as<T>(doing: &str, progress: &Progress, work: impl Future<Output = T>) -> T {
-    let print = |done, of| match of {
-        0 => print_error!("{doing}: waiting"),
-        _ => print_error!("{doing}: {} of {}", HumanBytes(done), HumanBytes(of)),
+pub(crate) async fn shown_as<T>(activity: &str, progress: &Progress, work: impl Future<Output = T>) -> T {
+    let print = |done, total| match total {
+        0 => print_error!("{activity}: waiting"),
+        _ => print_error!("{activity}: {} of {}", HumanBytes(done), HumanBytes(total)),
     };
-    show(doing, print, progress, work).await
+    show(activity, print, progress, work).await
 }
 
-async fn show<T>(doing: &str, line: impl Fn(u64, u64), progress: &Progress, work: impl Future<Output = T>) -> T {
+async fn show<T>(
+    activity: &str,
+    print_line: impl Fn(u64, u64),
+    progress: &Progress,
+    work: impl Future<Output = T>,
+) -> T {
     tokio::pin!(work);
-    let mut steps = interval_at(Instant::now() + QUIET, STEP);
+    let mut steps = interval_at(Instant::now() + INITIAL_DELAY, STEP);
     steps.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let mut bar = None;
     let mut step = 0;
@@ -48,13 +53,13 @@ async fn show<T>(doing: &str, line: impl Fn(u64, u64), progress: &Progress, work
             _ = steps.tick() => {}
         }
         let read = progress.done_bytes();
-        let of = progress.total_bytes();
+        let total = progress.total_bytes();
         if io::stderr().is_terminal() {
-            let bar = bar.get_or_insert_with(|| new_bar().with_message(doing.to_owned()));
-            bar.set_length(of);
+            let bar = bar.get_or_insert_with(|| new_bar().with_message(activity.to_owned()));
+            bar.set_length(total);
             bar.set_position(read);
         } else if step % STEPS_IN_A_LINE == 0 {
-            line(read, of);
+            print_line(read, total);
         }
         step += 1;
     }

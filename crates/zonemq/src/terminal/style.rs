@@ -30,14 +30,14 @@ pub(crate) fn styled(text: &str) -> String {
 pub(crate) fn escaped(text: &str) -> String {
     let mut escaped = String::with_capacity(text.len());
     for (at, character) in text.char_indices() {
-        let controls = match character {
+        let is_control_character = match character {
             '\n' | '\t' => false,
             '\r' => !text[at..].starts_with("\r\n"),
             // These change the direction of text.
             '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}' => true,
             other => other.is_control(),
         };
-        if controls {
+        if is_control_character {
             // Writing to a string cannot fail.
             let _ = write!(escaped, "\\u{:04x}", u32::from(character));
         } else {
@@ -51,18 +51,18 @@ pub(crate) fn escaped(text: &str) -> String {
 fn colored(text: &str) -> String {
     let mut styled = text.to_owned();
     for (word, colour) in WORDS {
-        let alone = format!(" {word} ");
-        if styled.contains(&alone) {
+        let padded_word = format!(" {word} ");
+        if styled.contains(&padded_word) {
             let style = Style::new().fg(colour).force_styling(true);
-            styled = styled.replace(&alone, &format!(" {} ", style.apply_to(word)));
+            styled = styled.replace(&padded_word, &format!(" {} ", style.apply_to(word)));
         }
     }
     styled
 }
 
 /// Untrusted text as a single line of limited length, without characters that control the terminal.
-pub(crate) fn one_line(text: &str, most_chars: usize) -> String {
-    let tame = |character: char| match character {
+pub(crate) fn one_line(text: &str, max_chars: usize) -> String {
+    let printable = |character: char| match character {
         '\n' => '⏎',
         '\t' => ' ',
         // These change the direction of text, or are invisible.
@@ -70,8 +70,8 @@ pub(crate) fn one_line(text: &str, most_chars: usize) -> String {
         other if other.is_control() => '·',
         other => other,
     };
-    let mut line: String = text.chars().take(most_chars).map(tame).collect();
-    if text.chars().nth(most_chars).is_some() {
+    let mut line: String = text.chars().take(max_chars).map(printable).collect();
+    if text.chars().nth(max_chars).is_some() {
         line.push('…');
     }
     line

@@ -32,8 +32,8 @@ use crate::terminal::output::{print_error, print_line};
 
 const ENABLE_FAULTS: &str = "ZONEMQ_ENABLE_FAULTS";
 
-/// The settings of a node that say nothing about data, keys, authentication, TLS or membership. Any other one makes a
-/// node, because a server for tests admits private networks as operators.
+/// The settings of a node that say nothing about data, keys, authentication, TLS or membership. Any other setting
+/// starts a regular node, because a server for tests admits private networks as operators.
 const SETTINGS_FOR_TESTS: [&str; 21] = [
     "ZONEMQ_ACCOUNT",
     "ZONEMQ_AWS_COOLDOWNS",
@@ -58,7 +58,7 @@ const SETTINGS_FOR_TESTS: [&str; 21] = [
     "ZONEMQ_WEBHOOKS_TO",
 ];
 
-/// What is needed before the settings of the node are read.
+/// The options that are needed before the settings of the node are read.
 #[derive(Args, Debug)]
 pub(crate) struct ContainerArgs {
     #[arg(long, hide = true, env = "ZONEMQ_THREADS")]
@@ -78,8 +78,8 @@ struct TestData {
 /// The arguments of this process. Compose files for ElasticMQ have options of Java as their command, which takes the
 /// place of the image's default command.
 pub(crate) fn with_default_command(mut words: Vec<OsString>) -> Vec<OsString> {
-    let is_of_java = |word: &OsString| word.as_encoded_bytes().starts_with(b"-D");
-    if words.get(1).is_some_and(is_of_java) && image::is_in_image() {
+    let is_java_property = |word: &OsString| word.as_encoded_bytes().starts_with(b"-D");
+    if words.get(1).is_some_and(is_java_property) && image::is_in_image() {
         words.insert(1, "container".into());
     }
     words
@@ -91,8 +91,8 @@ pub(crate) async fn run(container: ContainerArgs) -> Result<(), Failure> {
         let text = |it: OsString| it.to_string_lossy().into_owned();
         (text(name), text(value))
     });
-    let of_setting = node_setting(&variables.collect()).map(|name| format!("{name} is set"));
-    let of_data = || has_node_data(&args.data).then(|| format!("{} has the data of one", args.data.display()));
+    let reason_from_setting = node_setting(&variables.collect()).map(|name| format!("{name} is set"));
+    let reason_from_data = || has_node_data(&args.data).then(|| format!("{} has the data of one", args.data.display()));
     let mut mounted = image::mounted_files();
     let named = image::file_of_properties(&container.properties);
     let remedy = match &named {
@@ -100,7 +100,7 @@ pub(crate) async fn run(container: ContainerArgs) -> Result<(), Failure> {
         None => "add the command `test`".to_owned(),
     };
     mounted.queues = named.or(mounted.queues);
-    let Some(reason) = of_setting.or_else(of_data) else {
+    let Some(reason) = reason_from_setting.or_else(reason_from_data) else {
         return Box::pin(serve_tests(&mounted, &args)).await;
     };
     for unused in [mounted.queues, mounted.init_scripts].into_iter().flatten() {
@@ -112,30 +112,30 @@ pub(crate) async fn run(container: ContainerArgs) -> Result<(), Failure> {
     Box::pin(server::run(args)).await
 }
 
-/// Runs the server for tests. `of_node` has the settings that a node would get from the variables alone.
-async fn serve_tests(mounted: &SetupArgs, of_node: &NodeArgs) -> Result<(), Failure> {
+/// Runs the server for tests. `node_settings` has the settings that a node would get from the variables alone.
+async fn serve_tests(mounted: &SetupArgs, node_settings: &NodeArgs) -> Result<(), Failure> {
     if let Some(scripts) = &mounted.init_scripts {
         return Err(image::cannot_run(scripts));
     }
     let plan = SetupPlan::read(mounted)?;
-    let mut address = of_node.listen.context("ZONEMQ_LISTEN is not set")?;
+    let mut address = node_settings.listen.context("ZONEMQ_LISTEN is not set")?;
     if address.ip().is_unspecified() {
         address = SocketAddr::from((Ipv4Addr::LOCALHOST, address.port()));
     }
-    let is_open = of_node.enable_faults || std::env::var_os(ENABLE_FAULTS).is_none();
+    let allows_faults = node_settings.enable_faults || std::env::var_os(ENABLE_FAULTS).is_none();
     // This process applies the file, from the address on which it listens.
-    let own = address.ip().to_string();
+    let own_ip = address.ip().to_string();
     let mut options = vec!["--auth=off", "--raise-rules=now"];
-    if is_open {
+    if allows_faults {
         options.extend(["--enable-faults", "--admin-from", PRIVATE_NETWORKS]);
     } else if !address.ip().is_loopback() {
-        options.extend(["--admin-from", &own]);
+        options.extend(["--admin-from", &own_ip]);
     }
     let (mut args, given) = node_args(&options)?;
     args.service.aws_cooldowns.get_or_insert(Switch::Off);
     args.service.hints.get_or_insert(Switch::On);
     args.is_quiet = true;
-    if is_open {
+    if allows_faults {
         args.service.topics.default_to_private_networks();
     }
     let file = test_server_file(&args.data);
@@ -150,7 +150,7 @@ async fn serve_tests(mounted: &SetupArgs, of_node: &NodeArgs) -> Result<(), Fail
     other_emulators::warn_of_ignored(address.port(), &args.service, None);
     mark_as_test_data(&file, &args)?;
     args.setup = Some(plan.for_nodes(true));
-    let reset = if is_open {
+    let reset = if allows_faults {
         format!(
             "and callers from this machine and from private networks can delete them with POST /admin/reset. To forbid \
              that, set {ENABLE_FAULTS}=false. For a node that cannot be reset, add the command `node`, which opens the \
@@ -211,20 +211,20 @@ fn node_args(options: &[&str]) -> Result<(NodeArgs, GivenNames), Failure> {
     Ok((NodeArgs::from_arg_matches(&matches).map_err(invalid)?, given))
 }
 
-/// A variable that asks for a node. Those that no node reads, such as the addresses that Kubernetes adds, never do.
+/// A variable that asks for a node. Variables that no node reads, such as the addresses that Kubernetes adds, never do.
 fn node_setting(variables: &BTreeMap<String, String>) -> Option<String> {
     let command = node_command();
     let names = command.get_arguments().filter_map(|it| it.get_env()?.to_str());
     let mut names = names.filter(|name| !SETTINGS_FOR_TESTS.contains(name));
-    let of_image = BTreeMap::from(image::SETTINGS);
-    let is_changed = |name: &&str| variables.get(*name).map(String::as_str) != of_image.get(name).copied();
+    let image_settings = BTreeMap::from(image::SETTINGS);
+    let is_changed = |name: &&str| variables.get(*name).map(String::as_str) != image_settings.get(name).copied();
     names.find(is_changed).map(str::to_owned)
 }
 
 /// Whether a node has stored something here. If the folder cannot be read, the node says why.
 fn has_node_data(folder: &Path) -> bool {
-    let signs = [identity_file(folder), store_folder(folder), joined_file(folder)];
-    !test_server_file(folder).exists() && signs.iter().any(|it| it.try_exists().unwrap_or(true))
+    let node_files = [identity_file(folder), store_folder(folder), joined_file(folder)];
+    !test_server_file(folder).exists() && node_files.iter().any(|it| it.try_exists().unwrap_or(true))
 }
 
 #[cfg(test)]

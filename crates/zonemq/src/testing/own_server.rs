@@ -68,8 +68,8 @@ fn address(processes: &[Vec<String>], listen: Option<&str>) -> Option<SocketAddr
     let mut address = processes.iter().find_map(|words| {
         // An emulator of another processor puts itself before the program, and may name that twice.
         let is_emulator = |it: &String| it.contains("qemu-") || it.ends_with("rosetta");
-        let places = if words.first().is_some_and(is_emulator) { 3 } else { 1 };
-        let program = words.iter().take(places).rposition(|it| it.ends_with("zonemq"))?;
+        let words_to_search = if words.first().is_some_and(is_emulator) { 3 } else { 1 };
+        let program = words.iter().take(words_to_search).rposition(|it| it.ends_with("zonemq"))?;
         let [command, options @ ..] = &words[program + 1..] else {
             return None;
         };
@@ -80,7 +80,7 @@ fn address(processes: &[Vec<String>], listen: Option<&str>) -> Option<SocketAddr
                 Some(SocketAddr::from((Ipv4Addr::LOCALHOST, port.filter(|it| *it != 0)?)))
             }
             "node" | "router" | "container" => value_of("--listen", options).or(listen)?.parse().ok(),
-            of_java if of_java.starts_with("-D") => listen?.parse().ok(),
+            java_property if java_property.starts_with("-D") => listen?.parse().ok(),
             _ => None,
         }
     })?;

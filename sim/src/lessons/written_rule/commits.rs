@@ -30,7 +30,7 @@ pub(super) struct EntryId {
 struct Answer {
     at: Duration,
     leader: Leader,
-    about: EntryId,
+    entry_id: EntryId,
     inputs: Inputs,
 }
 
@@ -45,7 +45,7 @@ pub(in crate::lessons) struct Commits {
     rule: Expression,
     /// The entries up to this index have set up the cluster, and no replay shows them.
     hidden: u64,
-    /// By the term of a leader and an index: the most copies for which the rule was asked.
+    /// By the term of a leader and an index: the highest number of copies for which the rule was asked.
     asked: BTreeMap<(u64, u64), u64>,
     /// The entries that the rule calls committed.
     marked: BTreeMap<EntryId, Answer>,
@@ -73,7 +73,7 @@ impl Commits {
     /// Asks the rule about new copies of entries, and notes lost entries. Call this after each step of the simulation.
     /// Once the script has ended, the rule is not asked any more, since the healing of all faults would give a stuck
     /// rule the copies that it waits for.
-    pub(super) fn look(&mut self, cluster: &Cluster, has_ended: bool) -> Result<(), BadRule> {
+    pub(super) fn observe(&mut self, cluster: &Cluster, has_ended: bool) -> Result<(), BadRule> {
         for group in cluster.indexes().filter_map(|host| cluster.group(host)) {
             let status = group.status();
             if status.role != Role::Leader {
@@ -85,8 +85,8 @@ impl Commits {
             }
             let purged = group.purged_index();
             for (entry, answer) in &self.marked {
-                let has_it = entry.index <= purged || group.term_at(entry.index) == Some(entry.term);
-                if answer.leader.term < leader.term && !has_it {
+                let has_entry = entry.index <= purged || group.term_at(entry.index) == Some(entry.term);
+                if answer.leader.term < leader.term && !has_entry {
                     self.lost.entry(*entry).or_insert(leader);
                 }
             }
@@ -104,29 +104,29 @@ impl Commits {
             Some(EntryId { index, term })
         });
         let log: Vec<EntryId> = log.collect();
-        for (place, &about) in log.iter().enumerate() {
-            let followers = matched.iter().filter(|(_, last)| *last >= about.index);
-            let most = 1 + followers.count() as u64;
-            let asked = self.asked.entry((leader.term, about.index)).or_default();
+        for (place, &entry_id) in log.iter().enumerate() {
+            let followers = matched.iter().filter(|(_, last)| *last >= entry_id.index);
+            let copy_count = 1 + followers.count() as u64;
+            let asked = self.asked.entry((leader.term, entry_id.index)).or_default();
             // Replies that arrive in the same millisecond count one by one.
-            for copies in std::mem::replace(asked, most.max(*asked)) + 1..=most {
-                if self.marked.contains_key(&about) {
+            for copies in std::mem::replace(asked, copy_count.max(*asked)) + 1..=copy_count {
+                if self.marked.contains_key(&entry_id) {
                     break;
                 }
                 let inputs = Inputs::Commit {
                     copies,
                     nodes: voters.len() as u64,
-                    entry_term: about.term,
+                    entry_term: entry_id.term,
                     current_term: leader.term,
                 };
-                let answer = Answer { at: cluster.now(), leader, about, inputs };
+                let answer = Answer { at: cluster.now(), leader, entry_id, inputs };
                 if self.rule.evaluate(inputs)? {
                     for entry in &log[..=place] {
                         self.marked.entry(*entry).or_insert(answer);
                         self.unmarked.remove(entry);
                     }
-                } else if inputs.by_paper() {
-                    self.unmarked.entry(about).or_insert(answer);
+                } else if inputs.paper_answer() {
+                    self.unmarked.entry(entry_id).or_insert(answer);
                 }
             }
         }
@@ -164,12 +164,12 @@ impl Commits {
             cause: Deviation {
                 at: answer.at,
                 inputs: answer.inputs,
-                question: format!("n{} counts the copies of {}.", answer.leader.id, name(&answer.about)),
+                question: format!("n{} counts the copies of {}.", answer.leader.id, name(&answer.entry_id)),
             },
             words,
         };
         let lost = self.lost.iter().filter_map(|(entry, leader)| {
-            let answer = self.marked.get(entry).filter(|it| !it.inputs.by_paper())?;
+            let answer = self.marked.get(entry).filter(|it| !it.inputs.paper_answer())?;
             Some((entry, leader, answer))
         });
         if let Some((entry, leader, answer)) = lost.min_by_key(|it| !bodies.contains_key(it.0)) {

@@ -14,7 +14,7 @@ const MAX_DEPTH: usize = 64;
 const COMPARISONS: [&str; 6] = ["<", "<=", "==", "!=", ">=", ">"];
 
 /// Operators from other languages, each with what to write instead.
-const SIGNS: &[(&[&str], &str)] = &[
+const FOREIGN_OPERATORS: &[(&[&str], &str)] = &[
     (&["//", "/*", "#"], "a rule has no comments, and / already rounds down"),
     (&["> =", "< =", "! =", "= ="], "remove the space"),
     (&["===", "!=="], "compare with == or !="),
@@ -29,7 +29,7 @@ const SIGNS: &[(&[&str], &str)] = &[
 ];
 
 /// Keywords from other languages, each with what to write instead. Case is ignored.
-const WORDS: &[(&str, &str)] = &[
+const FOREIGN_KEYWORDS: &[(&str, &str)] = &[
     ("and", "write &&"),
     ("or", "write ||"),
     ("not", "write !"),
@@ -139,14 +139,14 @@ fn floor_division(a: INT, b: INT) -> Result<(INT, INT), Box<EvalAltResult>> {
 
 /// Accepts only the signs and words of arithmetic and logic, and the names of the inputs.
 fn check_spelling(text: &str, names: [&str; 4]) -> Result<(), BadRule> {
-    let is_of_word = |it: char| it.is_alphanumeric() || it == '_';
+    let is_word_character = |it: char| it.is_alphanumeric() || it == '_';
     let mut before = ' ';
     for ((start, first), at) in text.char_indices().zip(1..) {
         let rest = &text[start..];
         let misspelled = |found: &str, advice: &str| {
             Err(BadRule::Misspelled { found: found.to_owned(), at, advice: advice.to_owned() })
         };
-        for (signs, advice) in SIGNS {
+        for (signs, advice) in FOREIGN_OPERATORS {
             if let Some(sign) = signs.iter().find(|sign| rest.starts_with(**sign)) {
                 return misspelled(sign, advice);
             }
@@ -154,16 +154,16 @@ fn check_spelling(text: &str, names: [&str; 4]) -> Result<(), BadRule> {
         if first == '=' && !"<>!=".contains(before) && !rest.starts_with("==") {
             return misspelled("=", "compare with ==");
         }
-        if !is_of_word(first) && !" +-*/%<>=!&|^(){},".contains(first) {
+        if !is_word_character(first) && !" +-*/%<>=!&|^(){},".contains(first) {
             let advice = "a rule consists of names, whole numbers, + - * / %, comparisons, && || ! and parentheses";
             return misspelled(&first.escape_debug().to_string(), advice);
         }
-        if is_of_word(first) && !first.is_ascii_digit() && !is_of_word(before) {
-            let word = rest.split(|it| !is_of_word(it)).next().unwrap_or(rest);
+        if is_word_character(first) && !first.is_ascii_digit() && !is_word_character(before) {
+            let word = rest.split(|it| !is_word_character(it)).next().unwrap_or(rest);
             let known = ["true", "false", "if", "else", "min", "max", "abs"];
             if !names.contains(&word) && !known.contains(&word) {
                 let names = format!("its names are {}, true and false", names.join(", "));
-                let advice = WORDS.iter().find(|(it, _)| word.eq_ignore_ascii_case(it));
+                let advice = FOREIGN_KEYWORDS.iter().find(|(it, _)| word.eq_ignore_ascii_case(it));
                 return misspelled(word, advice.map_or(&names, |(_, advice)| advice));
             }
         }

@@ -53,7 +53,7 @@ pub(super) fn verdict_without_harm(rule: &WrittenRule) -> Result<RuleVerdict, Ba
     let scripts = scripts(rule.decision).len();
     let mut difference = None;
     for &inputs in &table {
-        if expression.evaluate(inputs)? != inputs.by_paper() {
+        if expression.evaluate(inputs)? != inputs.paper_answer() {
             difference.get_or_insert(inputs);
         }
     }
@@ -107,14 +107,14 @@ impl Trial {
     }
 
     /// To be called after each step of the simulation. `has_ended` says whether the steps of the script are over.
-    pub(super) fn look(&mut self, cluster: &Cluster, has_ended: bool) -> Result<(), BadRule> {
+    pub(super) fn observe(&mut self, cluster: &Cluster, has_ended: bool) -> Result<(), BadRule> {
         match self {
-            Trial::Votes(votes) => votes.look(cluster.now()),
-            Trial::Commits(commits) => commits.look(cluster, has_ended),
+            Trial::Votes(votes) => votes.observe(cluster.now()),
+            Trial::Commits(commits) => commits.observe(cluster, has_ended),
         }
     }
 
-    /// What a rule for commits has decided during a recording that begins at `start`.
+    /// The commit indexes under a written rule for commits, during a recording that begins at `start`.
     pub(super) fn commits(&self, recording: &Recording, start: Duration) -> Vec<CommitMark> {
         match self {
             Trial::Votes(_) => Vec::new(),

@@ -30,10 +30,10 @@ impl Votes {
             index => (term, index),
         };
         replace_vote_rule(Box::new(move |case| {
-            let inputs = Inputs::Vote { theirs: as_shown(case.candidates_log), mine: as_shown(case.voters_log) };
+            let inputs = Inputs::Vote { candidate: as_shown(case.candidates_log), voter: as_shown(case.voters_log) };
             let answer = rule.evaluate(inputs);
             let is_up_to_date = answer == Ok(true);
-            if answer != Ok(inputs.by_paper()) {
+            if answer != Ok(inputs.paper_answer()) {
                 reports.lock().push(answer.map(|_| (case, inputs)));
             }
             is_up_to_date
@@ -42,7 +42,7 @@ impl Votes {
     }
 
     /// Collects the votes that the nodes have reported. Call this after each step of the simulation.
-    pub(super) fn look(&mut self, now: Duration) -> Result<(), BadRule> {
+    pub(super) fn observe(&mut self, now: Duration) -> Result<(), BadRule> {
         for report in self.reported.lock().drain(..) {
             let (case, inputs) = report?;
             self.deviations.push(Deviation {
@@ -60,7 +60,7 @@ impl Votes {
         broken.iter().find_map(|broken| {
             let is_by_refusal = broken.guarantee == "liveness";
             let mut deviations = self.deviations.iter();
-            let cause = deviations.find(|it| it.inputs.by_paper() == is_by_refusal)?;
+            let cause = deviations.find(|it| it.inputs.paper_answer() == is_by_refusal)?;
             Some(Harm { guarantee: broken.guarantee.clone(), cause: cause.clone(), words: broken.evidence.clone() })
         })
     }

@@ -163,8 +163,8 @@ impl Outage {
         // A plan can grow while it is executed, but only by groups that do not work.
         let replicas = self.operator.cluster.replicas();
         for group in self.operator.groups() {
-            let mut of_group = replicas.iter().filter(|(_, it)| it.id() == group);
-            if !of_group.any(|(_, it)| it.status().hears_majority == Some(true)) {
+            let mut group_replicas = replicas.iter().filter(|(_, it)| it.id() == group);
+            if !group_replicas.any(|(_, it)| it.status().hears_majority == Some(true)) {
                 self.operator.invariants.forget(group);
             }
         }

@@ -21,16 +21,16 @@ use crate::script::Scripted;
 use crate::scripted_checks::operator::{Operator, Pending, Request, arn, sqs};
 use crate::world::SimRandom;
 
-/// The most tags that the application adds to a queue, which stays below the limit of SQS.
+/// The maximum number of tags that the application adds to a queue, which stays below the limit of SQS.
 const MAX_TAGS: usize = 45;
 const DRAINED_WITHIN: Duration = Duration::from_mins(1);
 
-/// The chain of a message, and its body.
+/// The chain of a message, and its body. A chain is a queue with the dead-letter queues behind it.
 pub(super) type Received = (String, String);
 
-/// What the groups with a majority held after the last failure. All of it must still exist at the end.
+/// The data that the groups with a majority held after the last failure. All of it must still exist at the end.
 #[derive(Default)]
-struct Stock {
+struct Survivors {
     /// The number of messages in the queues of each chain.
     stored: BTreeMap<String, u64>,
     /// The chains and ids of messages that wait in channels.
@@ -47,7 +47,7 @@ pub(super) struct Application {
     pending: Vec<(String, Pending)>,
     /// The body of each id that a response has named.
     bodies: BTreeMap<String, String>,
-    stock: Stock,
+    survivors: Survivors,
     /// The number of failures so far. Each has its own label for permissions.
     failures: usize,
     /// The attempts to add a permission to these spread queues, since the last failure.
@@ -87,7 +87,7 @@ impl Application {
             requests: 0,
             pending: Vec::new(),
             bodies: BTreeMap::new(),
-            stock: Stock::default(),
+            survivors: Survivors::default(),
             failures: 0,
             permissions: Vec::new(),
         })
@@ -182,26 +182,26 @@ impl Application {
     }
 
     /// After a failure: notes what the groups with a majority hold.
-    pub(super) fn take_stock(&mut self, operator: &Operator) {
+    pub(super) fn record_survivors(&mut self, operator: &Operator) {
         let cluster = &operator.cluster;
         let working = operator.groups().into_iter().filter_map(|group| {
             let leader = cluster.replica(cluster.leader_of(group)?, group)?;
             (leader.status().hears_majority == Some(true)).then(|| leader.read(State::clone))
         });
         let working: Vec<State> = working.collect();
-        self.stock = Stock::default();
+        self.survivors = Survivors::default();
         for (queue, key) in self.queues.iter().filter_map(|it| Some((it, key_of(it)?))) {
             let survives = working.iter().any(|state| state.queue_tags(&key).is_some());
             for state in &working {
-                *self.stock.stored.entry(queue.chain.clone()).or_default() += state.messages_in(&key);
+                *self.survivors.stored.entry(queue.chain.clone()).or_default() += state.messages_in(&key);
                 // If this queue is gone, messages on their way to it return to their origin, so only those of the same
                 // chain count.
                 let waiting = state.in_channels().filter(|it| it.destinations().any(|to| *to == key));
                 let waiting = waiting.filter(|it| survives || it.origin().starts_with(&queue.chain));
                 let ids = waiting.map(|it| (queue.chain.clone(), it.id().to_string()));
-                self.stock.in_channels.extend(ids);
+                self.survivors.in_channels.extend(ids);
                 if let Some(tags) = state.spread_of(&key).and(state.queue_tags(&key)) {
-                    let known = self.stock.tags.entry(queue.name.clone()).or_default();
+                    let known = self.survivors.tags.entry(queue.name.clone()).or_default();
                     known.extend(tags.keys().cloned());
                 }
             }
@@ -227,7 +227,7 @@ impl Application {
         for queue in &self.queues {
             operator.until_served(|| creation_of(queue))?;
             let tags = operator.until_served(|| sqs("ListQueueTags", &queue.name, json!({})))?;
-            let mut known = self.stock.tags.get(&queue.name).into_iter().flatten();
+            let mut known = self.survivors.tags.get(&queue.name).into_iter().flatten();
             if let Some(lost) = known.find(|it| tags["Tags"][it].is_null()) {
                 violations.push(format!(
                     "settings: {} has lost the tag {lost}, which a partition with a majority had",
@@ -237,15 +237,15 @@ impl Application {
         }
         let received = self.drain(operator)?;
         self.collect();
-        for (chain, stored) in &self.stock.stored {
-            let count = received.iter().filter(|(of, _)| of == chain).count() as u64;
+        for (chain, stored) in &self.survivors.stored {
+            let count = received.iter().filter(|(message_chain, _)| message_chain == chain).count() as u64;
             if count < *stored {
                 violations.push(format!(
                     "durability: groups with a majority had {stored} messages of {chain}, and {count} are left"
                 ));
             }
         }
-        for (chain, id) in &self.stock.in_channels {
+        for (chain, id) in &self.survivors.in_channels {
             let message = self.bodies.get(id).map(|body| (chain.clone(), body.clone()));
             if let Some((_, body)) = message.filter(|it| !received.contains(it)) {
                 violations.push(format!(

@@ -66,7 +66,7 @@ fn compare(
     original: &[Received],
     restored: &[Received],
     acknowledged: &BTreeSet<String>,
-    is_whole: bool,
+    is_original_complete: bool,
 ) -> Option<String> {
     let mut counts: BTreeMap<&Received, [usize; 2]> = BTreeMap::new();
     for (side, messages) in [original, restored].into_iter().enumerate() {
@@ -75,8 +75,8 @@ fn compare(
         }
     }
     counts.into_iter().find_map(|((chain, body), [wanted, found])| {
-        let is_wrong =
-            (found > wanted && is_whole) || (found < wanted && acknowledged.contains(body) && (is_whole || found == 0));
+        let is_wrong = (found > wanted && is_original_complete)
+            || (found < wanted && acknowledged.contains(body) && (is_original_complete || found == 0));
         is_wrong.then(|| format!("backup: it has {body} for {chain} {found} times, and the original {wanted} times"))
     })
 }
@@ -90,32 +90,32 @@ impl Outage {
     fn back_up(&mut self, task: Option<&MoveTask>) -> anyhow::Result<(Vec<u8>, BTreeSet<String>)> {
         for attempt in 0..MAX_ATTEMPTS {
             let node = self.any_node();
-            let far = self.any_node();
+            let slow_node = self.any_node();
             let victim = self.any_node();
             let sender = task.and_then(|task| task.leader(&self.operator));
-            let far = sender.filter(|_| self.random.draw(|rng| rng.random_bool(0.7))).unwrap_or(far);
+            let slow_node = sender.filter(|_| self.random.draw(|rng| rng.random_bool(0.7))).unwrap_or(slow_node);
             // The hardest case: the messages keep moving while the backup waits for the capture of their sender.
             let hardest = task
                 .filter(|_| attempt == 0 && self.random.draw(|rng| rng.random_bool(0.5)))
                 .and_then(|task| task.bystander(&self.operator).zip(sender));
-            let (node, far) = hardest.unwrap_or((node, far));
+            let (node, slow_node) = hardest.unwrap_or((node, slow_node));
             task.inspect(|task| task.start(&self.operator));
             let is_faulty = attempt < FAULTY_ATTEMPTS;
-            // The leader on the node `far` captures its state later than the others.
+            // The leader on the node `slow_node` captures its state later than the others.
             let latency_millis = self.random.draw(|rng| rng.random_range(0..200)) * u64::from(is_faulty);
-            self.operator.set_links(&[far], LinkRule { latency_millis, ..LinkRule::default() });
+            self.operator.set_links(&[slow_node], LinkRule { latency_millis, ..LinkRule::default() });
             self.send_for(500)?;
             let acknowledged = self.application.acknowledged();
             let (to, mut file) = oneshot::channel();
             self.note(&format!(
                 "a backup begins at {}; {} is {latency_millis} ms away",
                 self.name(node),
-                self.name(far)
+                self.name(slow_node)
             ));
             let mut pending = self.operator.begin(node, Request::Backup(to));
-            let may_stall = is_faulty && node != far;
+            let may_stall = is_faulty && node != slow_node;
             if hardest.is_some() || (may_stall && self.random.draw(|rng| rng.random_bool(0.6))) {
-                self.stall_link(node, far)?;
+                self.stall_link(node, slow_node)?;
             }
             self.send_for(1_500)?;
             if is_faulty {
@@ -127,7 +127,7 @@ impl Outage {
                     Err(_) => self.work_for(STEP, true)?,
                 }
             };
-            self.operator.set_links(&[far], LinkRule::default());
+            self.operator.set_links(&[slow_node], LinkRule::default());
             let checked = response.and_then(|_| {
                 let file = file.try_recv()?;
                 let mut reader = BackupReader::default();
@@ -181,15 +181,16 @@ impl Outage {
         work: impl FnOnce(&mut Outage) -> anyhow::Result<T>,
     ) -> anyhow::Result<T> {
         // Each group of a copy continues from one replica.
-        let of_copy = Recoveries { continued: self.operator.groups().into_iter().collect(), ..Recoveries::default() };
-        let of_original = std::mem::replace(&mut self.recoveries, of_copy);
+        let copy_recoveries =
+            Recoveries { continued: self.operator.groups().into_iter().collect(), ..Recoveries::default() };
+        let original_recoveries = std::mem::replace(&mut self.recoveries, copy_recoveries);
         let operator = &mut self.operator;
         let kept = (std::mem::take(&mut operator.invariants), std::mem::take(&mut operator.gone));
         let contact = std::mem::replace(&mut operator.contact, HostIndex(0));
         std::mem::swap(&mut operator.cluster.hosts, hosts);
         let result = work(self);
         self.take_invariants();
-        self.recoveries = of_original;
+        self.recoveries = original_recoveries;
         let operator = &mut self.operator;
         std::mem::swap(&mut operator.cluster.hosts, hosts);
         (operator.invariants, operator.gone) = kept;
@@ -334,7 +335,7 @@ impl Outage {
             self.operator.gone.insert(*host);
             self.note(&format!("{} fails, and keeps its data", self.name(*host)));
         }
-        self.take_stock()?;
+        self.record_survivors()?;
         self.follow_one_step()?;
         self.operator.pass(NOTICED_WITHIN)?;
         self.take_invariants();

@@ -17,10 +17,10 @@ use crate::scripted_checks::operator::Request;
 impl Outage {
     /// Makes a diagnosis as `zonemq status` does, and checks it.
     pub(super) fn diagnose(&mut self) -> anyhow::Result<Diagnosis> {
-        let asked: Vec<_> =
+        let requests: Vec<_> =
             self.reachable().map(|host| self.operator.begin(host, Request::Admin(AdminRequest::status()))).collect();
         let mut statuses: Vec<Status> = Vec::new();
-        for pending in asked {
+        for pending in requests {
             if let Ok(response) = self.operator.finish(pending)? {
                 let text = response.as_str().context("a response is text")?;
                 statuses.push(serde_json::from_str(text)?);
@@ -41,7 +41,7 @@ impl Outage {
     }
 
     /// The state of the replica on a node that can be reached.
-    fn copy(&self, node: u64, group: GroupId) -> Option<CopyState> {
+    fn copy_state(&self, node: u64, group: GroupId) -> Option<CopyState> {
         let cluster = &self.operator.cluster;
         let host = self.reachable().find(|host| cluster.host(*host).id == node)?;
         Some(cluster.replica(host, group)?.status().copy)
@@ -49,11 +49,13 @@ impl Outage {
 
     fn is_true(&self, claim: &GroupDiagnosis) -> bool {
         let group = GroupId(claim.group);
-        let follows = |node| self.copy(node, group).is_some_and(|copy| copy != CopyState::Empty);
+        let follows = |node| self.copy_state(node, group).is_some_and(|copy| copy != CopyState::Empty);
         match claim.state {
-            GroupState::Available => {
-                claim.members.all_voters().into_iter().all(|node| self.copy(node, group) == Some(CopyState::Complete))
-            }
+            GroupState::Available => claim
+                .members
+                .all_voters()
+                .into_iter()
+                .all(|node| self.copy_state(node, group) == Some(CopyState::Complete)),
             GroupState::Degraded => claim.members.is_majority(follows),
             GroupState::WithoutMajority => ledger::longest_log(&self.operator, group).1 > 0,
             GroupState::Lost => ledger::longest_log(&self.operator, group).1 == 0,
@@ -103,8 +105,9 @@ impl Outage {
             differences.push(format!("health: {name} is healthy, although no group serves"));
         }
         for (group, serves) in before.into_iter().enumerate() {
-            let is = |state| metrics.contains(&format!("zonemq_group_state{{group=\"{group}\",state=\"{state}\"}} 1"));
-            if (is("available") || is("degraded")) != serves {
+            let has_state =
+                |state| metrics.contains(&format!("zonemq_group_state{{group=\"{group}\",state=\"{state}\"}} 1"));
+            if (has_state("available") || has_state("degraded")) != serves {
                 differences.push(format!("metrics: {name} disagrees with the diagnosis of group {group}"));
             }
         }

@@ -174,8 +174,8 @@ impl Ledger {
         let all = self.queues.values().map(String::as_str);
         for queue in all.chain(self.has_spread_queue.then_some(SPREAD_QUEUE)) {
             let bodies = operator.receive_all(queue)?.into_iter();
-            let twice = bodies.filter(|body| !received.insert(body.clone()));
-            violations.extend(twice.map(|body| format!("integrity: {body} was received twice")));
+            let duplicates = bodies.filter(|body| !received.insert(body.clone()));
+            violations.extend(duplicates.map(|body| format!("integrity: {body} was received twice")));
         }
         let lost = self.acknowledged.iter().filter(|(it, _)| !received.contains(&it.body));
         violations.extend(lost.map(|(it, at)| {

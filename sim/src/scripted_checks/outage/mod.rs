@@ -44,7 +44,7 @@ struct Outage {
     /// Nodes that run, but that neither the others nor the operator can reach.
     cut_off: Vec<HostIndex>,
     recoveries: Recoveries,
-    /// What has happened, for the report of a violation.
+    /// The log of the run, for the report of a violation.
     story: Vec<String>,
     violations: Vec<String>,
 }
@@ -87,7 +87,7 @@ impl Outage {
         Ok(outage)
     }
 
-    /// Runs a script. Returns the violations, followed by what has happened.
+    /// Runs a script. Returns the violations, followed by the log of the run.
     fn judge(mut self, script: impl FnOnce(&mut Outage) -> anyhow::Result<()>) -> Vec<String> {
         if let Err(error) = script(&mut self) {
             self.violations.push(format!("liveness: {error:#}"));
@@ -159,8 +159,8 @@ impl Outage {
         Ok(())
     }
 
-    /// Chooses between one and `most` of the running nodes, but never all that have data.
-    fn some_nodes(&self, most: usize) -> Vec<HostIndex> {
+    /// Chooses between one and `max_count` of the running nodes, but never all that have data.
+    fn some_nodes(&self, max_count: usize) -> Vec<HostIndex> {
         let cluster = &self.operator.cluster;
         let mut hosts: Vec<HostIndex> = cluster.running().collect();
         self.random.draw(|rng| hosts.shuffle(rng));
@@ -169,13 +169,13 @@ impl Outage {
             hosts.remove(spared);
         }
         // Few nodes are more likely than many.
-        let count = self.random.draw(|rng| rng.random_range(1..=most).min(rng.random_range(1..=most) + 1));
+        let count = self.random.draw(|rng| rng.random_range(1..=max_count).min(rng.random_range(1..=max_count) + 1));
         hosts.truncate(count);
         hosts
     }
 
-    fn destroy_some(&mut self, most: usize) -> anyhow::Result<()> {
-        let destroyed = self.some_nodes(most);
+    fn destroy_some(&mut self, max_count: usize) -> anyhow::Result<()> {
+        let destroyed = self.some_nodes(max_count);
         // A recovery has a choice only if the logs that survive differ.
         let running = self.operator.cluster.running();
         let mut lagging: Vec<HostIndex> = running.filter(|it| !destroyed.contains(it)).collect();
@@ -222,7 +222,7 @@ impl Outage {
             }
         }
         self.operator.restart(lagging, Duration::ZERO)?;
-        self.take_stock()
+        self.record_survivors()
     }
 
     fn wipe(&mut self, host: HostIndex) {
@@ -231,7 +231,7 @@ impl Outage {
         self.operator.emptied.insert(host);
     }
 
-    fn take_stock(&mut self) -> anyhow::Result<()> {
+    fn record_survivors(&mut self) -> anyhow::Result<()> {
         // Messages for the groups that have failed wait in channels. Messages that these groups accepted before the
         // failure leave the channels once the next delivery has timed out.
         self.work_for(NOTICED_WITHIN + Duration::from_secs(1), false)?;
@@ -244,7 +244,7 @@ impl Outage {
             self.operator.pass(NOTICED_WITHIN)?;
         }
         self.ledger.forget_lost(&self.operator);
-        self.application.take_stock(&self.operator);
+        self.application.record_survivors(&self.operator);
         self.check_tools()
     }
 
@@ -254,7 +254,7 @@ impl Outage {
         let names: Vec<String> = self.cut_off.iter().map(|host| self.name(*host)).collect();
         self.note(&format!("{names:?} are cut off"));
         self.operator.set_links(&self.cut_off, LinkRule::passing(Passage::Held));
-        self.take_stock()?;
+        self.record_survivors()?;
         self.operator.set_links(&std::mem::take(&mut self.cut_off), LinkRule::default());
         self.operator.pass(NOTICED_WITHIN)
     }
@@ -291,7 +291,7 @@ impl Outage {
         self.operator.invariants = Invariants::default();
         self.operator.restart(&all, Duration::ZERO)?;
         self.note("all disks are lost, and the backup is restored");
-        self.take_stock()?;
+        self.record_survivors()?;
         let missing: BTreeSet<GroupId> =
             self.operator.groups().into_iter().filter(|it| ledger::longest_log(&self.operator, *it).1 == 0).collect();
         if !missing.is_empty() {

@@ -6,7 +6,7 @@ use zonemq_raft::GroupId;
 
 use crate::invariants::violation::Broken;
 
-/// What recoveries have done to one cluster.
+/// The effects of recoveries on one cluster.
 #[derive(Debug, Default)]
 pub(super) struct Recoveries {
     /// Groups that have continued from one replica, or from a backup.

@@ -93,10 +93,10 @@ pub(super) fn check_other_cluster(seed: u64) -> anyhow::Result<Vec<String>> {
     let (to, mut file) = oneshot::channel();
     operator.ask(operator.contact, Request::Backup(to))??;
     let copy = Copy { source: Source::File(file.try_recv()?), nodes: vec![1], names_original: false };
-    let stranger = operator.cluster.start_beside("copy", copy)[0].api;
+    let foreign_node = operator.cluster.start_beside("copy", copy)[0].api;
     operator.pass(2 * SECOND)?;
-    let mut region = Region::start(operator, Some(stranger))?;
-    let result = region.sends_stay().context("one cluster");
+    let mut region = Region::start(operator, Some(foreign_node))?;
+    let result = region.sends_stay_in_cluster().context("one cluster");
     Ok(region.operator.violations(result))
 }
 
@@ -110,14 +110,14 @@ pub(super) fn check_balance(seed: u64) -> anyhow::Result<Vec<String>> {
 }
 
 impl Region {
-    fn start(mut operator: Operator, stranger: Option<SocketAddr>) -> anyhow::Result<Region> {
+    fn start(mut operator: Operator, foreign_node: Option<SocketAddr>) -> anyhow::Result<Region> {
         if operator.cluster.seed % 2 == 1 {
             // No request fits into a frame, so the router uses HTTP. The limit stays set for later clusters of this
             // run.
             make_small([(Limit::BytesInAFrame, 1)].into());
         }
         operator.create_queue(QUEUE, &json!({}))?;
-        let nodes = operator.cluster.hosts.iter().map(|it| it.api).chain(stranger).collect();
+        let nodes = operator.cluster.hosts.iter().map(|it| it.api).chain(foreign_node).collect();
         let router = operator.cluster.start_router(nodes, ClientAddress::Regional, None);
         operator.pass(SECOND)?;
         Ok(Region { operator, router })
@@ -128,7 +128,7 @@ impl Region {
     }
 
     /// Returns the leader, which is the node that the router uses. The operator uses another node from now on.
-    fn used_node(&mut self) -> anyhow::Result<HostIndex> {
+    fn routed_node(&mut self) -> anyhow::Result<HostIndex> {
         self.operator.settle()?;
         self.operator.pass(3 * SECOND)?;
         let leader = self.operator.cluster.leader().context("there is no leader")?;
@@ -143,7 +143,7 @@ impl Region {
         fabric.set(node, self.router.ip(), LinkRule::passing(responses));
     }
 
-    fn wait(&mut self, seconds: u64) -> anyhow::Result<Pending> {
+    fn begin_long_poll(&mut self, seconds: u64) -> anyhow::Result<Pending> {
         let input = json!({"WaitTimeSeconds": seconds, "VisibilityTimeout": 3_600});
         let receiver = self.operator.begin_at(self.router, sqs("ReceiveMessage", QUEUE, input));
         self.operator.pass(SECOND)?;
@@ -167,8 +167,8 @@ impl Region {
     }
 
     fn lost_response(&mut self) -> anyhow::Result<()> {
-        let node = self.used_node()?;
-        let receiver = self.wait(20)?;
+        let node = self.routed_node()?;
+        let receiver = self.begin_long_poll(20)?;
         self.set_link(node, Passage::Open, Passage::Held);
         self.send_directly("first")?;
         self.send_directly("second")?;
@@ -182,9 +182,9 @@ impl Region {
     /// The first attempt takes a message, and the next node refuses the receive, whose access key is deleted by then.
     fn refused_after_move(&mut self) -> anyhow::Result<()> {
         let user = create_key(&mut self.operator)?;
-        let node = self.used_node()?;
+        let node = self.routed_node()?;
         let root = self.operator.credentials.replace(user);
-        let receiver = self.wait(20)?;
+        let receiver = self.begin_long_poll(20)?;
         self.operator.credentials = root;
         self.set_link(node, Passage::Open, Passage::Held);
         self.send_directly("taken")?;
@@ -204,9 +204,9 @@ impl Region {
             let input = json!({"MessageBody": "f".repeat(100_000)});
             self.operator.sqs("SendMessage", "filler", input)?;
         }
-        self.used_node()?;
+        self.routed_node()?;
         let next = self.operator.contact;
-        let receiver = self.wait(20)?;
+        let receiver = self.begin_long_poll(20)?;
         let others = self.operator.cluster.others(next);
         for other in &others {
             self.set_link(*other, Passage::Open, Passage::Held);
@@ -227,28 +227,28 @@ impl Region {
     /// The first node never learns that its receiver has hung up. Unless the receive has already moved to another node,
     /// only its lease ends it.
     fn lost_reset(&mut self, hangs_up_after: Duration) -> anyhow::Result<()> {
-        let node = self.used_node()?;
-        let receiver = self.wait(20)?;
+        let node = self.routed_node()?;
+        let receiver = self.begin_long_poll(20)?;
         self.set_link(node, Passage::Held, Passage::Held);
         self.operator.pass(hangs_up_after)?;
         drop(receiver);
         self.operator.pass(SECOND)?;
         self.set_link(node, Passage::Open, Passage::Open);
         self.operator.pass(SECOND)?;
-        let next = self.wait(20)?;
+        let next = self.begin_long_poll(20)?;
         self.send_directly("third")?;
         self.expect(next, "third")
     }
 
     /// The wait ends at the second node, while the first attempt still waits for its entry behind a slow one.
     fn slow_commit(&mut self) -> anyhow::Result<()> {
-        let node = self.used_node()?;
+        let node = self.routed_node()?;
         let all: Vec<HostIndex> = self.operator.cluster.indexes().collect();
         // After a slow commit, a request waits for the entry in flight.
         self.operator.set_sync_delay(&all, SECOND / 3);
         let tags = || json!({"Tags": {"any": "entry"}});
         self.operator.sqs("TagQueue", QUEUE, tags())?;
-        let receiver = self.wait(2)?;
+        let receiver = self.begin_long_poll(2)?;
         let mut begin = |action, input, sync_delay| {
             self.operator.set_sync_delay(&all, sync_delay);
             let request = sqs(action, QUEUE, input);
@@ -272,8 +272,8 @@ impl Region {
 
     /// The router leaves a node that was isolated for a moment, and whose lease is still valid when messages arrive.
     fn overlap(&mut self, isolated_for: Duration) -> anyhow::Result<()> {
-        let node = self.used_node()?;
-        let receiver = self.wait(20)?;
+        let node = self.routed_node()?;
+        let receiver = self.begin_long_poll(20)?;
         self.operator.set_links(&[node], LinkRule::passing(Passage::Held));
         self.operator.pass(isolated_for)?;
         self.set_link(node, Passage::Held, Passage::Held);
@@ -287,7 +287,7 @@ impl Region {
 
     /// The first attempt is still on a slow link, and so has a long lease, when the next one takes a message.
     fn slow_link(&mut self, latency: Duration) -> anyhow::Result<()> {
-        let node = self.used_node()?;
+        let node = self.routed_node()?;
         let others = self.operator.cluster.others(node);
         for other in &others {
             self.set_link(*other, Passage::Held, Passage::Held);
@@ -297,7 +297,7 @@ impl Region {
         // The node's groups elect other leaders. Until the new leaders have measured the node's links, they try to hand
         // leadership back, which stalls their groups for seconds.
         self.operator.pass(20 * SECOND)?;
-        let receiver = self.wait(20)?;
+        let receiver = self.begin_long_poll(20)?;
         self.operator.pass(5 * SECOND)?;
         self.send_to_partitions(&others)?;
         // The node hears of the messages just before its lease ends.
@@ -334,12 +334,12 @@ impl Region {
 
     /// The next node cannot know whether the first one has reached a partition.
     fn lost_partition(&mut self) -> anyhow::Result<()> {
-        let node = self.used_node()?;
+        let node = self.routed_node()?;
         let mut voters = self.operator.hosts_of(GroupId(1));
         voters.retain(|it| *it != node);
         self.operator.kill(&voters[..2]);
         self.operator.pass(4 * SECOND)?;
-        let receiver = self.wait(20)?;
+        let receiver = self.begin_long_poll(20)?;
         self.set_link(node, Passage::Held, Passage::Held);
         let response = self.operator.finish(receiver)?;
         ensure!(
@@ -351,7 +351,7 @@ impl Region {
 
     /// The first attempt has taken a message, and waits for a dead letter to arrive in a group that is down.
     fn pending_dead_letter(&mut self) -> anyhow::Result<()> {
-        let node = self.used_node()?;
+        let node = self.routed_node()?;
         let operator = &mut self.operator;
         let other = GroupId(if operator.is_home(GroupId(1), QUEUE) { 2 } else { 1 });
         let dead = operator.name_in(other)?;
@@ -367,13 +367,13 @@ impl Region {
         self.operator.kill(&voters[..2]);
         // The request uses an idle connection.
         self.set_link(node, Passage::Open, Passage::Held);
-        let receiver = self.wait(20)?;
+        let receiver = self.begin_long_poll(20)?;
         self.expect(receiver, "good")
     }
 
     fn failover(&mut self) -> anyhow::Result<()> {
-        let node = self.used_node()?;
-        let receiver = self.wait(20)?;
+        let node = self.routed_node()?;
+        let receiver = self.begin_long_poll(20)?;
         self.operator.set_links(&[node], LinkRule::passing(Passage::Held));
         self.operator.pass(4 * SECOND)?;
         self.operator.kill(&[node]);
@@ -381,8 +381,8 @@ impl Region {
         self.expect(receiver, "fourth")
     }
 
-    fn sends_stay(&mut self) -> anyhow::Result<()> {
-        let node = self.used_node()?;
+    fn sends_stay_in_cluster(&mut self) -> anyhow::Result<()> {
+        let node = self.routed_node()?;
         self.sqs("SendMessage", json!({"MessageBody": "before"}))?;
         self.operator.kill(&[node]);
         self.operator.pass(SECOND / 5)?;

@@ -19,7 +19,7 @@ use crate::world::SimRandom;
 /// A request outlasts its node and takes effect once, or else its client learns that it may have. Returns the violations.
 pub(in crate::scripted_checks) fn check_repeats(seed: u64) -> anyhow::Result<Vec<String>> {
     let random = SimRandom::new(seed, "repeats");
-    let delay = |most| Duration::from_millis(random.draw(|rng| rng.random_range(0..most)));
+    let delay = |max_millis| Duration::from_millis(random.draw(|rng| rng.random_range(0..max_millis)));
     let queue_groups = if seed.is_multiple_of(3) { 0 } else { 3 };
     let mut region = Region::start(Operator::in_three_zones(seed, 1, queue_groups)?, None)?;
     let mut result = region
@@ -69,7 +69,7 @@ impl Region {
 
     /// The node executes each kind of request, and none of its responses arrives.
     fn lost_responses(&mut self) -> anyhow::Result<()> {
-        let node = self.used_node()?;
+        let node = self.routed_node()?;
         let publish = self.operator.subscribe("topic", QUEUE)? + "&Message=published";
         let mut handle_of = |body| -> anyhow::Result<Value> {
             self.send_directly(body)?;
@@ -102,7 +102,7 @@ impl Region {
 
     /// A second purge would remove a message that was sent after the first one.
     fn lost_purge(&mut self) -> anyhow::Result<()> {
-        let node = self.used_node()?;
+        let node = self.routed_node()?;
         self.open_connections()?;
         self.set_link(node, Passage::Open, Passage::Held);
         let purge = self.begin("PurgeQueue", json!({}));
@@ -120,7 +120,7 @@ impl Region {
 
     /// The leader is cut off from the other nodes while sends are at all stages of their way.
     fn cut_leader(&mut self, pause: Duration) -> anyhow::Result<()> {
-        let node = self.used_node()?;
+        let node = self.routed_node()?;
         let bodies: Vec<String> = (0..10).map(|it| it.to_string()).collect();
         let mut sends = Vec::new();
         for body in &bodies {
@@ -134,7 +134,7 @@ impl Region {
             self.operator.finish(send)??;
         }
         self.operator.set_links(&[node], LinkRule::default());
-        self.used_node()?;
+        self.routed_node()?;
         let stored = self.operator.receive_all(QUEUE)?;
         ensure!(stored == bodies, "the queue has {stored:?}");
         Ok(())
@@ -143,7 +143,7 @@ impl Region {
     /// The router loses its node. After the time `spread`, the queue is spread. After the time `arrival`, the held
     /// sends reach that node.
     fn spread_meanwhile(&mut self, [spread, arrival]: [Duration; 2]) -> anyhow::Result<()> {
-        let node = self.used_node()?;
+        let node = self.routed_node()?;
         self.open_connections()?;
         self.set_link(node, Passage::Open, Passage::Held);
         let mut sends = vec![self.begin_send("0")];
@@ -165,7 +165,7 @@ impl Region {
         let responses = responses.collect::<anyhow::Result<Vec<_>>>()?;
         self.operator.finish(spreading.context("no time was drawn")?)??;
         self.set_link(node, Passage::Open, Passage::Open);
-        self.used_node()?;
+        self.routed_node()?;
         let stored = self.operator.receive_all(QUEUE)?;
         for (body, response) in responses.iter().enumerate() {
             let copies = stored.iter().filter(|it| **it == body.to_string()).count();
@@ -180,7 +180,7 @@ impl Region {
     /// The first attempt reaches its node under a valid lease, but only after the repeat is stored and the queue is
     /// spread.
     fn late_attempt(&mut self, phase: Duration) -> anyhow::Result<()> {
-        let node = self.used_node()?;
+        let node = self.routed_node()?;
         let link = (self.router.ip(), self.operator.cluster.host(node).ip);
         let set_latency = |operator: &Operator, latency_millis| {
             let rule = LinkRule { latency_millis, ..LinkRule::default() };
@@ -207,7 +207,7 @@ impl Region {
     /// The first attempt stores a message, and the next node refuses the send, whose access key is deleted by then.
     fn refused_repeat(&mut self) -> anyhow::Result<()> {
         let user = create_key(&mut self.operator)?;
-        let node = self.used_node()?;
+        let node = self.routed_node()?;
         self.open_connections()?;
         self.set_link(node, Passage::Open, Passage::Held);
         let root = self.operator.credentials.replace(user);

@@ -18,12 +18,12 @@ use crate::scripted_checks::operator::{Operator, Request, sqs};
 use crate::world::{SimNetwork, SimRandom};
 
 /// The queue of the slow readers. Three of their responses fit into the memory of the router.
-const LARGE: &str = "large";
+const LARGE_QUEUE: &str = "large";
 const LARGE_MESSAGES: usize = 4;
 const LARGE_BYTES: usize = 500_000;
 /// The size of the messages of the client that reads at once. Its responses use the same memory pool as the large ones.
 const QUIET_BYTES: usize = 200_000;
-const RUN: Duration = Duration::from_secs(20);
+const RUN_TIME: Duration = Duration::from_secs(20);
 /// The request timeout, plus time for the network.
 const RESPONSE_LIMIT: Duration = Duration::from_millis(10_200);
 /// How long ago a message may have been taken when it arrives.
@@ -47,13 +47,13 @@ pub(in crate::scripted_checks) fn check_slow_readers(seed: u64) -> anyhow::Resul
 
 impl Region {
     fn receive_beside_slow_readers(&mut self, readers: usize, rate: usize) -> anyhow::Result<()> {
-        self.operator.create_queue(LARGE, &json!({}))?;
+        self.operator.create_queue(LARGE_QUEUE, &json!({}))?;
         for _ in 0..LARGE_MESSAGES {
             let input = json!({"MessageBody": "l".repeat(LARGE_BYTES)});
-            self.operator.sqs("SendMessage", LARGE, input)?;
+            self.operator.sqs("SendMessage", LARGE_QUEUE, input)?;
         }
-        let whole_responses = self.start_slow_readers(readers, rate);
-        let end = self.operator.now() + RUN;
+        let complete_responses = self.start_slow_readers(readers, rate);
+        let end = self.operator.now() + RUN_TIME;
         let mut received = 0;
         while self.operator.now() < end {
             let input = json!({"MessageBody": "q".repeat(QUIET_BYTES)});
@@ -64,8 +64,8 @@ impl Region {
             self.operator.pass(SECOND)?;
         }
         ensure!(received > 0, "no receive of the quiet client was served");
-        let whole = whole_responses.load(Relaxed);
-        ensure!(whole > 3, "the slow readers got only {whole} responses");
+        let complete = complete_responses.load(Relaxed);
+        ensure!(complete > 3, "the slow readers got only {complete} responses");
         Ok(())
     }
 
@@ -77,12 +77,12 @@ impl Region {
         cluster.fabric.add_slow_reader(host, rate);
         let network = SimNetwork::new(&cluster.fabric, host);
         let input = json!({"MaxNumberOfMessages": 10, "VisibilityTimeout": 0});
-        let Request::Sqs(action, input) = sqs("ReceiveMessage", LARGE, input) else {
+        let Request::Sqs(action, input) = sqs("ReceiveMessage", LARGE_QUEUE, input) else {
             unreachable!("`sqs` makes a call of SQS");
         };
-        let whole = Arc::<AtomicUsize>::default();
+        let complete = Arc::<AtomicUsize>::default();
         let credentials = cluster.credentials.clone();
-        let counted = whole.clone();
+        let counted = complete.clone();
         cluster.sim.client("slow-readers", async move {
             let reading = (0..readers).map(|_| {
                 let mut client = Client::new(network.clone(), vec![router], 0, credentials.clone());
@@ -90,19 +90,19 @@ impl Region {
                 let counted = counted.clone();
                 async move {
                     loop {
-                        let response = client.call(action, &input, 3 * RUN).await;
-                        let is_whole = response.is_ok_and(|it| {
+                        let response = client.call(action, &input, 3 * RUN_TIME).await;
+                        let is_complete = response.is_ok_and(|it| {
                             let last = it["Messages"][0]["Body"].as_str();
                             last.is_some_and(|it| it.len() == LARGE_BYTES)
                         });
-                        counted.fetch_add(is_whole.into(), Relaxed);
+                        counted.fetch_add(is_complete.into(), Relaxed);
                     }
                 }
             });
             reading.collect::<JoinSet<()>>().join_all().await;
             Ok(())
         });
-        whole
+        complete
     }
 
     /// Receives the message whose send was acknowledged at `sent`. Returns `false` after a status 503 in time.

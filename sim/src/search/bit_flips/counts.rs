@@ -31,21 +31,21 @@ struct Tally {
 
 impl Tally {
     fn add(&mut self, outcome: &Outcome) {
-        let one = u64::from;
+        let count_if = u64::from;
         self.flipped += 1;
         if outcome.failure.is_some() {
             self.failures += 1;
             return;
         }
         match outcome.notice {
-            DetectedAt::Never => self.harmless += one(outcome.is_good()),
+            DetectedAt::Never => self.harmless += count_if(outcome.is_good()),
             DetectedAt::AtStart => self.at_start += 1,
             DetectedAt::ByScrub => self.by_scrub += 1,
         }
-        self.repaired += one(outcome.notice != DetectedAt::Never && outcome.is_good());
-        self.unreported += one(outcome.is_unreported);
-        self.lost += one(!outcome.lost.is_empty());
-        self.unrepaired += one(!outcome.unrepaired.is_empty());
+        self.repaired += count_if(outcome.notice != DetectedAt::Never && outcome.is_good());
+        self.unreported += count_if(outcome.is_unreported);
+        self.lost += count_if(!outcome.lost.is_empty());
+        self.unrepaired += count_if(!outcome.unrepaired.is_empty());
     }
 
     /// The number of failed trials. A trial can be both lost and not repaired.
@@ -112,9 +112,9 @@ impl fmt::Display for Counts {
             writeln!(f, "{tally}  {}", file.display())?;
         }
         writeln!(f, "{COLUMNS}")?;
-        for ((is_passed_over, kind), tally) in &self.kinds {
-            let where_ = if *is_passed_over { ", in segments that the start passes over" } else { "" };
-            writeln!(f, "{tally}  {kind}{where_}")?;
+        for ((is_skipped, kind), tally) in &self.kinds {
+            let suffix = if *is_skipped { ", in segments that the start passes over" } else { "" };
+            writeln!(f, "{tally}  {kind}{suffix}")?;
         }
         let Tally { flipped, harmless, at_start, by_scrub, repaired, unreported, lost, unrepaired, failures } =
             self.all;

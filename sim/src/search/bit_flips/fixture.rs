@@ -50,7 +50,7 @@ pub(super) struct Fixture {
     /// That node's Raft status before it was stopped.
     pub(super) before: Option<GroupStatus>,
     /// The data that could be read from that node's disk before the damage.
-    pub(super) whole: DiskCheck,
+    pub(super) intact: DiskCheck,
     /// Nodes that will be restarted, with their times.
     restarts: BTreeMap<HostIndex, Duration>,
     /// Why nodes cannot start any more.
@@ -109,7 +109,7 @@ impl Fixture {
             observer,
             damaged,
             before: None,
-            whole: DiskCheck::default(),
+            intact: DiskCheck::default(),
             restarts: BTreeMap::new(),
             refusals: Vec::new(),
             steps: 0,
@@ -129,7 +129,7 @@ impl Fixture {
         fixture.settle()?;
         let group = fixture.cluster.group(damaged).context("the node is down")?;
         fixture.before = Some(group.status());
-        fixture.whole = fixture.inspect(damaged)?.context("the disk does not answer")?;
+        fixture.intact = fixture.inspect(damaged)?.context("the disk does not answer")?;
         fixture.cluster.crash(damaged, Crash::Process);
         // The others continue, so there is a leader when the node restarts.
         let leads = |fixture: &Fixture| fixture.cluster.leader().is_some();
@@ -185,10 +185,10 @@ impl Fixture {
     /// Warnings of the damaged node since the last call.
     pub(super) fn take_warnings(&self) -> Vec<String> {
         let logs = self.observer.take_logs().into_iter();
-        let own = logs.filter(|line| line.node == self.damaged.0);
-        let warnings = own.filter(|line| {
-            let of_store = ["zonemq_wal", "zonemq_raft"];
-            of_store.iter().any(|name| line.text.starts_with(name))
+        let node_logs = logs.filter(|line| line.node == self.damaged.0);
+        let warnings = node_logs.filter(|line| {
+            let storage_crates = ["zonemq_wal", "zonemq_raft"];
+            storage_crates.iter().any(|name| line.text.starts_with(name))
         });
         warnings.map(|line| line.text).collect()
     }

@@ -15,7 +15,7 @@ use crate::world::{SimNetwork, SimRandom};
 
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
 /// Longer than the visibility timeout of the queues: after this time without messages, a queue is empty.
-const QUIET: Duration = Duration::from_secs(4);
+const EMPTY_AFTER: Duration = Duration::from_secs(4);
 /// Pause between two calls, so that each has its own log entry.
 const PAUSE: Duration = Duration::from_millis(5);
 
@@ -91,9 +91,9 @@ impl SetupHandle {
     }
 }
 
-const WORK: &str = "work";
-const ORDERED: &str = "ordered.fifo";
-const LONG: &str = ", as long as what most people would call a message, so that it is most of what \
+const STANDARD_QUEUE: &str = "work";
+const FIFO_QUEUE: &str = "ordered.fifo";
+const PADDING: &str = ", as long as what most people would call a message, so that it is most of what \
                     there is of it in the log, and what is said about it is little";
 
 struct SetupClient {
@@ -127,25 +127,25 @@ impl SetupClient {
             }
         }
         for _ in 0..30 {
-            self.send(WORK, 1).await;
+            self.send(STANDARD_QUEUE, 1).await;
         }
-        let received = self.receive(WORK, 3).await;
-        self.delete(WORK, received, 3).await;
+        let received = self.receive(STANDARD_QUEUE, 3).await;
+        self.delete(STANDARD_QUEUE, received, 3).await;
     }
 
     async fn second(&mut self) {
         for _ in 0..10 {
-            self.send(ORDERED, 1).await;
-            self.send(WORK, 2).await;
+            self.send(FIFO_QUEUE, 1).await;
+            self.send(STANDARD_QUEUE, 2).await;
         }
-        let received = self.receive(ORDERED, 1).await;
-        self.delete(ORDERED, received, 4).await;
+        let received = self.receive(FIFO_QUEUE, 1).await;
+        self.delete(FIFO_QUEUE, received, 4).await;
         self.delete_one_by_one(20).await;
     }
 
     async fn third(&mut self) {
         for _ in 0..30 {
-            self.send(ORDERED, 1).await;
+            self.send(FIFO_QUEUE, 1).await;
         }
         self.delete_one_by_one(10).await;
     }
@@ -153,20 +153,20 @@ impl SetupClient {
     async fn fourth(&mut self) {
         // Enough to leave whole segments behind the last snapshot, which a start skips.
         self.delete_one_by_one(75).await;
-        self.receive(ORDERED, 1).await;
+        self.receive(FIFO_QUEUE, 1).await;
     }
 
     async fn delete_one_by_one(&mut self, count: u64) {
         for _ in 0..count {
-            self.send(WORK, 1).await;
-            let received = self.receive(WORK, 1).await;
-            self.delete(WORK, received, 10).await;
+            self.send(STANDARD_QUEUE, 1).await;
+            let received = self.receive(STANDARD_QUEUE, 1).await;
+            self.delete(STANDARD_QUEUE, received, 10).await;
         }
     }
 
     async fn drain(&mut self) {
         let mut quiet_since = Instant::now();
-        while quiet_since.elapsed() < QUIET {
+        while quiet_since.elapsed() < EMPTY_AFTER {
             for (queue, _) in SetupHandle::queues() {
                 let (result, received) = self.client.receive(queue, 10).await;
                 if result != CallResult::Done || !received.is_empty() {
@@ -183,9 +183,9 @@ impl SetupClient {
     async fn send(&mut self, queue: &str, count: u64) {
         let messages = (0..count).map(|_| {
             self.number += 1;
-            let is_ordered = queue == ORDERED;
+            let is_ordered = queue == FIFO_QUEUE;
             // Long messages fill most of their segment, so it is not sparse, and stays.
-            let rest = if is_ordered { LONG } else { "" };
+            let rest = if is_ordered { PADDING } else { "" };
             let body = format!("message {} of {queue}{rest}", self.number);
             NewMessage {
                 group: is_ordered.then(|| format!("g{}", self.number % 3)),
@@ -209,9 +209,9 @@ impl SetupClient {
     }
 
     /// Deletes all messages but every nth.
-    async fn delete(&mut self, queue: &str, received: Vec<Delivery>, keeps_each: usize) {
+    async fn delete(&mut self, queue: &str, received: Vec<Delivery>, keep_every: usize) {
         for (number, message) in received.into_iter().enumerate() {
-            if !(number + 1).is_multiple_of(keeps_each) {
+            if !(number + 1).is_multiple_of(keep_every) {
                 self.client.delete(queue, vec![message.handle]).await;
                 sleep(PAUSE).await;
             }

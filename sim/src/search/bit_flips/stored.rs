@@ -120,9 +120,9 @@ struct StoredFile {
     /// Number of bytes whose bits are flipped.
     bytes: u64,
     is_read: bool,
-    /// The data at each range; `otherwise` applies to the rest.
+    /// The data at each range; `default_kind` applies to the rest.
     regions: Vec<(Range<usize>, DataKind)>,
-    otherwise: DataKind,
+    default_kind: DataKind,
 }
 
 /// All bits to flip, ordered by file and byte.
@@ -135,7 +135,7 @@ impl Stored {
         let disk = fixture.cluster.host(fixture.damaged).world.disk();
         let last = fixture.before.map_or(0, |before| before.last_log_index);
         // The log ends with its last entry, and has no gaps.
-        let first = (last + 1).saturating_sub(fixture.whole.entries);
+        let first = (last + 1).saturating_sub(fixture.intact.entries);
         let mut segments = Vec::new();
         for (path, bytes) in disk.files() {
             let bytes = Bytes::from(bytes);
@@ -165,7 +165,7 @@ impl Stored {
                 bytes: (bytes.len() as u64).min(end + PADDING_BYTES),
                 is_read: is_read || regions.is_none(),
                 regions: kinds.unwrap_or_default(),
-                otherwise: otherwise(&path),
+                default_kind: default_kind(&path),
                 path,
             }
         });
@@ -187,7 +187,7 @@ impl Stored {
                     file: file.path.clone(),
                     byte,
                     bit: u8::try_from(number % 8).ok()?,
-                    kind: region.map_or(file.otherwise, |(_, kind)| *kind),
+                    kind: region.map_or(file.default_kind, |(_, kind)| *kind),
                     is_read: file.is_read,
                 });
             }
@@ -214,8 +214,8 @@ impl Stored {
             "{} stores {} bits, with {} entries that are not purged and the contents of {} messages:\n{}",
             fixture.cluster.host(fixture.damaged).name,
             self.bits(),
-            fixture.whole.entries,
-            fixture.whole.contents,
+            fixture.intact.entries,
+            fixture.intact.contents,
             files.trim_end()
         )
     }
@@ -261,7 +261,7 @@ fn data_kind(region: &Region, first: u64, is_last_vote: bool) -> DataKind {
 }
 
 /// The kind of data outside the regions of a segment.
-fn otherwise(path: &Path) -> DataKind {
+fn default_kind(path: &Path) -> DataKind {
     match path.extension().and_then(|extension| extension.to_str()) {
         Some("summary") => DataKind::Summary,
         Some("unfinished") => DataKind::NotBegun,

@@ -134,11 +134,11 @@ impl Trial<'_> {
         let fixture = &mut *self.fixture;
         self.outcome.unrepaired.append(&mut fixture.refusals);
         if !has_caught_up {
-            let standing = fixture.cluster.describe_positions();
+            let positions = fixture.cluster.describe_positions();
             let votes = fixture.cluster.group(damaged).map(|group| group.votes());
             self.outcome
                 .unrepaired
-                .push(format!("after {CATCH_UP_TIMEOUT:?} it is not up to date: {standing}; votes: {votes:?}"));
+                .push(format!("after {CATCH_UP_TIMEOUT:?} it is not up to date: {positions}; votes: {votes:?}"));
             self.outcome.warnings.append(&mut fixture.take_warnings());
         }
         Ok(first)
@@ -174,13 +174,13 @@ impl Trial<'_> {
             }
             self.fixture.pass(POLL_INTERVAL)?;
         };
-        let whole = &self.fixture.whole;
+        let intact = &self.fixture.intact;
         if !found.problems.is_empty() {
             self.outcome.unrepaired.extend(found.problems);
-        } else if (found.contents, found.contents_hash) != (whole.contents, whole.contents_hash) {
+        } else if (found.contents, found.contents_hash) != (intact.contents, intact.contents_hash) {
             self.outcome.lost.push(format!(
                 "it holds the contents of {} messages, which are not those of the {} that are there",
-                found.contents, whole.contents
+                found.contents, intact.contents
             ));
         }
         Ok(())
@@ -199,9 +199,9 @@ impl Trial<'_> {
         let unrepaired = &mut self.outcome.unrepaired;
         unrepaired.extend(found.problems.into_iter().map(after));
         // Repaired damage is reported again at each start, until the segment is deleted.
-        let (stays, new): (Vec<String>, Vec<String>) =
+        let (repeated, new): (Vec<String>, Vec<String>) =
             self.fixture.take_warnings().into_iter().partition(|line| line.contains(zonemq_wal::DAMAGE_FOUND));
-        self.outcome.is_reported_again = !stays.is_empty();
+        self.outcome.is_reported_again = !repeated.is_empty();
         unrepaired.extend(new.into_iter().map(after));
         Ok(())
     }

@@ -10,7 +10,7 @@ use zonemq_report::{CallEnd, Violation};
 use super::planned_faults;
 use crate::case::Case;
 
-/// The most steps that are printed. Nobody would read more.
+/// The maximum number of steps that are printed. Nobody would read more.
 const MAX_STEPS: usize = 30;
 
 /// The lines of the story.

@@ -66,7 +66,7 @@ impl SimDisk {
         let mut state = self.locked();
         let files = past.files.iter();
         state.files = files.map(|(number, file)| (*number, file.as_durable())).collect();
-        // The state may be that of another disk.
+        // The snapshot may come from another disk.
         let after_last = past.files.keys().next_back().map_or(0, |last| last + 1);
         state.next_file = state.next_file.max(after_last);
         state.directories.clone_from(&past.directories);

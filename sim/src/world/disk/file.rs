@@ -26,7 +26,7 @@ pub(crate) struct FileState {
 struct ConfirmedWrite {
     at: Duration,
     range: Range<u64>,
-    /// The bytes that it has replaced.
+    /// The bytes that the write has replaced.
     before: Vec<u8>,
 }
 
@@ -90,7 +90,7 @@ impl FileState {
     /// The end of the data that was confirmed until this time.
     pub(crate) fn end_of_data(&self, until: Duration) -> u64 {
         let spared = self.confirmed_after(until);
-        let mut places = self.durable.places_of_data().into_iter();
+        let mut places = self.durable.nonzero_offsets().into_iter();
         let last = places.rfind(|at| !spared.iter().any(|it| it.contains(at)));
         last.map_or(0, |at| at + 1)
     }
@@ -120,15 +120,15 @@ impl FileState {
         has_changed
     }
 
-    /// Undoes at most `most` writes, beginning with the last one that covered `byte`. Writes that were confirmed after
-    /// `spared_after` stay. Returns how many of them have changed the file.
-    pub(crate) fn drop_writes(&mut self, byte: u64, most: usize, spared_after: Duration) -> usize {
+    /// Undoes at most `max_writes` writes, beginning with the last one that covered `byte`. Writes that were confirmed
+    /// after `spared_after` stay. Returns how many of them have changed the file.
+    pub(crate) fn drop_writes(&mut self, byte: u64, max_writes: usize, spared_after: Duration) -> usize {
         let old = self.confirmed.partition_point(|it| it.at <= spared_after);
         let Some(first) = self.confirmed[..old].iter().rposition(|it| it.range.contains(&byte)) else {
             return 0;
         };
         let mut dropped = 0;
-        for index in (first..old).take(most).rev() {
+        for index in (first..old).take(max_writes).rev() {
             let write = self.confirmed.remove(index);
             dropped += usize::from(self.overwrite(write.range.start, &write.before, spared_after));
         }
@@ -177,12 +177,12 @@ impl FileState {
     }
 
     pub(crate) fn has_data(&self) -> bool {
-        !self.durable.places_of_data().is_empty()
+        !self.durable.nonzero_offsets().is_empty()
     }
 
     /// Flips a bit in a byte that is not zero. Returns the byte's position.
     pub(crate) fn flip_bit(&mut self, rng: &mut impl RngExt) -> Option<u64> {
-        let places = self.durable.places_of_data();
+        let places = self.durable.nonzero_offsets();
         if places.is_empty() {
             return None;
         }

@@ -137,8 +137,8 @@ impl DiskState {
     }
 
     /// Random bytes, or a block of another file, which can have valid checksums.
-    fn foreign_block(&self, own: &Path, size: u16, rng: &mut impl RngExt) -> Vec<u8> {
-        let source = self.any_place(rng).filter(|it| it.path != own && rng.random_bool(0.5));
+    fn foreign_block(&self, target: &Path, size: u16, rng: &mut impl RngExt) -> Vec<u8> {
+        let source = self.any_place(rng).filter(|it| it.path != target && rng.random_bool(0.5));
         let copied = source.and_then(|Place { path, byte, .. }| {
             let file = self.files.get(self.names.get(&path)?)?;
             file.read(byte - byte % u64::from(size), size.into()).ok()
@@ -178,8 +178,8 @@ impl DiskState {
                 })
             }
             Kind::WritesDropped => {
-                let most = if rng.random_ratio(1, 4) { 1 } else { usize::MAX };
-                let count = file.drop_writes(byte, most, spared_after);
+                let max_writes = if rng.random_ratio(1, 4) { 1 } else { usize::MAX };
+                let count = file.drop_writes(byte, max_writes, spared_after);
                 (count > 0).then(|| format!("lacks {count} of its writes, the first at byte {byte}"))
             }
             Kind::BlockZeroed | Kind::BlockOverwritten => {

@@ -93,7 +93,7 @@ struct DiskState {
     /// The bytes that a throttled disk has yet to write, times 1,000. Each millisecond subtracts `bytes_per_second`.
     backlog: u64,
     /// The last millisecond in which the backlog was reduced.
-    spent: Duration,
+    backlog_reduced_at: Duration,
     /// Whether files remember their confirmed writes, which costs time and memory.
     records_writes: bool,
     /// The number of syncs of files and directories so far.
@@ -146,7 +146,7 @@ impl DiskState {
     }
 
     /// Whether a file lies in the folder of the log.
-    fn is_of_log(&self, file: u64) -> bool {
+    fn is_log_file(&self, file: u64) -> bool {
         let mut names = self.names.iter().filter(|(_, number)| **number == file);
         names.any(|(name, _)| name.parent().is_some_and(is_log))
     }
@@ -168,7 +168,7 @@ impl DiskState {
     }
 
     /// Forgets the files that have no name any more.
-    fn collect(&mut self) {
+    fn drop_unnamed_files(&mut self) {
         let named: BTreeSet<u64> = self.names.values().copied().collect();
         self.files.retain(|number, _| named.contains(number));
     }
@@ -231,7 +231,7 @@ impl SimDisk {
     }
 
     /// Limits the capacity so that this many bytes are free now. `None` removes the limit.
-    pub(crate) fn leave(&self, bytes: Option<u64>) {
+    pub(crate) fn limit_free_space(&self, bytes: Option<u64>) {
         let mut state = self.locked();
         state.size = bytes.map(|bytes| state.used() + bytes);
     }
@@ -246,8 +246,8 @@ impl SimDisk {
         self.locked().syncs
     }
 
-    fn count_failed_sync(&self, is_of_log: bool) {
-        if is_of_log {
+    fn count_failed_sync(&self, is_log_file: bool) {
+        if is_log_file {
             self.coverage.add("disk: syncs of the log failed", 1);
         }
     }
@@ -276,7 +276,7 @@ impl SimDisk {
             renaming.apply(&mut state.durable_names);
         }
         state.names.clone_from(&state.durable_names);
-        state.collect();
+        state.drop_unnamed_files();
         self.coverage.add("disk: unsynced bytes lost", dropped);
         self.coverage.add("disk: writes torn", torn);
         self.coverage.add("disk: unsynced names lost", forgotten as u64);
@@ -314,11 +314,11 @@ impl SimDisk {
         }
     }
 
-    async fn change(&self) -> io::Result<MutexGuard<'_, DiskState>> {
+    async fn begin_write(&self) -> io::Result<MutexGuard<'_, DiskState>> {
         self.operate(Duration::ZERO, write_failure).await
     }
 
-    async fn look(&self) -> io::Result<MutexGuard<'_, DiskState>> {
+    async fn begin_read(&self) -> io::Result<MutexGuard<'_, DiskState>> {
         self.operate(Duration::ZERO, |_| None).await
     }
 }
@@ -335,7 +335,7 @@ fn write_failure(faults: &DiskFaults) -> Option<(&'static str, io::Error)> {
 impl SimDisk {
     /// Fails unless more than `bytes` are free. A full disk refuses to create or extend files, but existing data can be
     /// overwritten.
-    fn find_space(&self, state: &DiskState, bytes: u64) -> io::Result<()> {
+    fn check_space(&self, state: &DiskState, bytes: u64) -> io::Result<()> {
         if state.free() > bytes {
             return Ok(());
         }
@@ -349,13 +349,13 @@ impl Disk for SimDisk {
 
     async fn create_dir_all(&self, path: &Path) -> io::Result<()> {
         // For simplicity, directories are durable at once. A node has few, and creates them only once.
-        let mut state = self.change().await?;
+        let mut state = self.begin_write().await?;
         state.directories.extend(path.ancestors().map(Path::to_owned));
         Ok(())
     }
 
     async fn list(&self, path: &Path) -> io::Result<Vec<String>> {
-        let state = self.look().await?;
+        let state = self.begin_read().await?;
         if !state.directories.contains(path) {
             return Err(io::ErrorKind::NotFound.into());
         }
@@ -366,8 +366,8 @@ impl Disk for SimDisk {
 
     async fn open(&self, path: &Path, mode: OpenMode) -> io::Result<SimFile> {
         let mut state = match mode {
-            OpenMode::CreateNew => self.change().await?,
-            OpenMode::Read | OpenMode::ReadWrite => self.look().await?,
+            OpenMode::CreateNew => self.begin_write().await?,
+            OpenMode::Read | OpenMode::ReadWrite => self.begin_read().await?,
         };
         let known = state.names.get(path).copied();
         let number = match (mode, known) {
@@ -377,7 +377,7 @@ impl Disk for SimDisk {
                 if !parent {
                     return Err(io::ErrorKind::NotFound.into());
                 }
-                self.find_space(&state, 0)?;
+                self.check_space(&state, 0)?;
                 let number = state.next_file;
                 state.next_file += 1;
                 state.files.insert(number, FileState::default());
@@ -392,18 +392,18 @@ impl Disk for SimDisk {
     }
 
     async fn is_at(&self, path: &Path, file: &SimFile) -> io::Result<bool> {
-        Ok(self.look().await?.names.get(path) == Some(&file.number))
+        Ok(self.begin_read().await?.names.get(path) == Some(&file.number))
     }
 
     async fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
-        let mut state = self.change().await?;
+        let mut state = self.begin_write().await?;
         let number = *state.names.get(from).ok_or(io::ErrorKind::NotFound)?;
         state.rename(vec![(from.to_owned(), None), (to.to_owned(), Some(number))]);
         Ok(())
     }
 
     async fn remove(&self, path: &Path) -> io::Result<()> {
-        let mut state = self.change().await?;
+        let mut state = self.begin_write().await?;
         if !state.names.contains_key(path) {
             return Err(io::ErrorKind::NotFound.into());
         }
@@ -412,7 +412,7 @@ impl Disk for SimDisk {
     }
 
     async fn free_bytes(&self, _path: &Path) -> io::Result<u64> {
-        Ok(self.look().await?.free())
+        Ok(self.begin_read().await?.free())
     }
 
     async fn sync_dir(&self, path: &Path) -> io::Result<()> {

@@ -19,7 +19,7 @@ pub(crate) struct SimFile {
 }
 
 impl SimFile {
-    fn of<'s>(&self, state: &'s mut DiskState) -> io::Result<&'s mut FileState> {
+    fn state_in<'s>(&self, state: &'s mut DiskState) -> io::Result<&'s mut FileState> {
         // The file was removed, and the machine has lost power since.
         let gone = || io::Error::other("the file is gone");
         state.files.get_mut(&self.number).ok_or_else(gone)
@@ -35,8 +35,8 @@ impl SimDisk {
             state.backlog = 0;
             return false;
         };
-        if now > state.spent {
-            state.spent = now;
+        if now > state.backlog_reduced_at {
+            state.backlog_reduced_at = now;
             state.backlog = state.backlog.saturating_sub(rate.get());
             self.coverage.add("disk: milliseconds throttled", 1);
         }
@@ -46,8 +46,8 @@ impl SimDisk {
 
 impl DiskFile for SimFile {
     async fn len(&self) -> io::Result<u64> {
-        let mut state = self.disk.look().await?;
-        Ok(self.of(&mut state)?.len())
+        let mut state = self.disk.begin_read().await?;
+        Ok(self.state_in(&mut state)?.len())
     }
 
     async fn read_at(&self, offset: u64, length: usize) -> io::Result<Vec<u8>> {
@@ -56,7 +56,7 @@ impl DiskFile for SimFile {
             faults.reads_fail.then_some(failure)
         };
         let mut state = self.disk.operate(Duration::ZERO, failing).await?;
-        self.of(&mut state)?.read(offset, length)
+        self.state_in(&mut state)?.read(offset, length)
     }
 
     fn read_cached(&self, offset: u64, length: usize) -> Option<Vec<u8>> {
@@ -66,24 +66,24 @@ impl DiskFile for SimFile {
             return None;
         }
         self.disk.coverage.add("disk: reads from memory", 1);
-        self.of(&mut state).ok()?.read(offset, length).ok()
+        self.state_in(&mut state).ok()?.read(offset, length).ok()
     }
 
     async fn write_at(&self, offset: u64, bytes: &[u8]) -> io::Result<()> {
-        let mut state = self.disk.change().await?;
+        let mut state = self.disk.begin_write().await?;
         let end = offset + bytes.len() as u64;
-        let length = self.of(&mut state)?.len();
+        let length = self.state_in(&mut state)?.len();
         if end > length {
-            self.disk.find_space(&state, end - length)?;
+            self.disk.check_space(&state, end - length)?;
         }
         if state.faults.bytes_per_second.is_some() {
             state.backlog += 1000 * DiskRule::throttled_bytes(bytes);
         }
         let misdirects = std::mem::take(&mut state.faults.misdirects_next_write);
-        let file = self.of(&mut state)?;
+        let file = self.state_in(&mut state)?;
         if misdirects {
-            let room = (file.len() / SECTOR_BYTES).max(1);
-            let sector = self.disk.random.draw(|rng| rng.random_range(0..room));
+            let sectors = (file.len() / SECTOR_BYTES).max(1);
+            let sector = self.disk.random.draw(|rng| rng.random_range(0..sectors));
             self.disk.coverage.add("disk: writes misdirected", 1);
             file.write(sector * SECTOR_BYTES, bytes);
         } else {
@@ -93,12 +93,12 @@ impl DiskFile for SimFile {
     }
 
     async fn allocate(&self, length: u64) -> io::Result<()> {
-        let mut state = self.disk.change().await?;
-        let start = self.of(&mut state)?.len();
+        let mut state = self.disk.begin_write().await?;
+        let start = self.state_in(&mut state)?.len();
         if length > start {
-            self.disk.find_space(&state, length - start)?;
+            self.disk.check_space(&state, length - start)?;
             let added = usize::try_from(length - start).map_err(io::Error::other)?;
-            self.of(&mut state)?.write(start, &vec![0; added]);
+            self.state_in(&mut state)?.write(start, &vec![0; added]);
         }
         Ok(())
     }
@@ -110,7 +110,7 @@ impl DiskFile for SimFile {
         // Writes during the sync are not covered by it.
         let (covered, sync) = {
             let mut state = self.disk.locked();
-            (self.of(&mut state)?.last_write(), state.begin_sync())
+            (self.state_in(&mut state)?.last_write(), state.begin_sync())
         };
         while self.disk.is_throttled() {
             tokio::time::sleep(STALL_POLL_INTERVAL).await;
@@ -119,10 +119,10 @@ impl DiskFile for SimFile {
         let synced = synced.await.map(drop);
         let mut state = self.disk.locked();
         if synced.is_err() {
-            self.disk.count_failed_sync(state.is_of_log(self.number));
+            self.disk.count_failed_sync(state.is_log_file(self.number));
         }
         let now = state.records_writes.then(crate::world::last_step);
-        let file = self.of(&mut state)?;
+        let file = self.state_in(&mut state)?;
         match synced {
             Ok(()) => file.sync(covered, now),
             // The kernel marks the pages as clean, so later syncs do not write them.

@@ -58,7 +58,7 @@ impl Sparse {
     }
 
     /// The positions of all bytes that are not zero.
-    pub(crate) fn places_of_data(&self) -> Vec<u64> {
+    pub(crate) fn nonzero_offsets(&self) -> Vec<u64> {
         let mut places = Vec::new();
         for (page, bytes) in &self.pages {
             let start = page * PAGE_BYTES as u64;

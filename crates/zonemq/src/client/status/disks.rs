@@ -18,12 +18,12 @@ impl ClusterStatus {
         let mut sentences: Vec<String> = full.collect();
         let leader = self.leading();
         if leader.is_some_and(|leader| leader.refuses_sends == Some(true)) {
-            let says = "Sends are rejected until there is space: enlarge the disks, or receive and delete \
+            let sentence = "Sends are rejected until there is space: enlarge the disks, or receive and delete \
                         messages.";
-            sentences.push(says.to_owned());
+            sentences.push(sentence.to_owned());
         } else if !sentences.is_empty() {
-            let says = "Sends are accepted while a majority of the voters has space.";
-            sentences.push(says.to_owned());
+            let sentence = "Sends are accepted while a majority of the voters has space.";
+            sentences.push(sentence.to_owned());
         }
         sentences
     }

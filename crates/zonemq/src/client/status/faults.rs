@@ -9,8 +9,8 @@ use crate::client::view::{Process, View};
 use crate::local::cluster::DataFolder;
 use crate::local::stopped_nodes;
 
-/// The descriptions of the active faults, oldest first. Only the folder of a local cluster tells of stopped processes.
-/// Nodes that do not respond, or do not allow faults, add nothing.
+/// The descriptions of the active faults, oldest first. Stopped processes are listed only for a local cluster, whose
+/// folder records them. Nodes that do not respond, or do not allow faults, add nothing.
 pub(crate) async fn active(view: &View, folder: Option<&DataFolder>) -> Vec<String> {
     let nodes = view.nodes.iter().filter(|it| it.process != Process::Ended);
     let lists = nodes.map(|node| {

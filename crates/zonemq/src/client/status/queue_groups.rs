@@ -5,13 +5,13 @@ use std::collections::BTreeSet;
 use zonemq_admin::prediction::{GroupView, names};
 use zonemq_admin::responses::QueueGroup;
 
-/// What is happening to a group that is available, and why.
+/// Describes the state of an available group: whether it moves or changes its leader, and why.
 pub(crate) fn state(group: &QueueGroup) -> String {
     let wanted: BTreeSet<u64> = group.wanted.iter().copied().collect();
-    let coming: Vec<u64> = wanted.difference(&group.voters).copied().collect();
+    let new_voters: Vec<u64> = wanted.difference(&group.voters).copied().collect();
     match (group.leader, group.wanted.first()) {
-        _ if !coming.is_empty() => {
-            format!("moves to {}, to spread the replicas", names(&coming))
+        _ if !new_voters.is_empty() => {
+            format!("moves to {}, to spread the replicas", names(&new_voters))
         }
         _ if group.voters != wanted || !group.learners.is_empty() => "completes a move".to_owned(),
         (Some(leader), Some(first)) if leader != *first => {
@@ -30,7 +30,7 @@ pub(crate) fn topology(group: &QueueGroup) -> GroupView {
     GroupView { group: group.group, leader: group.leader, voters: members(group) }
 }
 
-/// For each group, the latest of what the nodes know.
+/// Keeps only the most recent of the nodes' reports for each group.
 pub(super) fn merged(mut all: Vec<QueueGroup>) -> Vec<QueueGroup> {
     all.sort_by_key(|it| (it.group, std::cmp::Reverse((it.leader.is_some(), it.term, it.committed_index))));
     all.dedup_by_key(|it| it.group);

@@ -11,12 +11,12 @@ pub(crate) async fn add_queue_names(view: &View, diagnosis: &mut Diagnosis) {
     if !diagnosis.outages().any(has_queues) {
         return;
     }
-    let asked = async {
+    let request = async {
         let url = best_node(view).await.ok()?.url("/admin/diagnosis");
         let response = view.client.with_timeout(SURVEY_TIMEOUT).get(&url).await.ok()?;
         response.json::<Diagnosis>().ok()
     };
-    let named = asked.await.map_or_default(|it| it.groups);
+    let named = request.await.map_or_default(|it| it.groups);
     for (group, named) in diagnosis.groups.iter_mut().zip(named).filter(|(group, _)| has_queues(group)) {
         group.affected = named.affected.or(group.affected.take());
     }

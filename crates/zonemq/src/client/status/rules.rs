@@ -1,4 +1,4 @@
-//! What `zonemq status` says about the rules version.
+//! The part of `zonemq status` about the rules version, which decides the features that all nodes may use.
 
 use zonemq_admin::prediction::names;
 
@@ -15,8 +15,8 @@ impl ClusterStatus {
         let newest = self.nodes.iter().filter_map(|node| node.knows_rules).max()?;
         let active = format!("Rules version {rules} is active.");
         let next = rules + 1;
-        let late = self.nodes.iter().filter(|node| node.knows_rules < Some(next));
-        let (old, silent): (Vec<&NodeStatus>, Vec<&NodeStatus>) = late.partition(|node| node.role.is_some());
+        let unconfirmed = self.nodes.iter().filter(|node| node.knows_rules < Some(next));
+        let (old, silent): (Vec<&NodeStatus>, Vec<&NodeStatus>) = unconfirmed.partition(|node| node.role.is_some());
         let [old, silent] = [old, silent].map(|nodes| nodes.iter().map(|node| node.id).collect::<Vec<_>>());
         Some(if newest <= rules {
             active

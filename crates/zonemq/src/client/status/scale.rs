@@ -1,4 +1,5 @@
-//! What `status` says about spread queues, and about nodes that add no capacity.
+//! The advice of `zonemq status` about spread queues, and about nodes that add no capacity. A spread queue has a
+//! partition in each queue group.
 
 use tokio::task::JoinSet;
 use zonemq_admin::diagnosis::{diagnose, first_names};
@@ -37,14 +38,14 @@ impl ClusterStatus {
             return advice.map(str::to_owned).into_iter().collect();
         };
         let rule = spreading_rule(spread.spread_queues, spread.is_large);
-        let is_news = spread.is_large || spread.spread_queues != Spreading::OnRequest;
+        let shows_rule = spread.is_large || spread.spread_queues != Spreading::OnRequest;
         let queues = (spread.queues > 0).then(|| {
             format!(
                 "Spread queues, with a partition in each queue group: {}.",
                 first_names(&spread.queue_names, spread.queues as u64)
             )
         });
-        queues.into_iter().chain(is_news.then(|| rule.to_owned())).collect()
+        queues.into_iter().chain(shows_rule.then(|| rule.to_owned())).collect()
     }
 
     /// Adds the names of spread queues, which only the operator may read. Without that access, only their number is
@@ -63,29 +64,29 @@ impl ClusterStatus {
     /// Adds the names of the spread queues in the diagnosis. Each node is asked, because only the home of a queue knows
     /// its pending changes, and the diagnosis of a node can be too old to have them.
     pub(crate) async fn add_names_of_troubled_spread_queues(&mut self, view: &View) {
-        let found = &mut self.diagnosis;
-        if found.unavailable_partitions.is_empty() && found.pending_changes.is_empty() {
+        let diagnosis = &mut self.diagnosis;
+        if diagnosis.unavailable_partitions.is_empty() && diagnosis.pending_changes.is_empty() {
             return;
         }
-        let responding = view.nodes.iter().filter(|node| !found.silent.contains(&node.id));
-        let mut asked = JoinSet::new();
+        let responding = view.nodes.iter().filter(|node| !diagnosis.silent.contains(&node.id));
+        let mut requests = JoinSet::new();
         for node in responding {
             let view = view.clone();
             let node = node.clone();
-            asked.spawn(async move { status_with_names(&view, &node).await });
+            requests.spawn(async move { status_with_names(&view, &node).await });
         }
-        let statuses: Option<Vec<Status>> = asked.join_all().await.into_iter().collect();
+        let statuses: Option<Vec<Status>> = requests.join_all().await.into_iter().collect();
         let Some(named) = statuses.map(|all| diagnose(&all)) else {
             return;
         };
         // The numbers stay those of the first diagnosis, so that they agree with its groups.
-        for outage in &mut found.unavailable_partitions {
+        for outage in &mut diagnosis.unavailable_partitions {
             let mut all = named.unavailable_partitions.iter();
             if let Some(same) = all.find(|it| it.partitions == outage.partitions) {
                 outage.queues = same.queues.clone();
             }
         }
-        found.pending_changes = named.pending_changes;
+        diagnosis.pending_changes = named.pending_changes;
     }
 }
 

@@ -1,4 +1,4 @@
-//! Reads fields from requests and responses of SQS and SNS, in JSON, forms and XML. Pure.
+//! Reads fields from requests and responses of SQS and SNS, in JSON, forms and XML. This module does no I/O.
 
 use ::http::Request;
 use bytes::Bytes;
@@ -42,7 +42,7 @@ pub(super) fn queue(request: &Request<Bytes>) -> String {
     let url = of_request(request, "QueueUrl").pop();
     let url = url.as_deref().unwrap_or(request.uri().path());
     let name = url.trim_end_matches('/').rsplit('/').next().unwrap_or_default();
-    // No name is longer.
+    // A queue name has at most 80 characters.
     name.chars().take(80).collect()
 }
 

@@ -1,4 +1,5 @@
-//! What became of the requests and messages of an application, as seen from its requests and their responses. Pure.
+//! The ledger: a record of an application's requests, from which the outcomes of its failed calls and the deliveries of
+//! its messages are derived. This module does no I/O.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -10,8 +11,8 @@ use zonemq_regional::Exchange;
 
 use super::fields;
 
-/// The most requests that are recorded; later ones are only counted. A record takes about 100 bytes, and as much again
-/// for each message.
+/// The maximum number of requests that are recorded; later ones are only counted. A record takes about 100 bytes, and
+/// as much again for each message.
 pub(super) const MAX_REQUESTS: usize = 2_000_000;
 /// The header in which AWS SDKs send the same value with each attempt of a call.
 pub(super) const INVOCATION: &str = "amz-sdk-invocation-id";
@@ -21,9 +22,9 @@ const RECEIVE: &str = "ReceiveMessage";
 #[derive(Debug, Default)]
 pub(super) struct Failures {
     pub(super) requests: usize,
-    /// When the first of them ended.
+    /// When the first of these requests ended.
     pub(super) first: Duration,
-    /// What they were about: each body of a send, or else the whole request.
+    /// The hashes of the failed requests' [`subjects`].
     subjects: BTreeSet<u64>,
 }
 
@@ -37,7 +38,7 @@ struct Calls {
     repeated: usize,
 }
 
-/// What became of failed calls, or of their messages.
+/// The counts of failed calls, or of their messages, that were not clearly repeated with success.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Fates {
     pub(super) given_up: usize,
@@ -76,8 +77,8 @@ pub(super) fn is_send(operation: &str) -> bool {
     operation.starts_with("SendMessage") || operation.starts_with("Publish")
 }
 
-/// Hashes of what a request is about: each body of a send, or else the whole request. Only bodies count, because an
-/// application may repeat a message with other ids, or in another batch.
+/// The subjects of a request, by which a retry is recognized. They are hashes of each body of a send, or else the whole
+/// request. Only bodies count, because an application may repeat a message with other ids, or in another batch.
 fn subjects(operation: &str, request: &Request<Bytes>) -> Vec<u64> {
     if !is_send(operation) {
         let uri = request.uri();
@@ -154,7 +155,7 @@ impl Ledger {
         }
     }
 
-    /// What became of the failures of an operation.
+    /// Counts the failures of an operation that were given up, or whose outcome is unclear.
     pub(super) fn fates(&self, operation: &str) -> Fates {
         let subjects = self.failures.get(operation).map(|it| &it.subjects);
         let mut fates = Fates::default();
@@ -167,7 +168,7 @@ impl Ledger {
         fates
     }
 
-    /// For each message that was delivered, how often.
+    /// The number of deliveries of each message that was delivered.
     pub(super) fn deliveries(&self) -> impl Iterator<Item = u32> {
         self.deliveries.values().flat_map(BTreeMap::values).copied()
     }

@@ -1,5 +1,5 @@
-//! What the queues hold when the command has ended. The requests alone do not show it: a publish does not say which queues
-//! get it, and nobody may have received a dead letter.
+//! Reads the messages that are left in the queues when the command has ended. The requests alone do not show them: a
+//! publish does not say which queues get it, and nobody may have received a dead letter.
 
 use std::time::Duration;
 
@@ -15,7 +15,7 @@ use crate::failure::Failure;
 use crate::lab::fault;
 use crate::lab::run::test_cluster::TestCluster;
 
-/// The most pages of 100 messages that are read from a queue. The backlog of a longer queue is unknown.
+/// The maximum number of pages of 100 messages that are read from a queue. The backlog of a longer queue is unknown.
 const MAX_PAGES: usize = 1_000;
 const TIMEOUT: Duration = Duration::from_secs(10);
 

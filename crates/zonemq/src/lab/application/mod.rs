@@ -1,11 +1,11 @@
-//! `zonemq with --scenario`: runs a command at a regional address while the faults of a scenario happen, and gives an
-//! account of its requests. On request, it measures them, and checks the scenario's expectations.
+//! `zonemq with --scenario`: runs a command at a regional address while the faults of a scenario happen, and prints a
+//! summary of its requests. It can also measure the requests, and check the scenario's expectations.
 
-mod account;
 mod fields;
 mod ledger;
 mod leftovers;
 mod results;
+mod summary;
 mod traffic;
 
 use std::process::ExitCode;
@@ -23,8 +23,8 @@ use zonemq_scenario::{Kind, Links, Load, Scenario, Target};
 use zonemq_trigger::USER_AGENT as TRIGGER;
 use zonemq_workload::{Recorder, Stopwatch, check_expectations};
 
-use self::account::Account;
 use self::ledger::Ledger;
+use self::summary::Summary;
 use self::traffic::Requests;
 use super::fault;
 use super::run::fault_driver::FaultDriver;
@@ -40,7 +40,8 @@ use crate::testing::with::runner::{Entry, Runner};
 /// The capacity of the channel for requests that have ended, and are not in the ledger yet.
 const WAITING_REQUESTS: usize = 256;
 
-/// Returns the exit code of the command if that has failed, and otherwise that of the expectations.
+/// Returns the command's exit code if the command has failed. Otherwise the code says whether the scenario's
+/// expectations were met.
 pub(crate) async fn run(args: WithArgs) -> Result<ExitCode, Failure> {
     let name = args.scenario.as_deref().unwrap_or_default();
     let scenario = scenario(name, args.has_other_services())?;
@@ -89,11 +90,11 @@ fn scenario(name: &str, has_other_services: bool) -> Result<Scenario, Failure> {
     }
     check_expectations(&scenario).map_err(Failure::usage)?;
     scenario.check_times().map_err(Failure::usage)?;
-    let mut of_cluster = scenario.clone();
-    for fault in of_cluster.fault.extract_if(.., |it| it.kind == Kind::FailService) {
+    let mut cluster_scenario = scenario.clone();
+    for fault in cluster_scenario.fault.extract_if(.., |it| it.kind == Kind::FailService) {
         check_service(&fault.target, has_other_services).map_err(Failure::Usage)?;
     }
-    run::check_possible(&of_cluster, Engine::Real).map_err(|failure| {
+    run::check_possible(&cluster_scenario, Engine::Real).map_err(|failure| {
         Failure::Usage(format!("{failure}. A command needs real processes: `zonemq run` lists the scenarios for them"))
     })?;
     Ok(scenario)
@@ -162,12 +163,12 @@ async fn play(
             }
         }
     };
-    let noting = async {
+    let record_traffic = async {
         while let Some(traffic) = traffic.recv().await {
             note(traffic);
         }
     };
-    let injecting = async {
+    let inject_faults = async {
         if first_request.subscribe().wait_for(Option::is_some).await.is_ok() {
             faults.run(&recorder, |_| {}).await;
             // An error can be ignored: the attempt after the command fails too, and reports it.
@@ -177,19 +178,19 @@ async fn play(
     };
     let code = tokio::select! {
         code = runner.run_command(&test_cluster.folder, &test_cluster.cluster, None) => code?,
-        ((), never) = async { tokio::join!(noting, injecting) } => never,
+        ((), never) = async { tokio::join!(record_traffic, inject_faults) } => never,
     };
     let took = recorder.elapsed();
     let watched = observer.map(Observer::end);
     while let Ok(traffic) = traffic.try_recv() {
         note(traffic);
     }
-    let left = tokio::select! {
-        left = leftovers::of(test_cluster, is_measured.then_some(&recorder)) => left.map_err(|failure| failure.to_string()),
+    let leftovers = tokio::select! {
+        found = leftovers::of(test_cluster, is_measured.then_some(&recorder)) => found.map_err(|it| it.to_string()),
         () = runner.stop.received() => Err("the command was interrupted".to_owned()),
     };
-    let account = Account { faults: &faults, ledger: &ledger, left };
-    print_line!("\n{}", account.lines().join("\n"));
+    let summary = Summary { faults: &faults, ledger: &ledger, leftovers };
+    print_line!("\n{}", summary.lines().join("\n"));
     let Some(watched) = watched else {
         return Ok(code);
     };
@@ -197,7 +198,7 @@ async fn play(
         Some(_) => messages::recorded(nodes, &recorder).await,
         None => Ok(Vec::new()),
     };
-    let timeline = results::timeline(args, test_cluster, &account, requests, (took, watched, rpcs));
-    let judged = results::publish(args, &timeline, &faults.executed)?;
-    Ok(code.map(|own| if own == 0 { judged } else { own }))
+    let timeline = results::timeline(args, test_cluster, &summary, requests, (took, watched, rpcs));
+    let verdict_code = results::publish(args, &timeline, &faults.executed)?;
+    Ok(code.map(|command_code| if command_code == 0 { verdict_code } else { command_code }))
 }

@@ -8,7 +8,7 @@ use zonemq_recording::micros;
 use zonemq_report::{Expectation, Part, Rpc, Timeline, Verdict};
 use zonemq_workload::expectations;
 
-use super::account::Account;
+use super::summary::Summary;
 use super::traffic::{MAX_MEASURED, Requests};
 use crate::failure::Failure;
 use crate::files::report_file;
@@ -24,16 +24,16 @@ use crate::testing::with::WithArgs;
 pub(super) fn timeline(
     args: &WithArgs,
     test_cluster: &TestCluster,
-    account: &Account<'_>,
+    summary: &Summary<'_>,
     mut requests: Requests,
     (took, seen, rpcs): (Duration, Observations, anyhow::Result<Vec<Rpc>>),
 ) -> Timeline {
-    let faults = account.faults;
-    let scenario = account.faults.scenario;
+    let faults = summary.faults;
+    let scenario = summary.faults.scenario;
     let mut calls = std::mem::take(&mut requests.calls);
     calls.sort_by_key(|it| it.from);
     let ended = FinishedRun {
-        verdict: account.why_untested().map_or(Verdict::NotJudged, Verdict::untested),
+        verdict: summary.why_untested().map_or(Verdict::NotJudged, Verdict::untested),
         summary: String::new(),
         lost: None,
         calls,
@@ -47,7 +47,7 @@ pub(super) fn timeline(
     let mut timeline = report::timeline(title, scenario, test_cluster, ended, &faults.executed);
     let times = [1_000 * scenario.workload.deadline_millis, micros(took)];
     let figures = &mut timeline.measurements;
-    let unknown = requests.measure(figures, times, account.left.as_deref().ok());
+    let unknown = requests.measure(figures, times, summary.leftovers.as_deref().ok());
     timeline.expectations = expectations(scenario, figures);
     timeline.warnings.extend(faults.hits.warnings());
     let names = timeline.measurements.queue_names();

@@ -1,4 +1,4 @@
-//! The figures of an application, from its requests and their responses. Pure.
+//! The figures of an application, from its requests and their responses. This module does no I/O.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
@@ -13,7 +13,7 @@ use super::fields;
 use super::ledger::{INVOCATION, hash, is_send};
 use super::leftovers::QueueCount;
 
-/// The most requests that are measured. Each takes about a kilobyte.
+/// The maximum number of requests that are measured. Each takes about a kilobyte.
 pub(super) const MAX_MEASURED: usize = 500_000;
 /// The shortest assumed time between two sends, in microseconds. It limits how many sends a command is taken to have
 /// missed while it waited for a late one.
@@ -31,7 +31,8 @@ pub(super) struct Requests {
     pub(super) is_incomplete: bool,
     /// The sends, by the id of the SDK's call, which all its attempts share.
     sends: BTreeMap<u64, SendCall>,
-    /// For each body, the calls that have not told the ids of their messages: publishes, and sends without a response.
+    /// For each body, the calls that have not returned the ids of their messages: publishes, and sends without a
+    /// response.
     bodies: BTreeMap<u64, Vec<u64>>,
     /// The names of queues, by their hashes.
     names: BTreeMap<u64, String>,
@@ -49,7 +50,7 @@ struct SendCall {
     is_acknowledged: bool,
 }
 
-/// What a response says about a message or its queue. Ids, handles and bodies are hashes.
+/// An event of a message or its queue, derived from a request and its response. Ids, handles and bodies are hashes.
 #[derive(Clone, Copy, Debug)]
 enum Step {
     Stored {
@@ -102,15 +103,15 @@ impl Requests {
         let mut steps = Vec::new();
         if is_send(&operation) {
             let call = request.headers().get(INVOCATION).map_or(number, hash);
-            let mut so_far = SendCall {
+            let mut send_call = SendCall {
                 began: self.sends.get(&call).map_or(from, |it| it.began),
                 ended: to,
                 is_acknowledged: end == CallEnd::Ok,
             };
             // A batch has status 200 even if it rejects its entries.
-            so_far.is_acknowledged &= fields::of_entries(response, "Failed", "Code").is_empty();
-            let sent = so_far.began;
-            self.sends.insert(call, so_far);
+            send_call.is_acknowledged &= fields::of_entries(response, "Failed", "Code").is_empty();
+            let sent = send_call.began;
+            self.sends.insert(call, send_call);
             // The id of a publish is not that of a message in a queue.
             let is_publish = operation.starts_with("Publish");
             if end == CallEnd::Unknown || (is_publish && end == CallEnd::Ok) {
@@ -140,8 +141,8 @@ impl Requests {
         });
     }
 
-    /// Adds the availability and the figures of the queues, until `end`. `left` is what the cluster holds then. Returns the
-    /// queues for whose messages the requests do not account, so that their backlog is unknown.
+    /// Adds the availability and the figures of the queues, until `end`. `left` has the messages that are still queued
+    /// then. Returns the queues for whose messages the requests do not account, so that their backlog is unknown.
     pub(super) fn measure(
         &self,
         figures: &mut Measurements,
@@ -217,9 +218,9 @@ impl Requests {
     /// The queues that have delivered a message of another queue. A dead letter keeps its id, so these are dead-letter
     /// queues, even if the command has deleted them or the redrive policy.
     fn queues_with_moved_messages(&self) -> BTreeSet<u64> {
-        let mut homes = BTreeMap::new();
+        let mut first_queues = BTreeMap::new();
         let moved = self.steps.iter().filter(|(_, queue, step)| match step {
-            Step::Stored { id, .. } | Step::Delivered { id, .. } => homes.entry(*id).or_insert(*queue) != queue,
+            Step::Stored { id, .. } | Step::Delivered { id, .. } => first_queues.entry(*id).or_insert(*queue) != queue,
             _ => false,
         });
         moved.map(|(_, queue, _)| *queue).collect()
@@ -233,7 +234,7 @@ impl Requests {
         let timeouts = live.iter().filter_map(|it| Some((hash(&it.name), it.visibility_timeout?)));
         let mut timeouts: BTreeMap<u64, u64> = timeouts.collect();
         let mut logs = BTreeMap::<u64, MessageLog>::new();
-        let mut homes = BTreeMap::new();
+        let mut first_queues = BTreeMap::new();
         let mut copies = BTreeMap::<_, usize>::new();
         let unclear = self.queues_with_unclear_copies(live);
         // A redriven message has a new id, so it is matched by its body to an earlier one of its queue.
@@ -251,14 +252,14 @@ impl Requests {
             match step {
                 // A dead letter keeps its id.
                 Step::Delivered { id, .. } if is_for_dead_letters(queue) => {
-                    if let Some(home) = homes.get(&id)
-                        && let Some(log) = logs.get_mut(home)
+                    if let Some(first_queue) = first_queues.get(&id)
+                        && let Some(log) = logs.get_mut(first_queue)
                     {
                         log.found_dead(id, at);
                     }
                 }
                 Step::Delivered { id, handle, body } => {
-                    let is_first = homes.insert(id, queue).is_none();
+                    let is_first = first_queues.insert(id, queue).is_none();
                     let log = logs.entry(queue).or_default();
                     let originals = originals.entry((queue, body)).or_default();
                     while let Some(at) = redriven_at.filter(|_| !log.knows(id))
@@ -300,7 +301,7 @@ impl Requests {
     }
 }
 
-/// What a request that is no send, and its response, say about messages.
+/// The events of messages that follow from a request other than a send, and from its response.
 fn steps_of(operation: &str, request: &Request<Bytes>, end: CallEnd, response: &[u8]) -> Vec<Step> {
     let from_seconds = |text: String| Some(u64::from(text.parse::<u32>().ok()?) * 1_000_000);
     let handles = || fields::of_request(request, "ReceiptHandle").into_iter().map(hash);

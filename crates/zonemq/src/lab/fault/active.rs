@@ -14,11 +14,11 @@ use crate::terminal::table;
 /// The output of `--json`, which is a stable format.
 #[derive(Debug, Serialize)]
 struct FaultsOutput {
-    faults: Vec<Line>,
+    faults: Vec<FaultRow>,
 }
 
 #[derive(Debug, Serialize)]
-struct Line {
+struct FaultRow {
     number: u64,
     fault: String,
     /// Nodes that apply the fault, or are stopped by it.
@@ -30,20 +30,20 @@ struct Line {
 pub(super) async fn show(cluster: &ClusterArgs, json: bool) -> Result<(), Failure> {
     let target = TargetCluster::of(cluster).await?;
     let state = target.state().await?;
-    let injected = state.active.into_values().map(|active| Line {
+    let injected = state.active.into_values().map(|active| FaultRow {
         number: active.fault.number,
         fault: active.fault.words,
         nodes: active.nodes,
         left_millis: active.fault.left_millis,
     });
     let stopped = target.stopped().into_iter();
-    let stopped = stopped.map(|stopped| Line {
+    let stopped = stopped.map(|stopped| FaultRow {
         number: stopped.number,
         left_millis: stopped_nodes::left(&stopped).map(|left| u64::try_from(left.as_millis()).unwrap_or(u64::MAX)),
         fault: stopped.words,
         nodes: stopped.nodes,
     });
-    let mut faults: Vec<Line> = injected.chain(stopped).collect();
+    let mut faults: Vec<FaultRow> = injected.chain(stopped).collect();
     faults.sort_by_key(|line| line.number);
     if json {
         print_line!("{}", serde_json::to_string_pretty(&FaultsOutput { faults })?);
@@ -56,7 +56,7 @@ pub(super) async fn show(cluster: &ClusterArgs, json: bool) -> Result<(), Failur
     Ok(())
 }
 
-fn table(faults: &[Line]) -> Table {
+fn table(faults: &[FaultRow]) -> Table {
     let mut table = table::with_header(["number", "fault", "nodes", "left"]);
     for line in faults {
         #[expect(clippy::cast_precision_loss, reason = "shown to a tenth of a second")]

@@ -34,9 +34,9 @@ pub(crate) struct Healed {
 
 pub(super) async fn undo(number: u64, flags: &ChangeFlags) -> Result<(), Failure> {
     let target = TargetCluster::of(&flags.cluster).await?;
-    let _alone = target.lock_for_change().await?;
+    let _lock = target.lock_for_change().await?;
     let stopped = target.stopped();
-    let mut deaf = Vec::new();
+    let mut unreached = Vec::new();
     let words = if let Some(stopped) = stopped.into_iter().find(|it| it.number == number) {
         if !flags.dry_run {
             let processes = target.processes()?;
@@ -60,14 +60,14 @@ pub(super) async fn undo(number: u64, flags: &ChangeFlags) -> Result<(), Failure
             Failure::Usage(format!("no fault {number} is active; `zonemq fault status` lists those that are"))
         })?;
         if !flags.dry_run {
-            deaf = target.undo(number, &state.running()?).await?;
+            unreached = target.undo(number, &state.running()?).await?;
         }
         active.fault.words.clone()
     };
-    if !deaf.is_empty() {
-        let deaf = names(&deaf);
+    if !unreached.is_empty() {
+        let unreached = names(&unreached);
         let undo = format!("zonemq fault undo {number}");
-        return Err(anyhow!("{deaf} did not respond, and still has the fault {words}: run `{undo}` again").into());
+        return Err(anyhow!("{unreached} did not respond, and still has the fault {words}: run `{undo}` again").into());
     }
     let verb = if flags.dry_run { "Would undo" } else { "Undone" };
     if flags.json {
@@ -81,14 +81,14 @@ pub(super) async fn undo(number: u64, flags: &ChangeFlags) -> Result<(), Failure
 /// Undoes a fault of links, disks or clients without output.
 pub(crate) async fn undo_quietly(number: u64, data: &DataArgs) -> Result<(), Failure> {
     let target = TargetCluster::local(data)?;
-    let _alone = target.lock_for_change().await?;
+    let _lock = target.lock_for_change().await?;
     let running = target.state().await?.running()?;
-    let deaf = target.undo(number, &running).await?;
-    if deaf.is_empty() {
+    let unreached = target.undo(number, &running).await?;
+    if unreached.is_empty() {
         return Ok(());
     }
-    let deaf = names(&deaf);
-    Err(anyhow!("{deaf} did not respond, and still has the fault {number}").into())
+    let unreached = names(&unreached);
+    Err(anyhow!("{unreached} did not respond, and still has the fault {number}").into())
 }
 
 /// Undoes a stop of processes when its time is over, unless another command does so earlier.
@@ -137,7 +137,7 @@ pub(crate) async fn heal_quietly(data: &DataArgs) -> Result<Healed, Failure> {
 
 async fn heal_cluster(target: &TargetCluster) -> Result<Healed, Failure> {
     let began = Instant::now();
-    let _alone = target.lock_for_change().await?;
+    let _lock = target.lock_for_change().await?;
     let restarted = if let Ok(processes) = target.processes() {
         let folder = &processes.folder;
         let nodes = &processes.cluster.nodes;
@@ -185,8 +185,8 @@ async fn wait_until_recovered(target: &TargetCluster) -> Result<(u64, u64), Fail
     let deadline = Instant::now() + RECOVERY_TIMEOUT;
     loop {
         let status = target.status().await?;
-        if let Some(whole) = recovered_leader(&status) {
-            return Ok(whole);
+        if let Some(leader_and_term) = recovered_leader(&status) {
+            return Ok(leader_and_term);
         }
         if Instant::now() > deadline {
             return Err(anyhow!(

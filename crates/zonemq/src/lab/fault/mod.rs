@@ -134,11 +134,11 @@ pub(crate) async fn inject(
     data: &DataArgs,
 ) -> Result<InjectedFault, Failure> {
     let target = TargetCluster::local(data)?;
-    let (before, mut plan) = planned(&target, |members| plan(fault, members), None).await?;
+    let (before, mut plan) = make_plan(&target, |members| plan(fault, members), None).await?;
     if cut == Cut::Drop {
         plan.action.drop_held_packets();
     }
-    let outcome = act(&target, &before, &plan, lasts, workarounds).await?;
+    let outcome = apply_plan(&target, &before, &plan, lasts, workarounds).await?;
     Ok(InjectedFault { number: outcome.number, nodes: plan.action.nodes(), description: plan.description })
 }
 
@@ -149,7 +149,7 @@ pub(crate) async fn active(data: &DataArgs) -> Result<Vec<String>, Failure> {
 }
 
 /// Reads the state of the cluster, and makes the plan for it. Roles are those in the Raft group of `queue`.
-async fn planned(
+async fn make_plan(
     target: &TargetCluster,
     plan: impl FnOnce(&Members) -> Result<Plan, Failure>,
     queue: Option<String>,
@@ -175,7 +175,7 @@ async fn change(
     flags: &ChangeFlags,
 ) -> Result<(), Failure> {
     let target = TargetCluster::of(&flags.cluster).await?;
-    let (before, plan) = planned(&target, plan, queue).await?;
+    let (before, plan) = make_plan(&target, plan, queue).await?;
     let after = plan.action.after(&before.topology);
     let duration = lasts.map(|lasts| lasts.0);
     let restarted = plan.action.restarted();
@@ -198,10 +198,10 @@ async fn change(
     let (done, observation) = if flags.dry_run {
         (Outcome::default(), None)
     } else if flags.no_watch {
-        (act(&target, &before, &plan, lasts, Workarounds::ALL).await?, None)
+        (apply_plan(&target, &before, &plan, lasts, Workarounds::ALL).await?, None)
     } else {
         let watch = Watch::begin(&target, before.group)?;
-        let injection = act(&target, &before, &plan, lasts, Workarounds::ALL);
+        let injection = apply_plan(&target, &before, &plan, lasts, Workarounds::ALL);
         let watched = watch.watch_during(&before, &after, &prediction.leadership, duration, injection);
         let (done, observation) = watched.await?;
         (done, Some(observation))
@@ -258,14 +258,14 @@ fn print_done(output: &ChangeOutput<'_>, flags: &ChangeFlags) {
     }
 }
 
-async fn act(
+async fn apply_plan(
     target: &TargetCluster,
     before: &ClusterState,
     plan: &Plan,
     lasts: Option<DurationArg>,
     workarounds: Workarounds,
 ) -> Result<Outcome, Failure> {
-    let _alone = target.lock_for_change().await?;
+    let _lock = target.lock_for_change().await?;
     match &plan.action {
         Action::Inject(effects) => {
             let running = before.running()?;
@@ -315,10 +315,10 @@ async fn stop(
         StopKind::Paused => processes.signal(ids, Signal::SIGSTOP)?,
         StopKind::Killed => processes.kill(ids).await?,
     }
-    let least = before.last_number();
+    let last_number = before.last_number();
     let until = lasts.map(|lasts| stopped_nodes::until(lasts.0));
     let number = stopped_nodes::change(&processes.folder, |record| {
-        let number = record.next_number(least);
+        let number = record.next_number(last_number);
         // An earlier fault that stopped the same nodes has nothing left to undo.
         for stopped in &mut record.stopped {
             stopped.nodes.retain(|id| !ids.contains(id));

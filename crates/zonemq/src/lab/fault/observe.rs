@@ -16,13 +16,13 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// A node's response counts for this long, so that a silent node is not taken for the leader.
 const MAX_RESPONSE_AGE: Duration = Duration::from_millis(250);
 /// A leader that has led for this time is stable.
-const SETTLED: Duration = Duration::from_millis(700);
+const STABLE_AFTER: Duration = Duration::from_millis(700);
 /// After this time, which is several election timeouts, no new leader is expected any more.
 const NO_LEADER_TIMEOUT: Duration = Duration::from_millis(1500);
 /// The longest watch. It covers the 3 s after which silent connections are closed, and the election that follows.
 const MAX_DURATION: Duration = Duration::from_secs(7);
 
-/// What happened.
+/// The leaders before and after a fault, compared with the prediction.
 #[derive(Clone, Debug, Serialize)]
 pub(super) struct Observation {
     before: Leader,
@@ -60,29 +60,29 @@ type Answers = Arc<Mutex<BTreeMap<u64, (Instant, Option<u64>)>>>;
 pub(super) struct Watch {
     answers: Answers,
     began: Instant,
-    _asking: JoinSet<()>,
+    _pollers: JoinSet<()>,
 }
 
 impl Watch {
     pub(super) fn begin(target: &TargetCluster, group: u32) -> anyhow::Result<Watch> {
         let answers = Answers::default();
-        let mut asking = JoinSet::new();
+        let mut pollers = JoinSet::new();
         let view = target.view()?;
         for node in view.nodes {
             let answers = answers.clone();
             let client = view.client.clone();
-            asking.spawn(async move {
+            pollers.spawn(async move {
                 loop {
-                    let asked = Instant::now();
+                    let asked_at = Instant::now();
                     if let Ok(status) = client.status(&node.api).await {
                         let mut answers = answers.lock();
-                        answers.insert(node.id, (asked, led_term(&status, node.id, group)));
+                        answers.insert(node.id, (asked_at, led_term(&status, node.id, group)));
                     }
                     tokio::time::sleep(POLL_INTERVAL).await;
                 }
             });
         }
-        Ok(Watch { answers, began: Instant::now(), _asking: asking })
+        Ok(Watch { answers, began: Instant::now(), _pollers: pollers })
     }
 
     /// The current leader: the one in the latest term that reaches a majority. Some nodes cannot lead during the fault.
@@ -90,8 +90,8 @@ impl Watch {
         let answers = self.answers.lock();
         let leads = answers
             .iter()
-            .filter(|(id, (asked, _))| {
-                asked.elapsed() < MAX_RESPONSE_AGE && during.is_none_or(|topology| topology.can_lead(**id))
+            .filter(|(id, (asked_at, _))| {
+                asked_at.elapsed() < MAX_RESPONSE_AGE && during.is_none_or(|topology| topology.can_lead(**id))
             })
             .filter_map(|(id, (_, term))| Some(((*term)?, *id)));
         let (term, leader) = leads.max().unzip();
@@ -145,7 +145,7 @@ impl Watch {
             let must_step_down =
                 |leader: u64| matches!(expected, Leadership::Changes { candidates } if !candidates.contains(&leader));
             let is_clear = match current.leader {
-                Some(leader) => steady > SETTLED && (is_over || !must_step_down(leader)),
+                Some(leader) => steady > STABLE_AFTER && (is_over || !must_step_down(leader)),
                 None => steady > NO_LEADER_TIMEOUT && *expected == Leadership::Nobody,
             };
             if is_clear || polled - injected_at > MAX_DURATION {

@@ -24,7 +24,7 @@ impl Plan {
     }
 }
 
-/// What happens to which nodes.
+/// The action of a fault, with the nodes that it affects.
 #[derive(Clone, Debug)]
 pub(super) enum Action {
     /// Effects that the nodes apply themselves.
@@ -60,7 +60,7 @@ impl Action {
         nodes
     }
 
-    /// Lets the links that it cuts lose their packets.
+    /// Makes the links that this action cuts drop their packets instead of holding them.
     pub(super) fn drop_held_packets(&mut self) {
         let Action::Inject(effects) = self else {
             return;
@@ -96,7 +96,7 @@ fn nodes_of_effect(effect: &Effect) -> Vec<u64> {
 /// the same word whichever name of the fault was used.
 pub(super) fn plan(fault: &Injection, members: &Members) -> Result<Plan, Failure> {
     let on_links = |verb: &str, links: &Links, rule: LinkRule| -> Result<Plan, Failure> {
-        Ok(Plan { description: format!("{verb} {links}"), action: on(&links.resolve(members)?, rule) })
+        Ok(Plan { description: format!("{verb} {links}"), action: link_action(&links.resolve(members)?, rule) })
     };
     let on_each = |verb: &str, target: &Target, effect: &dyn Fn(u64) -> Effect| {
         let inject = |nodes: Vec<u64>| Action::Inject(nodes.into_iter().map(effect).collect());
@@ -123,7 +123,7 @@ pub(super) fn plan(fault: &Injection, members: &Members) -> Result<Plan, Failure
         Injection::HalfOpen { links } => on_links("half-open", links, LinkRule::passing(Passage::Swallowed)),
         Injection::Refuse { links } => on_links("refuse", links, LinkRule::passing(Passage::Refused)),
         Injection::Slow { links, slowdown } => {
-            Ok(on_links("slow", links, slow(*slowdown))?.with_detail(&described(*slowdown)))
+            Ok(on_links("slow", links, slow_rule(*slowdown))?.with_detail(&describe_slowdown(*slowdown)))
         }
         Injection::SlowDisk { target, fsync } => {
             disk.fsync_millis = millis(*fsync);
@@ -191,7 +191,7 @@ pub(super) fn members(topology: &ClusterView) -> Members {
     }
 }
 
-fn on<'a>(links: impl IntoIterator<Item = &'a (u64, u64)>, rule: LinkRule) -> Action {
+fn link_action<'a>(links: impl IntoIterator<Item = &'a (u64, u64)>, rule: LinkRule) -> Action {
     let effect = |(from, to): &(u64, u64)| Effect::Link { from: *from, to: *to, rule };
     Action::Inject(links.into_iter().map(effect).collect())
 }
@@ -204,14 +204,14 @@ fn between_sides(sides: &[Vec<u64>]) -> Action {
             links.extend(side.iter().flat_map(|from| other.iter().map(|to| (*from, *to))));
         }
     }
-    on(&links, LinkRule::passing(Passage::Held))
+    link_action(&links, LinkRule::passing(Passage::Held))
 }
 
 pub(super) fn millis(time: DurationArg) -> u64 {
     u64::try_from(time.0.as_millis()).unwrap_or(u64::MAX)
 }
 
-fn slow(slowdown: Slowdown) -> LinkRule {
+fn slow_rule(slowdown: Slowdown) -> LinkRule {
     LinkRule {
         passage: Passage::Open,
         latency_millis: slowdown.latency.map_or(0, millis),
@@ -221,7 +221,7 @@ fn slow(slowdown: Slowdown) -> LinkRule {
     }
 }
 
-fn described(slowdown: Slowdown) -> String {
+fn describe_slowdown(slowdown: Slowdown) -> String {
     let parts = [
         slowdown.latency.map(|time| format!(" by {time}")),
         slowdown.jitter.map(|time| format!(" jitter {time}")),

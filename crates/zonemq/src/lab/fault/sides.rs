@@ -27,8 +27,8 @@ impl Sides {
         for side in &self.0 {
             let Side::Of(target) = side else { continue };
             let nodes = target.resolve(members)?;
-            if let Some(twice) = nodes.iter().find(|id| !taken.insert(**id)) {
-                return Err(Failure::Usage(format!("n{twice} is in two groups of {self}")));
+            if let Some(duplicate) = nodes.iter().find(|id| !taken.insert(**id)) {
+                return Err(Failure::Usage(format!("n{duplicate} is in two groups of {self}")));
             }
             sides.push(nodes);
         }

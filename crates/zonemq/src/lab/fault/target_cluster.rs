@@ -243,37 +243,37 @@ impl TargetCluster {
         path: &str,
         json: &str,
     ) -> anyhow::Result<Vec<(u64, Result<Response, NotApplied>)>> {
-        let mut asking = JoinSet::new();
+        let mut requests = JoinSet::new();
         let view = self.view()?;
         for node in view.nodes {
             if ids.contains(&node.id) {
-                let request = accepted(view.client.clone(), method.clone(), node.url(path), json.to_owned());
-                asking.spawn(async move { (node.id, request.await) });
+                let request = send_request(view.client.clone(), method.clone(), node.url(path), json.to_owned());
+                requests.spawn(async move { (node.id, request.await) });
             }
         }
-        Ok(asking.join_all().await)
+        Ok(requests.join_all().await)
     }
 
     /// Brings the faults of nodes that were away up to date with those of the other nodes.
-    pub(super) async fn catch_up(&self, away: &[u64]) -> Result<(), Failure> {
-        if !self.processes()?.wait_for_answers(away).await {
-            let away = names(away);
+    pub(super) async fn catch_up(&self, resumed: &[u64]) -> Result<(), Failure> {
+        if !self.processes()?.wait_for_answers(resumed).await {
+            let resumed = names(resumed);
             return Err(
-                anyhow!("{away} was resumed, but does not respond: `zonemq fault status` shows its faults").into()
+                anyhow!("{resumed} was resumed, but does not respond: `zonemq fault status` shows its faults").into()
             );
         }
         let state = self.state().await?;
-        let present = |id: &u64| !away.contains(id);
-        let somebody_was_there = state.topology.ids().any(|id| present(&id) && state.topology.runs(id));
+        let present = |id: &u64| !resumed.contains(id);
+        let has_running_peer = state.topology.ids().any(|id| present(&id) && state.topology.runs(id));
         for (number, active) in &state.active {
-            let lack: Vec<u64> = away.iter().copied().filter(|id| !active.nodes.contains(id)).collect();
+            let missing_on: Vec<u64> = resumed.iter().copied().filter(|id| !active.nodes.contains(id)).collect();
             if active.nodes.iter().any(present) {
-                if !lack.is_empty() {
-                    self.inject(&active.fault, &lack).await?;
+                if !missing_on.is_empty() {
+                    self.inject(&active.fault, &missing_on).await?;
                 }
-            } else if somebody_was_there {
+            } else if has_running_peer {
                 // The fault was undone while these nodes were away.
-                self.undo(*number, away).await?;
+                self.undo(*number, resumed).await?;
             }
         }
         Ok(())
@@ -329,11 +329,11 @@ pub(super) fn effects(active: &BTreeMap<u64, ActiveFault>) -> Vec<Effect> {
 /// The reason for which a node did not apply a request.
 #[derive(Clone, Debug)]
 enum NotApplied {
-    /// It did not respond.
+    /// The node did not respond.
     NoAnswer,
-    /// Its release does not support this.
+    /// The node's release does not support the request.
     Unsupported,
-    /// It rejected the request, with this reason.
+    /// The node rejected the request, with this reason.
     Refused(String),
 }
 
@@ -342,7 +342,7 @@ fn without_response(done: &[(u64, Result<Response, NotApplied>)]) -> Vec<u64> {
     silent.map(|(id, _)| *id).collect()
 }
 
-async fn accepted(client: Client, method: Method, url: String, json: String) -> Result<Response, NotApplied> {
+async fn send_request(client: Client, method: Method, url: String, json: String) -> Result<Response, NotApplied> {
     match client.send(method, &url, json).await {
         Ok(response) if response.status.is_success() => Ok(response),
         Ok(response) if response.status == StatusCode::NOT_FOUND => Err(NotApplied::Unsupported),

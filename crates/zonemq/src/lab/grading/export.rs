@@ -62,14 +62,14 @@ pub(super) fn answers(text: &str) -> (Vec<(usize, String)>, Vec<Answer>) {
 }
 
 struct Row<'t> {
-    /// The line in which it begins.
+    /// The line in which the row begins.
     line: usize,
     source: &'t str,
     cells: Vec<Cell>,
 }
 
 struct Cell {
-    /// All that is no link, in one line.
+    /// The cell's text without its links, in one line.
     text: String,
     links: Vec<String>,
 }
@@ -78,7 +78,7 @@ fn best_rows(text: &str, first_line: usize) -> Vec<Row<'_>> {
     let readings = DELIMITERS.into_iter();
     let readings = readings.map(|delimiter| rows(text, delimiter, first_line, true));
     let best = readings.max_by_key(|rows| {
-        let count = |is_so: fn(&Row<'_>) -> bool| rows.iter().filter(|it| is_so(it)).count();
+        let count = |condition: fn(&Row<'_>) -> bool| rows.iter().filter(|it| condition(it)).count();
         (rows.iter().filter(|it| it.has_link_cell()).count(), count(|row| row.cells.len() > 1))
     });
     best.unwrap_or_default()

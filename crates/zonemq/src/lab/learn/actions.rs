@@ -49,10 +49,10 @@ pub(super) fn commands(act: &Action, runner: &LessonRunner) -> Vec<String> {
             commands.push(format!("zonemq member replace n{node}{data}"));
         }
         Action::Receive(how) => {
-            let most = if matches!(how, Receive::All { .. }) { 10 } else { 1 };
+            let max_messages = if matches!(how, Receive::All { .. }) { 10 } else { 1 };
             let url = names.url(how.queue().name());
             commands.push(format!(
-                "{} receive-message --queue-url {url} --max-number-of-messages {most}",
+                "{} receive-message --queue-url {url} --max-number-of-messages {max_messages}",
                 aws(EntryNode::Other)
             ));
         }
@@ -66,7 +66,7 @@ pub(super) fn commands(act: &Action, runner: &LessonRunner) -> Vec<String> {
 }
 
 /// Whether another terminal can carry out the step. Sent and received messages must be seen here.
-pub(super) fn works_elsewhere(act: &Action) -> bool {
+pub(super) fn works_in_another_terminal(act: &Action) -> bool {
     match act {
         Action::Fault { fault, send } => send.is_none() && fault.timing != Timing::SwapSides,
         Action::Heal | Action::AddNode | Action::ReplaceNode => true,

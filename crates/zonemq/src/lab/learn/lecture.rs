@@ -36,8 +36,8 @@ async fn page_of(names: &[String]) -> Result<String, Failure> {
             }
             None => record(name, &script).await?,
         };
-        let own = &script.lesson.name;
-        for (key, json) in [(own.clone(), steps), (format!("{own}-without"), without)] {
+        let lesson_name = &script.lesson.name;
+        for (key, json) in [(lesson_name.clone(), steps), (format!("{lesson_name}-without"), without)] {
             if recorded.insert(key, json).is_some() {
                 return Err(Failure::Usage(format!("the name of {name} clashes with another lesson: rename its file")));
             }
@@ -49,21 +49,21 @@ async fn page_of(names: &[String]) -> Result<String, Failure> {
 
 /// The steps of a lesson and the story of its contrast, as JSON. Fails if it does not show what it says.
 async fn record(file: &str, script: &Script) -> Result<(Option<String>, Option<String>), Failure> {
-    let wrong = |problem: String| Failure::Usage(format!("{file}: {problem}"));
+    let invalid = |problem: String| Failure::Usage(format!("{file}: {problem}"));
     let read = |json: &str| serde_json::from_str::<Story<Value>>(json).context("the simulator is of another release");
     if script.lesson.steps.is_empty() {
-        return Err(wrong("a lesson needs at least one [[step]]".to_owned()));
+        return Err(invalid("a lesson needs at least one [[step]]".to_owned()));
     }
     let story = read(&script.record(None).await?)?;
     if let Some((number, seen)) = story.first_miss() {
-        return Err(wrong(format!("step {number} does not have the result of its `expect`: {seen}")));
+        return Err(invalid(format!("step {number} does not have the result of its `expect`: {seen}")));
     }
     let mut without = None;
     if let Some(contrast) = &script.lesson.contrast {
         let json = script.record(Some(contrast.without)).await?;
         if read(&json)?.broken.is_empty() || !story.broken.is_empty() {
             let rule = contrast.without.name();
-            return Err(wrong(format!(
+            return Err(invalid(format!(
                 "its [contrast] needs steps that break a guarantee only without {rule}: try them with `zonemq sandbox {file}`"
             )));
         }

@@ -79,14 +79,14 @@ pub(crate) async fn run(args: LearnArgs) -> Result<(), Failure> {
         return Err(Failure::usage("a lesson needs a terminal: use --demo to run it without one"));
     };
     let mut stop = StopSignal::catch().context("cannot handle signals")?;
-    let mut runner = LessonRunner::enter(&args.data, lesson).await?;
-    let given = tokio::select! {
-        given = run_lesson(lesson, mode, &mut runner) => given,
+    let mut runner = LessonRunner::start(&args.data, lesson).await?;
+    let lesson_result = tokio::select! {
+        lesson_result = run_lesson(lesson, mode, &mut runner) => lesson_result,
         () = stop.received() => Err(anyhow!("the lesson was interrupted").into()),
     };
     // The learner's cluster must be left without faults, however the lesson ended.
-    let left = runner.leave().await;
-    given.and(left)
+    let cleanup_result = runner.clean_up().await;
+    lesson_result.and(cleanup_result)
 }
 
 fn list(data_option: &str) {
@@ -131,7 +131,7 @@ async fn run_lesson(lesson: &Lesson, mut mode: Mode, runner: &mut LessonRunner) 
         }
         mode.pause_to_read(&step.says).await;
         actions::prepare(&step.act, runner).await?;
-        while !is_done(step, &mut mode, runner).await? {
+        while !try_step(step, &mut mode, runner).await? {
             print_line!("{}", labelled("", "Not yet."));
         }
         if let Some(question) = lesson.question(number + 1) {
@@ -160,8 +160,8 @@ async fn run_lesson(lesson: &Lesson, mut mode: Mode, runner: &mut LessonRunner) 
 
 /// Carries out a step, or lets the learner do it, and checks the result. Returns `false` if the learner has not
 /// finished it.
-async fn is_done(step: &Step, mode: &mut Mode, runner: &mut LessonRunner) -> Result<bool, Failure> {
-    let is_done_by_lesson = mode.user_declines(step, runner).await?;
+async fn try_step(step: &Step, mode: &mut Mode, runner: &mut LessonRunner) -> Result<bool, Failure> {
+    let is_done_by_lesson = mode.should_run_step(step, runner).await?;
     if is_done_by_lesson {
         actions::perform(&step.act, runner).await?;
     }
@@ -197,7 +197,7 @@ impl Mode {
     }
 
     /// Asks the learner who carries out the step. Returns `true` if the lesson does.
-    async fn user_declines(&mut self, step: &Step, runner: &LessonRunner) -> Result<bool, Failure> {
+    async fn should_run_step(&mut self, step: &Step, runner: &LessonRunner) -> Result<bool, Failure> {
         for command in actions::commands(&step.act, runner) {
             // The command is not wrapped, so that it can be copied.
             print_line!("Command:  {command}");
@@ -205,8 +205,8 @@ impl Mode {
         let Mode::Learner(lines) = self else {
             return Ok(true);
         };
-        let is_for_anybody = actions::works_elsewhere(&step.act);
-        let mut question = if is_for_anybody {
+        let is_manual_allowed = actions::works_in_another_terminal(&step.act);
+        let mut question = if is_manual_allowed {
             format!("Press Enter to run it; or run it in another terminal, and then type `{DONE}` here: ")
         } else {
             "Press Enter to run it: ".to_owned()
@@ -217,7 +217,7 @@ impl Mode {
             let line = line.ok_or_else(|| anyhow!("the lesson was interrupted"))?;
             match line.trim() {
                 "" => return Ok(true),
-                DONE if is_for_anybody => return Ok(false),
+                DONE if is_manual_allowed => return Ok(false),
                 _ => "Press Enter to continue, or Ctrl-C to end the lesson: ".clone_into(&mut question),
             }
         }

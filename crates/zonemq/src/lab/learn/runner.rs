@@ -35,7 +35,7 @@ pub(super) struct LessonRunner {
 
 impl LessonRunner {
     /// Uses the learner's cluster if all nodes run and no fault is active, and creates the queues of the lesson.
-    pub(super) async fn enter(data: &DataArgs, lesson: &Lesson) -> Result<LessonRunner, Failure> {
+    pub(super) async fn start(data: &DataArgs, lesson: &Lesson) -> Result<LessonRunner, Failure> {
         let (folder, cluster) = DataFolder::existing(&data.data)?;
         let world = RealWorld::new();
         let began = Instant::now();
@@ -63,7 +63,7 @@ impl LessonRunner {
         Ok(runner)
     }
 
-    /// Whether the cluster is ready for the lesson.
+    /// Fails unless the cluster is ready for the lesson.
     async fn check(&self, lesson: &Lesson) -> Result<(), Failure> {
         let count = self.cluster.nodes.len();
         if count < LEAST_NODES {
@@ -160,7 +160,7 @@ impl LessonRunner {
     }
 
     /// Undoes all faults, and deletes the queues of the lesson.
-    pub(super) async fn leave(mut self) -> Result<(), Failure> {
+    pub(super) async fn clean_up(mut self) -> Result<(), Failure> {
         fault::heal_quietly(&self.data).await?;
         let contacts = self.contacts().await?;
         let deleted = self.client.delete_queues(contacts.other.1).await;

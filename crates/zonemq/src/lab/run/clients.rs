@@ -25,13 +25,13 @@ use crate::terminal::output::print_error;
 const REMOVE_TIMEOUT: Duration = Duration::from_secs(5);
 const REMOVE_TRIES: usize = 3;
 /// Error code for a missing queue.
-const GONE: &str = "QueueDoesNotExist";
+const QUEUE_MISSING: &str = "QueueDoesNotExist";
 
 pub(super) struct Clients {
     pub(super) pool: ClientPool,
     /// The zone of each client.
     pub(super) zones: BTreeMap<String, String>,
-    working: JoinSet<()>,
+    tasks: JoinSet<()>,
     _routers: BTreeMap<String, RegionalRouter>,
 }
 
@@ -52,7 +52,7 @@ impl Clients {
         let nodes: Vec<SocketAddr> = cluster.nodes.iter().map(|node| node.api).collect();
         let nodes = Nodes::from(nodes);
         let mut routers = BTreeMap::<String, RegionalRouter>::new();
-        let mut working = JoinSet::new();
+        let mut tasks = JoinSet::new();
         let mut zones = BTreeMap::new();
         let homes = cluster.nodes.iter().cycle();
         for ((number, (workload, role)), home) in load.roles().into_iter().enumerate().zip(homes) {
@@ -85,16 +85,16 @@ impl Clients {
                 names: names.clone(),
                 kept: None,
             };
-            working.spawn(pool.worker(workload, config).in_zone(&home.zone).run(role));
+            tasks.spawn(pool.worker(workload, config).in_zone(&home.zone).run(role));
         }
-        Ok(Clients { pool, zones, working, _routers: routers })
+        Ok(Clients { pool, zones, tasks, _routers: routers })
     }
 
     /// Lets receivers drain the queues. Returns whether they finished in time.
     pub(super) async fn drain(&mut self) -> bool {
         let quiet = self.pool.quiet_time();
         self.pool.begin_drain(quiet);
-        let all = async { while self.working.join_next().await.is_some() {} };
+        let all = async { while self.tasks.join_next().await.is_some() {} };
         let in_time = tokio::time::timeout(self.pool.drain_limit(quiet), all).await.is_ok();
         if in_time {
             self.pool.note_drained();
@@ -151,7 +151,7 @@ async fn remove_queue(client: &mut Client<Tcp>, url: &Value) -> Result<(), CallE
     for _ in 0..REMOVE_TRIES {
         match client.call("DeleteQueue", url, REMOVE_TIMEOUT).await {
             Ok(_) => return Ok(()),
-            Err(CallError::Failed(why)) if why.contains(GONE) => return Ok(()),
+            Err(CallError::Failed(why)) if why.contains(QUEUE_MISSING) => return Ok(()),
             Err(error) => result = Err(error),
         }
     }

@@ -38,9 +38,9 @@ enum Action {
 pub(in crate::lab) struct ExecutedStep {
     pub(in crate::lab) number: usize,
     pub(in crate::lab) kind: Kind,
-    /// When it should have begun.
+    /// When the command should have begun.
     pub(in crate::lab) planned_at: Duration,
-    /// When it was done.
+    /// When the command was executed.
     pub(in crate::lab) at: Duration,
     pub(in crate::lab) lasts: Duration,
     /// The injected fault, or the reason why there is none.
@@ -48,12 +48,12 @@ pub(in crate::lab) struct ExecutedStep {
 }
 
 impl ExecutedStep {
-    /// Describes it in one line.
+    /// Describes the step in one line.
     pub(in crate::lab) fn describe(&self) -> String {
         match &self.done {
-            Ok(set) => {
+            Ok(injected) => {
                 let lasts = self.lasts.as_secs_f64();
-                format!("[{}] {} for {lasts:.2} s", self.number, set.description)
+                format!("[{}] {} for {lasts:.2} s", self.number, injected.description)
             }
             Err(why) => format!("[{}] {} was not possible: {why}", self.number, self.kind),
         }
@@ -84,12 +84,12 @@ impl<'d> FaultDriver<'d> {
             let number = planned.number;
             let kind = planned.fault.kind;
             let steps = steps::steps(&planned, &members, &mut rng).into_iter();
-            let of_workers = kind.hits_workers().then(|| {
+            let worker_step = kind.hits_workers().then(|| {
                 let action = Action::Announce(planned.describe_for_workers());
                 (planned.at, planned.lasts, action)
             });
             let steps = steps.map(|it| (it.at, it.lasts, Action::Inject(it.command)));
-            let steps: Vec<_> = steps.chain(of_workers).collect();
+            let steps: Vec<_> = steps.chain(worker_step).collect();
             let why = if planned.lasts.is_zero() && kind.needs_duration() {
                 Some(NO_DURATION)
             } else {
@@ -137,9 +137,9 @@ impl<'d> FaultDriver<'d> {
             };
             let done = done.map_err(|it| it.to_string());
             match &done {
-                Ok(set) => {
+                Ok(injected) => {
                     self.hits.hit(*number);
-                    let text = set.description.clone();
+                    let text = injected.description.clone();
                     recorder.note(EventKind::Note { text });
                 }
                 Err(why) => self.hits.miss(*number, &kind.to_string(), why),

@@ -14,25 +14,25 @@ const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Asks the nodes for all messages of the last minute. Times are those of the run, and nodes are indexes of `nodes`.
 pub(in crate::lab) async fn recorded(nodes: &[LocalNode], recorder: &Recorder) -> anyhow::Result<Vec<Rpc>> {
-    let asked = nodes.first().context("there is no node")?;
-    let groups = Client::default().with_timeout(TIMEOUT).status(asked.api).await?.queue_groups.len();
+    let source = nodes.first().context("there is no node")?;
+    let groups = Client::default().with_timeout(TIMEOUT).status(source.api).await?.queue_groups.len();
     let mut all = Vec::new();
     for group in 0..=groups {
-        all.extend(of_group(asked, group, nodes, recorder).await?);
+        all.extend(group_rpcs(source, group, nodes, recorder).await?);
     }
     all.sort_by_key(|rpc| rpc.sent);
     Ok(all)
 }
 
-async fn of_group(
-    asked: &LocalNode,
+async fn group_rpcs(
+    source: &LocalNode,
     group: usize,
     nodes: &[LocalNode],
     recorder: &Recorder,
 ) -> anyhow::Result<Vec<Rpc>> {
     let now = micros(recorder.elapsed());
     let client = Client::default().with_timeout(TIMEOUT);
-    let url = http::url(asked.api, &format!("/console/recording?group={group}"));
+    let url = http::url(source.api, &format!("/console/recording?group={group}"));
     let recording: Recording = client.get(&url).await?.json()?;
     let indexes: Vec<Option<usize>> =
         recording.nodes.iter().map(|node| nodes.iter().position(|known| known.name() == node.name)).collect();

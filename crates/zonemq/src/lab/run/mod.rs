@@ -86,8 +86,8 @@ pub(crate) async fn run(args: &RunArgs) -> Result<ExitCode, Failure> {
         return simulator::run_and_print(args).await;
     }
     let mut stop = StopSignal::catch().context("cannot handle signals")?;
-    let (timeline, all) = on_processes(args, &mut stop).await?;
-    Ok(results::print_results(args, &timeline, &all)?)
+    let (timeline, executed) = on_processes(args, &mut stop).await?;
+    Ok(results::print_results(args, &timeline, &executed)?)
 }
 
 /// Runs a scenario, writes its report, and returns what happened.
@@ -167,7 +167,7 @@ async fn on_processes(args: &RunArgs, stop: &mut StopSignal) -> Result<(Timeline
     supported::check(&scenario)?;
     check_writable(args.report.iter().chain(&args.history))?;
     let test_cluster = if let Some(data) = &args.data {
-        let test_cluster = TestCluster::enter(data)?;
+        let test_cluster = TestCluster::existing(data)?;
         supported::check_targets(&scenario, &test_cluster.places())?;
         test_cluster
     } else {
@@ -186,12 +186,12 @@ async fn on_processes(args: &RunArgs, stop: &mut StopSignal) -> Result<(Timeline
         clients::remove_queues(&scenario.workload, &test_cluster, &names).await?;
     }
     let closed = test_cluster.close().await;
-    let (timeline, all) = played?;
+    let (timeline, executed) = played?;
     closed?;
     if let Some(path) = &args.report {
         report_file::write(path, &zonemq_report::render(&timeline))?;
     }
-    Ok((timeline, all))
+    Ok((timeline, executed))
 }
 
 /// Checks before a run that its output files can be written. Existing files are not truncated.
@@ -234,7 +234,7 @@ async fn play(
     let recorder = Recorder::new(Stopwatch::new(move || started.elapsed()));
     let announce = |what: &str| {
         if !args.json {
-            results::happened(recorder.elapsed(), what);
+            results::print_event(recorder.elapsed(), what);
         }
     };
     let nodes = &test_cluster.cluster.nodes;

@@ -15,7 +15,7 @@ use crate::http;
 use crate::local::cluster::{DataFolder, LocalNode};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
-/// The most log positions that are recorded. More would make the report's page slow.
+/// The maximum number of log positions that are recorded. More would make the report's page slow.
 const MAX_PROGRESS: usize = 60_000;
 
 /// The recorded data.
@@ -37,13 +37,13 @@ pub(in crate::lab) struct Observations {
 #[derive(Debug)]
 pub(in crate::lab) struct Observer {
     observations: Arc<Mutex<Observations>>,
-    _asking: JoinSet<()>,
+    _pollers: JoinSet<()>,
 }
 
 impl Observer {
     pub(in crate::lab) fn begin(folder: &DataFolder, nodes: &[LocalNode], recorder: &Recorder) -> Observer {
         let observations: Arc<Mutex<Observations>> = Arc::default();
-        let mut asking = JoinSet::new();
+        let mut pollers = JoinSet::new();
         for (index, node) in nodes.iter().enumerate() {
             let poller = Poller {
                 index,
@@ -53,9 +53,9 @@ impl Observer {
                 observations: observations.clone(),
                 last: None,
             };
-            asking.spawn(poller.poll());
+            pollers.spawn(poller.poll());
         }
-        Observer { observations, _asking: asking }
+        Observer { observations, _pollers: pollers }
     }
 
     /// Stops the observer, and returns its data.
@@ -75,7 +75,7 @@ struct Poller {
     folder: DataFolder,
     recorder: Recorder,
     observations: Arc<Mutex<Observations>>,
-    /// Its last role and term.
+    /// The node's last role and term.
     last: Option<(Role, u64)>,
 }
 
@@ -94,7 +94,7 @@ impl Poller {
                 Ok(status) => self.note(at, &status),
                 Err(_) if self.is_gone() => {
                     let term = self.last.map_or(0, |(_, term)| term);
-                    self.is_now(at, Role::Down, term);
+                    self.record_role(at, Role::Down, term);
                 }
                 // The node is paused, or starting.
                 Err(_) => {}
@@ -108,7 +108,7 @@ impl Poller {
     }
 
     fn note(&mut self, at: u64, status: &Status) {
-        self.is_now(at, status.role, status.term);
+        self.record_role(at, status.role, status.term);
         let mut observations = self.observations.lock();
         if let Some(number) = status.rules.filter(|rules| *rules > observations.rules) {
             observations.rules = number;
@@ -132,7 +132,7 @@ impl Poller {
         }
     }
 
-    fn is_now(&mut self, at: u64, role: Role, term: u64) {
+    fn record_role(&mut self, at: u64, role: Role, term: u64) {
         if self.last != Some((role, term)) {
             self.last = Some((role, term));
             self.observations.lock().roles.push(RoleChange { at, node: self.index, role, term });

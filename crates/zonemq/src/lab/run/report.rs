@@ -11,7 +11,7 @@ use super::fault_driver::ExecutedStep;
 use super::observer::Observations;
 use super::test_cluster::TestCluster;
 
-/// The most requests in a report. More would make the page slow.
+/// The maximum number of requests in a report. More would make the page slow.
 const MAX_CALLS: usize = 30_000;
 /// A fault may be this late without a warning, because a process needs some time to start.
 const TOLERATED_DELAY_MICROS: u64 = 1_000_000;
@@ -40,7 +40,7 @@ pub(in crate::lab) fn timeline(
     scenario: &Scenario,
     test_cluster: &TestCluster,
     ended: FinishedRun,
-    all: &[ExecutedStep],
+    executed: &[ExecutedStep],
 ) -> Timeline {
     let mut left_out = vec![
         "logs of nodes, and messages that a node had recorded when it was stopped: use the simulator to see them"
@@ -52,7 +52,7 @@ pub(in crate::lab) fn timeline(
     });
     let mut calls = ended.calls;
     let healed = ended.healed;
-    let in_time = calls.partition_point(|call| call.from < micros(ended.measured));
+    let measured_calls = calls.partition_point(|call| call.from < micros(ended.measured));
 
     if ended.seen.left_out > 0 {
         left_out.push(format!("{} positions of logs, the last ones", ended.seen.left_out));
@@ -60,9 +60,9 @@ pub(in crate::lab) fn timeline(
     let end = micros(ended.took);
     let nodes = test_cluster.cluster.nodes.iter();
     let ids: Vec<u64> = nodes.clone().map(|node| node.id).collect();
-    let shown = all.iter().filter_map(|step| shown(step, &ids, &ended.seen.progress, healed.unwrap_or(end)));
+    let shown = executed.iter().filter_map(|step| fault_of(step, &ids, &ended.seen.progress, healed.unwrap_or(end)));
     let (faults, delays): (Vec<Fault>, Vec<Delay>) = shown.unzip();
-    let mut measurements = Measurements::of(&calls[..in_time], &ended.seen.roles, &faults);
+    let mut measurements = Measurements::of(&calls[..measured_calls], &ended.seen.roles, &faults);
     if calls.len() > MAX_CALLS {
         left_out.push(format!("{} calls of clients, the last ones", calls.len() - MAX_CALLS));
         calls.truncate(MAX_CALLS);
@@ -89,7 +89,7 @@ pub(in crate::lab) fn timeline(
         rpcs,
         calls,
         measurements,
-        coverage: coverage(all),
+        coverage: coverage(executed),
         left_out,
         ..Timeline::default()
     };
@@ -119,9 +119,9 @@ impl Delay {
 }
 
 /// An executed command as the time span in which it really had an effect.
-fn shown(step: &ExecutedStep, ids: &[u64], responses: &[Progress], healed: u64) -> Option<(Fault, Delay)> {
-    let set = step.done.as_ref().ok()?;
-    let nodes: Vec<usize> = set.nodes.iter().filter_map(|id| ids.iter().position(|known| known == id)).collect();
+fn fault_of(step: &ExecutedStep, ids: &[u64], responses: &[Progress], healed: u64) -> Option<(Fault, Delay)> {
+    let injected = step.done.as_ref().ok()?;
+    let nodes: Vec<usize> = injected.nodes.iter().filter_map(|id| ids.iter().position(|known| known == id)).collect();
     let due = micros(step.at + step.lasts);
     let stops_process = matches!(step.kind, Kind::Kill | Kind::Pause | Kind::RestartStorm | Kind::RollingRestart);
     let stopped = if stops_process { &nodes[..] } else { &[] };
@@ -130,7 +130,7 @@ fn shown(step: &ExecutedStep, ids: &[u64], responses: &[Progress], healed: u64) 
     let fault = Fault {
         number: Some(step.number),
         kind: step.kind.to_string(),
-        words: format!("{} for {:.2} s", set.description, step.lasts.as_secs_f64()),
+        words: format!("{} for {:.2} s", injected.description, step.lasts.as_secs_f64()),
         nodes,
         from: micros(step.at),
         to,
@@ -146,14 +146,14 @@ fn all_respond_after(due: u64, nodes: &[usize], responses: &[Progress]) -> u64 {
 }
 
 /// Counts how often each kind of fault was injected, and how often that was not possible.
-fn coverage(all: &[ExecutedStep]) -> Vec<(String, u64)> {
+fn coverage(executed: &[ExecutedStep]) -> Vec<(String, u64)> {
     let mut counts: BTreeMap<String, u64> = BTreeMap::new();
-    for step in all {
-        let what = match step.done {
+    for step in executed {
+        let label = match step.done {
             Ok(_) => format!("fault: {}", step.kind),
             Err(_) => format!("fault that was not possible: {}", step.kind),
         };
-        *counts.entry(what).or_default() += 1;
+        *counts.entry(label).or_default() += 1;
     }
     counts.into_iter().collect()
 }

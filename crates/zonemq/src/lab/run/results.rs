@@ -43,15 +43,19 @@ struct Fault<'t> {
 }
 
 /// Prints an event with its time.
-pub(super) fn happened(at: Duration, what: &str) {
-    print_line!("{:>7.2} s  {what}", at.as_secs_f64());
+pub(super) fn print_event(at: Duration, event: &str) {
+    print_line!("{:>7.2} s  {event}", at.as_secs_f64());
 }
 
 /// Prints the verdict and the figures. Returns the exit code.
-pub(super) fn print_results(args: &RunArgs, timeline: &Timeline, all: &[ExecutedStep]) -> anyhow::Result<ExitCode> {
+pub(super) fn print_results(
+    args: &RunArgs,
+    timeline: &Timeline,
+    executed: &[ExecutedStep],
+) -> anyhow::Result<ExitCode> {
     if args.json {
         let run = (args.name(), args.seed(), args.report.as_deref());
-        print_line!("{}", json(run, timeline, all)?);
+        print_line!("{}", json(run, timeline, executed)?);
     } else {
         print_text(args, timeline);
     }
@@ -83,20 +87,20 @@ fn print_text(args: &RunArgs, timeline: &Timeline) {
 pub(in crate::lab) fn json(
     (scenario, seed, report): (&str, u64, Option<&Path>),
     timeline: &Timeline,
-    all: &[ExecutedStep],
+    executed: &[ExecutedStep],
 ) -> serde_json::Result<String> {
     let (reason, violations) = match &timeline.verdict {
         Verdict::Pass | Verdict::NotJudged => (None, &[][..]),
         Verdict::Violation { violations } => (None, violations.as_slice()),
         Verdict::Unknown { reason, .. } => (Some(reason.as_str()), &[][..]),
     };
-    let faults = all.iter().map(|step| Fault {
+    let faults = executed.iter().map(|step| Fault {
         number: step.number,
         kind: step.kind.to_string(),
         planned_at_millis: millis(step.planned_at),
         at_millis: millis(step.at),
         for_millis: millis(step.lasts),
-        words: step.done.as_ref().ok().map(|set| set.description.as_str()),
+        words: step.done.as_ref().ok().map(|injected| injected.description.as_str()),
         problem: step.done.as_ref().err().map(String::as_str),
     });
     let output = RunOutput {

@@ -1,4 +1,4 @@
-//! Translates each fault of a scenario into `zonemq fault` commands and their times. Pure.
+//! Translates each fault of a scenario into `zonemq fault` commands and their times. This module does no I/O.
 
 use std::collections::BTreeSet;
 use std::num::NonZero;

@@ -7,7 +7,7 @@ use super::args::Engine;
 use crate::failure::Failure;
 use crate::local::cluster::MAX_NODES;
 
-/// The most clients on real processes. For more load, there is `zonemq bench`.
+/// The maximum number of clients on real processes. For more load, there is `zonemq bench`.
 const MAX_CLIENTS: usize = 200;
 
 /// Fails if the engine cannot run the scenario on a cluster of the size that the scenario specifies.
@@ -63,10 +63,10 @@ pub(super) fn check(scenario: &Scenario) -> Result<(), Failure> {
         )));
     }
     let load = &scenario.workload;
-    let of_one = load.senders.saturating_add(load.receivers());
-    let most = u64::try_from(MAX_CLIENTS).unwrap_or(u64::MAX);
+    let per_workload = load.senders.saturating_add(load.receivers());
+    let max_clients = u64::try_from(MAX_CLIENTS).unwrap_or(u64::MAX);
     let workloads = u64::try_from(load.workloads.len()).unwrap_or(u64::MAX);
-    if of_one.saturating_mul(workloads) > most {
+    if per_workload.saturating_mul(workloads) > max_clients {
         return Err(Failure::Usage(format!(
             "a scenario has at most {MAX_CLIENTS} clients: to measure performance, use `zonemq bench`"
         )));

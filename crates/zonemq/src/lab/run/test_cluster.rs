@@ -19,29 +19,29 @@ pub(in crate::lab) struct TestCluster {
     pub(in crate::lab) data: DataArgs,
     pub(in crate::lab) folder: DataFolder,
     pub(in crate::lab) cluster: Cluster,
-    own: Option<TemporaryCluster>,
+    temporary: Option<TemporaryCluster>,
 }
 
 impl TestCluster {
-    /// Starts a temporary cluster on free ports. `more` are options of `zonemq up`. If this fails or is interrupted,
-    /// the cluster is removed.
+    /// Starts a temporary cluster on free ports. `extra_options` are options of `zonemq up`. If this fails or is
+    /// interrupted, the cluster is removed.
     pub(in crate::lab) async fn build(
         size: Size,
         queue_groups: Option<u32>,
-        more: &[OsString],
+        extra_options: &[OsString],
         stop: &mut StopSignal,
     ) -> Result<TestCluster, Failure> {
         let groups = queue_groups.map(|count| format!("--queue-groups={count}"));
         let spreading = (groups.is_some() && size.spreads_busy_queues).then(|| "--spread-queues=busy".to_owned());
         let arguments = arguments(size).into_iter().chain(groups).chain(spreading);
-        let arguments = arguments.map(OsString::from).chain(more.iter().cloned());
-        let (own, cluster) = TemporaryCluster::start(arguments, stop).await?;
-        let data = own.data().to_owned();
-        Ok(TestCluster { folder: DataFolder::at(&data)?, data: DataArgs { data }, cluster, own: Some(own) })
+        let arguments = arguments.map(OsString::from).chain(extra_options.iter().cloned());
+        let (temporary, cluster) = TemporaryCluster::start(arguments, stop).await?;
+        let data = temporary.data().to_owned();
+        Ok(TestCluster { folder: DataFolder::at(&data)?, data: DataArgs { data }, cluster, temporary: Some(temporary) })
     }
 
     /// Uses a running cluster.
-    pub(in crate::lab) fn enter(data: &Path) -> Result<TestCluster, Failure> {
+    pub(in crate::lab) fn existing(data: &Path) -> Result<TestCluster, Failure> {
         let (folder, cluster) = DataFolder::existing(data)?;
         if folder.living(&cluster.nodes)?.is_empty() {
             return Err(Failure::Usage(format!(
@@ -49,12 +49,12 @@ impl TestCluster {
                 folder.path().display()
             )));
         }
-        Ok(TestCluster { data: DataArgs { data: data.to_owned() }, folder, cluster, own: None })
+        Ok(TestCluster { data: DataArgs { data: data.to_owned() }, folder, cluster, temporary: None })
     }
 
     /// Whether the cluster exists only for this run.
     pub(in crate::lab) fn is_temporary(&self) -> bool {
-        self.own.is_some()
+        self.temporary.is_some()
     }
 
     pub(in crate::lab) fn members(&self) -> Vec<Member> {
@@ -75,19 +75,19 @@ impl TestCluster {
     /// Nodes that have ended without being stopped.
     pub(in crate::lab) fn crashed_nodes(&self) -> anyhow::Result<Vec<String>> {
         let stopped = stopped_nodes::stopped_nodes(&self.folder);
-        let mut fallen = Vec::new();
+        let mut crashed = Vec::new();
         for node in &self.cluster.nodes {
             if self.folder.node_pid(node)?.is_none() && !stopped.contains(&node.id) {
-                fallen.push(node.name());
+                crashed.push(node.name());
             }
         }
-        Ok(fallen)
+        Ok(crashed)
     }
 
     /// Stops and removes a temporary cluster.
     pub(in crate::lab) async fn close(self) -> Result<(), Failure> {
-        match self.own {
-            Some(own) => Ok(own.end().await?),
+        match self.temporary {
+            Some(temporary) => Ok(temporary.end().await?),
             None => Ok(()),
         }
     }

@@ -58,9 +58,9 @@ impl DataFolder {
         if self.path.exists() && !self.cluster_file().exists() {
             let mut entries = fs::read_dir(&self.path).with_context(|| format!("{shown} cannot be read"))?;
             let paths = [self.up_lock(), self.path.join(".gitignore"), self.path.join(LOST_AND_FOUND)];
-            let ours =
+            let is_own_file =
                 |entry: &io::Result<fs::DirEntry>| entry.as_ref().is_ok_and(|entry| paths.contains(&entry.path()));
-            if entries.any(|entry| !ours(&entry)) {
+            if entries.any(|entry| !is_own_file(&entry)) {
                 return Err(Failure::Usage(format!(
                     "{shown} is not empty, and is not the data folder of a cluster: choose another folder with \
                      --data"
@@ -84,13 +84,13 @@ impl DataFolder {
             return Ok(());
         };
         // Deletes only files that zonemq created.
-        let of_nodes = cluster.nodes.iter().map(|node| self.node_folder(node));
-        for folder in of_nodes.chain([self.script_tools(), self.ministack_folder()]) {
+        let node_folders = cluster.nodes.iter().map(|node| self.node_folder(node));
+        for folder in node_folders.chain([self.script_tools(), self.ministack_folder()]) {
             if folder.exists() {
                 fs::remove_dir_all(&folder).with_context(|| format!("{} cannot be removed", folder.display()))?;
             }
         }
-        let beside_them = [
+        let files = [
             self.key_file(),
             self.ca_file(),
             self.setup_file(),
@@ -105,7 +105,7 @@ impl DataFolder {
             self.ministack_lock(),
             self.ministack_log(),
         ];
-        for file in beside_them {
+        for file in files {
             if file.exists() {
                 fs::remove_file(&file).with_context(|| format!("{} cannot be removed", file.display()))?;
             }
@@ -250,7 +250,7 @@ impl DataFolder {
         self.path.join("ca.pem")
     }
 
-    /// What nodes need to know of `--queues` and `--init-scripts`.
+    /// The setup that nodes read, derived from `--queues` and `--init-scripts`.
     pub(crate) fn setup_file(&self) -> PathBuf {
         self.path.join("setup.json")
     }

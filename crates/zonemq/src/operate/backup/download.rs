@@ -25,7 +25,7 @@ use crate::terminal::paragraph::for_terminal;
 use crate::terminal::read_progress;
 use crate::terminal::stop_signal::StopSignal;
 
-/// The most attempts at a backup, which starts over if one of its nodes fails.
+/// The maximum number of attempts at a backup, which starts over if one of its nodes fails.
 const MAX_ATTEMPTS: usize = 5;
 /// How long a node may send nothing. It is longer than a node waits for a leader, or for a part of the backup.
 const SILENCE_LIMIT: Duration = Duration::from_secs(75);
@@ -34,13 +34,13 @@ const SYNC_BYTES: usize = 8 << 20;
 const MAX_REFUSAL_BYTES: usize = 64 << 10;
 
 /// Why an attempt has failed.
-enum Failed {
+enum AttemptError {
     /// Another node may be able to make the backup.
     Node(anyhow::Error),
     /// The node works, but another node from which it reads has failed.
     Source(anyhow::Error),
     /// No further attempt can succeed.
-    ForGood(Failure),
+    Permanent(Failure),
 }
 
 pub(super) async fn run(file: &Path, cluster: &ClusterArgs) -> Result<(), Failure> {
@@ -72,7 +72,7 @@ pub(super) async fn run(file: &Path, cluster: &ClusterArgs) -> Result<(), Failur
     Ok(())
 }
 
-/// What a backup contains, in one line.
+/// Describes the contents of a backup in one line.
 pub(super) fn describe(summary: &BackupSummary) -> String {
     let header = &summary.header;
     let messages = HumanCount(header.messages);
@@ -80,7 +80,7 @@ pub(super) fn describe(summary: &BackupSummary) -> String {
     format!("a complete backup of the cluster {} (messages: {messages}, size: {bytes}).", header.cluster)
 }
 
-/// What else the operator must keep, and what the file reveals.
+/// Sentences about the other files that the operator must keep, and about unencrypted data in the backup.
 fn advice(summary: &BackupSummary, cluster: &ClusterArgs) -> Result<Vec<String>, Failure> {
     let mut sentences = Vec::new();
     let fingerprints = &summary.header.key_fingerprints;
@@ -134,11 +134,11 @@ async fn from_any_node(view: &View, file: &mut File, name: &Path) -> Result<Back
         let attempt = from_node(view, node, (file, name), &progress);
         let (error, next) = match read_progress::shown_as("backing up", &progress, attempt).await {
             Ok(summary) => return Ok(summary),
-            Err(Failed::Node(error)) => (error, others.next()),
-            Err(Failed::Source(error)) => (error, Some(node)),
+            Err(AttemptError::Node(error)) => (error, others.next()),
+            Err(AttemptError::Source(error)) => (error, Some(node)),
             // Other nodes may refuse a caller that the named one has accepted.
-            Err(Failed::ForGood(Failure::Usage(why))) if attempts > 1 => (anyhow!(why), None),
-            Err(Failed::ForGood(failure)) => return Err(failure),
+            Err(AttemptError::Permanent(Failure::Usage(why))) if attempts > 1 => (anyhow!(why), None),
+            Err(AttemptError::Permanent(failure)) => return Err(failure),
         };
         let Some(next) = next.filter(|_| attempts < MAX_ATTEMPTS) else {
             let before =
@@ -156,29 +156,29 @@ async fn from_node(
     node: &ViewedNode,
     (file, name): (&mut File, &Path),
     progress: &Progress,
-) -> Result<BackupSummary, Failed> {
-    let lost = |error: anyhow::Error| Failed::Node(no_response(&format!("n{}", node.id), error));
-    let silent = |_| lost(anyhow!("operation timed out"));
-    let unwritten = |error| Failed::ForGood(anyhow!("{} cannot be written: {error}", name.display()).into());
+) -> Result<BackupSummary, AttemptError> {
+    let node_failed = |error: anyhow::Error| AttemptError::Node(no_response(&format!("n{}", node.id), error));
+    let timed_out = |_| node_failed(anyhow!("operation timed out"));
+    let write_failed = |error| AttemptError::Permanent(anyhow!("{} cannot be written: {error}", name.display()).into());
     let url = node.url(BACKUP_PATH);
     let client = view.client.with_timeout(Duration::from_secs(5));
     let response = timeout(SILENCE_LIMIT, client.open(Method::POST, &url, String::new())).await;
-    let (head, mut body) = response.map_err(silent)?.map_err(lost)?.into_parts();
+    let (head, mut body) = response.map_err(timed_out)?.map_err(node_failed)?.into_parts();
     if head.status != StatusCode::OK {
         let text = timeout(SILENCE_LIMIT, Limited::new(body, MAX_REFUSAL_BYTES).collect()).await;
         let text = text.ok().and_then(Result::ok).map_or_default(Collected::to_bytes);
         return Err(refusal(node, head.status, String::from_utf8_lossy(&text).trim()));
     }
-    file.set_len(0).and_then(|()| file.rewind()).map_err(unwritten)?;
+    file.set_len(0).and_then(|()| file.rewind()).map_err(write_failed)?;
     let mut reader = BackupReader::default();
     let mut unsynced = 0;
-    while let Some(frame) = timeout(SILENCE_LIMIT, body.frame()).await.map_err(silent)? {
-        let bytes = frame.map_err(|error| lost(cause(&error)))?.into_data().unwrap_or_default();
-        reader.check(&bytes).map_err(|error| Failed::Source(error.into()))?;
-        file.write_all(&bytes).map_err(unwritten)?;
+    while let Some(frame) = timeout(SILENCE_LIMIT, body.frame()).await.map_err(timed_out)? {
+        let bytes = frame.map_err(|error| node_failed(cause(&error)))?.into_data().unwrap_or_default();
+        reader.check(&bytes).map_err(|error| AttemptError::Source(error.into()))?;
+        file.write_all(&bytes).map_err(write_failed)?;
         unsynced += bytes.len();
         if unsynced >= SYNC_BYTES {
-            or_fsync(file.sync_data(), file).map_err(unwritten)?;
+            or_fsync(file.sync_data(), file).map_err(write_failed)?;
             unsynced = 0;
         }
         progress.add_done(bytes.len() as u64);
@@ -186,16 +186,16 @@ async fn from_node(
         let expected = reader.header().map_or(0, |it| it.content_bytes).max(progress.done_bytes());
         progress.add_total(expected.saturating_sub(progress.total_bytes()));
     }
-    let summary = reader.finish().map_err(|error| lost(error.into()))?;
-    or_fsync(file.sync_all(), file).map_err(unwritten)?;
+    let summary = reader.finish().map_err(|error| node_failed(error.into()))?;
+    or_fsync(file.sync_all(), file).map_err(write_failed)?;
     Ok(summary)
 }
 
-fn refusal(node: &ViewedNode, status: StatusCode, text: &str) -> Failed {
-    Failed::ForGood(match status {
+fn refusal(node: &ViewedNode, status: StatusCode, text: &str) -> AttemptError {
+    AttemptError::Permanent(match status {
         StatusCode::FORBIDDEN => forbidden(text),
         // This node may be cut off from the others, so another one is tried.
-        StatusCode::SERVICE_UNAVAILABLE => return Failed::Node(anyhow!("n{}: {text}", node.id)),
+        StatusCode::SERVICE_UNAVAILABLE => return AttemptError::Node(anyhow!("n{}: {text}", node.id)),
         _ => anyhow!("n{} responds with {status}: {text}", node.id).into(),
     })
 }

@@ -22,7 +22,7 @@ use crate::terminal::output::print_line;
 
 /// Copies the data folder of a node. Succeeds if the copy is intact.
 pub(super) async fn backup(node: &Path, backup: &Path) -> Result<ExitCode, Failure> {
-    let owner = owner_of(node)?;
+    let owner = identity_of(node)?;
     let world = RealWorld::new();
     let _held = lock_stopped(node, world.disk())?;
     prepare(node, backup, world.disk())?;
@@ -37,7 +37,7 @@ pub(super) async fn backup(node: &Path, backup: &Path) -> Result<ExitCode, Failu
 
 /// Copies a backup into the data folder of a node. Succeeds if the copy is intact.
 pub(super) async fn restore(backup: &Path, node: &Path) -> Result<ExitCode, Failure> {
-    let owner = owner_of(backup)?;
+    let owner = identity_of(backup)?;
     let world = RealWorld::new();
     if node_pid(node)?.is_some() {
         return Err(still_runs(node));
@@ -52,7 +52,7 @@ pub(super) async fn restore(backup: &Path, node: &Path) -> Result<ExitCode, Fail
     Ok(check_store::exit_code(is_intact))
 }
 
-fn owner_of(folder: &Path) -> Result<Identity, Failure> {
+fn identity_of(folder: &Path) -> Result<Identity, Failure> {
     Identity::read(folder)?.ok_or_else(|| {
         Failure::Usage(format!("{} is neither the data folder of a node nor a backup of one", folder.display()))
     })
@@ -134,12 +134,12 @@ fn copy_file(from: &Path, to: &Path) -> io::Result<()> {
 /// The files in a folder, except those that a copy does not need.
 fn names_in(folder: &Path) -> anyhow::Result<Vec<OsString>> {
     let lock = node_lock(Path::new(""));
-    let counts = |name: &OsStr| name != LOST_AND_FOUND && name != lock;
+    let is_needed = |name: &OsStr| name != LOST_AND_FOUND && name != lock;
     let read = || {
         let entries = fs::read_dir(folder)?.map(|entry| Ok(entry?.file_name()));
         entries.collect::<io::Result<Vec<OsString>>>()
     };
     let mut names = read().with_context(|| format!("{} cannot be read", folder.display()))?;
-    names.retain(|name| counts(name));
+    names.retain(|name| is_needed(name));
     Ok(names)
 }

@@ -65,7 +65,7 @@ pub(crate) async fn read_contents(file: &Path) -> Result<Result<Contents, Restor
 
 /// Runs work in its own thread, because the real disk blocks.
 async fn in_thread<T: Send + 'static>(
-    doing: &str,
+    label: &str,
     progress: &Progress,
     work: impl Future<Output = T> + Send + 'static,
 ) -> anyhow::Result<T> {
@@ -73,7 +73,7 @@ async fn in_thread<T: Send + 'static>(
     let work = async move { drop(done.send(work.await)) };
     let spawned = RealWorld::new().disk().spawn("restore", Urgency::Foreground, work);
     spawned.context("cannot start a thread")?;
-    Ok(read_progress::shown_as(doing, progress, result).await?)
+    Ok(read_progress::shown_as(label, progress, result).await?)
 }
 
 impl CheckedFile {
@@ -95,7 +95,7 @@ impl CheckedFile {
         Ok(CheckedFile { path: file.to_owned(), contents, key })
     }
 
-    /// What the operator must know of the new cluster.
+    /// Sentences for the operator about the new cluster.
     pub(crate) fn remarks(&self) -> Vec<String> {
         let summary = self.contents.summary();
         let mut remarks = vec![format!("Restored {}: {}", self.path.display(), describe(summary))];
@@ -119,11 +119,12 @@ impl CheckedFile {
         check_empty(node)?;
         let CheckedFile { contents, key, .. } = self;
         let written = async {
-            let own = world.clone();
+            let thread_world = world.clone();
             let store = store_folder(node);
             let progress = Progress::default();
-            let counted = progress.clone();
-            let write = async move { contents.write(&own, &store, NodeConfig::SEGMENT_BYTES, counted).await };
+            let thread_progress = progress.clone();
+            let write =
+                async move { contents.write(&thread_world, &store, NodeConfig::SEGMENT_BYTES, thread_progress).await };
             in_thread("restoring", &progress, Box::pin(write)).await??;
             if let Some(key) = key {
                 note_key(world.disk(), node, &key.fingerprint())?;

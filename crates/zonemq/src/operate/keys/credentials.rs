@@ -50,23 +50,23 @@ fn key(value: impl Fn(&str) -> Option<String>, location: &str) -> Result<AccessK
 fn value(text: &str, profile: &str, name: &str) -> Option<String> {
     let lines = text.lines().map(str::trim);
     let lines = lines.filter(|line| !line.starts_with(['#', ';']));
-    let mut is_meant = false;
+    let mut is_in_profile = false;
     let mut found = None;
     for line in lines {
         if let Some(section) = line.strip_prefix('[') {
-            is_meant = section.split(']').next().map(str::trim) == Some(profile);
+            is_in_profile = section.split(']').next().map(str::trim) == Some(profile);
         } else if let Some((key, value)) = line.split_once('=')
-            && is_meant
+            && is_in_profile
             && key.trim().eq_ignore_ascii_case(name)
         {
-            found = Some(bare(value).to_owned());
+            found = Some(strip_quotes_and_comment(value).to_owned());
         }
     }
     found
 }
 
 /// Some SDKs allow quotes around a value, and a comment after it. Neither is part of a key.
-fn bare(value: &str) -> &str {
+fn strip_quotes_and_comment(value: &str) -> &str {
     let comment = [" #", "\t#", " ;", "\t;"].map(|start| value.find(start));
     let end = comment.into_iter().flatten().min().unwrap_or(value.len());
     let value = value[..end].trim();

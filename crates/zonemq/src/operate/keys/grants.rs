@@ -92,15 +92,15 @@ impl GrantArgs {
             return Ok(None);
         }
         // If only queues or only topics are named, the permissions apply only to these.
-        let means = |named: &[String], others: &[String]| !named.is_empty() || others.is_empty();
-        let queues = means(&self.queues, &self.topics);
-        let topics = means(&self.topics, &self.queues);
+        let applies = |named: &[String], others: &[String]| !named.is_empty() || others.is_empty();
+        let queues = applies(&self.queues, &self.topics);
+        let topics = applies(&self.topics, &self.queues);
         let statements =
             [(queues, "sqs", &self.queues, &QUEUE_GRANTS[..]), (topics, "sns", &self.topics, &TOPIC_GRANTS[..])];
         let mut policy = Vec::new();
-        for (is_meant, service, named, grants) in statements {
-            let actions = self.actions(grants, is_meant);
-            if is_meant && !actions.is_empty() {
+        for (is_selected, service, named, grants) in statements {
+            let actions = self.actions(grants, is_selected);
+            if is_selected && !actions.is_empty() {
                 policy.push(json!({
                     "Effect": "Allow",
                     "Action": actions,
@@ -117,9 +117,9 @@ impl GrantArgs {
     }
 
     /// The allowed actions for queues or topics. `manage` applies only to what is named.
-    fn actions(&self, table: &[(Grant, &[&'static str])], is_meant: bool) -> BTreeSet<&'static str> {
+    fn actions(&self, table: &[(Grant, &[&'static str])], is_selected: bool) -> BTreeSet<&'static str> {
         let granted =
-            table.iter().filter(|(grant, _)| self.may.contains(grant) && (is_meant || *grant != Grant::Manage));
+            table.iter().filter(|(grant, _)| self.may.contains(grant) && (is_selected || *grant != Grant::Manage));
         granted.flat_map(|(_, actions)| *actions).copied().collect()
     }
 }
@@ -163,14 +163,14 @@ fn statement(statement: &Value) -> String {
     if !is_simple || actions.is_empty() || resources.is_empty() {
         return statement.to_string();
     }
-    let has = |wanted: &&str| actions.iter().any(|action| action == wanted);
+    let has_action = |wanted: &&str| actions.iter().any(|action| action == wanted);
     let words = QUEUE_GRANTS.iter().chain(&TOPIC_GRANTS);
     let (words, covered): (Vec<_>, Vec<_>) = words
-        .filter(|(_, wanted)| wanted.iter().all(has))
+        .filter(|(_, wanted)| wanted.iter().all(has_action))
         .filter_map(|(grant, wanted)| Some((grant.to_possible_value()?.get_name().to_owned(), *wanted)))
         .unzip();
-    let is_covered = |action: &&String| !covered.concat().contains(&action.as_str());
-    let others = actions.iter().filter(is_covered).cloned();
+    let is_uncovered = |action: &&String| !covered.concat().contains(&action.as_str());
+    let others = actions.iter().filter(is_uncovered).cloned();
     let may: Vec<String> = words.into_iter().chain(others).collect();
     let name = |arn: &String| arn.rsplit(':').next().unwrap_or_default().to_owned();
     let names: Vec<String> = resources.iter().map(name).collect();

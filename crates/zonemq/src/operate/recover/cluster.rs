@@ -131,7 +131,7 @@ fn failure(error: RecoveryError<Failure>, view: &View) -> Failure {
     }
 }
 
-/// What will be kept, and what may be lost.
+/// Describes which data the plan keeps, and which may be lost.
 fn describe(plan: &RecoveryPlan) -> Vec<String> {
     let mut lines: Vec<String> = plan.continued.iter().map(|it| describe_group(it, &plan.diagnosis)).collect();
     if plan.continued.iter().any(|it| !it.how.is_empty) {
@@ -175,7 +175,7 @@ fn describe_group(continued: &Continued, diagnosis: &Diagnosis) -> String {
 }
 
 fn outcome(diagnosis: &Diagnosis, view: &View) -> Result<(), Failure> {
-    let has_step = |is_it: fn(&NextStep) -> bool| diagnosis.next_steps.iter().any(is_it);
+    let has_step = |matches_step: fn(&NextStep) -> bool| diagnosis.next_steps.iter().any(matches_step);
     if diagnosis.outages().next().is_some() || has_step(|it| matches!(it, NextStep::UseKey { .. })) {
         print(diagnosis, view.endpoint());
         return Err(anyhow!("not all groups serve requests").into());

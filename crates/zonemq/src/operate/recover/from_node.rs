@@ -38,21 +38,21 @@ enum NothingLost {
 
 /// The response of a node.
 enum RecoverAnswer {
-    /// It continues with the data of the given node.
+    /// The node continues with the data of the given node.
     Accepts,
-    /// It has all data, or is receiving it from a leader.
+    /// The node has all data, or is receiving it from a leader.
     NothingLost(NothingLost, String),
-    /// It cannot recover from the given node.
+    /// The node cannot recover from the given node.
     Refuses(String),
 }
 
-/// Says what damaged logs lose if their groups continue with the data of this node.
+/// Prints the data that damaged logs lose if their groups continue with the data of this node.
 pub(super) async fn print_given_up(view: &View, from: u64) -> Result<(), Failure> {
     let statuses = ask_directly(view).await?;
     let replicas = || statuses.iter().flat_map(|status| status.replicas.iter().flatten().map(|it| (status.id, it)));
     for (_, kept) in replicas().filter(|(node, it)| *node == from && it.leader.is_none()) {
-        let of_group = replicas().filter(|(_, it)| it.group == kept.group);
-        if let Some(given_up) = GivenUp::of(of_group, kept.last_log.1) {
+        let group_replicas = replicas().filter(|(_, it)| it.group == kept.group);
+        if let Some(given_up) = GivenUp::of(group_replicas, kept.last_log.1) {
             print_line!("{} has no leader. {given_up}", capitalized(&group_name(kept.group)));
         }
     }

@@ -79,7 +79,7 @@ pub(crate) async fn run(args: RecoverArgs) -> Result<(), Failure> {
         return cluster::recover(&operator, &view, request, args.yes).await;
     };
     from_node::print_given_up(&view, from).await?;
-    let asked = match &operator.at.endpoint {
+    let result = match &operator.at.endpoint {
         Some(endpoint) => from_node::recover_one(&view.client, endpoint, from).await,
         None => from_node::recover_local(&operator.at.data, from).await,
     };
@@ -88,8 +88,8 @@ pub(crate) async fn run(args: RecoverArgs) -> Result<(), Failure> {
     // their data.
     match &diagnosis.groups[..] {
         [own, _, ..] if own.state.serves() && diagnosis.needs_recovery() => cluster::finish(&view).await,
-        [_, _, ..] if asked.is_ok() && diagnosis.silent.is_empty() => cluster::finish(&view).await,
-        [_, _, ..] => asked.map(|()| print(&diagnosis, view.endpoint())),
-        _ => asked,
+        [_, _, ..] if result.is_ok() && diagnosis.silent.is_empty() => cluster::finish(&view).await,
+        [_, _, ..] => result.map(|()| print(&diagnosis, view.endpoint())),
+        _ => result,
     }
 }

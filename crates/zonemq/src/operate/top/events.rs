@@ -80,7 +80,7 @@ pub(super) struct Events {
     pub(super) node: ViewedNode,
     body: Body,
     /// The incomplete next event.
-    part: Vec<u8>,
+    buffer: Vec<u8>,
 }
 
 impl Events {
@@ -89,12 +89,12 @@ impl Events {
         let mut refusal = None;
         for node in view.named().into_iter().chain(&view.nodes) {
             let url = node.url("/console/events?detail=nodes");
-            let asked = view.client.open(Method::GET, &url, String::new());
-            let Ok(Ok(answer)) = timeout(SILENCE_TIMEOUT, asked).await else {
+            let request = view.client.open(Method::GET, &url, String::new());
+            let Ok(Ok(answer)) = timeout(SILENCE_TIMEOUT, request).await else {
                 continue;
             };
             if answer.status().is_success() {
-                return Ok(Some(Events { node: node.clone(), body: answer.into_body(), part: Vec::new() }));
+                return Ok(Some(Events { node: node.clone(), body: answer.into_body(), buffer: Vec::new() }));
             }
             if answer.status() == StatusCode::FORBIDDEN && refusal.is_none() {
                 let body = answer.into_body().collect().await.ok();
@@ -110,14 +110,14 @@ impl Events {
     /// The next state; `None` if the node stops responding.
     pub(super) async fn next(&mut self) -> Option<ClusterView> {
         loop {
-            if let Some(end) = self.part.windows(2).position(|two| two == b"\n\n") {
-                let event: Vec<u8> = self.part.drain(..end + 2).collect();
+            if let Some(end) = self.buffer.windows(2).position(|pair| pair == b"\n\n") {
+                let event: Vec<u8> = self.buffer.drain(..end + 2).collect();
                 let data = event.strip_prefix(b"data: ")?;
                 return serde_json::from_slice(data).ok();
             }
             let chunk = timeout(SILENCE_TIMEOUT, self.body.frame()).await.ok()??.ok()?;
-            self.part.extend_from_slice(chunk.data_ref()?);
-            if self.part.len() > MAX_BYTES {
+            self.buffer.extend_from_slice(chunk.data_ref()?);
+            if self.buffer.len() > MAX_BYTES {
                 return None;
             }
         }

@@ -28,7 +28,7 @@ pub(crate) struct TopArgs {
     pub(crate) cluster: ClusterArgs,
     /// Print the state once, and exit. This is the default if the output is not a terminal
     #[arg(long)]
-    pub(crate) once: bool,
+    pub(crate) print_once: bool,
 }
 
 /// Pause before another attempt if no node responds.
@@ -38,18 +38,18 @@ const QUEUES_PAUSE: Duration = Duration::from_secs(1);
 
 pub(crate) async fn run(args: TopArgs) -> Result<(), Failure> {
     let view = View::of(&args.cluster).await?;
-    if std::io::stdout().is_terminal() && !args.once { watch(&view).await } else { once(&view).await }
+    if std::io::stdout().is_terminal() && !args.once { watch(&view).await } else { print_once(&view).await }
 }
 
-async fn once(view: &View) -> Result<(), Failure> {
-    let none = || {
+async fn print_once(view: &View) -> Result<(), Failure> {
+    let no_response = || {
         anyhow::anyhow!(
             "no node of the cluster responds: `zonemq status` shows which nodes are \
                                    running"
         )
     };
-    let mut events = Events::of_any(view).await?.ok_or_else(none)?;
-    let cluster = events.next().await.ok_or_else(none)?;
+    let mut events = Events::of_any(view).await?.ok_or_else(no_response)?;
+    let cluster = events.next().await.ok_or_else(no_response)?;
     let queues = queues_at(view, &events.node).await?;
     let drawn = drawing::drawn(&cluster, &queues);
     output::styled_text(&drawn);
@@ -64,10 +64,10 @@ async fn watch(view: &View) -> Result<(), Failure> {
             // Use any node that responds, and another one when it fails.
             if let Some(mut events) = Events::of_any(view).await? {
                 let mut queues = QueuePage::default();
-                let mut asked: Option<Instant> = None;
+                let mut fetched_at: Option<Instant> = None;
                 while let Some(cluster) = events.next().await {
-                    if asked.is_none_or(|asked| asked.elapsed() >= QUEUES_PAUSE) {
-                        asked = Some(Instant::now());
+                    if fetched_at.is_none_or(|fetched_at| fetched_at.elapsed() >= QUEUES_PAUSE) {
+                        fetched_at = Some(Instant::now());
                         // While no node leads, the last list stays.
                         queues = queues_at(view, &events.node).await.unwrap_or(queues);
                     }

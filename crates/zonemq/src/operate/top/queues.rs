@@ -37,7 +37,7 @@ pub(super) struct Queue {
     pub(super) reason: String,
 }
 
-/// Asks a node, which asks the leader.
+/// Fetches the first page of queues from a node, which gets it from the leader.
 pub(super) async fn queues_at(view: &View, node: &ViewedNode) -> Result<QueuePage, Failure> {
     let answer = view.get_text_if_alive(node, PATH).await?;
     let queues = serde_json::from_str(&answer).context("the list of queues is invalid")?;

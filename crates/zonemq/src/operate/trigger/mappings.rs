@@ -28,7 +28,7 @@ const REPORT_AFTER: Duration = Duration::from_secs(3);
 
 /// An enabled mapping, as the bridge describes it. Times are in seconds.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-struct Enabled {
+struct EnabledMapping {
     /// This field must come first, so that mappings are sorted as the bridge sorts them.
     id: String,
     function: String,
@@ -48,9 +48,9 @@ pub(crate) struct Mappings {
     task: Option<JoinHandle<Outcome>>,
 }
 
-/// What the triggers of all mappings share.
+/// Starts and stops triggers as the bridge's mappings change. All triggers share its fields.
 #[derive(Clone)]
-struct Follower {
+struct Supervisor {
     bridge: Bridge,
     connection: Connection,
     is_quiet: bool,
@@ -66,8 +66,8 @@ impl Mappings {
         let task = bridge.map(|bridge| {
             let mut connection = connection.clone();
             connection.caller = Some(bridge.http.clone());
-            let follower = Follower { bridge, connection, is_quiet, stop: stop.subscribe() };
-            tokio::spawn(follower.run(ended))
+            let supervisor = Supervisor { bridge, connection, is_quiet, stop: stop.subscribe() };
+            tokio::spawn(supervisor.run(ended))
         });
         Mappings { stop, has_ended, task }
     }
@@ -89,15 +89,15 @@ impl Mappings {
     }
 }
 
-impl Follower {
+impl Supervisor {
     async fn run(self, ended: watch::Sender<bool>) -> Outcome {
         // A trigger stops when the sender of its mapping is dropped.
-        let mut served: BTreeMap<Enabled, (oneshot::Sender<()>, JoinHandle<Outcome>)> = BTreeMap::new();
+        let mut served: BTreeMap<EnabledMapping, (oneshot::Sender<()>, JoinHandle<Outcome>)> = BTreeMap::new();
         let mut outcome = Outcome::default();
         let mut stopping = Vec::new();
         loop {
-            let named: Vec<&Enabled> = served.keys().collect();
-            let enabled: Vec<Enabled> = tokio::select! {
+            let named: Vec<&EnabledMapping> = served.keys().collect();
+            let enabled: Vec<EnabledMapping> = tokio::select! {
                 () = self.stopped() => break,
                 enabled = self.bridge.call("mappings", &named) => match enabled {
                     Ok(enabled) => enabled,
@@ -140,9 +140,9 @@ impl Follower {
     }
 
     /// Runs the trigger of one mapping, as soon as its queue exists.
-    async fn serve(self, mapping: Enabled, mut removed: oneshot::Receiver<()>) -> Outcome {
+    async fn serve(self, mapping: EnabledMapping, mut removed: oneshot::Receiver<()>) -> Outcome {
         let triggers = tokio::select! {
-            triggers = self.until_possible(&mapping) => triggers,
+            triggers = self.wait_until_ready(&mapping) => triggers,
             _ = &mut removed => return Outcome::default(),
         };
         let running = triggers.quiet_if(self.is_quiet).start();
@@ -156,7 +156,7 @@ impl Follower {
             .await
     }
 
-    async fn until_possible(&self, mapping: &Enabled) -> Triggers {
+    async fn wait_until_ready(&self, mapping: &EnabledMapping) -> Triggers {
         let mut report_at = (!self.is_quiet).then_some(Instant::now() + REPORT_AFTER);
         loop {
             match self.check(mapping).await {
@@ -170,7 +170,7 @@ impl Follower {
         }
     }
 
-    async fn check(&self, enabled: &Enabled) -> Result<Triggers, Failure> {
+    async fn check(&self, enabled: &EnabledMapping) -> Result<Triggers, Failure> {
         let url = self.bridge.url(&format!("mapping/{}", enabled.id));
         let mapping = Mapping {
             queue: enabled.queue.clone(),

@@ -119,8 +119,8 @@ pub(crate) async fn run(args: TriggerArgs) -> Result<(), Failure> {
 fn address_under_with(cluster: &Cluster) -> Option<SocketAddr> {
     let url = std::env::var("AWS_ENDPOINT_URL_SQS").ok()?;
     let address: SocketAddr = url.split_once("://")?.1.parse().ok()?;
-    let is_of_with = cluster.temporary && !cluster.audience.is_of_tests();
-    (is_of_with && address != cluster.first_address()).then_some(address)
+    let is_started_by_with = cluster.temporary && !cluster.audience.is_test_server();
+    (is_started_by_with && address != cluster.first_address()).then_some(address)
 }
 
 /// The node at `--endpoint` is asked first, and the other nodes after it has failed.

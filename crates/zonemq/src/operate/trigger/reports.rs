@@ -18,13 +18,13 @@ const HEARTBEAT: Duration = Duration::from_secs(5);
 /// The pause between two posts. Changes within it are posted together.
 const PAUSE: Duration = Duration::from_millis(100);
 /// A node that wants the operator's signature is asked again after this time.
-const AFTER_REFUSAL: Duration = Duration::from_mins(1);
+const PAUSE_AFTER_REFUSAL: Duration = Duration::from_mins(1);
 /// For this long, the state of a function has the error of a failed call, even if later calls succeed.
-const RECENT: Duration = Duration::from_mins(1);
+const RECENT_ERROR_FOR: Duration = Duration::from_mins(1);
 /// The limit for the JSON of the calls that wait for a post. A node accepts twice as much.
 const MAX_WAITING_BYTES: usize = 1 << 20;
 
-/// What has gone wrong in the functions of this process.
+/// The states of this process's functions, and the outcomes of their calls that have not been posted yet.
 #[derive(Debug, Default)]
 pub(crate) struct Reports {
     functions: Vec<Function>,
@@ -32,7 +32,7 @@ pub(crate) struct Reports {
     waiting: VecDeque<(ReportedCall, Instant, usize)>,
     waiting_bytes: usize,
     /// The number of calls that have left `waiting` so far, because they were posted or dropped.
-    gone: usize,
+    removed_calls: usize,
     /// The warnings that quiet triggers have not printed, one line each.
     pub(crate) unprinted_warnings: Vec<String>,
 }
@@ -98,17 +98,17 @@ impl Reports {
         self.waiting.push_back((call, Instant::from_std(*ended), bytes));
         self.waiting_bytes += bytes;
         while self.waiting_bytes > MAX_WAITING_BYTES {
-            self.forget_until(self.gone + 1);
+            self.forget_until(self.removed_calls + 1);
         }
     }
 
-    /// Drops the oldest waiting calls until `gone` has reached `count`.
+    /// Drops the oldest waiting calls until `removed_calls` has reached `count`.
     fn forget_until(&mut self, count: usize) {
-        while self.gone < count
+        while self.removed_calls < count
             && let Some((.., bytes)) = self.waiting.pop_front()
         {
             self.waiting_bytes -= bytes;
-            self.gone += 1;
+            self.removed_calls += 1;
         }
     }
 
@@ -142,14 +142,15 @@ impl Reports {
     /// The current state of each function.
     pub(crate) fn states(&self) -> Vec<FunctionState> {
         let state = |it: &Function| FunctionState {
-            recent_error: it.last_failure.filter(|at| at.elapsed() < RECENT).map(|_| it.last_error.clone()),
+            recent_error: it.last_failure.filter(|at| at.elapsed() < RECENT_ERROR_FOR).map(|_| it.last_error.clone()),
             ..it.state.clone()
         };
         self.functions.iter().map(state).collect()
     }
 }
 
-/// Posts the states to all nodes, so that each console has them, and each call to one, so that a trace has it once.
+/// Posts the states to all nodes, so that each console has them, and each call to only one node, so that a trace has it
+/// once.
 pub(super) struct Poster {
     client: Client,
     nodes: Vec<Target>,
@@ -175,15 +176,15 @@ impl Poster {
 
     /// Posts changes until `stop` is true or its sender is gone, and then the calls that still wait.
     pub(super) async fn run(mut self, mut stop: watch::Receiver<bool>) {
-        let mut news = self.reports.subscribe();
+        let mut changes = self.reports.subscribe();
         loop {
-            news.mark_unchanged();
+            changes.mark_unchanged();
             self.post().await;
             let has_work = self.has_work();
             let next = async {
                 sleep(PAUSE).await;
                 if !has_work {
-                    let _ = timeout(HEARTBEAT, news.changed()).await;
+                    let _ = timeout(HEARTBEAT, changes.changed()).await;
                 }
             };
             tokio::select! {
@@ -202,19 +203,19 @@ impl Poster {
     }
 
     async fn post(&mut self) {
-        let (mut report, gone) = {
+        let (mut report, removed_calls) = {
             let reports = self.reports.borrow();
-            (reports.report(), reports.gone + reports.waiting.len())
+            (reports.report(), reports.removed_calls + reports.waiting.len())
         };
         // Serialization cannot fail, because a report has only texts and numbers.
         let json = |report: &FunctionReport| serde_json::to_string(report).unwrap_or_default();
-        let mut whole = json(&report);
+        let mut full_report = json(&report);
         report.calls.clear();
-        let keeper = self.nodes.iter().position(|it| it.has_taken_last_post);
+        let call_recipient = self.nodes.iter().position(|it| it.has_taken_last_post);
         let mut posts = JoinSet::new();
         for (at, node) in self.nodes.iter().enumerate() {
             if node.not_before <= Instant::now() {
-                let body = if keeper == Some(at) { std::mem::take(&mut whole) } else { json(&report) };
+                let body = if call_recipient == Some(at) { std::mem::take(&mut full_report) } else { json(&report) };
                 let client = self.client.clone();
                 let url = node.url.clone();
                 posts.spawn(async move { (at, client.send(Method::POST, &url, body).await) });
@@ -225,11 +226,11 @@ impl Poster {
             let status = response.ok().map(|it| it.status);
             node.has_taken_last_post = status.is_some_and(|it| it.is_success());
             if status.is_some_and(|it| it.is_client_error()) {
-                node.not_before = Instant::now() + AFTER_REFUSAL;
+                node.not_before = Instant::now() + PAUSE_AFTER_REFUSAL;
             }
-            if node.has_taken_last_post && keeper == Some(at) {
+            if node.has_taken_last_post && call_recipient == Some(at) {
                 self.reports.send_if_modified(|reports| {
-                    reports.forget_until(gone);
+                    reports.forget_until(removed_calls);
                     false
                 });
             }

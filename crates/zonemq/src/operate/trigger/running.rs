@@ -58,22 +58,22 @@ pub(crate) fn connection(client: &Client, nodes: Vec<String>, region: &str) -> R
     Ok(Connection { sqs, client, nodes, caller: None })
 }
 
-/// SQS of a local cluster: at this `only` address, or else at its regional address and then at each node.
+/// SQS of a local cluster: at `only_address` if it is given, or else at its regional address and then at each node.
 pub(crate) fn local_connection(
     folder: &DataFolder,
     cluster: &Cluster,
-    only: Option<SocketAddr>,
+    only_address: Option<SocketAddr>,
 ) -> Result<Connection, Failure> {
     let url = |address| http::url(address, "");
     let nodes = cluster.nodes.iter().map(|node| url(node.api)).collect();
-    let mut all = connection(&local_client(folder), nodes, &cluster.service.region)?;
-    all.sqs.memory = Memory::new(cluster.memory_budget()?.batches_bytes());
-    if only.is_some() {
-        all.sqs.endpoints.clear();
+    let mut local = connection(&local_client(folder), nodes, &cluster.service.region)?;
+    local.sqs.memory = Memory::new(cluster.memory_budget()?.batches_bytes());
+    if only_address.is_some() {
+        local.sqs.endpoints.clear();
     }
-    let first = only.or_else(|| router::running(folder, cluster));
-    all.sqs.endpoints.splice(..0, first.map(url));
-    Ok(all)
+    let first = only_address.or_else(|| router::running(folder, cluster));
+    local.sqs.endpoints.splice(..0, first.map(url));
+    Ok(local)
 }
 
 /// Triggers that can start.
@@ -85,7 +85,7 @@ pub(crate) struct Triggers {
     is_quiet: bool,
 }
 
-/// Triggers at work. They are cancelled if this is dropped.
+/// Running triggers. They are cancelled if this is dropped.
 pub(crate) struct Running {
     stop: watch::Sender<bool>,
     tasks: JoinSet<Totals>,
@@ -94,7 +94,7 @@ pub(crate) struct Running {
     reports: watch::Sender<Reports>,
 }
 
-/// What triggers have done until they stopped.
+/// The totals and the final states of triggers that have stopped.
 #[derive(Debug, Default)]
 pub(crate) struct Outcome {
     /// The sum of all totals, except for triggers whose open calls were given up.
@@ -196,8 +196,8 @@ impl Running {
     /// Stops receiving, and waits for the open calls until the `limit`.
     pub(crate) async fn stop(self, limit: impl Future<Output = ()>) -> Outcome {
         self.stop.send_replace(true);
-        let each = tokio::select! {
-            each = self.tasks.join_all() => Some(each),
+        let finished = tokio::select! {
+            finished = self.tasks.join_all() => Some(finished),
             () = limit => None,
         };
         let (stop, poster) = self.poster;
@@ -210,13 +210,13 @@ impl Running {
             );
         }
         let mut totals = Totals::default();
-        for one in each.iter().flatten() {
-            totals += *one;
+        for trigger_totals in finished.iter().flatten() {
+            totals += *trigger_totals;
         }
         let reports = self.reports.borrow();
         Outcome {
             totals,
-            has_given_up_calls: each.is_none(),
+            has_given_up_calls: finished.is_none(),
             failures: reports.summary(),
             states: reports.states(),
             unprinted_warnings: reports.unprinted_warnings.clone(),

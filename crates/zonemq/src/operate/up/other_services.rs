@@ -25,26 +25,26 @@ use crate::terminal::output::{error_text, print_error};
 const EMULATOR_TIMEOUT: Duration = Duration::from_mins(10);
 const REPORT_WAIT_AFTER: Duration = Duration::from_secs(2);
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
-const QUEUES_ALONE: &str = "`--other-services none` starts the queues alone";
+const QUEUES_ONLY_ADVICE: &str = "`--other-services none` starts the queues alone";
 
 /// Fails if `MiniStack` is missing, or must not run with these settings.
 pub(super) fn check(service: &ServiceArgs, is_temporary: bool) -> Result<(), Failure> {
     if service.auth == Some(Auth::On) {
         return Err(Failure::Usage(format!(
             "MiniStack cannot run while clients must sign, as with --auth on or `up --listen`: it checks no signatures, so \
-             each of its callers could use all queues. Add --auth off to accept that. {QUEUES_ALONE}"
+             each of its callers could use all queues. Add --auth off to accept that. {QUEUES_ONLY_ADVICE}"
         )));
     }
-    let python = ministack::python().map_err(|why| with_way_out(why, is_temporary));
+    let python = ministack::python().map_err(|why| with_advice(why, is_temporary));
     python.map(drop)
 }
 
 /// Adds advice to a failure of `MiniStack`: a cluster that keeps its data can start its queues alone.
-fn with_way_out(failure: Failure, is_temporary: bool) -> Failure {
+fn with_advice(failure: Failure, is_temporary: bool) -> Failure {
     match failure {
         _ if is_temporary => failure,
-        Failure::Usage(why) => Failure::Usage(format!("{why}. {QUEUES_ALONE}")),
-        other => anyhow!("{other}. {QUEUES_ALONE}").into(),
+        Failure::Usage(why) => Failure::Usage(format!("{why}. {QUEUES_ONLY_ADVICE}")),
+        other => anyhow!("{other}. {QUEUES_ONLY_ADVICE}").into(),
     }
 }
 
@@ -73,7 +73,7 @@ impl OtherServices {
             mappings: None,
         };
         let launch = Launch::prepare(folder, cluster, lifetime);
-        match launch.map_err(|why| with_way_out(why, cluster.temporary))? {
+        match launch.map_err(|why| with_advice(why, cluster.temporary))? {
             Some(launch) => drop(others.process.spawn(launch.run())),
             None if ministack::has_state(folder) => {
                 print_error!("MiniStack does not run, and its state is kept for `--other-services ministack`");
@@ -100,7 +100,7 @@ impl OtherServices {
             }
             Err(_) => self.start_failure().await,
         };
-        Err(with_way_out(failure, self.is_temporary))
+        Err(with_advice(failure, self.is_temporary))
     }
 
     async fn start_failure(&mut self) -> Failure {
@@ -129,7 +129,7 @@ impl OtherServices {
     pub(super) async fn failed(&mut self, cluster: &Cluster) -> Failure {
         let how = self.ended().await.map_or_else(|error| format!("{error:#}"), |it| it.to_string());
         let failure = anyhow!("MiniStack has ended ({how})");
-        if cluster.audience.is_of_tests() {
+        if cluster.audience.is_test_server() {
             return failure.into();
         } else if cluster.temporary {
             print_error!("{failure}");

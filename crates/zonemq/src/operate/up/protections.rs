@@ -31,11 +31,11 @@ impl Protections<'_> {
         let tls = before.tls.filter(|_| before.has_tls());
         let end_mark = before.sync_end_mark.filter(|it| *it == Switch::On);
         let kept = [
-            keep(&mut now.auth, auth).map(|it| format!("--auth {}", word(it))),
-            keep(&mut now.tls, tls).map(|it| format!("--tls {}", word(it))),
-            keep(self.kms_keys, last.kms_keys.clone()).map(|it| format!("--kms-keys {}", it.display())),
-            keep(&mut now.sync_end_mark, end_mark).map(|_| "--sync-end-mark on".to_owned()),
-            keep(&mut now.memory_budget, before.memory_budget).map(|it| match it % (1 << 20) {
+            fill_if_unset(&mut now.auth, auth).map(|it| format!("--auth {}", word(it))),
+            fill_if_unset(&mut now.tls, tls).map(|it| format!("--tls {}", word(it))),
+            fill_if_unset(self.kms_keys, last.kms_keys.clone()).map(|it| format!("--kms-keys {}", it.display())),
+            fill_if_unset(&mut now.sync_end_mark, end_mark).map(|_| "--sync-end-mark on".to_owned()),
+            fill_if_unset(&mut now.memory_budget, before.memory_budget).map(|it| match it % (1 << 20) {
                 0 => format!("--memory-budget {}MiB", it >> 20),
                 _ => format!("--memory-budget {it}"),
             }),
@@ -44,7 +44,7 @@ impl Protections<'_> {
     }
 }
 
-/// Restores the options of the last start when it is dropped, so that those of a start that fails are not remembered.
+/// Restores the options of the last start when it is dropped, so that the options of a failed start are not remembered.
 pub(super) struct Undo<'f> {
     folder: &'f DataFolder,
     last: Option<Cluster>,
@@ -78,7 +78,7 @@ impl Drop for Undo<'_> {
 }
 
 /// Sets an option that is not `given` to its `last` value, and returns that.
-fn keep<T>(given: &mut Option<T>, last: Option<T>) -> Option<&T> {
+fn fill_if_unset<T>(given: &mut Option<T>, last: Option<T>) -> Option<&T> {
     match given {
         Some(_) => None,
         None => Some(given.insert(last?)),

@@ -29,17 +29,17 @@ pub(super) async fn wait_until_ready(
     cluster: &Cluster,
     children: &mut Children,
 ) -> Result<(), Failure> {
-    let mut asking = JoinSet::new();
+    let mut checks = JoinSet::new();
     for node in &cluster.nodes {
-        asking.spawn(until_available(node.api));
+        checks.spawn(until_available(node.api));
     }
-    let mut all_healthy = pin!(asking.join_all());
+    let mut all_healthy = pin!(checks.join_all());
     loop {
         tokio::select! {
             _ = &mut all_healthy => return Ok(()),
             ended = children.next_ended() => {
-                if let Some((node, how)) = ended? {
-                    return Err(start_failure(folder, &node, how));
+                if let Some((node, exit_status)) = ended? {
+                    return Err(start_failure(folder, &node, exit_status));
                 }
             }
             () = tokio::time::sleep(READY_TIMEOUT) => {}
@@ -61,19 +61,24 @@ pub(super) async fn wait_until_ready(
 }
 
 /// Explains why a node ended during its start, with its last log lines.
-fn start_failure(folder: &DataFolder, node: &LocalNode, how: ExitStatus) -> Failure {
+fn start_failure(folder: &DataFolder, node: &LocalNode, exit_status: ExitStatus) -> Failure {
     let log_file = launch::log_file(folder, node);
     let log = fs::read_to_string(&log_file).unwrap_or_default();
     let lines: Vec<&str> = log.lines().collect();
     let name = node.name();
-    if how.code() == Some(Failure::USAGE.into()) {
+    if exit_status.code() == Some(Failure::USAGE.into()) {
         let last = lines.last().copied().unwrap_or_default();
         let reason = last.trim_start_matches("zonemq: ");
         return Failure::Usage(format!("{name} did not start: {reason}"));
     }
     let shown = lines[lines.len().saturating_sub(LOG_LINES_SHOWN)..].join("\n  ");
-    let sentence = format!("{name} did not start ({how}); its log is {} and ends with\n  {shown}", log_file.display());
-    if how.code() == Some(Failure::DISK.into()) { Failure::Disk(sentence) } else { Failure::Runtime(anyhow!(sentence)) }
+    let sentence =
+        format!("{name} did not start ({exit_status}); its log is {} and ends with\n  {shown}", log_file.display());
+    if exit_status.code() == Some(Failure::DISK.into()) {
+        Failure::Disk(sentence)
+    } else {
+        Failure::Runtime(anyhow!(sentence))
+    }
 }
 
 /// Reports nodes that end. Returns after the last one if the data folder was removed, because no node can be
@@ -84,7 +89,7 @@ pub(super) async fn supervise(
     announce: impl Fn(&str),
 ) -> Result<(), Failure> {
     loop {
-        let Some((node, how)) = children.next_ended().await? else {
+        let Some((node, exit_status)) = children.next_ended().await? else {
             if folder.load()?.is_none() {
                 return Err(Failure::Removed(format!(
                     "{} was removed while the cluster was running: all nodes have stopped",
@@ -98,10 +103,10 @@ pub(super) async fn supervise(
         let is_member = latest.is_none_or(|it| it.nodes.iter().any(|other| other.id == node.id));
         if !is_member {
             announce(&format!("{name} ended: it was removed from the cluster."));
-        } else if how.code() == Some(Failure::REMOVED.into()) {
+        } else if exit_status.code() == Some(Failure::REMOVED.into()) {
             announce(&format!("{name} ended: its folder was removed."));
         } else {
-            announce(&format!("{name} ended ({how}): start it again with `zonemq fault restart {name}`."));
+            announce(&format!("{name} ended ({exit_status}): start it again with `zonemq fault restart {name}`."));
         }
     }
 }

@@ -11,7 +11,7 @@ use zonemq_node::{is_http_endpoint, is_near_match};
 
 use super::functions::Functions;
 
-/// The most pairs of names that are compared to find misspellings. A file with more gets no such warnings.
+/// The maximum number of pairs of names that are compared to find misspellings. A file with more gets no such warnings.
 const MAX_COMPARED_NAMES: usize = 1_000_000;
 
 #[derive(Clone, Debug, Default, Deserialize, PartialEq, Eq)]
@@ -31,7 +31,7 @@ pub(super) struct Contents {
     pub(super) warnings: Vec<String>,
 }
 
-/// What a file of `ElasticMQ` says besides its queues.
+/// The settings in a file of `ElasticMQ`, apart from its queues.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct ElasticMq {
     /// From `aws.region`.
@@ -97,8 +97,8 @@ fn table_or_list<'de, D: Deserializer<'de>>(deserializer: D) -> Result<BTreeMap<
 
         fn visit_seq<A: SeqAccess<'de>>(self, list: A) -> Result<Self::Value, A::Error> {
             let names = Vec::<String>::deserialize(SeqAccessDeserializer::new(list))?;
-            let each = names.into_iter().map(|it| (it, Subscriber::default()));
-            Ok(each.collect())
+            let subscribers = names.into_iter().map(|it| (it, Subscriber::default()));
+            Ok(subscribers.collect())
         }
     }
 
@@ -139,19 +139,19 @@ impl Contents {
                 what: format!("{}{advice}", error.message()),
             }
         })?;
-        let whole = contents.with_topics_of_functions();
-        whole.map_err(|what| FileError { line: None, what })
+        let completed = contents.with_topics_of_functions();
+        completed.map_err(|what| FileError { line: None, what })
     }
 
     /// Adds queues that are only mentioned.
     pub(super) fn with_mentioned_queues(mut self) -> Contents {
         let template = self.elasticmq.iter().flat_map(|it| &it.auto_create);
         let queues = self.queues.values().chain(template);
-        let letters = queues.filter_map(|it| it.dead_letters.as_ref());
-        let letters = letters.map(|letters| &letters.queue);
+        let dead_letter_queues = queues.filter_map(|it| it.dead_letters.as_ref());
+        let dead_letter_queues = dead_letter_queues.map(|dead_letter_queues| &dead_letter_queues.queue);
         let subscribers = self.topics.values().flat_map(|it| it.subscribers.keys());
         let subscribers = subscribers.filter(|it| !is_http_endpoint(it));
-        let mentioned: BTreeSet<String> = letters.chain(subscribers).cloned().collect();
+        let mentioned: BTreeSet<String> = dead_letter_queues.chain(subscribers).cloned().collect();
         let all = mentioned.iter().chain(self.functions.queues());
         self.warnings.extend(self.near_matches(&all.collect()));
         for name in mentioned {
@@ -183,7 +183,7 @@ impl Contents {
 
 impl Queue {
     pub(super) fn attributes(&self, name: &str) -> BTreeMap<String, String> {
-        let mut attributes = texts(&self.attributes);
+        let mut attributes = to_strings(&self.attributes);
         if is_fifo(name) {
             attributes.insert("FifoQueue".to_owned(), "true".to_owned());
             if self.deduplicates_if_fifo {
@@ -196,7 +196,7 @@ impl Queue {
 
 impl Topic {
     pub(super) fn attributes(&self, name: &str) -> BTreeMap<String, String> {
-        let mut attributes = texts(&self.attributes);
+        let mut attributes = to_strings(&self.attributes);
         if is_fifo(name) {
             attributes.insert("FifoTopic".to_owned(), "true".to_owned());
         }
@@ -206,7 +206,7 @@ impl Topic {
 
 impl Subscriber {
     pub(super) fn attributes(&self) -> BTreeMap<String, String> {
-        let mut attributes = texts(&self.attributes);
+        let mut attributes = to_strings(&self.attributes);
         if let Some(raw) = self.raw {
             attributes.insert("RawMessageDelivery".to_owned(), raw.to_string());
         }
@@ -231,7 +231,7 @@ pub(super) fn is_fifo(name: &str) -> bool {
 }
 
 /// Converts the values of attributes to strings, as AWS requires.
-fn texts(attributes: &BTreeMap<String, Value>) -> BTreeMap<String, String> {
+fn to_strings(attributes: &BTreeMap<String, Value>) -> BTreeMap<String, String> {
     let text = |value: &Value| match value {
         Value::String(text) => text.clone(),
         other => other.to_string(),

@@ -23,14 +23,14 @@ const DEFAULTS: [(&str, &str); 3] =
     [("aws.region", "elasticmq"), ("aws.accountId", "000000000000"), ("aws.account-id", "000000000000")];
 
 /// Reads the text of such a file.
-pub(super) fn read(file: &Path, text: &str, surroundings: IncludeContext<'_>) -> Result<Contents, Note> {
+pub(super) fn read(file: &Path, text: &str, context: IncludeContext<'_>) -> Result<Contents, Note> {
     let with_defaults = |name: &str| {
         let default = DEFAULTS.iter().find(|(key, _)| *key == name);
         let default = default.map(|(_, value)| (*value).to_owned());
-        default.or_else(|| (surroundings.variable)(name))
+        default.or_else(|| (context.variable)(name))
     };
-    let surroundings = IncludeContext { read: surroundings.read, variable: &with_defaults };
-    let (mut document, mut warnings) = Document::parse(file, text, surroundings)?;
+    let context = IncludeContext { read: context.read, variable: &with_defaults };
+    let (mut document, mut warnings) = Document::parse(file, text, context)?;
     let mut definitions = Vec::new();
     for (name, value) in entries(document.get(QUEUES)?)? {
         let subject = format!("the queue {name}");
@@ -53,7 +53,7 @@ pub(super) fn read(file: &Path, text: &str, surroundings: IncludeContext<'_>) ->
     let mut queues = BTreeMap::new();
     for (written, mut definition) in definitions {
         let name = definition.full_name(&written);
-        if let Some(why) = obstacle(&name, &definition, &queues)? {
+        if let Some(why) = reason_to_skip(&name, &definition, &queues)? {
             warnings.push(definition.note(&format!("it is not created, because {why}")));
             continue;
         }
@@ -98,8 +98,12 @@ fn entries(queues: Option<Value>) -> Result<Vec<(String, Value)>, Note> {
 }
 
 /// Why a queue that some version of `ElasticMQ` creates cannot be created here. Fails for a name that none accepts.
-fn obstacle(name: &str, definition: &Definition, queues: &BTreeMap<String, Queue>) -> Result<Option<String>, Note> {
-    if name.is_empty() || !name.bytes().all(|it| it == b'.' || is_in_names(it)) {
+fn reason_to_skip(
+    name: &str,
+    definition: &Definition,
+    queues: &BTreeMap<String, Queue>,
+) -> Result<Option<String>, Note> {
+    if name.is_empty() || !name.bytes().all(|it| it == b'.' || is_name_byte(it)) {
         let what = "a name can only have letters, digits, hyphens and underscores";
         return Err(definition.note(what));
     }
@@ -112,16 +116,17 @@ fn obstacle(name: &str, definition: &Definition, queues: &BTreeMap<String, Queue
     })
 }
 
-fn is_in_names(byte: u8) -> bool {
+fn is_name_byte(byte: u8) -> bool {
     byte.is_ascii_alphanumeric() || byte == b'-' || byte == b'_'
 }
 
 fn is_queue_name(name: &str) -> bool {
     let stem = name.trim_suffix(".fifo");
-    !stem.is_empty() && stem.bytes().all(is_in_names) && name.len() <= MAX_NAME_BYTES
+    !stem.is_empty() && stem.bytes().all(is_name_byte) && name.len() <= MAX_NAME_BYTES
 }
 
-/// Reads a section that older versions of `ElasticMQ` do not know. They start with any mistake in it.
+/// Reads a section that older versions of `ElasticMQ` do not know. Those versions start despite a mistake in the
+/// section, so a mistake is only a warning.
 fn section<T: Default>(
     document: &mut Document<'_>,
     key: &str,
@@ -163,7 +168,7 @@ fn region_and_account(section: &Value, warnings: &mut Vec<Note>) -> Result<Elast
     let mut found = ElasticMq::default();
     if let Some(value) = aws.remove("region") {
         let region = value.text("aws.region")?;
-        if !region.is_empty() && region.bytes().all(is_in_names) {
+        if !region.is_empty() && region.bytes().all(is_name_byte) {
             found.region = Some(region.to_owned());
         } else {
             let what = format!("aws.region is ignored, because \"{region}\" cannot be in an ARN");

@@ -60,7 +60,7 @@ fn unreadable(path: &Path, error: &io::Error) -> String {
     format!("{} cannot be read: {error}", path.display())
 }
 
-/// If the bytes are valid in neither format, the error is that of the format which they resemble.
+/// If the bytes are valid in neither format, the error refers to the format that they resemble.
 fn parse(path: &Path, bytes: &[u8]) -> Result<Contents, String> {
     let extension = path.extension().unwrap_or_default().to_ascii_lowercase();
     // ElasticMQ starts whatever the encoding of a comment is.
@@ -76,7 +76,7 @@ fn parse(path: &Path, bytes: &[u8]) -> Result<Contents, String> {
         }
         Ok(contents) => Ok(contents.with_mentioned_queues()),
         Err(mistake) => Err(match other_format(&extension.to_string_lossy(), &text) {
-            Some((format, way_out)) => format!("{} is {format}, which zonemq does not read: {way_out}", path.display()),
+            Some((format, advice)) => format!("{} is {format}, which zonemq does not read: {advice}", path.display()),
             None => mistake,
         }),
     }
@@ -94,11 +94,11 @@ fn toml(path: &Path, bytes: &[u8]) -> Result<Contents, String> {
 
 fn hocon(path: &Path, text: &str) -> Result<Contents, String> {
     let lossy = |value: OsString| value.to_string_lossy().into_owned();
-    let surroundings = IncludeContext {
+    let context = IncludeContext {
         read: &|file| text_file::read_lossy(file, text_file::MAX_BYTES),
         variable: &|name| std::env::var_os(name).map(lossy),
     };
-    elasticmq::read(path, text, surroundings).map_err(|mistake| mistake.to_string())
+    elasticmq::read(path, text, context).map_err(|mistake| mistake.to_string())
 }
 
 /// Whether a line includes a file or opens a section of `ElasticMQ` as no line of TOML does.

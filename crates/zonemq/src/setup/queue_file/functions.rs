@@ -52,8 +52,8 @@ impl Functions {
 
     /// The mapping of each function, with its name. Reading the file has checked all of them.
     pub(crate) fn mappings(&self) -> Vec<(Option<String>, Mapping)> {
-        let each = self.0.iter();
-        each.filter_map(|(name, it)| Some((Some(name.clone()), it.mapping(name).ok()?))).collect()
+        let functions = self.0.iter();
+        functions.filter_map(|(name, it)| Some((Some(name.clone()), it.mapping(name).ok()?))).collect()
     }
 }
 
@@ -119,18 +119,18 @@ impl Contents {
     /// Checks the functions, and adds what those behind topics need: the topic, a queue, and its subscription.
     pub(super) fn with_topics_of_functions(mut self) -> Result<Contents, String> {
         for (name, function) in &self.functions.0 {
-            let of_function = |why: String| format!("the function {name}: {why}");
-            let Mapping { queue, timeout, .. } = function.mapping(name).map_err(of_function)?;
+            let with_function_name = |why: String| format!("the function {name}: {why}");
+            let Mapping { queue, timeout, .. } = function.mapping(name).map_err(with_function_name)?;
             let Some(topic) = &function.topic else {
                 continue;
             };
             let visibility = timeout.unwrap_or(TOPIC_TIMEOUT).as_secs() + VISIBILITY_MARGIN;
-            let own =
+            let function_queue =
                 Queue { attributes: [("VisibilityTimeout".to_owned(), visibility.into())].into(), ..Queue::default() };
             let subscriber =
                 Subscriber { raw: None, filter: function.filter.clone(), attributes: function.attributes.clone() };
-            if self.queues.insert(queue.clone(), own).is_some() {
-                return Err(of_function(format!(
+            if self.queues.insert(queue.clone(), function_queue).is_some() {
+                return Err(with_function_name(format!(
                     "it needs the queue {queue} for itself: rename the function or that queue"
                 )));
             }

@@ -1,4 +1,5 @@
-//! `zonemq with --chaos`: runs the command with one behaviour after the other, and finds out which it does not survive.
+//! `zonemq with --chaos`: runs the command once for each behaviour that AWS allows, such as a duplicate delivery, and
+//! reports which behaviours make it fail.
 //!
 //! 1. Each run gets a temporary cluster, whose nodes alone have `--allow-chaos`. The behaviour is posted to them as a fault.
 //! 2. These nodes pass each command through `node/src/api/chaos.rs`, which changes it and its reply.
@@ -22,7 +23,7 @@ use crate::terminal::output::{print_error, print_line};
 use crate::terminal::paragraph::shell_word;
 
 /// A behaviour is blamed after this many failures that alternate with passes of plain runs.
-const FAILURES: usize = 3;
+const REQUIRED_FAILURES: usize = 3;
 /// A command that waits for a lost message never ends. It gets this many times the time of the plain run, and a minute.
 const TIME_FACTOR: u32 = 10;
 
@@ -30,7 +31,7 @@ const TIME_FACTOR: u32 = 10;
 const TAIL_LINES: usize = 30;
 const TAIL_BYTES: u64 = 16 << 10;
 
-/// Runs the command once, with its normal output. What chaos has shown goes to the standard error.
+/// Runs the command once, with its normal output. The verdict goes to standard error.
 pub(super) async fn run_one(
     mut runner: Runner,
     behaviour: Behaviour,
@@ -42,8 +43,8 @@ pub(super) async fn run_one(
     text.extend(verdicts::explanations(behaviour, verdict, &run, Evidence::OneRun));
     // There is no other way to report that the output is closed.
     let _ = writeln!(std::io::stderr(), "\n{}", text.join("\n\n"));
-    let is_bad = verdict == Verdict::Mistake || (fails_untested && verdict == Verdict::Untested);
-    Ok(run.code.unwrap_or(1).max(is_bad.into()).into())
+    let has_failed = verdict == Verdict::Mistake || (fails_untested && verdict == Verdict::Untested);
+    Ok(run.code.unwrap_or(1).max(has_failed.into()).into())
 }
 
 /// Which behaviours are compared with runs without chaos.
@@ -54,7 +55,7 @@ pub(super) struct Series {
     pub(super) fails_untested: bool,
 }
 
-/// Runs the command without chaos, and then with each behaviour that has a chance.
+/// Runs the command without chaos, and then with each behaviour that the command's requests could trigger.
 pub(super) async fn run_all(mut runner: Runner, series: Series) -> Result<ExitCode, Failure> {
     let ended = compare(&mut runner, series).await;
     for warning in &runner.unprinted_warnings {
@@ -84,12 +85,12 @@ async fn compare(runner: &mut Runner, series: Series) -> Result<ExitCode, Failur
     }
     runs.limit = plain.took * TIME_FACTOR + Duration::from_mins(1);
     let mut explanations = Vec::new();
-    let mut is_bad = false;
+    let mut has_failed = false;
     let mut keeps_output = false;
     for behaviour in series.behaviours {
         if plain.is_report_whole && plain.report.counts(behaviour).chances == 0 {
             print_line!("{}", verdicts::skipped_line(behaviour));
-            is_bad |= series.fails_untested && series.are_named;
+            has_failed |= series.fails_untested && series.are_named;
             continue;
         }
         let (run, output) = runs.next(Some(behaviour)).await?;
@@ -98,16 +99,17 @@ async fn compare(runner: &mut Runner, series: Series) -> Result<ExitCode, Failur
             verdict => verdict,
         };
         print_line!("{}", verdicts::line(behaviour, verdict, &run));
-        is_bad |= verdict != Verdict::Passed && (verdict != Verdict::Untested || series.fails_untested);
-        let mut own = verdicts::explanations(behaviour, verdict, &run, Evidence::Repeated(FAILURES));
-        if let Some(last) = own.last_mut().filter(|_| verdict != Verdict::Untested) {
+        has_failed |= verdict != Verdict::Passed && (verdict != Verdict::Untested || series.fails_untested);
+        let mut behaviour_explanations =
+            verdicts::explanations(behaviour, verdict, &run, Evidence::Repeated(REQUIRED_FAILURES));
+        if let Some(last) = behaviour_explanations.last_mut().filter(|_| verdict != Verdict::Untested) {
             *last = format!("{last}\n  Repeat: {}", repeating_command(behaviour));
             if !run.has_passed() {
                 *last = format!("{last}\n  The end of its output:{}", tail(&output)?);
             }
             keeps_output = true;
         }
-        explanations.append(&mut own);
+        explanations.append(&mut behaviour_explanations);
     }
     for explanation in &explanations {
         print_line!("\n{explanation}");
@@ -115,7 +117,7 @@ async fn compare(runner: &mut Runner, series: Series) -> Result<ExitCode, Failur
     if keeps_output {
         print_line!("\nThe output of each run is in {}.", folder.keep().display());
     }
-    Ok(u8::from(is_bad).into())
+    Ok(u8::from(has_failed).into())
 }
 
 /// A series of runs, each with a file for its output.
@@ -143,8 +145,11 @@ impl Runs<'_> {
 
     /// After a first failure: whether the command goes on passing without the behaviour, and failing with it.
     async fn always_fails_with(&mut self, behaviour: Behaviour) -> Result<bool, Failure> {
-        print_error!("the command failed with {behaviour}: up to {} more runs rule out chance", 2 * FAILURES - 1);
-        for _ in 1..FAILURES {
+        print_error!(
+            "the command failed with {behaviour}: up to {} more runs rule out chance",
+            2 * REQUIRED_FAILURES - 1
+        );
+        for _ in 1..REQUIRED_FAILURES {
             if !self.next(None).await?.0.has_passed() || self.next(Some(behaviour)).await?.0.has_passed() {
                 return Ok(false);
             }

@@ -32,24 +32,24 @@ fn find(group: Pid, data: &Path) -> Vec<Leftover> {
         let is_detached = getpgid(Some(pid)).ok()? != group;
         let is_marked = || read("environ").split(|byte| *byte == 0).any(|variable| variable == mark);
         // A process that has ended has no command line.
-        let is_left = (!is_detached || is_marked()) && !read("cmdline").is_empty();
-        let name = is_left.then(|| String::from_utf8_lossy(&read("comm")).trim_end().to_owned())?;
+        let is_leftover = (!is_detached || is_marked()) && !read("cmdline").is_empty();
+        let name = is_leftover.then(|| String::from_utf8_lossy(&read("comm")).trim_end().to_owned())?;
         Some(Leftover { pid, name, is_detached })
     });
     leftovers.collect()
 }
 
 /// Names and stops what is left of a command with this process group. A detached process is stopped only if the next
-/// cluster has the same port: otherwise it cannot reach that one.
+/// cluster has the same port: otherwise it cannot reach that cluster.
 pub(super) async fn stop(group: Pid, data: &Path, is_port_fixed: bool) {
-    let is_stopped = |it: &Leftover| !it.is_detached || is_port_fixed;
+    let should_stop = |it: &Leftover| !it.is_detached || is_port_fixed;
     for leftover in find(group, data) {
         let Leftover { pid, name, .. } = &leftover;
         let fate =
-            if is_stopped(&leftover) { "it is stopped" } else { "it goes on, but cannot reach the next cluster" };
+            if should_stop(&leftover) { "it is stopped" } else { "it goes on, but cannot reach the next cluster" };
         print_error!("the command has left {name} (process {pid}) running: {fate}");
     }
-    let to_stop = || find(group, data).into_iter().filter(is_stopped);
+    let to_stop = || find(group, data).into_iter().filter(should_stop);
     // An error means that the process has ended.
     let signal_all = |signal: Signal| {
         let _ = killpg(group, signal);

@@ -107,8 +107,8 @@ impl WithArgs {
     /// The public URL of the cluster. `ZONEMQ_PUBLIC_URL` counts only with `--port`: it cannot name a random port, so
     /// it would lead SDKs to another cluster.
     fn public_url(&self) -> Option<String> {
-        let of_variable = || surroundings::public_url().filter(|_| self.port > Some(0));
-        self.public_url.clone().or_else(of_variable)
+        let from_variable = || surroundings::public_url().filter(|_| self.port > Some(0));
+        self.public_url.clone().or_else(from_variable)
     }
 
     /// The options of `up` apart from the size of the cluster, and the queue file, which must outlive the cluster.
@@ -142,7 +142,7 @@ impl WithArgs {
         Ok((up, queues))
     }
 
-    /// The runner of the command. Says first what in the environment will not do what it seems to.
+    /// The runner of the command. First warns about environment variables that are ignored or misleading.
     pub(crate) fn runner(
         &self,
         up: Vec<OsString>,
@@ -153,7 +153,7 @@ impl WithArgs {
         if self.other_services.starts_ministack() {
             ministack::python()?;
         }
-        ignored_input::of_local_cluster();
+        ignored_input::warn_for_local_cluster();
         if self.public_url().is_none() && surroundings::public_url().is_some() {
             print_error!(
                 "ZONEMQ_PUBLIC_URL is ignored, because the cluster has a free port: add --port, or use --public-url"

@@ -132,9 +132,9 @@ impl Runner {
 
     /// Runs the command without chaos, and returns its exit code.
     pub(super) async fn run_plainly(mut self) -> Result<ExitCode, Failure> {
-        let (own, cluster) = TemporaryCluster::start(&self.up, &mut self.stop).await?;
-        let ended = self.run_command(&DataFolder::at(own.data())?, &cluster, None).await;
-        own.end().await?;
+        let (temporary, cluster) = TemporaryCluster::start(&self.up, &mut self.stop).await?;
+        let ended = self.run_command(&DataFolder::at(temporary.data())?, &cluster, None).await;
+        temporary.end().await?;
         Ok(ended?.map_or(ExitCode::FAILURE, ExitCode::from))
     }
 
@@ -144,9 +144,9 @@ impl Runner {
         behaviour: Option<Behaviour>,
         unattended: Option<Unattended>,
     ) -> Result<Run, Failure> {
-        let (own, cluster) = TemporaryCluster::start(&self.up, &mut self.stop).await?;
+        let (temporary, cluster) = TemporaryCluster::start(&self.up, &mut self.stop).await?;
         let running = async {
-            let folder = DataFolder::at(own.data())?;
+            let folder = DataFolder::at(temporary.data())?;
             if !cluster.allows_chaos() {
                 return Err(Failure::usage("chaos does not work while clients must sign: unset ZONEMQ_AUTH"));
             }
@@ -174,10 +174,10 @@ impl Runner {
             })
         };
         let run = running.await;
-        let data = own.data().to_owned();
+        let data = temporary.data().to_owned();
         // The cluster ends before leftover processes are stopped, because the command may have started some of its
         // nodes.
-        own.end().await?;
+        temporary.end().await?;
         if let Some(group) = self.group.take() {
             leftovers::stop(group, &data, self.port.is_some()).await;
         }
@@ -212,18 +212,18 @@ impl Runner {
         }
         let mappings = Mappings::follow(bridge, &connection, unattended.is_some());
         let code = self.run_in(&environment, unattended.as_ref(), &mappings).await;
-        let (of_file, of_ministack) = tokio::join!(triggers.stop_soon(), mappings.stop_soon());
-        let called = of_file.and(of_ministack);
+        let (file_outcome, ministack_outcome) = tokio::join!(triggers.stop_soon(), mappings.stop_soon());
+        let outcome = file_outcome.and(ministack_outcome);
         // An application may consist of functions alone, so a receive with a message counts as its request.
-        let deliveries = called.totals.succeeded + called.totals.failed;
-        self.requests_of_triggers = called.totals.requests.saturating_sub(deliveries);
-        self.unprinted_warnings.extend(called.unprinted_warnings);
+        let deliveries = outcome.totals.succeeded + outcome.totals.failed;
+        self.requests_of_triggers = outcome.totals.requests.saturating_sub(deliveries);
+        self.unprinted_warnings.extend(outcome.unprinted_warnings);
         if let Some(router) = router {
             router.shutdown().await;
         }
         if self.gives_hints && code.as_ref().is_ok_and(|code| *code != Some(0)) {
             let view = View::local(folder, cluster)?;
-            let summary = summary::of(&view, called.failures, &called.states).await;
+            let summary = summary::of(&view, outcome.failures, &outcome.states).await;
             match (summary, unattended) {
                 (None, _) => {}
                 (Some(text), None) => error_text(&text),

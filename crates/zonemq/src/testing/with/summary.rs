@@ -1,4 +1,5 @@
-//! Says after a failed command what has gone wrong with its messages, before the cluster is deleted.
+//! The summary that `zonemq with` prints after a failed command: undelivered messages, failed function calls, and
+//! messages left in queues.
 
 use std::time::Duration;
 
@@ -12,9 +13,9 @@ use crate::client::view::View;
 
 /// The time limit for asking the nodes, which the command may have left stopped or paused.
 const TIMEOUT: Duration = Duration::from_secs(5);
-/// The most lines of each kind in the summary.
+/// The maximum number of lines of each kind in the summary.
 const MAX_LINES: usize = 5;
-/// The most reasons that are listed for one message.
+/// The maximum number of reasons that are listed for one message.
 const MAX_REASONS: usize = 3;
 
 #[derive(Deserialize)]
@@ -36,19 +37,19 @@ struct Queue {
 
 /// The text for the user, with these sentences about failed calls. `None` if there is nothing to say.
 pub(super) async fn of(view: &View, failures: Vec<String>, functions: &[FunctionState]) -> Option<String> {
-    let mut kinds = vec![failures];
-    let mut silent = Vec::new();
-    let asking = async {
+    let mut sections = vec![failures];
+    let mut unreachable_nodes = Vec::new();
+    let collecting = async {
         let mut topics = Vec::new();
         for node in &view.nodes {
             let text = view.get_text_if_alive(node, "/admin/undelivered").await;
-            let own = text.ok().and_then(|it| serde_json::from_str(&it).ok());
-            if own.is_none() {
-                silent.push(format!("n{} does not answer, so what only it has seen is missing", node.id));
+            let node_topics = text.ok().and_then(|it| serde_json::from_str(&it).ok());
+            if node_topics.is_none() {
+                unreachable_nodes.push(format!("n{} does not answer, so what only it has seen is missing", node.id));
             }
-            topics.extend::<Vec<Undelivered>>(own.unwrap_or_default());
+            topics.extend::<Vec<Undelivered>>(node_topics.unwrap_or_default());
         }
-        kinds.insert(0, topics.iter().flat_map(undelivered).collect());
+        sections.insert(0, topics.iter().flat_map(undelivered).collect());
         let page: Page = ask(view, "/admin/queues?limit=200&partial=true").await?;
         let (dead, others): (Vec<_>, Vec<_>) = page
             .queues
@@ -60,20 +61,20 @@ pub(super) async fn of(view: &View, failures: Vec<String>, functions: &[Function
             let error = if at < MAX_LINES { last_error(view, queue).await } else { None };
             letters.push(dead_letters(queue, error));
         }
-        kinds.extend([letters, others.into_iter().map(|it| left(it, functions)).collect()]);
+        sections.extend([letters, others.into_iter().map(|it| leftover_line(it, functions)).collect()]);
         Some(())
     };
     // After a timeout, the summary has the lines that were collected until then.
-    let _ = tokio::time::timeout(TIMEOUT, asking).await;
-    kinds.push(silent);
-    text(kinds)
+    let _ = tokio::time::timeout(TIMEOUT, collecting).await;
+    sections.push(unreachable_nodes);
+    text(sections)
 }
 
-fn text(kinds: Vec<Vec<String>>) -> Option<String> {
+fn text(sections: Vec<Vec<String>>) -> Option<String> {
     let mut lines = Vec::new();
-    for kind in kinds {
-        let more = kind.len().saturating_sub(MAX_LINES);
-        lines.extend(kind.into_iter().take(MAX_LINES));
+    for section in sections {
+        let more = section.len().saturating_sub(MAX_LINES);
+        lines.extend(section.into_iter().take(MAX_LINES));
         lines.extend((more > 0).then(|| format!("and {more} more of this kind")));
     }
     let head = "zonemq: the command failed. This may help (--hints off hides it):";
@@ -108,24 +109,26 @@ fn counted(count: u64, noun: &str) -> String {
 
 /// Lines about a topic's messages that no subscriber took, or else about subscribers that got no message at all. A
 /// subscriber whose filter lets some messages pass is not reported.
-fn undelivered(sum: &Undelivered) -> Vec<String> {
-    let topic = &sum.topic;
-    if sum.untaken > 0 {
-        let shown = &sum.why_untaken[..sum.why_untaken.len().min(MAX_REASONS)];
-        let why = match (shown, sum.why_untaken.len() - shown.len()) {
+fn undelivered(report: &Undelivered) -> Vec<String> {
+    let topic = &report.topic;
+    if report.untaken > 0 {
+        let shown = &report.why_untaken[..report.why_untaken.len().min(MAX_REASONS)];
+        let why = match (shown, report.why_untaken.len() - shown.len()) {
             ([], _) => "the topic had no confirmed subscription".to_owned(),
             (_, 0) => shown.join("; "),
             (_, more) => format!("{}; and {more} more", shown.join("; ")),
         };
-        let (count, which) = match sum.untaken {
+        let (count, which) = match report.untaken {
             1 => ("1 message".to_owned(), ""),
             count => (counted(count, "message"), "the last: "),
         };
         return vec![format!("no subscriber took {count} of the topic {topic} ({which}{why})")];
     }
-    let all = sum.subscribers.values();
-    let count = counted(sum.published, "message");
-    all.filter(|it| it.count == sum.published).map(|it| format!("{count} of the topic {topic}, {}", it.last)).collect()
+    let all = report.subscribers.values();
+    let count = counted(report.published, "message");
+    all.filter(|it| it.count == report.published)
+        .map(|it| format!("{count} of the topic {topic}, {}", it.last))
+        .collect()
 }
 
 fn dead_letters(queue: &Queue, error: Option<String>) -> String {
@@ -140,7 +143,7 @@ fn dead_letters(queue: &Queue, error: Option<String>) -> String {
     )
 }
 
-fn left(queue: &Queue, functions: &[FunctionState]) -> String {
+fn leftover_line(queue: &Queue, functions: &[FunctionState]) -> String {
     let states = [
         (queue.visible, "waiting"),
         (queue.in_flight, "in flight (received, but not deleted)"),
@@ -148,8 +151,8 @@ fn left(queue: &Queue, functions: &[FunctionState]) -> String {
     ];
     let states = states.iter().filter(|(count, _)| *count > 0);
     let states = states.map(|(count, state)| format!("{} {state}", counted(*count, "message")));
-    let mut own = functions.iter().filter(|it| it.queue_arn == queue.arn);
-    let pause = own.find_map(|it| {
+    let mut queue_functions = functions.iter().filter(|it| it.queue_arn == queue.arn);
+    let pause = queue_functions.find_map(|it| {
         let why = it.paused.as_ref()?;
         Some(format!(". The {} is paused, because {why}", title(&it.name)))
     });
@@ -169,14 +172,14 @@ mod tests {
             let last = format!("not delivered to {name}");
             (name.to_owned(), MissedCopies { count, last })
         };
-        let sum = Undelivered {
+        let report = Undelivered {
             topic: "orders".to_owned(),
             published: 3,
             subscribers: [missed("kitchen", 3), missed("billing", 2)].into(),
             ..Undelivered::default()
         };
         let line = "3 messages of the topic orders, not delivered to kitchen";
-        assert_eq!(undelivered(&sum), [line]);
+        assert_eq!(undelivered(&report), [line]);
     }
 
     #[test]

@@ -5,7 +5,7 @@ use std::env;
 use crate::local::sdk_environment::is_url_of;
 use crate::terminal::output::print_error;
 
-/// Prints the warnings. `port` is that of the cluster, if it is fixed.
+/// Prints the warnings. `port` is the cluster's port, if it is fixed.
 pub(super) fn warn(port: Option<u16>, is_region_given: bool) {
     let is_other_region = |region: &String| !region.is_empty() && region != "us-east-1";
     let mut regions = ["AWS_REGION", "AWS_DEFAULT_REGION"].into_iter();
@@ -30,12 +30,12 @@ pub(super) fn public_url() -> Option<String> {
 
 /// Names the endpoints that lead SDKs past the `emulator` of `--other-services`.
 pub(super) fn warn_of_third_servers(emulator: &str, port: Option<u16>) {
-    let own = format!("127.0.0.1:{}", port.unwrap_or(0));
+    let own_address = format!("127.0.0.1:{}", port.unwrap_or(0));
     for (name, url) in env::vars_os() {
         let name = name.to_string_lossy();
         let url = url.to_string_lossy();
         let is_kept = name.strip_prefix("AWS_ENDPOINT_URL").is_some_and(|it| !["_SQS", "_SNS", "_STS"].contains(&it));
-        if is_kept && !url.is_empty() && !is_url_of(emulator, &url) && !is_url_of(&own, &url) {
+        if is_kept && !url.is_empty() && !is_url_of(emulator, &url) && !is_url_of(&own_address, &url) {
             print_error!(
                 "warning: {name} names another server, and beats --other-services: unset it to use {emulator}"
             );

@@ -6,7 +6,7 @@ use zonemq_faults::chaos::{Behaviour, Counts, Example, Finding, FindingKind};
 use super::runner::Run;
 use crate::terminal::paragraph::wrap;
 
-/// What a run says about the command.
+/// The result of running the command with one behaviour.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Verdict {
     Passed,
@@ -71,21 +71,23 @@ fn counted(count: u64, one: &str, many: &str) -> String {
 pub(super) fn line(behaviour: Behaviour, verdict: Verdict, run: &Run) -> String {
     let Counts { acted, repeated, .. } = run.report.counts(behaviour);
     let messages = counted(acted, "message", "messages");
-    let again = counted(repeated, "was", "were");
+    let repeated_count = counted(repeated, "was", "were");
     let done = match behaviour {
         _ if acted == 0 && !run.is_report_whole => "it is unknown whether it has acted".to_owned(),
         _ if acted == 0 => "it had no chance to act".to_owned(),
-        Behaviour::ServerError => format!("{} failed; {again} repeated", counted(acted, "request", "requests")),
+        Behaviour::ServerError => {
+            format!("{} failed; {repeated_count} repeated", counted(acted, "request", "requests"))
+        }
         Behaviour::Duplicate => format!("{messages} came twice in one response"),
         Behaviour::FailedEntry | Behaviour::FailedPublish => {
-            format!("{} failed; {again} followed by the same body", counted(acted, "entry", "entries"))
+            format!("{} failed; {repeated_count} followed by the same body", counted(acted, "entry", "entries"))
         }
         Behaviour::Redelivery => {
-            format!("{messages} returned after the delete; {again} received again")
+            format!("{messages} returned after the delete; {repeated_count} received again")
         }
         Behaviour::Reorder => format!("{} out of order", counted(acted, "response was", "responses were")),
         Behaviour::DuplicateWebhook => {
-            format!("{messages} went to an HTTP endpoint twice; {again} answered twice")
+            format!("{messages} went to an HTTP endpoint twice; {repeated_count} answered twice")
         }
         Behaviour::EmptyPoll => format!("{} empty", counted(acted, "short poll was", "short polls were")),
     };
@@ -101,11 +103,11 @@ pub(super) fn line(behaviour: Behaviour, verdict: Verdict, run: &Run) -> String 
         (run.was_switched_off, "; the command has switched chaos off"),
         (run.code.is_none(), "; the command did not end, and was killed"),
     ];
-    let end: String = remarks.into_iter().filter_map(|(is_so, text)| is_so.then_some(text)).collect();
+    let end: String = remarks.into_iter().filter_map(|(condition, text)| condition.then_some(text)).collect();
     row(behaviour.name(), word, &(done + &end))
 }
 
-/// What is known about the cause of a failure.
+/// The runs that support blaming a behaviour for a failure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Evidence {
     OneRun,
@@ -117,7 +119,7 @@ pub(super) enum Evidence {
 pub(super) fn explanations(behaviour: Behaviour, verdict: Verdict, run: &Run, evidence: Evidence) -> Vec<String> {
     let counts = run.report.counts(behaviour);
     let is_unseen = is_unseen(behaviour, &counts) && run.is_report_whole;
-    let of_verdict = match (verdict, evidence, &counts.first) {
+    let verdict_paragraph = match (verdict, evidence, &counts.first) {
         (Verdict::Failed | Verdict::Unstable, Evidence::OneRun, _) => Some(
             "the command failed. One run does not show whether this behaviour is the reason: --chaos without a name compares several runs.".to_owned(),
         ),
@@ -147,7 +149,7 @@ pub(super) fn explanations(behaviour: Behaviour, verdict: Verdict, run: &Run, ev
         ),
         _ => None,
     };
-    let paragraphs = of_verdict.into_iter().chain(run.report.findings.iter().map(finding));
+    let paragraphs = verdict_paragraph.into_iter().chain(run.report.findings.iter().map(finding));
     paragraphs.map(|text| wrap(&format!("{behaviour}: {text}"))).collect()
 }
 

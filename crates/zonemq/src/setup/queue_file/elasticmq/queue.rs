@@ -6,7 +6,7 @@ use super::is_queue_name;
 use crate::setup::queue_file::contents::{DeadLetters, Queue, is_fifo};
 use crate::setup::queue_file::hocon::{Content, Location, Note, Object, Value};
 
-/// The names of a setting: up to version 1 of `ElasticMQ`, and since version 2. The first wins.
+/// The names of a setting: up to version 1 of `ElasticMQ`, and since version 2. If a file has both, the first is used.
 type Keys = [&'static str; 2];
 
 /// A numeric setting, with its range in SQS.
@@ -14,8 +14,8 @@ struct Amount {
     keys: Keys,
     attribute: &'static str,
     unit: Unit,
-    least: u32,
-    most: u32,
+    min: u32,
+    max: u32,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -30,38 +30,38 @@ const AMOUNTS: [Amount; 5] = [
         keys: ["defaultVisibilityTimeout", "default-visibility-timeout"],
         attribute: "VisibilityTimeout",
         unit: Unit::Seconds,
-        least: 0,
-        most: 43_200,
+        min: 0,
+        max: 43_200,
     },
-    Amount { keys: ["delay", "delay"], attribute: "DelaySeconds", unit: Unit::Seconds, least: 0, most: 900 },
+    Amount { keys: ["delay", "delay"], attribute: "DelaySeconds", unit: Unit::Seconds, min: 0, max: 900 },
     Amount {
         keys: ["receiveMessageWait", "receive-message-wait"],
         attribute: "ReceiveMessageWaitTimeSeconds",
         unit: Unit::Seconds,
-        least: 0,
-        most: 20,
+        min: 0,
+        max: 20,
     },
     Amount {
         keys: ["message-retention-period", "message-retention-period"],
         attribute: "MessageRetentionPeriod",
         unit: Unit::Seconds,
-        least: 60,
-        most: 1_209_600,
+        min: 60,
+        max: 1_209_600,
     },
     Amount {
         keys: ["maximum-message-size", "maximum-message-size"],
         attribute: "MaximumMessageSize",
         unit: Unit::Bytes,
-        least: 1_024,
-        most: 1_048_576,
+        min: 1_024,
+        max: 1_048_576,
     },
 ];
 const RECEIVES: Amount = Amount {
     keys: ["maxReceiveCount", "max-receive-count"],
     attribute: "maxReceiveCount",
     unit: Unit::Receives,
-    least: 1,
-    most: 1_000,
+    min: 1,
+    max: 1_000,
 };
 const DEAD_LETTERS: Keys = ["deadLettersQueue", "dead-letters-queue"];
 const DEDUPLICATION: Keys = ["contentBasedDeduplication", "content-based-deduplication"];
@@ -104,9 +104,9 @@ pub(super) fn take(
     warnings: &mut Vec<Note>,
 ) -> Option<(&'static str, Value)> {
     match (settings.remove(first), settings.remove(second)) {
-        (Some(value), loser) => {
+        (Some(value), overridden) => {
             let what = format!("{second} is ignored, because {first} is set as well");
-            warnings.extend(loser.map(|loser| loser.location.note(what)));
+            warnings.extend(overridden.map(|overridden| overridden.location.note(what)));
             Some((first, value))
         }
         (None, value) => Some((second, value?)),
@@ -134,8 +134,8 @@ impl Definition {
         let mut settings = value.object(subject)?;
         // Version 1 does not know the keys with hyphens, and so starts with any value in them.
         settings.retain(|key, setting| {
-            let alone = Object::from([(key.clone(), setting.clone())]);
-            let read = || Definition::of(subject, &value.location, alone, &mut Vec::new());
+            let single_setting = Object::from([(key.clone(), setting.clone())]);
+            let read = || Definition::of(subject, &value.location, single_setting, &mut Vec::new());
             let Some(Err(mistake)) = key.contains('-').then(read) else {
                 return true;
             };
@@ -209,16 +209,16 @@ impl Definition {
             Unit::Bytes => (value.bytes(key)?, " bytes"),
             Unit::Receives => (value.number(key)?, ""),
         };
-        let Amount { least, most, .. } = *amount;
+        let Amount { min, max, .. } = *amount;
         #[expect(
             clippy::cast_possible_truncation,
             clippy::cast_sign_loss,
             reason = "it is within the range, and ElasticMQ cuts off fractions as well"
         )]
-        let used = wanted.clamp(least.into(), most.into()) as u32;
+        let used = wanted.clamp(min.into(), max.into()) as u32;
         let written = value.text(key)?;
-        let why = if !(f64::from(least)..=f64::from(most)).contains(&wanted) {
-            format!("SQS allows {least} to {most}{unit}")
+        let why = if !(f64::from(min)..=f64::from(max)).contains(&wanted) {
+            format!("SQS allows {min} to {max}{unit}")
         } else if wanted <= f64::from(used) {
             return Ok(Some(used));
         } else if amount.unit == Unit::Seconds && !written.ends_with(char::is_alphabetic) {
@@ -246,9 +246,9 @@ impl Definition {
     }
 
     fn read_tags(&mut self, tags: &Value, warnings: &mut Vec<Note>) -> Result<(), Note> {
-        let fits = |text: &str, most_chars: usize| {
+        let fits = |text: &str, max_chars: usize| {
             let is_allowed = |it: char| it.is_alphanumeric() || it.is_whitespace() || "_.:/=+-@".contains(it);
-            let is_short = text.chars().count() <= most_chars;
+            let is_short = text.chars().count() <= max_chars;
             is_short && !text.starts_with("aws:") && text.chars().all(is_allowed)
         };
         for (key, value) in tags.object("tags")? {
@@ -277,10 +277,10 @@ impl Definition {
     fn warn_of_unknown(&self, prefix: &str, settings: &Object, warnings: &mut Vec<Note>) {
         for (key, value) in settings {
             let plain = key.to_lowercase().replace(['-', '_'], "");
-            let meant = SUGGESTIONS.iter().find(|(word, _)| plain.contains(word));
-            let advice = match (meant, &value.content) {
+            let suggestion = SUGGESTIONS.iter().find(|(word, _)| plain.contains(word));
+            let advice = match (suggestion, &value.content) {
                 _ if !prefix.is_empty() => String::new(),
-                (Some((_, meant)), _) => format!(": the setting is {meant}"),
+                (Some((_, suggestion)), _) => format!(": the setting is {suggestion}"),
                 (None, Content::Object(_)) => {
                     ": if it is a queue or a part of a name, check the braces and quotes".to_owned()
                 }
@@ -302,16 +302,16 @@ impl Definition {
         own_name: Option<&str>,
         full_names: &BTreeMap<String, String>,
     ) -> Result<(), Note> {
-        let (Some(letters), Some(location)) = (self.queue.dead_letters.take(), &self.dead_letters) else {
+        let (Some(dead_letters), Some(location)) = (self.queue.dead_letters.take(), &self.dead_letters) else {
             return Ok(());
         };
-        let target = full_names.get(&letters.queue).unwrap_or(&letters.queue);
+        let target = full_names.get(&dead_letters.queue).unwrap_or(&dead_letters.queue);
         let why = if !is_queue_name(target) {
             "SQS allows no such name"
         } else if own_name.is_some_and(|name| is_fifo(name) != is_fifo(target)) {
             "only one of the two is a FIFO queue: set fifo = true in both"
         } else {
-            self.queue.dead_letters = Some(DeadLetters { queue: target.clone(), after: letters.after });
+            self.queue.dead_letters = Some(DeadLetters { queue: target.clone(), after: dead_letters.after });
             return Ok(());
         };
         let what = format!("the dead-letter queue \"{target}\" cannot be used, because {why}");

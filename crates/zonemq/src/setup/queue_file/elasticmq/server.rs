@@ -7,7 +7,7 @@ struct Setting {
     key: &'static str,
     /// Values that describe what zonemq does anyway.
     harmless: &'static [&'static str],
-    /// What happens instead.
+    /// The text that says what zonemq does instead.
     instead: &'static str,
 }
 
@@ -47,7 +47,7 @@ const SETTINGS: [Setting; 16] = [
 pub(super) fn storage(document: &mut Document<'_>) -> Option<Note> {
     let switches = STORAGES.map(|section| (section, "enabled", OFF));
     let mut all = switches.into_iter().chain([("storage", "type", &["in-memory"][..])]);
-    all.find_map(|(section, key, declining)| {
+    all.find_map(|(section, key, off_values)| {
         let Ok(settings) = document.get(section) else {
             // A section that cannot be read may refer to a property of Java. Whether it is enabled is then unknown, and
             // no message may be lost.
@@ -57,8 +57,8 @@ pub(super) fn storage(document: &mut Document<'_>) -> Option<Note> {
         let value = settings?.object(section).ok()?.remove(key)?;
         let text = value.text(key).ok()?;
         // A misspelled value counts as a request, so that no message is lost.
-        let is_asking = !declining.iter().any(|it| it.eq_ignore_ascii_case(text));
-        is_asking.then(|| value.location.note(format!("{section}.{key} = {text}")))
+        let asks_for_storage = !off_values.iter().any(|it| it.eq_ignore_ascii_case(text));
+        asks_for_storage.then(|| value.location.note(format!("{section}.{key} = {text}")))
     })
 }
 

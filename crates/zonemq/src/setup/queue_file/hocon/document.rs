@@ -13,11 +13,11 @@ use super::value::{Content, Object, Value};
 /// Substitutions can double the size of a file with each line. This limits the bytes that are copied and visited.
 const MAX_WORK: usize = 256 << 20;
 /// The work for a value, besides its text.
-const WORK_OF_A_VALUE: usize = 128;
+const WORK_PER_VALUE: usize = 128;
 /// Limit for substitutions and concatenations that wait for each other.
 const MAX_WAITING: usize = 200;
 
-/// What a file can refer to.
+/// Access to the files and environment variables that a file can refer to.
 #[derive(Clone, Copy)]
 pub(crate) struct IncludeContext<'s> {
     /// Reads an included file.
@@ -42,12 +42,12 @@ impl<'s> Document<'s> {
     pub(crate) fn parse(
         file: &Path,
         text: &str,
-        surroundings: IncludeContext<'s>,
+        context: IncludeContext<'s>,
     ) -> Result<(Document<'s>, Vec<Note>), Note> {
-        let (root, warnings) = parser::parse(file, text, surroundings.read)?;
+        let (root, warnings) = parser::parse(file, text, context.read)?;
         let document = Document {
             root: Rc::new(root),
-            variable: surroundings.variable,
+            variable: context.variable,
             waiting: Vec::new(),
             substituted: BTreeSet::new(),
             work: 0,
@@ -106,7 +106,7 @@ impl<'s> Document<'s> {
         for literal in literals {
             if let Form::Object(fields) = &literal.form {
                 let work =
-                    |(key, layers): (&String, &Layers)| key.len() + WORK_OF_A_VALUE + size_of_val(layers.as_slice());
+                    |(key, layers): (&String, &Layers)| key.len() + WORK_PER_VALUE + size_of_val(layers.as_slice());
                 self.spend(fields.iter().map(work).sum(), &literal.location)?;
                 extend(&mut merged, fields);
             }
@@ -139,10 +139,10 @@ impl<'s> Document<'s> {
         Ok(objects)
     }
 
-    /// What a single value stands for, in the form of [`Self::in_effect`].
+    /// Resolves the substitutions of a single value. The result is as for [`Self::in_effect`].
     fn replaced(&mut self, node: &Rc<Node>) -> Result<Layers, Note> {
         let location = &node.location;
-        self.spend(WORK_OF_A_VALUE, location)?;
+        self.spend(WORK_PER_VALUE, location)?;
         if self.waiting.len() > MAX_WAITING {
             return Err(location.note("too many substitutions depend on each other"));
         }
@@ -236,8 +236,8 @@ impl<'s> Document<'s> {
     fn spend(&mut self, work: usize, location: &Location) -> Result<(), Note> {
         self.work += work;
         if self.work > MAX_WORK {
-            let most = MAX_WORK >> 20;
-            return Err(location.note(format!("substitutions expand to more than {most} MiB")));
+            let max_mebibytes = MAX_WORK >> 20;
+            return Err(location.note(format!("substitutions expand to more than {max_mebibytes} MiB")));
         }
         Ok(())
     }

@@ -30,7 +30,7 @@ enum Source {
     Url,
 }
 
-/// What an include leads to.
+/// The result of reading an include.
 #[derive(Debug)]
 pub(super) enum Included {
     /// Paths with their texts.
@@ -51,8 +51,8 @@ impl Include {
         if matches!(ahead.peek(), Some('{' | '=' | ':' | '+')) {
             return Ok(None);
         }
-        let is_required = opens(&mut ahead, "required");
-        let source = SOURCES.iter().find(|(word, _)| opens(&mut ahead, word));
+        let is_required = eat_call_start(&mut ahead, "required");
+        let source = SOURCES.iter().find(|(word, _)| eat_call_start(&mut ahead, word));
         let name = ahead.quoted()?;
         let name = name.ok_or_else(|| ahead.unexpected("a name in double quotes after include"))?;
         for _ in 0..usize::from(is_required) + usize::from(source.is_some()) {
@@ -130,7 +130,7 @@ fn file_url_path(url: &str) -> Option<PathBuf> {
 }
 
 /// Takes `word(`, if that comes next.
-fn opens(scanner: &mut Scanner<'_>, word: &str) -> bool {
+fn eat_call_start(scanner: &mut Scanner<'_>, word: &str) -> bool {
     let mut ahead = scanner.clone();
     let is_word = ahead.eat(word);
     ahead.spaces();

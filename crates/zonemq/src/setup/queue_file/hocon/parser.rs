@@ -8,7 +8,7 @@ use super::include::{Include, Included};
 use super::scanner::Scanner;
 use super::tree::{Fields, Form, Location, MAX_DEPTH, Node, Note, Substitution, assign, extend};
 
-/// The most values in a file: enough for 20,000 queues with all settings.
+/// The maximum number of values in a file: enough for 20,000 queues with all settings.
 const MAX_VALUES: usize = 500_000;
 const MAX_INCLUDES: usize = 1_000;
 const MAX_INCLUDE_DEPTH: usize = 16;
@@ -33,7 +33,7 @@ pub(super) fn parse(
     Ok((root, shared.warnings))
 }
 
-/// What the parsers of all files have in common.
+/// The state that the parsers of a file and its includes share.
 struct Shared<'r> {
     read: &'r dyn Fn(&Path) -> io::Result<String>,
     warnings: Vec<Note>,
@@ -78,8 +78,8 @@ impl Shared<'_> {
             }
             self.included_bytes += text.len();
             if self.included_bytes > MAX_INCLUDED_BYTES {
-                let most = MAX_INCLUDED_BYTES >> 20;
-                let what = format!("the included files are longer than {most} MiB in all");
+                let max_mebibytes = MAX_INCLUDED_BYTES >> 20;
+                let what = format!("the included files are longer than {max_mebibytes} MiB in all");
                 return Err(location.note(what));
             }
             extend(fields, &self.file(&file, &text)?);
@@ -161,7 +161,7 @@ impl Parser<'_, '_, '_> {
                 .note(format!("`{key}` has no value: add = and a value, or {{}}. A comment begins with # or //")));
         }
         self.scanner.skip_blank();
-        let outside = self.enter(&key)?;
+        let outer_depth = self.enter(&key)?;
         let (mut node, ends_with_bracket) = self.value()?;
         if appends {
             let earlier = Form::Substitution(Substitution {
@@ -173,7 +173,7 @@ impl Parser<'_, '_, '_> {
             let added = self.shared.node(&location, Form::List(vec![node]))?;
             node = Node::new(&location, Form::Concatenation(vec![earlier, added]));
         }
-        self.shared.path.truncate(outside);
+        self.shared.path.truncate(outer_depth);
         while let Some(part) = key.pop() {
             if key.is_empty() {
                 assign(fields, part, node);
@@ -187,12 +187,12 @@ impl Parser<'_, '_, '_> {
 
     /// Adds keys to the path, and returns its length before.
     fn enter(&mut self, keys: &[String]) -> Result<usize, Note> {
-        let outside = self.shared.path.len();
+        let outer_depth = self.shared.path.len();
         self.shared.path.extend_from_slice(keys);
         if self.shared.path.len() > MAX_DEPTH {
             return Err(self.scanner.too_deep());
         }
-        Ok(outside)
+        Ok(outer_depth)
     }
 
     /// `ElasticMQ` ignores words after a closing bracket, even the name of the next queue. Returns whether another field
@@ -285,12 +285,12 @@ impl Parser<'_, '_, '_> {
     }
 
     fn items(&mut self, opened: &Location) -> Result<Vec<Rc<Node>>, Note> {
-        let outside = self.enter(&[String::new()])?;
+        let outer_depth = self.enter(&[String::new()])?;
         let mut items = Vec::new();
         loop {
             self.scanner.skip_blank();
             if self.scanner.eat("]") {
-                self.shared.path.truncate(outside);
+                self.shared.path.truncate(outer_depth);
                 return Ok(items);
             }
             if matches!(self.scanner.peek(), None | Some('}')) {

@@ -37,8 +37,8 @@ impl<'t> Scanner<'t> {
         taken
     }
 
-    fn take_while(&mut self, goes_on: impl Fn(char) -> bool) -> &'t str {
-        let end = self.rest.find(|next| !goes_on(next));
+    fn take_while(&mut self, predicate: impl Fn(char) -> bool) -> &'t str {
+        let end = self.rest.find(|next| !predicate(next));
         self.take(end.unwrap_or(self.rest.len()))
     }
 
@@ -60,7 +60,7 @@ impl<'t> Scanner<'t> {
         self.rest.starts_with('#') || self.rest.starts_with("//")
     }
 
-    /// Whether the line has nothing more to say.
+    /// Whether the line ends here, or only a comment follows.
     pub(super) fn is_at_line_end(&self) -> bool {
         matches!(self.peek(), None | Some('\n')) || self.is_at_comment()
     }

@@ -100,7 +100,7 @@ pub(super) fn assign(fields: &mut Fields, key: String, node: Rc<Node>) {
 /// Adds the values of `later` on top of those in `fields`.
 pub(super) fn extend(fields: &mut Fields, later: &Fields) {
     for (key, layers) in later {
-        let own = fields.entry(key.clone()).or_default();
-        own.extend(layers.iter().cloned());
+        let existing = fields.entry(key.clone()).or_default();
+        existing.extend(layers.iter().cloned());
     }
 }

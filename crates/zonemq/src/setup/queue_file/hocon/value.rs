@@ -52,10 +52,10 @@ impl Value {
             Content::Text(text) => convert(text),
             Content::List(_) | Content::Object(_) => None,
         };
-        converted.ok_or_else(|| self.is_not(key, expected))
+        converted.ok_or_else(|| self.type_error(key, expected))
     }
 
-    fn is_not(&self, key: &str, expected: &str) -> Note {
+    fn type_error(&self, key: &str, expected: &str) -> Note {
         let found = match &self.content {
             Content::Text(text) => format!("\"{text}\""),
             Content::List(_) => "a list".to_owned(),
@@ -67,7 +67,7 @@ impl Value {
     pub(crate) fn object(&self, key: &str) -> Result<Object, Note> {
         match &self.content {
             Content::Object(object) => Ok(object.clone()),
-            Content::Text(_) | Content::List(_) => Err(self.is_not(key, "a section in braces")),
+            Content::Text(_) | Content::List(_) => Err(self.type_error(key, "a section in braces")),
         }
     }
 

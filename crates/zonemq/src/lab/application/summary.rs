@@ -1,4 +1,4 @@
-//! The account of a command under a scenario, in words.
+//! The text summary of a command's run under a scenario: the faults, the requests, and the messages left in the queues.
 
 use std::time::Duration;
 
@@ -11,17 +11,17 @@ use crate::lab::run::fault_driver::{ExecutedStep, FaultDriver};
 /// The shortest time for which a fault counts as active. A kill that ends at once still has its effect for about this
 /// long.
 const MIN_EFFECT: Duration = Duration::from_millis(500);
-/// The most faults, and the most queues, that are named.
+/// The maximum number of faults, and of queues, that the summary lists.
 const MAX_NAMED: usize = 20;
 
-pub(super) struct Account<'a> {
+pub(super) struct Summary<'a> {
     pub(super) faults: &'a FaultDriver<'a>,
     pub(super) ledger: &'a Ledger,
     /// The queues at the end, or why they are unknown.
-    pub(super) left: Result<Vec<QueueCount>, String>,
+    pub(super) leftovers: Result<Vec<QueueCount>, String>,
 }
 
-impl Account<'_> {
+impl Summary<'_> {
     pub(super) fn lines(&self) -> Vec<String> {
         let ledger = self.ledger;
         let executed = &self.faults.executed;
@@ -32,8 +32,8 @@ impl Account<'_> {
         let mut lines = vec!["Faults, from the command's first request:".to_owned()];
         lines.extend(executed.iter().take(MAX_NAMED).map(|step| {
             let at = step.at.as_secs_f64();
-            let met = self.met(std::slice::from_ref(step));
-            format!("{at:>7.2} s  {}; requests meanwhile: {met}", step.describe())
+            let affected = self.affected_requests(std::slice::from_ref(step));
+            format!("{at:>7.2} s  {}; requests meanwhile: {affected}", step.describe())
         }));
         match executed.len() {
             0 => lines.push("  none".to_owned()),
@@ -49,10 +49,10 @@ impl Account<'_> {
         }
         lines.extend(warnings.iter().map(|it| format!("warning: {it}")));
         // Count only requests to the cluster here. The calls of other services get their own line.
-        let met = self.requests_during(executed);
+        let affected = self.requests_during(executed);
         let failed: usize = ledger.failures.values().map(|it| it.requests).sum();
         lines.push(format!(
-            "Requests: {}. During a fault: {met}. Failed: {failed}. Rejected as invalid: {}.",
+            "Requests: {}. During a fault: {affected}. Failed: {failed}. Rejected as invalid: {}.",
             ledger.spans.len(),
             ledger.refused
         ));
@@ -74,7 +74,7 @@ impl Account<'_> {
             ledger.stored_twice()
         ));
         lines.push(format!("Left behind: {}.", self.left_behind()));
-        lines.push(self.conclusion(self.met(executed)).to_owned());
+        lines.push(self.conclusion(self.affected_requests(executed)).to_owned());
         lines
     }
 
@@ -83,17 +83,17 @@ impl Account<'_> {
         let missed = self.faults.not_reached();
         if self.ledger.is_empty() {
             Some("the command made no request".to_owned())
-        } else if self.faults.scenario.has_faults() && self.met(&self.faults.executed) == 0 {
+        } else if self.faults.scenario.has_faults() && self.affected_requests(&self.faults.executed) == 0 {
             Some("no request met a fault".to_owned())
         } else {
             (missed > 0).then(|| format!("the command ended before {missed} of the faults"))
         }
     }
 
-    fn conclusion(&self, met: usize) -> &'static str {
+    fn conclusion(&self, affected: usize) -> &'static str {
         let ledger = self.ledger;
         let fates = || ledger.failures.keys().map(|name| ledger.fates(name));
-        if met == 0 && self.faults.scenario.has_faults() {
+        if affected == 0 && self.faults.scenario.has_faults() {
             "Nothing was tested: no request met a fault. Let the command work for longer."
         } else if fates().any(|it| it.given_up > 0) {
             "The command gave up on requests that failed: let it retry after status 503."
@@ -108,21 +108,22 @@ impl Account<'_> {
         }
     }
 
-    /// The number of requests and calls that these faults have met.
-    fn met(&self, steps: &[ExecutedStep]) -> usize {
+    /// The number of requests that were open during these faults, plus the calls of other services that they failed.
+    fn affected_requests(&self, steps: &[ExecutedStep]) -> usize {
         let hit = self.ledger.hit_at.iter();
-        let hit = hit.filter(|at| self.meets(steps, true, (**at, **at)));
+        let hit = hit.filter(|at| self.overlaps(steps, true, (**at, **at)));
         self.requests_during(steps) + hit.count()
     }
 
     /// The number of requests that were open while any of these faults of the cluster was active.
     fn requests_during(&self, steps: &[ExecutedStep]) -> usize {
         let spans = self.ledger.spans.iter();
-        spans.filter(|it| self.meets(steps, false, **it)).count()
+        spans.filter(|it| self.overlaps(steps, false, **it)).count()
     }
 
-    /// Whether this span overlaps a fault of a service, or one of the cluster.
-    fn meets(&self, steps: &[ExecutedStep], is_of_service: bool, (began, ended): (Duration, Duration)) -> bool {
+    /// Whether this time span overlaps a fault: of another service if `is_of_service` is set, and otherwise of the
+    /// cluster.
+    fn overlaps(&self, steps: &[ExecutedStep], is_of_service: bool, (began, ended): (Duration, Duration)) -> bool {
         let healed = self.faults.scenario.run.seconds;
         let end = |step: &ExecutedStep| (step.at + step.lasts).min(healed).max(step.at + MIN_EFFECT);
         let mut injected = steps.iter().filter(|it| it.done.is_ok() && (it.kind == Kind::FailService) == is_of_service);
@@ -130,7 +131,7 @@ impl Account<'_> {
     }
 
     fn left_behind(&self) -> String {
-        let queues = match &self.left {
+        let queues = match &self.leftovers {
             Ok(queues) => queues.iter(),
             Err(why) => return format!("unknown, because {why}"),
         };
