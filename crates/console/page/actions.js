@@ -101,9 +101,9 @@ export class Actions {
   /** Asks for confirmation before `work`, which cannot be undone.
    * @type {(question: string, details: string, verb: string, work: () => Promise<Result>) => void} */
   confirm(question, details, verb, work) {
-    const sure = element("button", { class: "sure", disabled: true }, verb);
-    setTimeout(() => sure.removeAttribute("disabled"), DOUBLE_TAP_MILLIS);
-    this.#dialog(question, [element("p", {}, details)], sure, work);
+    const confirmButton = element("button", { class: "sure", disabled: true }, verb);
+    setTimeout(() => confirmButton.removeAttribute("disabled"), DOUBLE_TAP_MILLIS);
+    this.#dialog(question, [element("p", {}, details)], confirmButton, work);
   }
 
   /** @type {(title: string, fields: Node[], submit: Element, work: (form: any) => Promise<Result>) => void} */

@@ -6,7 +6,7 @@ import { leader } from "./cluster.js";
 import { NoAnswer } from "./requests.js";
 
 // The timeout of all requests except sends. A long poll gets its wait time in addition.
-const WITHIN_MILLIS = 10_000;
+const TIMEOUT_MILLIS = 10_000;
 // A slow consumer extends the visibility timeout this often, in these intervals.
 const EXTENSIONS = 4;
 const EXTENSION_MILLIS = 1000;
@@ -14,14 +14,14 @@ const EXTENSION_MILLIS = 1000;
 // A deduplication id must not contain spaces.
 const deduplicationId = (body) => body.replaceAll(" ", "-");
 
-async function takeAway(room, fault, node) {
+async function disconnect(room, fault, node) {
   const number = await room.break(fault);
   room.away.add(node);
   room.first ??= { number, node };
 }
 
 const cutOff = (room, node) =>
-  takeAway(room, { words: `isolate n${node}`, effects: isolated(node) }, node);
+  disconnect(room, { words: `isolate n${node}`, effects: isolated(node) }, node);
 
 async function inject({ fault, send: message }, room) {
   room.noteLeader();
@@ -71,24 +71,24 @@ async function sendAll({ queue, bodies }, room) {
 }
 
 // Makes one ReceiveMessage request, and records it.
-async function ask(queue, most, seconds, room) {
+async function receiveOnce(queue, maxMessages, seconds, room) {
   const input = {
     QueueUrl: room.queues.get(queue.name),
-    MaxNumberOfMessages: most,
+    MaxNumberOfMessages: maxMessages,
     WaitTimeSeconds: seconds,
     AttributeNames: ["All"],
   };
-  const within = WITHIN_MILLIS + seconds * 1000;
-  const asked = {
+  const timeout = TIMEOUT_MILLIS + seconds * 1000;
+  const receiveRecord = {
     queue: room.queueName(queue),
     through: room.node("other"),
     began: performance.now(),
     requests: 1,
   };
-  const { Messages } = await room.call("other", "ReceiveMessage", input, within);
-  asked.ended = performance.now();
-  asked.bodies = (Messages ?? []).map(({ Body }) => Body);
-  room.receives.push(asked);
+  const { Messages } = await room.call("other", "ReceiveMessage", input, timeout);
+  receiveRecord.ended = performance.now();
+  receiveRecord.bodies = (Messages ?? []).map(({ Body }) => Body);
+  room.receives.push(receiveRecord);
   return (Messages ?? []).map(({ Body, ReceiptHandle, Attributes }) => {
     room.handles.set(Body, [...(room.handles.get(Body) ?? []), ReceiptHandle]);
     return { body: Body, times: Number(Attributes.ApproximateReceiveCount) };
@@ -98,13 +98,13 @@ async function ask(queue, most, seconds, room) {
 // Merges the receives from the index `first` on, so that the lesson shows one request that ends with the last message.
 function joinReceives(room, first) {
   const joined = room.receives.splice(first);
-  const some = joined.filter(({ bodies }) => bodies.length > 0);
-  const { ended } = some.at(-1) ?? joined.at(-1);
+  const nonEmpty = joined.filter(({ bodies }) => bodies.length > 0);
+  const { ended } = nonEmpty.at(-1) ?? joined.at(-1);
   room.receives.push({
     ...joined[0],
     requests: joined.length,
     ended,
-    bodies: some.flatMap(({ bodies }) => bodies),
+    bodies: nonEmpty.flatMap(({ bodies }) => bodies),
   });
 }
 
@@ -116,19 +116,19 @@ async function remove({ queue, body }, room) {
   const ReceiptHandle = room.handles.get(body)?.pop();
   if (ReceiptHandle === undefined) throw new Error(`“${body}” was not received`);
   const input = { QueueUrl: room.queues.get(queue.name), ReceiptHandle };
-  await room.call("other", "DeleteMessage", input, WITHIN_MILLIS);
+  await room.call("other", "DeleteMessage", input, TIMEOUT_MILLIS);
   noteChange("delete", queue, body, room);
 }
 
-async function take(queue, most, seconds, room) {
-  const messages = await ask(queue, most, seconds, room);
+async function receiveAndDelete(queue, maxMessages, seconds, room) {
+  const messages = await receiveOnce(queue, maxMessages, seconds, room);
   for (const { body } of messages) await remove({ queue, body }, room);
   return messages;
 }
 
 // Receives a message, extends its visibility timeout again and again, and deletes it.
 async function receiveSlowly(queue, room) {
-  room.received = await ask(queue, 1, 1, room);
+  room.received = await receiveOnce(queue, 1, 1, room);
   for (let time = 0; time < EXTENSIONS; time += 1) {
     await new Promise((done) => setTimeout(done, EXTENSION_MILLIS));
     for (const { body } of room.received) {
@@ -137,10 +137,10 @@ async function receiveSlowly(queue, room) {
         ReceiptHandle: room.handles.get(body).at(-1),
         VisibilityTimeout: queue.visibility_seconds,
       };
-      await room.call("other", "ChangeMessageVisibility", input, WITHIN_MILLIS);
+      await room.call("other", "ChangeMessageVisibility", input, TIMEOUT_MILLIS);
       noteChange("extend", queue, body, room);
     }
-    room.rival.push(...(await ask(queue, 1, 0, room)));
+    room.rival.push(...(await receiveOnce(queue, 1, 0, room)));
   }
   for (const { body } of room.received) await remove({ queue, body }, room);
 }
@@ -148,22 +148,22 @@ async function receiveSlowly(queue, room) {
 async function receive({ how, queue, wait_seconds: seconds }, room) {
   room.received = [];
   room.rival = [];
-  if (how === "one") room.received = await ask(queue, 1, seconds, room);
+  if (how === "one") room.received = await receiveOnce(queue, 1, seconds, room);
   else if (how === "extended") await receiveSlowly(queue, room);
   else if (how === "rivals") {
-    room.received = await ask(queue, 1, 1, room);
-    room.rival = await ask(queue, 1, 0, room);
+    room.received = await receiveOnce(queue, 1, 1, room);
+    room.rival = await receiveOnce(queue, 1, 0, room);
   } else if (how === "after_timeout") {
     // The first consumer does not delete it in time.
-    await ask(queue, 1, seconds, room);
+    await receiveOnce(queue, 1, seconds, room);
     const began = performance.now();
-    room.received = await take(queue, 1, seconds, room);
+    room.received = await receiveAndDelete(queue, 1, seconds, room);
     return performance.now() - began;
   } else {
     const first = room.receives.length;
     let messages;
     do {
-      messages = await take(queue, 10, 1, room);
+      messages = await receiveAndDelete(queue, 10, 1, room);
       room.received.push(...messages);
     } while (messages.length > 0);
     joinReceives(room, first);

@@ -3,7 +3,7 @@
 import { cluster, stops } from "./cluster.js";
 import { postOf, request } from "./requests.js";
 
-const ALL = "/console/faults";
+const FAULTS_PATH = "/console/faults";
 
 export const HELD = { passage: "held" };
 
@@ -20,7 +20,7 @@ export function isolated(node) {
 
 // Sends a change of faults to all nodes. Resolves with the fault's number, and with the reason for each node that has
 // missed the change. Nodes that a fault has stopped are not listed.
-async function tellAll(method, path, body) {
+async function broadcast(method, path, body) {
   const options = { ...(body !== undefined && postOf(body)), method, changes: true };
   const { number, nodes } = await (await request(path, options)).json();
   const isStopped = (id) => stops().some((fault) => fault.nodes.includes(id));
@@ -28,16 +28,17 @@ async function tellAll(method, path, body) {
   return { number, missed: missed.map(({ id, why }) => `n${id}: ${why}`) };
 }
 
-// Injects a fault, { words, effects }, which ends by itself after `left` milliseconds.
-export const breakIt = (fault, left) =>
-  tellAll("POST", ALL, { number: 0, left_millis: left, ...fault });
+// Injects a fault, { words, effects }, which ends by itself after `durationMillis` milliseconds.
+export const breakIt = (fault, durationMillis) =>
+  broadcast("POST", FAULTS_PATH, { number: 0, left_millis: durationMillis, ...fault });
 
-export const undo = (number) => tellAll("DELETE", `${ALL}/${number}`);
+export const undo = (number) => broadcast("DELETE", `${FAULTS_PATH}/${number}`);
 
-// Lets an active fault last for `left` milliseconds from now.
-export const renew = (number, left) => tellAll("POST", `${ALL}/${number}`, { left_millis: left });
+// Lets an active fault last for `durationMillis` milliseconds from now.
+export const renew = (number, durationMillis) =>
+  broadcast("POST", `${FAULTS_PATH}/${number}`, { left_millis: durationMillis });
 
-export const healAll = () => tellAll("DELETE", ALL);
+export const healAll = () => broadcast("DELETE", FAULTS_PATH);
 
 // Undoes all faults while the page is closing, without waiting for the response.
-export const healAtOnce = () => void fetch(ALL, { method: "DELETE", keepalive: true });
+export const healAtOnce = () => void fetch(FAULTS_PATH, { method: "DELETE", keepalive: true });

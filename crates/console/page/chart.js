@@ -13,7 +13,7 @@ export function ceiling(value) {
 }
 
 // Splits a curve at its unknown values.
-function parts(values) {
+function segments(values) {
   const found = [[]];
   for (const point of values) {
     if (point[1] === null) found.push([]);
@@ -22,7 +22,8 @@ function parts(values) {
   return found.filter((part) => part.length > 0);
 }
 
-const line = (points) => points.map(([x, y]) => `${x.toFixed(1)},${y.toFixed(1)}`).join(" ");
+const pointsAttribute = (points) =>
+  points.map(([x, y]) => `${x.toFixed(1)},${y.toFixed(1)}`).join(" ");
 
 // Times are milliseconds. A curve is { class, values: [[time, value or null]] }; a shade is { from, to }.
 export function drawChart(svg, { from, to, curves, shades = [], time }) {
@@ -33,7 +34,7 @@ export function drawChart(svg, { from, to, curves, shades = [], time }) {
   const x = (at) => MARGIN.left + ((at - from) / Math.max(1, to - from)) * (right - MARGIN.left);
   const y = (value) => bottom - (value / highest) * (bottom - MARGIN.top);
   svg.setAttribute("viewBox", `0 0 ${width} ${HEIGHT}`);
-  const grounds = shades.map((shade) => {
+  const shadeRects = shades.map((shade) => {
     const [left, end] = [Math.max(from, shade.from), Math.min(to, shade.to)];
     const size = { width: Math.max(1, x(end) - x(left)), height: bottom - MARGIN.top };
     return drawn("rect", { class: "shade", x: x(left), y: MARGIN.top, ...size });
@@ -55,7 +56,9 @@ export function drawChart(svg, { from, to, curves, shades = [], time }) {
   );
   const drawnCurves = curves.flatMap(({ class: name, values }) => {
     const points = values.map(([at, value]) => [x(at), value === null ? null : y(value)]);
-    return parts(points).map((part) => drawn("polyline", { class: name, points: line(part) }));
+    return segments(points).map((part) =>
+      drawn("polyline", { class: name, points: pointsAttribute(part) }),
+    );
   });
-  svg.replaceChildren(...grounds, ...levels, ...times, ...drawnCurves);
+  svg.replaceChildren(...shadeRects, ...levels, ...times, ...drawnCurves);
 }

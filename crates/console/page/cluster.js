@@ -19,20 +19,20 @@ export function whenChanged(listener) {
   listeners.add(listener);
 }
 
-// Resolves with true as soon as `isSo()` holds for a picture, or with false after `millis`.
-export function until(isSo, millis) {
+// Resolves with true as soon as `condition()` holds for a picture, or with false after `millis`.
+export function until(condition, millis) {
   return new Promise((done) => {
     const end = (answer) => {
-      clearTimeout(late);
-      listeners.delete(look);
+      clearTimeout(timer);
+      listeners.delete(check);
       done(answer);
     };
-    const look = () => {
-      if (isSo()) end(true);
+    const check = () => {
+      if (condition()) end(true);
     };
-    const late = setTimeout(() => end(false), millis);
-    listeners.add(look);
-    look();
+    const timer = setTimeout(() => end(false), millis);
+    listeners.add(check);
+    check();
   });
 }
 
@@ -55,7 +55,7 @@ export const groups = () => cluster.picture.diagnosis.groups;
 
 export const isSharded = () => groups().length > 1;
 
-// What a node of the picture reports of its replica of a group.
+// The status that a node reports for its replica of a group.
 export const replicaOf = (node, group) =>
   node?.seen?.replicas?.find((replica) => replica.group === group);
 
@@ -111,18 +111,18 @@ const isSlow = (rule) =>
   (rule.latency_millis ?? 0) + (rule.jitter_millis ?? 0) + (rule.loss ?? 0) > 0 ||
   rule.bytes_per_second !== undefined;
 
-// What faults do to the link between two nodes: "open", "slow" or "cut", and in which directions.
+// The state of the link between two nodes under the active faults: "open", "slow" or "cut", and in which directions.
 export function link(a, b) {
   const broken = { state: "open", words: [] };
   for (const fault of faults()) {
     for (const { on, from, to, rule } of fault.effects) {
-      const meets = on === "link" && ((from === a && to === b) || (from === b && to === a));
-      if (!meets) continue;
-      const cut = (rule.passage ?? "open") !== "open";
-      if (cut) broken.state = "cut";
+      const affectsLink = on === "link" && ((from === a && to === b) || (from === b && to === a));
+      if (!affectsLink) continue;
+      const isCut = (rule.passage ?? "open") !== "open";
+      if (isCut) broken.state = "cut";
       else if (isSlow(rule) && broken.state === "open") broken.state = "slow";
-      if (cut || isSlow(rule))
-        broken.words.push(`n${from} → n${to} ${cut ? `cut (${rule.passage})` : "slow"}`);
+      if (isCut || isSlow(rule))
+        broken.words.push(`n${from} → n${to} ${isCut ? `cut (${rule.passage})` : "slow"}`);
     }
   }
   return broken;

@@ -52,16 +52,18 @@ function stepOfLoss(steps) {
 
 /** The index of the step at which playback stops: where the sides differ, but not before a message is lost.
  * @type {(steps: { recording: Recording }[], without: { recording: Recording }[]) => number} */
-export const decisiveStep = (steps, without) =>
-  Math.max(stepOfDifference(steps, without), stepOfLoss(without));
+export const decisiveStep = (steps, stepsWithoutRule) =>
+  Math.max(stepOfDifference(steps, stepsWithoutRule), stepOfLoss(stepsWithoutRule));
 
 /** The last step in which the two sides differ. Differences in the clients' answers count first, then those in roles,
  * and then those in results.
  * @type {(steps: { recording: Recording }[], without: { recording: Recording }[]) => number} */
-function stepOfDifference(steps, without) {
+function stepOfDifference(steps, stepsWithoutRule) {
   for (const measure of [answersIn, rolesAfter, ({ result }) => [result]]) {
-    const of = ({ recording }) => measure(recording).sort().join("\n");
-    const last = steps.findLastIndex((step, at) => of(step) !== of(without[at]));
+    const signature = ({ recording }) => measure(recording).sort().join("\n");
+    const last = steps.findLastIndex(
+      (step, at) => signature(step) !== signature(stepsWithoutRule[at]),
+    );
     if (last >= 0) return last;
   }
   return steps.length - 1;

@@ -4,35 +4,35 @@ import { element, keep, say } from "./elements.js";
 
 const COPIED_MILLIS = 1500;
 
-export const button = (name, click, look = null) =>
-  element("button", { type: "button", class: look, click }, name);
+export const button = (name, click, className = null) =>
+  element("button", { type: "button", class: className, click }, name);
 
-async function copy(text, near) {
+async function copy(text, anchor) {
   try {
     await navigator.clipboard.writeText(text);
     return true;
   } catch {
     // A page that comes from another host over HTTP has no `navigator.clipboard`.
     const source = element("textarea", { class: "unseen" }, text);
-    near.after(source);
+    anchor.after(source);
     source.select();
     const isCopied = document.execCommand("copy");
     source.remove();
-    near.focus();
+    anchor.focus();
     return isCopied;
   }
 }
 
 export function copyButton(name, text) {
-  const made = button(
+  const copyControl = button(
     name,
     async () => {
-      say(made, (await copy(text(), made)) ? "Copied" : "Copying is blocked");
-      setTimeout(() => say(made, name), COPIED_MILLIS);
+      say(copyControl, (await copy(text(), copyControl)) ? "Copied" : "Copying is blocked");
+      setTimeout(() => say(copyControl, name), COPIED_MILLIS);
     },
     "plain",
   );
-  return made;
+  return copyControl;
 }
 
 /** @param {keyof HTMLElementTagNameMap} tag */

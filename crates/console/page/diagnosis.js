@@ -3,7 +3,7 @@
 import { allFaults, cluster, groups, isSharded, names, own, replicaOf } from "./cluster.js";
 import { element } from "./elements.js";
 
-const MOST_NAMES = 12;
+const MAX_NAMES = 12;
 
 export const serves = ({ state }) => state === "available" || state === "degraded";
 
@@ -25,7 +25,7 @@ export function queueNames(contents) {
   const known = contents
     .flatMap((it) => it?.queue_names ?? [])
     .sort()
-    .slice(0, MOST_NAMES);
+    .slice(0, MAX_NAMES);
   const more = contents.reduce((sum, it) => sum + (it?.queues ?? 0), 0) - known.length;
   return known.join(", ") + (more > 0 ? ` and ${more} more` : "");
 }
@@ -43,8 +43,8 @@ export const wholeQueueNames = (contents) =>
 const withCommands = (text) =>
   text.split("`").map((part, at) => (at % 2 === 0 ? part : element("code", {}, part)));
 
-// Fills a notice. An unchanged one is left alone, so that a command in it can be selected.
-function fill(notice, headline, first, others) {
+// Fills a notice. An unchanged notice is not redrawn, so that a command in it can be selected.
+function fillNotice(notice, headline, first, others) {
   const text = JSON.stringify([headline, first, others]);
   if (notice.dataset.text === text) return;
   notice.dataset.text = text;
@@ -56,23 +56,23 @@ function fill(notice, headline, first, others) {
 }
 
 // Whether the node that serves this page knows a leader of a group.
-function reaches(group) {
+function knowsLeaderOf(group) {
   const leader =
     group === 0 ? replicaOf({ seen: own() }, 0)?.leader : own()?.queue_groups[group - 1]?.leader;
   return leader !== null;
 }
 
 // Whether the node that serves this page lacks the leader of any group.
-export const isCutOff = () => groups().some(({ group }) => !reaches(group));
+export const isCutOff = () => groups().some(({ group }) => !knowsLeaderOf(group));
 
 // Whether requests from this page to a group fail.
 export const isOut = (number) =>
-  groups()[number] !== undefined && !(serves(groups()[number]) && reaches(number));
+  groups()[number] !== undefined && !(serves(groups()[number]) && knowsLeaderOf(number));
 
-const cutOff = () =>
+const cutOffMessage = () =>
   `This page comes from n${cluster.picture.from}, which is cut off from a leader: requests through it fail.`;
 
-function causes() {
+function describeCauses() {
   const { diagnosis, description } = cluster.picture;
   const { silent } = diagnosis;
   const outages = groups().filter((group) => !serves(group));
@@ -95,7 +95,8 @@ export function drawDiagnosis(notice) {
   const others = [...spread, ...steps];
   const { memory_warnings: memory } = cluster.picture;
   if (memory.length > 0) others.unshift(memory.join(" "));
-  if (groups().some((group) => serves(group) && !reaches(group.group))) others.push(cutOff());
+  if (groups().some((group) => serves(group) && !knowsLeaderOf(group.group)))
+    others.push(cutOffMessage());
   if (allFaults().length > 0)
     others.push(
       `Active faults: ${allFaults()
@@ -103,7 +104,7 @@ export function drawDiagnosis(notice) {
         .join("; ")}. \`zonemq fault heal\` ends them.`,
     );
   notice.className = `notice ${severity()}`;
-  fill(notice, summary, causes(), others);
+  fillNotice(notice, summary, describeCauses(), others);
 }
 
 // Shows the notice if the queues and topics of a group are unavailable, and returns whether they are.
@@ -112,15 +113,15 @@ export function drawOutage(notice, number) {
   notice.hidden = !isOut(number);
   if (notice.hidden) return false;
   const subject = number === 0 ? "The cluster" : `Queue group ${number}`;
-  const is =
+  const stateText =
     { without_majority: "is without a majority", lost: "is lost" }[group.state] ??
     "is in an unknown state";
-  if (serves(group)) fill(notice, "Unavailable here", cutOff(), []);
+  if (serves(group)) fillNotice(notice, "Unavailable here", cutOffMessage(), []);
   else
-    fill(
+    fillNotice(
       notice,
       "Unavailable",
-      `${subject} ${is}: ${group.reason}.`,
+      `${subject} ${stateText}: ${group.reason}.`,
       cluster.picture.description.next_steps,
     );
   return true;

@@ -47,7 +47,7 @@ export function whyRefused(recording, { says, answers, from, to }, number = (ind
 }
 
 /** @type {(recording: Recording, reply: Message) => string} */
-function verdictOf(recording, reply) {
+function describeReply(recording, reply) {
   const name = recording.name(reply.from);
   if (reply.isRefusal) {
     const why = whyRefused(recording, reply);
@@ -55,22 +55,22 @@ function verdictOf(recording, reply) {
   }
   const { Entries: sent } = reply.answers ?? {};
   if (reply.isVote) {
-    const does =
+    const action =
       reply.kind === "vote answer" ? "gives its vote" : "would vote, which binds it to nothing";
-    return `${name} ${does}. None of the rules that are switched on speaks against this candidate.`;
+    return `${name} ${action}. None of the rules that are switched on speaks against this candidate.`;
   }
   if (!(sent?.from > 0)) return `${name} accepts.`;
   return `${name} accepts: it knows no later term, and has ${entryOfTerm(sent.from - 1, sent.previous_term)}.`;
 }
 
 /** @type {(recording: Recording, message: Message) => string[]} */
-function fateOf(recording, message) {
+function describeOutcome(recording, message) {
   const { kind, to, term, received } = message;
   if (kind.startsWith("forward")) return ["Only the leader can serve it."];
   if (kind.startsWith("snapshot"))
     return ["The leader has discarded entries that the other node needs, so it sends its state."];
   const reply = message.isReply ? message : recording.replyTo(message);
-  if (reply !== undefined) return [verdictOf(recording, reply)];
+  if (reply !== undefined) return [describeReply(recording, reply)];
   if (received === null) return ["It does not arrive in this replay."];
   const abstains = (it) => it.step === "abstains" && it.term === term && it.at >= received;
   if (message.isVote && recording.elections[to].some(abstains))
@@ -88,7 +88,7 @@ const TITLES = {
 };
 
 /** @type {(recording: Recording, message: Message) => Explanation} */
-function aboutMessage(recording, message) {
+function explainMessage(recording, message) {
   const { from, to, kind, isReply, says, answers } = message;
   const { Entries: sent, Candidate: asked } = (isReply ? answers : says) ?? {};
   const last = sent && sent.from + sent.count - 1;
@@ -101,36 +101,38 @@ function aboutMessage(recording, message) {
     lastLogIndex: asked?.last,
     lastLogTerm: asked?.last_term,
   });
-  const [asker, asks] = (isReply ? [to, from] : [from, to]).map((node) => recording.name(node));
+  const [requester, addressee] = (isReply ? [to, from] : [from, to]).map((node) =>
+    recording.name(node),
+  );
   return {
-    title: `${TITLES[kind.split(" ")[0]]} from ${asker} to ${asks}`,
+    title: `${TITLES[kind.split(" ")[0]]} from ${requester} to ${addressee}`,
     fields: fields.flatMap(([name, value]) => (value === undefined ? [] : [[name, `${value}`]])),
-    sentences: fateOf(recording, message),
+    sentences: describeOutcome(recording, message),
   };
 }
 
 /** @type {(recording: Recording, entry: Entry, time: number) => string} */
 function whyNotCommitted(recording, { index, term }, time) {
-  const has = (node) => recording.entry(node, index, time)?.term === term;
+  const hasEntry = (node) => recording.entry(node, index, time)?.term === term;
   const leader = recording.leader(time);
   if (leader === undefined) return "only a leader commits, and no node leads";
-  const [name, now] = [recording.name(leader), recording.role(leader, time).term];
-  if (!has(leader)) return `${name} leads in term ${now}, and does not have it`;
+  const [name, leaderTerm] = [recording.name(leader), recording.role(leader, time).term];
+  if (!hasEntry(leader)) return `${name} leads in term ${leaderTerm}, and does not have it`;
   const stored = recording.nodes.filter(
     (_, node) =>
-      has(node) &&
+      hasEntry(node) &&
       recording.isVoter(node, time) &&
       (recording.positions(node, time).durable ?? index) >= index,
   );
   const [count, voters] = [stored.length, recording.voters(time)];
   if (2 * count <= voters) return `it is on the disks of only ${count} of ${voters} voters`;
-  if (term < now)
-    return `a quorum has it, but it is of term ${term}, and ${name} leads in term ${now}. A leader counts copies only for entries of its own term, and commits earlier ones together with those`;
+  if (term < leaderTerm)
+    return `a quorum has it, but it is of term ${term}, and ${name} leads in term ${leaderTerm}. A leader counts copies only for entries of its own term, and commits earlier ones together with those`;
   return `a quorum has it, but ${name} does not know that yet`;
 }
 
 /** @type {(recording: Recording, node: number, index: number, time: number) => Explanation} */
-function aboutEntry(recording, node, index, time) {
+function explainEntry(recording, node, index, time) {
   const title = `Entry ${index} in the log of ${recording.name(node)}`;
   const entry = recording.entry(node, index, time);
   const differences = differencesOf(recording, node, time);
@@ -154,18 +156,18 @@ function differencesOf(recording, node, time) {
   const others = new Map();
   for (const [other, { name }] of recording.nodes.entries()) {
     if (recording.isUnknown(other)) continue;
-    const [own, theirs] = [node, other].map((one) => recording.positions(one, time).last);
+    const [ownLast, otherLast] = [node, other].map((one) => recording.positions(one, time).last);
     // Logs that agree at one entry agree at all earlier ones. Entries before the recording have no term.
     const termsAt = (index) => [node, other].map((one) => recording.entry(one, index, time).term);
     const differs = (terms) => terms[0] !== terms[1] && !terms.includes(0);
-    let common = Math.min(own, theirs);
+    let common = Math.min(ownLast, otherLast);
     while (common > 0 && differs(termsAt(common))) common -= 1;
-    if (common === Math.max(own, theirs)) continue;
-    const [here, there] = [node, other].map((one) => {
+    if (common === Math.max(ownLast, otherLast)) continue;
+    const [ownEntry, otherEntry] = [node, other].map((one) => {
       const entry = recording.entry(one, common + 1, time);
       return entry === null ? "none" : entry.term > 0 ? `one of term ${entry.term}` : "one";
     });
-    const words = `at entry ${common + 1}: it has ${here}, against ${there}`;
+    const words = `at entry ${common + 1}: it has ${ownEntry}, against ${otherEntry}`;
     others.set(words, [...(others.get(words) ?? []), name]);
   }
   const name = recording.name(node);
@@ -175,7 +177,7 @@ function differencesOf(recording, node, time) {
 }
 
 /** @type {(recording: Recording, node: number, time: number) => Explanation} */
-function aboutNode(recording, node, time) {
+function explainNode(recording, node, time) {
   const { role, term } = recording.role(node, time);
   const { last, committed } = recording.positions(node, time);
   const matches = recording.nodes.flatMap(({ name }, other) => {
@@ -197,20 +199,20 @@ function aboutNode(recording, node, time) {
   const differences = differencesOf(recording, node, time);
   const next = recording.entry(node, committed + 1, time);
   const campaign = recording.campaign(node, time);
-  const runs =
+  const campaignSentences =
     campaign?.term > term
       ? [
           `It asks for ${campaign.isTrial ? "pre-votes" : "votes"} in term ${campaign.term}, and counts itself. Unlike in the paper, it moves to that term and casts its own vote only once it has a quorum.`,
         ]
       : [];
-  const waits = next !== null && !recording.isCommitted(next, time);
+  const isNextUncommitted = next !== null && !recording.isCommitted(next, time);
   return {
-    title: `${recording.name(node)}: ${runs.length > 0 ? "candidate" : role}`,
+    title: `${recording.name(node)}: ${campaignSentences.length > 0 ? "candidate" : role}`,
     fields,
     sentences: [
-      ...runs,
+      ...campaignSentences,
       ...(differences.length > 0 ? differences : ["No log is known to differ from this one."]),
-      ...(waits
+      ...(isNextUncommitted
         ? [`Entry ${next.index} is not committed: ${whyNotCommitted(recording, next, time)}.`]
         : []),
     ],
@@ -219,7 +221,7 @@ function aboutNode(recording, node, time) {
 
 /** @type {(recording: Recording, subject: Subject, time: number) => Explanation} */
 export function explain(recording, { message, node, index }, time) {
-  if (message !== undefined) return aboutMessage(recording, message);
+  if (message !== undefined) return explainMessage(recording, message);
   if (recording.isUnknown(node))
     return {
       title: recording.name(node),
@@ -227,6 +229,6 @@ export function explain(recording, { message, node, index }, time) {
       sentences: ["It did not answer, so its state is unknown."],
     };
   return index === undefined
-    ? aboutNode(recording, node, time)
-    : aboutEntry(recording, node, index, time);
+    ? explainNode(recording, node, time)
+    : explainEntry(recording, node, index, time);
 }

@@ -1,10 +1,10 @@
-// The functions that get the messages of queues, and what is wrong with them.
+// Shows the functions that a queue's messages trigger, and their errors.
 
 import { sentence } from "./diagnosis.js";
 import { byId, element, keep, say, visible } from "./elements.js";
 import { get, Poll } from "./requests.js";
 
-const LOOK_MILLIS = 1000;
+const POLL_MILLIS = 1000;
 
 /** @typedef {Record<string, any>} FunctionState */
 
@@ -28,7 +28,7 @@ export const askForFunctions = () =>
 
 /** @type {FunctionState[]} */
 let functions = [];
-const poll = new Poll(LOOK_MILLIS, askForFunctions, (latest) => {
+const poll = new Poll(POLL_MILLIS, askForFunctions, (latest) => {
   functions = latest;
 });
 

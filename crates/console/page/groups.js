@@ -8,23 +8,26 @@ const shortId = (id) => id.slice(0, 8);
 
 /** @type {(tally: Record<string, any> | undefined, now: number) => void} The tally is that of a page of messages. */
 export function showGroups(tally, now) {
-  const { message_groups: groups = [], more_groups: more, messages } = tally ?? {};
+  const { message_groups: groups = [], more_groups: unlistedCount, messages } = tally ?? {};
   const table = byId("groups");
   table.hidden = groups.length === 0;
   if (table.hidden) return;
-  const listed = more > 0 ? `: ${groups.length} of ${groups.length + more}` : "";
-  const among = tally.is_complete ? "" : ` among ${messages.toLocaleString("en")} of the messages`;
-  say(table.caption, `Message groups${listed}${among}`);
+  const countSuffix =
+    unlistedCount > 0 ? `: ${groups.length} of ${groups.length + unlistedCount}` : "";
+  const sampleSuffix = tally.is_complete
+    ? ""
+    : ` among ${messages.toLocaleString("en")} of the messages`;
+  say(table.caption, `Message groups${countSuffix}${sampleSuffix}`);
   keep(
     table.tBodies[0],
     groups,
     (group) => group.name,
     () => element("tr"),
-    (row, { name, first, messages: count, in_flight: held, locked_until_millis: until }) => {
+    (row, { name, first, messages: count, in_flight: inFlight, locked_until_millis: until }) => {
       const lock =
-        held.length === 0
+        inFlight.length === 0
           ? "free"
-          : `locked for ${duration((until - now) / 1000)} more by the receiver of ${held.map(shortId).join(", ")}`;
+          : `locked for ${duration((until - now) / 1000)} more by the receiver of ${inFlight.map(shortId).join(", ")}`;
       cells(row, [visible(name), shortId(first), lock, { text: String(count), class: "number" }]);
     },
   );

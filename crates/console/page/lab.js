@@ -18,7 +18,7 @@ const actions = new Actions(byId("lab-said"), {
   refresh: () => byId("lab-said").scrollIntoView({ block: "nearest" }),
 });
 
-// What the shown predictions depend on.
+// The inputs of the shown predictions, as JSON. The predictions are renewed when these change.
 let predictedFor = "";
 
 /** Fails unless all running nodes have accepted a change.
@@ -44,33 +44,33 @@ const heal = () =>
     return onAllNodes(healAll(), `Healed at ${clock(Date.now())}${left.length > 0 ? rest : ""}.`);
   });
 
-const makeAct = () =>
+const makeFaultOption = () =>
   element("li", {}, element("button", { type: "button" }), element("span", { class: "quiet" }));
 
-async function drawActs(target) {
+async function drawFaultOptions(target) {
   const possible = target.faults(Number(form.millis.value));
   const queues = leaders().map((_, group) => contentsOf(group)?.queue_names);
-  const basis = JSON.stringify([
+  const predictionInputs = JSON.stringify([
     possible,
     leaders(),
     queues,
     cluster.picture.diagnosis.silent,
     allFaults().map(({ number }) => number),
   ]);
-  if (basis === predictedFor) return;
-  predictedFor = basis;
+  if (predictionInputs === predictedFor) return;
+  predictedFor = predictionInputs;
   keep(
     byId("lab-acts"),
     possible,
     (fault) => `${target.name} ${fault.name}`,
-    makeAct,
+    makeFaultOption,
     (item, fault) => {
       say(item.firstElementChild, fault.name);
       item.firstElementChild.onclick = () => inject(fault);
     },
   );
   const texts = await predict(situation(), possible);
-  if (predictedFor !== basis) return;
+  if (predictedFor !== predictionInputs) return;
   for (const [place, text] of texts.entries())
     say(byId("lab-acts").children[place].lastElementChild, text);
 }
@@ -89,15 +89,15 @@ function drawTarget() {
   const target = all.find(({ name }) => name === form.target.value);
   byId("lab-command").hidden = target.processes === undefined;
   say(byId("lab-command").lastElementChild, `zonemq fault kill ${target.processes} --for 20s`);
-  drawActs(target);
+  drawFaultOptions(target);
 }
 
 /** @param {import("./fault_history.js").KnownFault} known */
 function makeFault({ fault: { number, words, nodes } }) {
-  const undoIt = () => actions.run(number, () => onAllNodes(undo(number), "Fault undone."));
+  const undoFault = () => actions.run(number, () => onAllNodes(undo(number), "Fault undone."));
   const end =
     nodes === undefined
-      ? button("Undo", undoIt, "plain end")
+      ? button("Undo", undoFault, "plain end")
       : element("code", { class: "quiet end" }, `zonemq fault undo ${number}`);
   return element(
     "li",
@@ -116,7 +116,7 @@ function makeFault({ fault: { number, words, nodes } }) {
 }
 
 /** @param {import("./fault_history.js").KnownFault} known */
-function lengthOf({ fault, from, to, leaders: before }) {
+function describeDuration({ fault, from, to, leaders: before }) {
   if (to !== null) return before ? `ended after ${duration((to - from) / 1000)}` : "ended";
   const left = fault.until_unix_millis ? fault.until_unix_millis - Date.now() : fault.left_millis;
   const time = left ? `${Math.max(0, Math.ceil(left / 1000))} s left` : "until undone";
@@ -129,7 +129,7 @@ function lengthOf({ fault, from, to, leaders: before }) {
 function drawFault(item, known) {
   const [head, observed, outage, predicted] = item.children;
   const [{ millis, words }, hasEnded] = [known.outage, known.to !== null];
-  say(head.children[1], lengthOf(known));
+  say(head.children[1], describeDuration(known));
   head.lastElementChild.toggleAttribute("hidden", hasEnded);
   say(observed, hasEnded ? `Afterwards: ${known.observed}` : known.observed);
   const isOver = millis > 0 && (hasEnded || words !== availability());

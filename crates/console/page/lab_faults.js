@@ -10,7 +10,7 @@ function cutOff(ids) {
   return ids.flatMap((id) => others.flatMap((other) => both(id, other, HELD)));
 }
 
-function ofNodes(name, ids, millis) {
+function nodeFaults(name, ids, millis) {
   const disks = ids.map((node) => ({ on: "disk", node, rule: { fsync_millis: millis } }));
   const clients = ids.map((node) => ({
     on: "clients",
@@ -28,7 +28,7 @@ function ofNodes(name, ids, millis) {
   ];
 }
 
-const ofLink = (a, b, millis) => [
+const linkFaults = (a, b, millis) => [
   { name: "Cut it", words: `cut n${a}-n${b}`, effects: both(a, b, HELD) },
   {
     name: `Cut n${a} → n${b} only`,
@@ -42,7 +42,7 @@ const ofLink = (a, b, millis) => [
   },
 ];
 
-function ofGroup(group) {
+function groupFaults(group) {
   // The node that serves this page is spared if possible.
   const voters = votersOf(group).sort(
     (a, b) => Number(a === cluster.picture.from) - Number(b === cluster.picture.from),
@@ -64,23 +64,23 @@ export function targets() {
   const { nodes } = cluster.picture;
   const ids = nodes.map(({ id }) => id);
   const inZone = (zone) => nodes.filter((node) => node.zone === zone).map(({ id }) => id);
-  const processes = (name, own) => ({
+  const processTarget = (name, nodeIds) => ({
     name,
-    faults: (millis) => ofNodes(name, own, millis),
-    processes: own.map((id) => `n${id}`).join(","),
+    faults: (millis) => nodeFaults(name, nodeIds, millis),
+    processes: nodeIds.map((id) => `n${id}`).join(","),
   });
   return [
     ...[...new Set(nodes.map(({ zone }) => zone))].map((zone) =>
-      processes(`zone ${zone}`, inZone(zone)),
+      processTarget(`zone ${zone}`, inZone(zone)),
     ),
     ...groups()
       .slice(1)
-      .map((group) => ({ name: `group ${group.group}`, faults: () => ofGroup(group) })),
-    ...ids.map((id) => processes(`n${id}`, [id])),
+      .map((group) => ({ name: `group ${group.group}`, faults: () => groupFaults(group) })),
+    ...ids.map((id) => processTarget(`n${id}`, [id])),
     ...ids.flatMap((a, at) =>
       ids
         .slice(at + 1)
-        .map((b) => ({ name: `n${a}-n${b}`, faults: (millis) => ofLink(a, b, millis) })),
+        .map((b) => ({ name: `n${a}-n${b}`, faults: (millis) => linkFaults(a, b, millis) })),
     ),
   ];
 }

@@ -7,22 +7,22 @@ import { LiveLesson } from "./live_lesson.js";
 import { RecordedLesson } from "./recorded_lesson.js";
 import { get } from "./requests.js";
 
-const ASK_AGAIN_MILLIS = 2000;
+const RETRY_MILLIS = 2000;
 
 const view = new LessonView(byId("lesson"));
 // Recordings by the names of their lessons.
 const recorded = new Map();
 let course = null;
-let isAsking = false;
+let isLoading = false;
 // The lesson in the address: "minority", or "minority/3" for a step of its recording.
-let wanted = "";
-// The value of `wanted` for which the view was last opened.
-let shown = null;
+let wantedLesson = "";
+// The value of `wantedLesson` for which the view was last opened.
+let shownLesson = null;
 // The `LiveLesson` or `RecordedLesson` that performs the steps of the open lesson.
 let runner = null;
 
 async function load() {
-  isAsking = true;
+  isLoading = true;
   try {
     course = await get("/console/lessons");
     say(byId("learn-said"), "");
@@ -31,8 +31,8 @@ async function load() {
   } catch (error) {
     say(byId("learn-said"), error.message, "bad");
     setTimeout(() => {
-      isAsking = false;
-    }, ASK_AGAIN_MILLIS);
+      isLoading = false;
+    }, RETRY_MILLIS);
   }
 }
 
@@ -57,16 +57,16 @@ async function leave() {
 }
 
 async function open() {
-  const [name, step] = wanted.split("/");
+  const [name, step] = wantedLesson.split("/");
   const lesson = course.lessons.find((known) => known.name === name);
   byId("lessons").hidden = lesson !== undefined;
   byId("learn-title").hidden = lesson !== undefined;
   byId("learn-file").hidden = lesson !== undefined;
   say(byId("learn-said"), "");
-  const opened = wanted;
+  const opened = wantedLesson;
   const isLive = canRunLive() && !lesson?.is_simulated && step === undefined;
   await leave();
-  if (opened !== wanted || lesson === undefined) return;
+  if (opened !== wantedLesson || lesson === undefined) return;
   const following = course.lessons[course.lessons.indexOf(lesson) + 1];
   const next = {
     title: following === undefined ? undefined : `Next: ${following.title}`,
@@ -92,7 +92,7 @@ async function open() {
     const newRunner = isLive
       ? new LiveLesson(course, lesson)
       : new RecordedLesson(lesson, await recordingOf(name));
-    if (opened !== wanted) return;
+    if (opened !== wantedLesson) return;
     runner = newRunner;
     // A live lesson begins with its first step.
     const addressOf = (at) => (isLive ? null : `#learn=${name}/${at}`);
@@ -110,10 +110,10 @@ async function open() {
 }
 
 function drawLearn() {
-  if (course === null && !isAsking) load();
+  if (course === null && !isLoading) load();
   // Whether faults can be injected is unknown until the first status of the cluster has arrived.
-  if (course === null || cluster.picture === null || shown === wanted) return;
-  shown = wanted;
+  if (course === null || cluster.picture === null || shownLesson === wantedLesson) return;
+  shownLesson = wantedLesson;
   open();
 }
 
@@ -124,9 +124,9 @@ addEventListener("pagehide", () => {
 
 export const learnView = {
   open(address) {
-    wanted = address.get("learn");
-    // A recording writes its step into the address without calling `open`, so `shown` may be outdated.
-    if (runner instanceof RecordedLesson) shown = null;
+    wantedLesson = address.get("learn");
+    // A recording writes its step into the address without calling `open`, so `shownLesson` may be outdated.
+    if (runner instanceof RecordedLesson) shownLesson = null;
   },
   draw: drawLearn,
 };

@@ -16,7 +16,7 @@ const FAULT_LABELS = {
   cut_power_after_vote: "Prepare the power failure",
 };
 
-const DEED_LABELS = {
+const ACTION_LABELS = {
   send: "Send",
   send_all: "Send",
   receive: "Receive",
@@ -45,7 +45,7 @@ const CONTROL_LABELS = {
 };
 
 // The link to the code of a lesson's rule. `address` leads to a file of zonemq, if the page has it.
-function codeOf({ code }, address) {
+function codeLinkOf({ code }, address) {
   if (code === undefined) return [];
   const href = code.startsWith("https://") ? code : address;
   if (href === undefined) return ["Code: ", element("code", {}, code.split("#")[0])];
@@ -54,7 +54,7 @@ function codeOf({ code }, address) {
 
 /** The link to the report of a real outage.
  * @param {{ source?: string | null }} lesson */
-const reportOf = ({ source }) =>
+const reportLinkOf = ({ source }) =>
   source?.startsWith("https://")
     ? [
         element(
@@ -87,7 +87,7 @@ function labelOf({ act }) {
     case "control":
       return CONTROL_LABELS[act.how];
     default:
-      return DEED_LABELS[act.kind];
+      return ACTION_LABELS[act.kind];
   }
 }
 
@@ -95,7 +95,7 @@ function labelOf({ act }) {
 const decidingTime = ({ calls }) =>
   calls.length === 0 ? undefined : Math.max(...calls.map(({ to }) => to));
 
-/** The address of the last step of the lesson before this one, or else that of the list.
+/** The address of the last step of the lesson before this one, or else the address of the lesson list.
  * @type {(course: any, lesson: any, addressOf: (lesson?: any) => string) => string} */
 export function addressBefore({ lessons }, lesson, addressOf) {
   const earlier = lessons[lessons.indexOf(lesson) - 1];
@@ -136,7 +136,7 @@ export class LessonView {
     this.says = element("p");
     this.asks = element("div");
     this.why = element("p");
-    this.deed = element("p", { class: "quiet" });
+    this.instructions = element("p", { class: "quiet" });
     this.back = element("button", { type: "button", click: () => this.goBack() }, "Back");
     this.button = element("button", { type: "button", class: "filled", click: () => this.press() });
     this.said = element("p", { role: "status" });
@@ -147,7 +147,7 @@ export class LessonView {
     this.glossary = element("div");
     this.stage = element("div", { class: "played" });
     this.contrast = new ContrastView();
-    const { place, title, says, asks, why, deed, said, terms, other } = this;
+    const { place, title, says, asks, why, instructions, said, terms, other } = this;
     const moves = element("div", { class: "moves" }, this.button, this.back, this.contrast.steps);
     const step = element(
       "div",
@@ -157,7 +157,7 @@ export class LessonView {
       says,
       asks,
       why,
-      deed,
+      instructions,
       said,
       moves,
       terms,
@@ -218,8 +218,8 @@ export class LessonView {
     this.recorded = recorded;
     this.node.hidden = false;
     this.other.replaceChildren(...other);
-    this.code.replaceChildren(...codeOf(lesson, codeAddress));
-    this.report.replaceChildren(...reportOf(lesson));
+    this.code.replaceChildren(...codeLinkOf(lesson, codeAddress));
+    this.report.replaceChildren(...reportLinkOf(lesson));
     const all = lesson.steps.flatMap(textsOf);
     this.glossary.replaceChildren(...this.definitions((term) => isUsedIn(term, all)));
     const number = Math.min(this.count, Math.max(1, Math.trunc(Number(step)) || 1));
@@ -261,13 +261,16 @@ export class LessonView {
       .map(({ term, means }) => element("p", {}, element("dfn", {}, term), `: ${means}`));
   }
 
-  // Explains the terms that the course has not had before. The legend has all of them.
-  define() {
+  // Explains the terms that no earlier step of the course has used. The legend has all of them.
+  showNewTerms() {
     const { course, lesson, number } = this;
     const earlier = course.lessons.slice(0, course.lessons.indexOf(lesson));
-    const read = [...earlier.flatMap(({ steps }) => steps), ...lesson.steps.slice(0, number)];
+    const earlierSteps = [
+      ...earlier.flatMap(({ steps }) => steps),
+      ...lesson.steps.slice(0, number),
+    ];
     const shown = [this.title, this.says, this.why].map(({ textContent }) => textContent);
-    const isNew = (term) => isUsedIn(term, shown) && !isUsedIn(term, read.flatMap(textsOf));
+    const isNew = (term) => isUsedIn(term, shown) && !isUsedIn(term, earlierSteps.flatMap(textsOf));
     this.terms.replaceChildren(...(this.isContrast ? [] : this.definitions(isNew)));
   }
 
@@ -295,13 +298,13 @@ export class LessonView {
     say(this.says, this.step.says);
     say(this.why, "");
     this.code.hidden = number + 1 < this.count;
-    this.define();
+    this.showNewTerms();
     const asked = questions.find((question) => question.step === number + 1);
     this.question = asked === undefined ? null : new Question(asked);
     this.asks.replaceChildren(...(this.question === null ? [] : [this.question.node]));
     const command = this.isContrast ? null : (this.runner.commandFor?.(this.step) ?? null);
     const where = "Run this in a terminal, in the folder in which you started the cluster:";
-    this.deed.replaceChildren(
+    this.instructions.replaceChildren(
       ...(command === null ? [this.note] : [where, element("pre", {}, command)]),
     );
     say(this.said, "", "");
@@ -320,7 +323,8 @@ export class LessonView {
         this.contrast.open(this.lesson, ...runs);
         this.contrast.decided.then(
           () =>
-            turn === this.turn && this.tell("The simulator has run both sides from the same seed."),
+            turn === this.turn &&
+            this.showResult("The simulator has run both sides from the same seed."),
         );
         this.phase = "asked";
       } else {
@@ -334,13 +338,13 @@ export class LessonView {
     }
   }
 
-  // What the page does differently from the step's text. It stays beside the replay, which shows the difference.
+  // A note on how the page departs from the step's text. The note stays beside the replay, which shows the difference.
   get note() {
     return this.isContrast ? "" : (this.runner.noteOn?.(this.step) ?? "");
   }
 
   press() {
-    if (this.phase === "told") this.goOn();
+    if (this.phase === "told") this.goForward();
     else if (this.phase === "playing") (this.isContrast ? this.contrast : this.player).finish();
     else if (this.phase === "asked" && this.isContrast) {
       this.play();
@@ -358,45 +362,46 @@ export class LessonView {
     this.button.removeAttribute("aria-disabled");
     if (turn !== this.turn) return;
     if (recording !== null) this.player.show(recording);
-    if (!isSo) return this.refuse(seen);
+    if (!isSo) return this.showFailure(seen);
     // After the last step, the cluster is cleaned up at once, however long the learner watches the replay.
     if (this.number + 1 === this.lesson.steps.length)
       this.runner.leave().catch((error) => say(this.said, error.message, "bad"));
     this.play();
-    if ((await this.player.reached(decidingTime(recording))) && turn === this.turn) this.tell(seen);
+    if ((await this.player.reached(decidingTime(recording))) && turn === this.turn)
+      this.showResult(seen);
   }
 
   // Shows the step while its replay runs, and its result is still hidden.
   play() {
     this.phase = "playing";
     this.question?.close();
-    this.deed.replaceChildren(this.note);
+    this.instructions.replaceChildren(this.note);
     say(this.said, "", "");
     say(this.button, "Skip to the result");
     // On a phone, the button lies below the picture.
     if (!this.isContrast) this.player.svg.scrollIntoView({ block: "nearest" });
   }
 
-  refuse(why) {
+  showFailure(why) {
     this.phase = "asked";
     say(this.said, `✗ Not yet: ${why}`, "bad");
     say(this.button, "Try again");
   }
 
   // Shows the result of the step, and its explanation.
-  tell(seen) {
+  showResult(seen) {
     this.phase = "told";
     this.question?.reveal();
     say(this.why, this.step.why);
     // A contrast needs no introduction now, because the headings of its two sides repeat it.
     if (this.isContrast) say(this.says, "");
-    this.define();
+    this.showNewTerms();
     // A recorded result is shown only to screen readers if the step has an explanation, since the picture shows it too.
     say(this.said, `✓ ${seen}`, this.runner.isLive || !this.step.why ? "quiet" : "unseen");
     say(this.button, this.number + 1 === this.count ? (this.next.title ?? "All lessons") : "Next");
   }
 
-  goOn() {
+  goForward() {
     if (this.number + 1 === this.count) this.next.open();
     else this.goTo(this.number + 1);
   }

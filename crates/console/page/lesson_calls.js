@@ -16,20 +16,20 @@ function appendedDuring({ entries, completeFrom }) {
   return known;
 }
 
-// Names each entry by the message that it has. A send that its node has retried has several entries.
+// Names each entry by the body of its message. A send that its node has retried has several entries.
 function nameEntries(appended, sends, names, lateMicros, start) {
   // A send that has waited since an earlier step got its entry then.
   const known = [...names.values()];
   const named = new Set(sends.filter(({ body, began }) => began < start && known.includes(body)));
   for (const [key, entry] of appended) {
     if (names.has(key)) continue;
-    const isOf = ({ queue, began }) =>
+    const matchesEntry = ({ queue, began }) =>
       entry.command === `SendMessages ${queue}` && began - lateMicros - SLACK_MICROS <= entry.at;
     const isNew = (send) =>
       !named.has(send) &&
-      isOf(send) &&
+      matchesEntry(send) &&
       (send.answer === "waiting" || entry.at <= send.ended + SLACK_MICROS);
-    const send = sends.find(isNew) ?? sends.findLast(isOf);
+    const send = sends.find(isNew) ?? sends.findLast(matchesEntry);
     if (send === undefined) continue;
     named.add(send);
     names.set(key, send.body);
@@ -59,7 +59,7 @@ export function addCalls(recording, { sends, receives }, names, lateMicros = 0) 
     const leads = recording.roles[recording.place(`n${through}`)]?.every(
       ({ role }) => role === "leader",
     );
-    const isLeftOut = leads && answer !== "waiting" && ![...names.values()].includes(body);
+    const hasNoEntry = leads && answer !== "waiting" && ![...names.values()].includes(body);
     add(through, {
       body,
       text: quoted(body),
@@ -67,7 +67,7 @@ export function addCalls(recording, { sends, receives }, names, lateMicros = 0) 
       to: answer === "waiting" ? Infinity : ended,
       answer: isGood ? "confirmed" : (ANSWERS[answer] ?? "rejected"),
       isGood,
-      asks: `A client sends ${quoted(body)}.${isLeftOut && isCutOff(through, began) ? ` ${NOT_APPENDED}` : ""}`,
+      asks: `A client sends ${quoted(body)}.${hasNoEntry && isCutOff(through, began) ? ` ${NOT_APPENDED}` : ""}`,
       told: isGood
         ? `${quoted(body)} is confirmed.`
         : `The client of ${quoted(body)} gets ${answer === "unknown" ? "no answer" : "an error"}.`,
@@ -89,8 +89,9 @@ export function addCalls(recording, { sends, receives }, names, lateMicros = 0) 
   recording.calls.sort((one, other) => one.from - other.from);
 }
 
-/** With a written rule for commits, the nodes answer by Raft's rule. This gives the senders the answers of the written one.
- * `waiting` are the sends of earlier steps that it has not committed. Returns those that still wait afterwards.
+/** With a written rule for commits, the nodes answer by Raft's rule. This function replaces their answers with those that the written rule would give.
+ * `waiting` are the sends of earlier steps that the written rule has not committed. Returns the sends that still wait
+ * afterwards.
  * @type {(recording: import("./recording.js").Recording, waiting: any[]) => any[]} */
 export function answerByWrittenRule(recording, waiting) {
   const own = recording.calls.filter(({ isSend }) => isSend);

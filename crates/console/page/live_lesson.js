@@ -11,19 +11,21 @@ import { record } from "./recording.js";
 // A recording begins this long before its step, so that it has all effects of the step.
 const BEFORE_MILLIS = 50;
 // The length of the recording whose last moment is shown before a step.
-const STILL_MILLIS = 500;
+const PREVIEW_MILLIS = 500;
 // How far back the recording reaches if the learner has run the step in a terminal.
-const TYPED_MILLIS = 15_000;
+const TERMINAL_STEP_MILLIS = 15_000;
 
 // Moves the start of each receive to the time that the nodes have recorded for it. Under load, the page's own times are
 // so late that a receive would seem to begin after its log entry.
 function onNodesClock(receives, { answered }, room) {
-  const left = answered.filter(
+  const unmatched = answered.filter(
     ({ operation, queue }) => operation === "ReceiveMessage" && queue?.startsWith(room?.prefix),
   );
   const moved = receives.toReversed().map((receive) => {
-    const own = receive.ended < 0 ? [] : left.splice(-receive.requests);
-    return own.length === 0 ? receive : { ...receive, began: Math.min(receive.began, own[0].from) };
+    const matched = receive.ended < 0 ? [] : unmatched.splice(-receive.requests);
+    return matched.length === 0
+      ? receive
+      : { ...receive, began: Math.min(receive.began, matched[0].from) };
   });
   return moved.reverse();
 }
@@ -38,7 +40,7 @@ export class LiveLesson {
     // The number of log entries from before the lesson, which are not shown.
     this.hiddenEntries = 0;
     // The number of the step whose fault is already injected. "Try again" then only checks its result.
-    this.broken = null;
+    this.injectedStep = null;
   }
 
   // The results of a live lesson vary, so the view prints them.
@@ -63,17 +65,17 @@ export class LiveLesson {
   }
 
   async before() {
-    return { recording: await this.recorded(performance.now() - STILL_MILLIS), at: "end" };
+    return { recording: await this.recorded(performance.now() - PREVIEW_MILLIS), at: "end" };
   }
 
   async perform(number) {
     const step = this.lesson.steps[number];
     if (this.room === null) await this.begin();
     const room = this.room;
-    const before = this.commandFor(step) === null ? 0 : TYPED_MILLIS;
+    const before = this.commandFor(step) === null ? 0 : TERMINAL_STEP_MILLIS;
     const began = performance.now() - before;
-    if (this.broken !== number) await perform(step.act, room);
-    this.broken = step.act.kind === "fault" ? number : null;
+    if (this.injectedStep !== number) await perform(step.act, room);
+    this.injectedStep = step.act.kind === "fault" ? number : null;
     const [isSo, seen] = await look(step, room, this.lesson);
     const recording = await this.recorded(began);
     recording.result = seen;
@@ -98,7 +100,7 @@ export class LiveLesson {
     }
   }
 
-  // What the nodes have done since a moment of `performance.now()`.
+  // Fetches a recording of the nodes' activity since a moment of `performance.now()`.
   async recorded(since) {
     const asked = performance.now();
     const recording = await record(asked - since + BEFORE_MILLIS);

@@ -15,26 +15,26 @@ const ROW_HEIGHT = CELL.height + DISK.gap + DISK.height + BADGE + 1;
 const STATE = { heads: ["vote", "commit", "yours", "match"], width: 58 };
 // The widths of a node's name, and of the mark for entries that are left out.
 const ROW_NAME = 34;
-const LEFT_OUT = 20;
+const GAP_WIDTH = 20;
 // The room of a node's queue: a column in a wide picture, and a row in a narrow one.
 const QUEUE = { width: 212, row: 29, label: 56 };
 // A message in a queue, whose width depends on its letters.
 const QUEUED = { height: 24, letter: 8, padding: 14, longest: 10 };
 // The room for the number of the messages that are left out.
-const QUEUE_REST = 28;
+const OVERFLOW_WIDTH = 28;
 // The shown entries are chosen among this many.
-const LOOKED_AT = 60;
+const CANDIDATE_ENTRIES = 60;
 const TERM_COLOURS = 8;
 
 export const termColour = (term) => (term === 0 ? "old" : `term-${term % TERM_COLOURS}`);
 
-export function shortened(words, most) {
+export function shortened(words, maxLength) {
   const characters = [...words];
-  return characters.length > most ? `${characters.slice(0, most - 1).join("")}…` : words;
+  return characters.length > maxLength ? `${characters.slice(0, maxLength - 1).join("")}…` : words;
 }
 
 // The indexes of the entries worth showing, in order: requests of clients, and the first entry of the newest term.
-function shownIndexes(recording, last, time, most) {
+function shownIndexes(recording, last, time, maxEntries) {
   let newest = 0;
   const isShown = (index) => {
     const entries = recording.nodes.map((_, node) => recording.entry(node, index, time));
@@ -45,18 +45,18 @@ function shownIndexes(recording, last, time, most) {
     const isNewest = terms.some((term) => term > newest);
     newest = Math.max(newest, ...terms);
     if (isNewest || terms.length === 0) return isNewest;
-    const isRival = (it) => it.index === index && ![0, terms[0]].includes(it.term);
-    const hadRival = (all) => all.some((it) => it.at <= time && isRival(it));
-    return known.some(isRival) || (recording.entries ?? []).some(hadRival);
+    const isConflicting = (it) => it.index === index && ![0, terms[0]].includes(it.term);
+    const hadConflict = (all) => all.some((it) => it.at <= time && isConflicting(it));
+    return known.some(isConflicting) || (recording.entries ?? []).some(hadConflict);
   };
   const length = Math.min(
     last - (recording.hiddenEntries ?? 0),
-    recording.knownEntries ?? LOOKED_AT,
+    recording.knownEntries ?? CANDIDATE_ENTRIES,
   );
   const latest = Array.from({ length: Math.max(0, length) }, (_, at) => last - at);
   const shown = latest.filter(isShown);
   // A new cluster has only entries that set it up, so these are shown instead.
-  if (shown.length === 0 && !recording.isLesson) shown.push(...latest.slice(0, most));
+  if (shown.length === 0 && !recording.isLesson) shown.push(...latest.slice(0, maxEntries));
   return shown.sort((a, b) => a - b);
 }
 
@@ -163,7 +163,7 @@ function drawNodeQueue(row, messages, { left, right, y }) {
   for (const [at, { name, isHidden }] of messages.entries()) {
     const words = shortened(name, QUEUED.longest);
     const width = QUEUED.padding + QUEUED.letter * [...words].length;
-    if (x + width > right - (at + 1 < messages.length ? QUEUE_REST : 0)) {
+    if (x + width > right - (at + 1 < messages.length ? OVERFLOW_WIDTH : 0)) {
       row.append(note(x, `+${messages.length - at}`));
       return;
     }
@@ -197,14 +197,14 @@ export function drawLogs(svg, recording, time, { top, width }) {
   const heads = STATE.heads
     .filter((head) => recording.shows.includes(head))
     .slice(0, width > 500 ? 3 : 2);
-  const [most, cellWidth] = width > 500 ? [7, 94] : [4, 82];
+  const [maxEntries, cellWidth] = width > 500 ? [7, 94] : [4, 82];
   const hasQueues = recording.shows.includes("queue");
   const right = hasQueues && width > 500 ? width - QUEUE.width : width;
   const rowHeight = hasQueues && width <= 500 ? ROW_HEIGHT + QUEUE.row : ROW_HEIGHT;
   // The index after which the picture begins.
   const before = recording.hiddenEntries ?? 0;
   const last = Math.max(...recording.nodes.map((_, node) => recording.positions(node, time).last));
-  const indexes = shownIndexes(recording, last, time, most);
+  const indexes = shownIndexes(recording, last, time, maxEntries);
   // An empty log shows an empty cell for its first entry.
   if (indexes.length === 0 && (last <= before || recording.nodes.length === 1) && before < Infinity)
     indexes.push(before + 1);
@@ -232,15 +232,15 @@ export function drawLogs(svg, recording, time, { top, width }) {
     [...indexes, last + 1].filter((index, at) => index > (indexes[at - 1] ?? before) + 1).length;
   const first = firstCaughtUp(recording, indexes);
   const isTooWide = () =>
-    x + indexes.length * (cellWidth + CELL.gap) + gaps() * LEFT_OUT > right + CELL.gap;
-  while (indexes.length > most || (indexes.length > 0 && isTooWide()))
+    x + indexes.length * (cellWidth + CELL.gap) + gaps() * GAP_WIDTH > right + CELL.gap;
+  while (indexes.length > maxEntries || (indexes.length > 0 && isTooWide()))
     indexes.splice(indexes[0] < first ? 0 : -1, 1);
   // Labels a gap with the numbers of its entries, so that a commit index can be found among the columns. Only in
   // lessons are the numbers short enough.
-  const drawLeftOut = (from, to) => {
+  const drawGapLabel = (from, to) => {
     if (!recording.isLesson) return;
     const words = [...new Set([from, to].map((index) => recording.number(index)))].join("–");
-    const middle = Math.min(x + (LEFT_OUT - CELL.gap) / 2, right - 4 * words.length);
+    const middle = Math.min(x + (GAP_WIDTH - CELL.gap) / 2, right - 4 * words.length);
     svg.append(note(middle, top + 16, words));
   };
   const column = (at) => ROW_NAME + (at + 0.5) * STATE.width - CELL.gap;
@@ -261,9 +261,9 @@ export function drawLogs(svg, recording, time, { top, width }) {
   for (const [at, index] of indexes.entries()) {
     if (index > (indexes[at - 1] ?? before) + 1) {
       for (const [node, row] of rows.entries())
-        row.append(note(x + (LEFT_OUT - CELL.gap) / 2, rowTop(node) + 19, "…"));
-      if (at > 0) drawLeftOut(indexes[at - 1] + 1, index - 1);
-      x += LEFT_OUT;
+        row.append(note(x + (GAP_WIDTH - CELL.gap) / 2, rowTop(node) + 19, "…"));
+      if (at > 0) drawGapLabel(indexes[at - 1] + 1, index - 1);
+      x += GAP_WIDTH;
     }
     svg.append(note(x + cellWidth / 2, top + 16, String(recording.number(index))));
     for (const [node, row] of rows.entries()) {
@@ -278,9 +278,9 @@ export function drawLogs(svg, recording, time, { top, width }) {
   }
   for (const [node, row] of rows.entries()) {
     if (recording.positions(node, time).last > indexes.at(-1))
-      row.append(note(x + (LEFT_OUT - CELL.gap) / 2, rowTop(node) + 19, "…"));
+      row.append(note(x + (GAP_WIDTH - CELL.gap) / 2, rowTop(node) + 19, "…"));
   }
-  if (last > indexes.at(-1)) drawLeftOut(indexes.at(-1) + 1, last);
+  if (last > indexes.at(-1)) drawGapLabel(indexes.at(-1) + 1, last);
   if (hasQueues) drawNodeQueues(rows, recording, time, { width, rowTop });
   return rowTop(rows.length);
 }

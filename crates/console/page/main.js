@@ -40,12 +40,12 @@ const session = new Poll(
 
 let shown = "overview";
 let view = null;
-let choices = 0;
+let navigationCount = 0;
 let isDrawScheduled = false;
-let heardAt = 0;
+let lastEventAt = 0;
 
 // An address is like the query of a URL, as in #queue=orders&message=ID. Its first name decides the view.
-async function choose() {
+async function openAddress() {
   const address = new URLSearchParams(location.hash.slice(1));
   const [first] = address.keys();
   const name = Object.hasOwn(VIEW_OF_PART, first) ? VIEW_OF_PART[first] : first;
@@ -55,11 +55,11 @@ async function choose() {
   for (const link of document.querySelectorAll("nav a"))
     link.ariaCurrent = link.getAttribute("href") === `#${shown}` ? "page" : null;
   followShown();
-  const choice = ++choices;
+  const navigation = ++navigationCount;
   // The session is renewed first, because a browser does not retry the import of a script that was refused.
   if (own()?.must_sign) await renewSession();
   const loaded = await VIEWS[name]();
-  if (choice !== choices) return;
+  if (navigation !== navigationCount) return;
   // The view stays hidden until here, because its controls ignore input until its script has loaded.
   byId(name).hidden = false;
   view = loaded;
@@ -77,7 +77,7 @@ function drawState() {
   const state = byId("state").firstElementChild;
   if (isSignedOut()) return say(state, "Your session has ended.", "down");
   if (cluster.picture === null) return;
-  if (!cluster.connected || performance.now() - heardAt > SILENT_MILLIS)
+  if (!cluster.connected || performance.now() - lastEventAt > SILENT_MILLIS)
     return say(state, "The node does not respond: what you see is old.", "down");
   const { nodes, description } = cluster.picture;
   const responding = nodes.filter((node) => node.seen !== null).length;
@@ -107,7 +107,7 @@ document.querySelector(".skip").addEventListener("click", (event) => {
   event.preventDefault();
   byId("view").focus();
 });
-addEventListener("hashchange", choose);
+addEventListener("hashchange", openAddress);
 addEventListener("keydown", (event) => {
   if (
     /** @type {Element} */ (event.target).closest("input, textarea, select, dialog") ||
@@ -125,7 +125,7 @@ addEventListener("keydown", (event) => {
 });
 whenChanged(() => {
   if (cluster.connected) {
-    heardAt = performance.now();
+    lastEventAt = performance.now();
     noteReasons();
   }
   drawSoon();
@@ -134,4 +134,4 @@ setInterval(drawSoon, 250);
 // Queues ask for their own data, and do not wait for the stream.
 setInterval(() => shown === "queues" && drawSoon(), 50);
 byId("log").addEventListener("toggle", followShown);
-choose();
+openAddress();

@@ -13,7 +13,7 @@ const STATES = {
   lost: ["Lost", "tag bad"],
   unknown: ["Unknown", "tag bad"],
 };
-const DOTS = {
+const REPLICA_LABELS = {
   leader: "leader",
   follower: "follower",
   learner: "no vote",
@@ -47,13 +47,13 @@ export function votersOf({ group, members }) {
 const isCutOff = (id, others) =>
   others.length > 1 && others.every((other) => other === id || link(id, other).state === "cut");
 
-function dotOf(group, { id, seen }) {
+function replicaStateOf(group, { id, seen }) {
   const voters = votersOf(group);
-  const votes = voters.includes(id);
-  if (!votes && !group.members.learners.includes(id)) return "none";
-  if (seen === null) return votes ? "down" : "none";
+  const isVoter = voters.includes(id);
+  if (!isVoter && !group.members.learners.includes(id)) return "none";
+  if (seen === null) return isVoter ? "down" : "none";
   if (id === group.leader) return "leader";
-  if (!votes) return "learner";
+  if (!isVoter) return "learner";
   return (serves(group) ? group.current.includes(id) : !isCutOff(id, voters))
     ? "follower"
     : "behind";
@@ -61,14 +61,14 @@ function dotOf(group, { id, seen }) {
 
 function drawHead(head, nodes) {
   const ids = nodes.map(({ id }) => id);
-  const looks = nodes.map(({ id, seen }) =>
+  const nodeClasses = nodes.map(({ id, seen }) =>
     seen === null ? "bad" : isCutOff(id, ids) ? "warn" : "",
   );
   const zones = [...new Set(nodes.map(({ zone }) => zone))];
   keep(
     head,
     ["zones", "nodes"],
-    (row) => `${row} ${ids} ${looks}`,
+    (row) => `${row} ${ids} ${nodeClasses}`,
     (row) => {
       if (row === "zones") {
         const zoneCell = (zone) =>
@@ -86,7 +86,7 @@ function drawHead(head, nodes) {
       const nodeCell = ({ id }, at) =>
         element(
           "th",
-          { class: `${columnOf(nodes, at)} ${looks[at]}`, "data-node": `n${id}` },
+          { class: `${columnOf(nodes, at)} ${nodeClasses[at]}`, "data-node": `n${id}` },
           `n${id}`,
         );
       return element(
@@ -128,20 +128,23 @@ export function drawMap(table, chosen) {
     makeRow,
     (row, group) => {
       for (const [at, dot] of row.querySelectorAll("i").entries()) {
-        const look = dotOf(group, nodes[at]);
-        say(dot, "", `dot ${look}`);
-        dot.title = `n${nodes[at].id}: ${DOTS[look]}`;
+        const replicaState = replicaStateOf(group, nodes[at]);
+        say(dot, "", `dot ${replicaState}`);
+        dot.title = `n${nodes[at].id}: ${REPLICA_LABELS[replicaState]}`;
       }
-      const held = contentsOf(group.group);
-      const isOwn = group.group === 0 && !held?.queues;
+      const groupContents = contentsOf(group.group);
+      const isClusterDataOnly = group.group === 0 && !groupContents?.queues;
       cells(row, [
         null,
         ...nodes.map(() => null),
         {
-          text: isOwn ? "members and access keys" : queueNames([held]),
-          class: isOwn ? "names quiet" : "names",
+          text: isClusterDataOnly ? "members and access keys" : queueNames([groupContents]),
+          class: isClusterDataOnly ? "names quiet" : "names",
         },
-        { text: isOwn ? "" : (held?.messages.toLocaleString("en") ?? "?"), class: "number" },
+        {
+          text: isClusterDataOnly ? "" : (groupContents?.messages.toLocaleString("en") ?? "?"),
+          class: "number",
+        },
         null,
       ]);
       say(row.lastElementChild.firstElementChild, ...STATES[group.state]);

@@ -9,8 +9,8 @@ import { addressOfQueue, fullName, linkTo, queueOfArn } from "./queue_address.js
 import { Poll } from "./requests.js";
 import { clock } from "./times.js";
 
-const LOOK_MILLIS = 1000;
-// How far back the nodes have recorded what they did.
+const POLL_MILLIS = 1000;
+// The maximum age of an event that can be replayed from the nodes' recordings.
 const REPLAY_MILLIS = 55_000;
 const BAD_EVENTS = ["failed", "attempt_failed", "dropped", "dead_letter"];
 
@@ -56,7 +56,7 @@ function drawContent(now) {
     byId("message-said").focus();
   byId("message-content").hidden = message === null;
   if (message === null) return;
-  const { body, body_is_truncated: isCut, body_bytes: bytes, topic_arn: topic } = message;
+  const { body, body_is_truncated: isTruncated, body_bytes: bytes, topic_arn: topic } = message;
   byId("message-envelope").hidden = message.envelope === undefined;
   const shown = (byId("show-envelope").checked && message.envelope) || body;
   say(byId("message-body"), shown === null ? message.body_problem : visible(indented(shown)));
@@ -77,7 +77,7 @@ function drawContent(now) {
   });
   say(
     byId("message-whole"),
-    `Save the body (${bytes} bytes)${isCut ? ", of which this is the beginning" : ""}`,
+    `Save the body (${bytes} bytes)${isTruncated ? ", of which this is the beginning" : ""}`,
   );
   Object.assign(byId("message-topic"), {
     hidden: topic === undefined,
@@ -87,7 +87,7 @@ function drawContent(now) {
 
 const capitalized = (text) => text.charAt(0).toUpperCase() + text.slice(1);
 
-function drawLife(life, now, group) {
+function drawHistory(life, now, group) {
   const make = (event) =>
     element(
       "li",
@@ -123,7 +123,7 @@ function drawLife(life, now, group) {
   });
 }
 
-function onNode({ id: node, zone, why, trace }) {
+function describeOnNode({ id: node, zone, why, trace }) {
   const steps = { durable: "on disk", committed: "committed", applied: "applied" };
   const done = Object.keys(steps)
     .filter((step) => trace?.entry?.[step])
@@ -148,7 +148,7 @@ function whereabouts(traces, { life, nodes, deliveries }) {
   const [copies, awaited] = [named("copies"), named("on_its_way_to")];
   const subscribersWith = (wanted) =>
     deliveries.filter(({ outcome }) => outcome === wanted).map((it) => visible(it.subscriber.name));
-  const way = Object.entries({
+  const pendingText = Object.entries({
     "It is on its way to": awaited,
     "It waits for": subscribersWith("waiting"),
     "Its outcome is not known for": subscribersWith("unknown"),
@@ -161,7 +161,7 @@ function whereabouts(traces, { life, nodes, deliveries }) {
       : ["It is in ", element("a", { href: linkTo(holder, id) }, fullName(holder)), " now."];
   if (copies.length > 0)
     return [
-      `It was published to a topic. Queues that still hold a copy: ${copies.join(", ")}.${way}`,
+      `It was published to a topic. Queues that still hold a copy: ${copies.join(", ")}.${pendingText}`,
     ];
   const moved = life.findLast((it) => it.event === "moved");
   if (moved?.other_id !== undefined && moved === life.at(-1) && life.length > 1)
@@ -170,17 +170,18 @@ function whereabouts(traces, { life, nodes, deliveries }) {
       element("a", { href: `#message=${moved.other_id}` }, "a new id"),
       ".",
     ];
-  if (traces.length < nodes.length) return [`It is in no queue on the nodes that respond.${way}`];
+  if (traces.length < nodes.length)
+    return [`It is in no queue on the nodes that respond.${pendingText}`];
   return [
-    life.length > 0 || way !== ""
-      ? `No queue holds it${life[0]?.event === "published" ? "" : " any more"}.${way}`
+    life.length > 0 || pendingText !== ""
+      ? `No queue holds it${life[0]?.event === "published" ? "" : " any more"}.${pendingText}`
       : "No queue holds it, and nothing is known of it.",
   ];
 }
 
 /** For a message without events, a sentence that says how far back the nodes' records reach.
  * @param {{ life: object[], life_since_millis: number | null }} found */
-const reachOf = ({ life, life_since_millis: since }) =>
+const historyLimitText = ({ life, life_since_millis: since }) =>
   life.length > 0 || since === null ? "" : `Events before ${clock(since)} may be missing.`;
 
 function show(found) {
@@ -194,10 +195,10 @@ function show(found) {
     byId("found").replaceChildren(...where.childNodes);
   byId("found").className = "";
   drawContent(now);
-  drawLife(found.life, now, (message ?? traces.find((trace) => trace.entry !== null))?.group);
-  say(byId("life-reach"), found.missing ?? reachOf(found));
+  drawHistory(found.life, now, (message ?? traces.find((trace) => trace.entry !== null))?.group);
+  say(byId("life-reach"), found.missing ?? historyLimitText(found));
   isOfSubscription = found.life.some((it) => it.is_dead_letter);
-  drawFacts(byId("holders"), found.nodes.map(onNode));
+  drawFacts(byId("holders"), found.nodes.map(describeOnNode));
 }
 
 function clear() {
@@ -208,7 +209,7 @@ function clear() {
 }
 
 const trace = new Poll(
-  LOOK_MILLIS,
+  POLL_MILLIS,
   () => traceOf(id),
   show,
   (error) => {

@@ -10,13 +10,13 @@ import { addressOf, sqs } from "./sqs.js";
 const messageCount = (done, { length }) =>
   `${done === length ? "" : `${done} of `}${length} ${length === 1 ? "message" : "messages"}`;
 
-/** What the nodes know of a message.
+/** Fetches the trace of a message: its state on each node, and its events.
  * @param {string} id */
 export const traceOf = (id) => get(`/console/messages/${encodeURIComponent(id)}`);
 
 /** The events of a message that was just sent or published. The list is empty if the request fails.
  * @type {(id: string) => Promise<Record<string, any>[]>} */
-const lifeOf = (id) =>
+const historyOf = (id) =>
   traceOf(id).then(
     ({ life }) => life,
     () => [],
@@ -76,7 +76,7 @@ async function send(queue, fields, envelope) {
   const link = element("a", { class: "mono", href: linkTo(queue, MessageId) }, MessageId);
   // If the page has generated the deduplication id, a duplicate is only a retry of this message, and counts as sent.
   const isDropped =
-    deduplicationId !== fields.newId && queue.fifo && hasDuplicate(await lifeOf(MessageId));
+    deduplicationId !== fields.newId && queue.fifo && hasDuplicate(await historyOf(MessageId));
   const words = isDropped
     ? `Not sent: ${queue.name} dropped it as a duplicate of `
     : `Sent to ${queue.name} as `;
@@ -97,7 +97,7 @@ export async function whole(message) {
 }
 
 /** @param {{ name: string }} queue */
-const hasLeft = ({ name }) =>
+const originalGoneText = ({ name }) =>
   `The original has left ${name} meanwhile. If it was redriven, consumers get both it and the copy.`;
 
 // Opens the dialog that sends an edited copy. The copy of a dead letter goes to its source queue, and any other to the
@@ -121,7 +121,7 @@ export async function askToEdit(actions, queue, message, isOfSubscription) {
     if (!isWarned && (await traceOf(message.id)).message?.queue_arn !== queue.arn) {
       isWarned = true;
       throw new Error(
-        `Nothing was sent. ${hasLeft(queue)} Press Send again to send the copy anyway.`,
+        `Nothing was sent. ${originalGoneText(queue)} Press Send again to send the copy anyway.`,
       );
     }
     const { words, isSent } = await send(target, fields, message.envelope);
@@ -129,7 +129,8 @@ export async function askToEdit(actions, queue, message, isOfSubscription) {
     const warning = (text) => element("span", { class: "bad" }, ` ${text}`);
     // The dialog must close now, or the copy could be sent twice.
     const original = await post(pathOf(queue, "/delete"), { messages: [message.id] }).then(
-      ({ deleted }) => (deleted === 1 ? " The original is deleted." : warning(hasLeft(queue))),
+      ({ deleted }) =>
+        deleted === 1 ? " The original is deleted." : warning(originalGoneText(queue)),
       (error) => warning(`The original may still be there: ${error.message}`),
     );
     return [...words, original];

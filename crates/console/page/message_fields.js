@@ -57,12 +57,12 @@ export class MessageFields {
     this.newId = randomId(16);
   }
 
-  #add(known, { data_type: chosen, value }) {
+  #add(initialName, { data_type: chosen, value }) {
     const name = element("input", {
       "aria-label": "Attribute name",
       placeholder: "name",
       required: true,
-      value: known,
+      value: initialName,
     });
     const type = element(
       "select",
@@ -114,22 +114,22 @@ export class MessageFields {
   // Throws if a request could not carry all attributes.
   read() {
     const attributes = [...this.#attributes].map((read) => read());
-    const twice = attributes.find(
+    const duplicate = attributes.find(
       ([name], at) => attributes.findIndex((it) => it[0] === name) < at,
     );
-    if (twice !== undefined) throw new Error(`Two attributes have the name ${twice[0]}.`);
-    const of = (name) => this.others[name]?.control.value || undefined;
+    if (duplicate !== undefined) throw new Error(`Two attributes have the name ${duplicate[0]}.`);
+    const fieldValue = (name) => this.others[name]?.control.value || undefined;
     const content = {
       body: this.body.read(),
       attributes,
-      subject: of("subject"),
-      delay: of("delay") && Number(of("delay")),
-      group: of("group"),
+      subject: fieldValue("subject"),
+      delay: fieldValue("delay") && Number(fieldValue("delay")),
+      group: fieldValue("group"),
     };
     // With the id of an earlier attempt, a FIFO queue would drop the changed message.
     if (JSON.stringify(content) !== this.#lastContent) this.renew();
     this.#lastContent = JSON.stringify(content);
-    const deduplicationId = of("deduplicationId") ?? (this.isFifo ? this.newId : undefined);
+    const deduplicationId = fieldValue("deduplicationId") ?? (this.isFifo ? this.newId : undefined);
     return { ...content, deduplicationId };
   }
 }

@@ -10,8 +10,8 @@ import { linkTo, pathOf } from "./queue_address.js";
 import { get, Poll } from "./requests.js";
 import { duration } from "./times.js";
 
-const LOOK_MILLIS = 1000;
-const PAGE = 50;
+const POLL_MILLIS = 1000;
+const PAGE_SIZE = 50;
 // A search may read many messages, so it is repeated only this often.
 const SEARCH_MILLIS = 5000;
 const BODY_CHARACTERS = 300;
@@ -23,7 +23,7 @@ let search = "";
 let after = null;
 let last = null;
 // The search text to keep when the user follows the link to the dead-letter queue.
-let continued = "";
+let keptSearch = "";
 
 // How many messages the shown search has found; null without a search.
 let matches = null;
@@ -34,7 +34,8 @@ export const shownSearch = () =>
     ? null
     : `Your search ${matches === null ? "is still running" : `has found ${matches.toLocaleString("en")}`}`;
 
-const chosen = () => [...table.tBodies[0].querySelectorAll(":checked")].map((box) => box.value);
+const selectedIds = () =>
+  [...table.tBodies[0].querySelectorAll(":checked")].map((box) => box.value);
 
 // The state of a message in words, or an empty string if the message is available.
 export function stateOf({ state, until_millis: until, group_locked_until_millis: locked }, now) {
@@ -129,14 +130,14 @@ function drawPage(page) {
 
 function askForPage() {
   const parameters = {
-    limit: PAGE,
+    limit: PAGE_SIZE,
     ...(search !== "" && { search }),
     ...(after !== null && { after }),
   };
   return get(pathOf(queue, "/messages", parameters));
 }
 
-const page = new Poll(LOOK_MILLIS, askForPage, drawPage, (error) =>
+const page = new Poll(POLL_MILLIS, askForPage, drawPage, (error) =>
   say(byId("messages-said"), error.message, "bad"),
 );
 
@@ -145,8 +146,8 @@ export const lookAgain = () => queue !== null && page.now();
 // The actions on the shown queue and its messages.
 export const queueActions = new Actions(byId("queue-said"), { refresh: lookAgain });
 
-export function showMessages(of) {
-  [queue, search, continued, after, last, matches] = [of, continued, "", null, null, null];
+export function showMessages(newQueue) {
+  [queue, search, keptSearch, after, last, matches] = [newQueue, keptSearch, "", null, null, null];
   byId("message-search").elements.text.value = search;
   table.tBodies[0].replaceChildren();
   table.hidden = true;
@@ -157,23 +158,23 @@ export function showMessages(of) {
 }
 
 const redrive = button("Redrive selected", () =>
-  queueActions.run("redrive", () => redriveMessages(queue, chosen())),
+  queueActions.run("redrive", () => redriveMessages(queue, selectedIds())),
 );
 byId("chosen-actions").append(
   redrive,
-  button("Delete selected", () => askToDelete(queueActions, queue, chosen()), "danger"),
+  button("Delete selected", () => askToDelete(queueActions, queue, selectedIds()), "danger"),
 );
 
 export function drawMessages(latest) {
   queue = latest;
-  page.millis = search === "" ? LOOK_MILLIS : SEARCH_MILLIS;
+  page.millis = search === "" ? POLL_MILLIS : SEARCH_MILLIS;
   page.whenDue();
   const [link, name] = [byId("dead-letters"), queue.dead_letter_queue];
   link.hidden = name === null;
   link.href = linkTo({ ...queue, name });
   say(link, `${search === "" ? "Show" : "Search"} its dead letters in ${name}`);
 
-  const [rows, count] = [table.tBodies[0].rows, chosen().length];
+  const [rows, count] = [table.tBodies[0].rows, selectedIds().length];
   table.classList.toggle("no-choice", !own()?.faults_enabled);
   byId("chosen-actions").hidden = count === 0;
   byId("choose-all").checked = count > 0 && count === rows.length;
@@ -202,7 +203,7 @@ table.tBodies[0].addEventListener("click", ({ target }) => {
   if (target.matches("td:not(:first-child)")) target.parentElement.querySelector("a").click();
 });
 byId("dead-letters").addEventListener("click", () => {
-  continued = search;
+  keptSearch = search;
 });
 byId("messages-next").addEventListener("click", () => turnTo(last));
 byId("messages-first").addEventListener("click", () => turnTo(null));

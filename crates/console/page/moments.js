@@ -6,23 +6,23 @@ import { whyRefused } from "./explanations.js";
 /** @import { Moment } from "./types" */
 
 // Only this many of the latest entries get captions.
-const MOST_ENTRIES = 40;
+const MAX_ENTRIES = 40;
 // The replay slows down only for this many of the latest messages.
-const MOST_MESSAGES = 400;
+const MAX_MESSAGES = 400;
 // How long a replay takes at most, and how long it takes from one event to the next.
 const LONGEST_MILLIS = 40_000;
 const LONGEST_PAUSE_MILLIS = 1800;
 // The time before the first event of a replay and after its last one, in microseconds.
 const MARGIN = 250_000;
 
-// The most sentences in a caption.
-const MOST_SENTENCES = 3;
+// The maximum number of sentences in a caption.
+const MAX_SENTENCES = 3;
 
 const SETUP = "setup";
 // The command of the first entry of each term.
 export const FIRST = "new term";
 
-// What an entry does, in a word.
+// A one-word label for the command of an entry.
 export function deed(command) {
   const [name, queue] = command.split(" ");
   const known = {
@@ -51,14 +51,14 @@ export function ofRoles(recording) {
       const name = recording.name(node);
       if (now.role === "leader" && before.role !== "leader") {
         const votes = recording.votes(node, "vote", now.at);
-        const has =
+        const quorumText =
           votes > 1
             ? `${votes} of ${recording.voters(now.at)} votes, a quorum`
             : "a quorum of the votes";
         return [
           {
             at: now.at,
-            words: `${name} has ${has}: it leads in term ${now.term}.`,
+            words: `${name} has ${quorumText}: it leads in term ${now.term}.`,
             about: { node },
             isWin: true,
           },
@@ -74,16 +74,16 @@ export function ofRoles(recording) {
 
 /** Captions for requests for votes, and for their answers. A repeated request gets no second caption.
  * @type {(recording: Recording) => Moment[]} */
-function ofVotes(recording) {
-  const told = new Map();
-  const tell = (at, words, about) => {
-    if (!told.has(words) && at > recording.start) told.set(words, { at, words, about });
+function voteMoments(recording) {
+  const captions = new Map();
+  const addCaption = (at, words, about) => {
+    if (!captions.has(words) && at > recording.start) captions.set(words, { at, words, about });
   };
   for (const message of recording.ballots) {
     const { kind, from, to, term, isReply, isRefusal, sent } = message;
     const [sender, receiver] = [recording.name(from), recording.name(to)];
     const inTerm = term === 0 ? "" : ` in term ${term}`;
-    const say = (words) => tell(sent, words, { message });
+    const say = (words) => addCaption(sent, words, { message });
     // A winner asks the others once more, which changes nothing.
     if (recording.role(isReply ? to : from, sent).role === "leader") continue;
     if (kind === "prevote")
@@ -97,29 +97,30 @@ function ofVotes(recording) {
   }
   for (const { at, node, term, step, candidate } of recording.elections.flat()) {
     const name = recording.name(node);
-    const say = (words) => tell(at, `${name} ${words}.`, { node });
+    const say = (words) => addCaption(at, `${name} ${words}.`, { node });
     if (step === "votes" && name === `n${candidate}`) say(`votes for itself in term ${term}`);
     if (step === "withdraws")
       say(`withdraws from the election of term ${term}, without having cast its own vote`);
     if (step === "abstains")
       say(`does not answer n${candidate}: it has lost data, and must not vote`);
   }
-  return [...told.values()];
+  return [...captions.values()];
 }
 
 // Captions for followers that refuse entries, and for snapshots.
-function ofRepairs(recording) {
+function repairMoments(recording) {
   return recording.nodes.flatMap(({ name }, node) => {
     const refusals = new Map();
     for (const message of recording.messages) {
       const { kind, from, to, sent, says } = message;
       const reason = says?.Vote?.why?.reason;
-      const isTold = reason === "later-term" || (reason !== undefined && kind === "append answer");
+      const needsCaption =
+        reason === "later-term" || (reason !== undefined && kind === "append answer");
       if (
         message.isVote ||
         from !== node ||
         sent <= recording.start ||
-        !isTold ||
+        !needsCaption ||
         refusals.has(reason)
       )
         continue;
@@ -170,21 +171,21 @@ const FAULTS = {
 /** @type {(recording: Recording) => Moment[]} */
 export function ofFaults(recording) {
   // Equal faults at the same moment share one sentence.
-  const told = new Map();
-  const tell = (at, text, who) => {
+  const captions = new Map();
+  const addCaption = (at, text, who) => {
     const key = `${at} ${text}`;
     if (at !== null && text !== null)
-      told.set(key, { at, text, all: [...(told.get(key)?.all ?? []), who] });
+      captions.set(key, { at, text, all: [...(captions.get(key)?.all ?? []), who] });
   };
   for (const { words, effect, from, to } of recording.faults) {
     const [begins, ends] = FAULTS[effect?.kind ?? "other"];
     const link = effect?.peer && `${effect.node}${effect.is_one_way ? "->" : "-"}${effect.peer}`;
     const who = link ?? effect?.node ?? words;
-    tell(from, begins, who);
-    tell(to, ends, who);
-    if (effect?.holds) tell(to, HELD_BACK, who);
+    addCaption(from, begins, who);
+    addCaption(to, ends, who);
+    if (effect?.holds) addCaption(to, HELD_BACK, who);
   }
-  return [...told.values()].map(({ at, text, all }) => ({
+  return [...captions.values()].map(({ at, text, all }) => ({
     at,
     words: text
       .replace(/\[(\w+)\|(\w+)\]/g, all.length > 1 ? "$2" : "$1")
@@ -193,7 +194,7 @@ export function ofFaults(recording) {
 }
 
 // The entries that a node had in its log before it was down, and no longer has: [{ at, entry }].
-function erased(recording, node) {
+function lostEntries(recording, node) {
   const all = recording.progress[node];
   return all.slice(1).flatMap((now, place) => {
     const before = all[place];
@@ -208,9 +209,9 @@ function erased(recording, node) {
   });
 }
 
-function ofErased(recording) {
+function lostEntryMoments(recording) {
   return recording.nodes.flatMap(({ name }, node) =>
-    erased(recording, node).flatMap(({ at, entry }) => {
+    lostEntries(recording, node).flatMap(({ at, entry }) => {
       const body = recording.names.get(`${entry?.term}:${entry?.index}`);
       const where =
         { "truncate-log": "in the lost part of its file", "destroy-disk": "on that disk" }[
@@ -223,12 +224,12 @@ function ofErased(recording) {
   );
 }
 
-// Captions for entries of a former leader that those of the new one have replaced.
-function ofReplaced(recording) {
+// Captions for entries of a former leader that the new leader has overwritten.
+function replacedEntryMoments(recording) {
   return recording.entries.flatMap((entries, node) => {
     const log = new Map();
-    const told = [];
-    const lost = erased(recording, node).map(({ entry }) => `${entry?.term}:${entry?.index}`);
+    const captions = [];
+    const lost = lostEntries(recording, node).map(({ entry }) => `${entry?.term}:${entry?.index}`);
     for (const entry of entries) {
       const old = log.get(entry.index);
       log.set(entry.index, entry);
@@ -237,28 +238,28 @@ function ofReplaced(recording) {
       const name = recording.names.get(`${old.term}:${old.index}`);
       const what = name === undefined ? `its entry ${recording.number(old.index)}` : `“${name}”`;
       const words = `${recording.name(node)} replaces ${what} by the entry of the new leader.`;
-      told.push({ at: entry.at, words, about: { node, index: entry.index } });
+      captions.push({ at: entry.at, words, about: { node, index: entry.index } });
     }
-    return told;
+    return captions;
   });
 }
 
 /** @type {(entry: { command: string }) => boolean} */
-const isAskedFor = ({ command }) => command !== FIRST && !isSetup(command);
+const isClientEntry = ({ command }) => command !== FIRST && !isSetup(command);
 
 /** Captions for the entries that leaders append and commit. A follower's copy gets one only if its messages were held
  * back.
  * @type {(recording: Recording) => Moment[]} */
-function ofEntries(recording) {
+function entryMoments(recording) {
   const last = Math.max(...recording.progress.map((all) => all.at(-1)?.last ?? 0));
-  const first = Math.max(last - MOST_ENTRIES, recording.hiddenEntries) + 1;
+  const first = Math.max(last - MAX_ENTRIES, recording.hiddenEntries) + 1;
   const appends = recording.entries.flatMap((entries, node) =>
     entries.flatMap((entry) => {
       const { at, index, term, command } = entry;
-      if (index < first || !isAskedFor(entry)) return [];
-      const own = recording.role(node, at);
+      if (index < first || !isClientEntry(entry)) return [];
+      const nodeRole = recording.role(node, at);
       const isHeld = recording.heldBefore.some(({ to }) => to === node);
-      if (!isHeld && (own.role !== "leader" || own.term !== term)) return [];
+      if (!isHeld && (nodeRole.role !== "leader" || nodeRole.term !== term)) return [];
       const what = recording.names.get(`${term}:${index}`) ?? deed(command);
       const words = `${recording.name(node)} appends entry ${recording.number(index)} to its log: ${what}.`;
       return [{ at, words, about: { node, index } }];
@@ -272,20 +273,20 @@ function ofEntries(recording) {
         recording.entry(node, from + count, at),
       );
       // A new leader may learn only now what its predecessor has committed.
-      const fresh = passed.filter(
+      const newlyCommitted = passed.filter(
         (entry) => entry !== null && !recording.isCommitted(entry, at - 1),
       );
-      if (!fresh.some(isAskedFor)) return [];
-      const [oldest, number] = [fresh[0].index, index].map((it) => recording.number(it));
+      if (!newlyCommitted.some(isClientEntry)) return [];
+      const [oldest, number] = [newlyCommitted[0].index, index].map((it) => recording.number(it));
       const earlier =
-        fresh.length > 2 ? `entries ${oldest} to ${number - 1}` : `entry ${number - 1}`;
-      const is =
+        newlyCommitted.length > 2 ? `entries ${oldest} to ${number - 1}` : `entry ${number - 1}`;
+      const commitText =
         recording.nodes.length === 1 ? "is on the disk" : "is committed: a quorum has confirmed it";
-      const also = fresh.length > 1 ? ` That commits ${earlier} as well.` : "";
+      const earlierText = newlyCommitted.length > 1 ? ` That commits ${earlier} as well.` : "";
       return [
         {
           at,
-          words: `Entry ${number} ${is}.${also}`,
+          words: `Entry ${number} ${commitText}.${earlierText}`,
           about: { node, index },
         },
       ];
@@ -304,25 +305,25 @@ export function ofCalls(recording) {
 /** @type {(recording: Recording) => Moment[]} */
 export function momentsOf(recording) {
   // Within one moment, a leader steps down before it runs again, and a candidate wins after its votes.
-  const isAlone = recording.nodes.length === 1;
-  const roles = isAlone ? [] : ofRoles(recording);
-  const told = [
+  const isSingleNode = recording.nodes.length === 1;
+  const roles = isSingleNode ? [] : ofRoles(recording);
+  const captions = [
     ...ofFaults(recording),
     ...roles.filter(({ isWin }) => !isWin),
-    ...(isAlone ? [] : ofVotes(recording)),
+    ...(isSingleNode ? [] : voteMoments(recording)),
     ...roles.filter(({ isWin }) => isWin),
-    ...ofReplaced(recording),
-    ...ofErased(recording),
-    ...ofRepairs(recording),
-    ...ofEntries(recording),
+    ...replacedEntryMoments(recording),
+    ...lostEntryMoments(recording),
+    ...repairMoments(recording),
+    ...entryMoments(recording),
     ...ofCalls(recording),
   ];
-  return inOrder(recording, told);
+  return inOrder(recording, captions);
 }
 
 // The moments within a recording, ordered by time.
-export function inOrder(recording, told) {
-  const ordered = told
+export function inOrder(recording, captions) {
+  const ordered = captions
     .filter((moment) => moment.at > recording.start && moment.at <= recording.end)
     .sort((a, b) => a.at - b.at);
   // Events at the same time share a caption. Sentences that do not fit into it follow a microsecond later.
@@ -332,7 +333,7 @@ export function inOrder(recording, told) {
   for (const { at, words, about } of ordered) {
     const last = moments.at(-1);
     if (last === undefined || last.at < at) moments.push({ at, words, about });
-    else if (sentences(`${last.words} ${words}`) > MOST_SENTENCES)
+    else if (sentences(`${last.words} ${words}`) > MAX_SENTENCES)
       moments.push({ at: last.at + 1, words, about });
     else Object.assign(last, { words: `${last.words} ${words}`, about: last.about ?? about });
   }
@@ -366,7 +367,7 @@ export class Pace {
     const messages = (recording.queueStory ? [] : recording.messages)
       .filter((rpc) => rpc.entries !== null || rpc.isVote || rpc.kind === "snapshot")
       .filter((rpc) => rpc.sent <= quietFrom)
-      .slice(-MOST_MESSAGES);
+      .slice(-MAX_MESSAGES);
     const busy = messages.flatMap((rpc) => [rpc.sent, rpc.received ?? rpc.sent]);
     const times = [from, ...busy, ...moments.map((moment) => moment.at), to];
     this.times = [...new Set(times)].filter((at) => at >= from && at <= to).sort((a, b) => a - b);
@@ -375,10 +376,10 @@ export class Pace {
     this.shown = [0];
     for (let at = 1; at < this.times.length; at += 1) {
       const millis = (this.times[at] - this.times[at - 1]) / 1000;
-      const least = arrivals.has(this.times[at]) ? 400 : 40;
+      const minMillis = arrivals.has(this.times[at]) ? 400 : 40;
       this.shown.push(
         this.shown[at - 1] +
-          Math.min(LONGEST_PAUSE_MILLIS, least + 330 * Math.log2(1 + 2.2 * millis)),
+          Math.min(LONGEST_PAUSE_MILLIS, minMillis + 330 * Math.log2(1 + 2.2 * millis)),
       );
     }
     const factor = Math.min(1, LONGEST_MILLIS / this.length);

@@ -5,7 +5,7 @@ import { serves, wholeQueueNames } from "./diagnosis.js";
 import { contentsOf } from "./map.js";
 import { query } from "./requests.js";
 
-const MOST_DETAILS = 2;
+const MAX_DETAILS = 2;
 const STATES = { killed: "down", paused: "paused" };
 
 /** The cluster as a prediction needs it.
@@ -22,20 +22,20 @@ export const withFault = (before, { effects = [], nodes = [], how }) => ({
 });
 
 /** The cluster as it is now, or as it would be without the fault with this number. A silent node counts as down.
- * @type {(without?: number) => Situation} */
-export function situation(without) {
-  const spared = stops().find(({ number }) => number === without)?.nodes ?? [];
+ * @type {(excludedFault?: number) => Situation} */
+export function situation(excludedFault) {
+  const revivedNodes = stops().find(({ number }) => number === excludedFault)?.nodes ?? [];
   const nodes = cluster.picture.nodes.map(({ id, zone, seen }) => ({
     id,
     zone,
-    state: seen === null && !spared.includes(id) ? "down" : "running",
+    state: seen === null && !revivedNodes.includes(id) ? "down" : "running",
     votes: votes(id),
   }));
-  const others = allFaults().filter(({ number }) => number !== without);
+  const others = allFaults().filter(({ number }) => number !== excludedFault);
   return others.reduce(withFault, { nodes, leader: leader()?.id ?? null, effects: [] });
 }
 
-/** What each of these faults would change, in words.
+/** Describes the predicted effect of each of these faults.
  * @type {(before: Situation, faults: Change[]) => Promise<string[]>} */
 export function predict(before, possible) {
   const all = [before, ...possible.map((fault) => withFault(before, fault))];
@@ -45,9 +45,9 @@ export function predict(before, possible) {
   );
 }
 
-const listed = (numbers) => `${numbers.length === 1 ? "group" : "groups"} ${numbers.join(", ")}`;
+const groupList = (numbers) => `${numbers.length === 1 ? "group" : "groups"} ${numbers.join(", ")}`;
 
-function unavailable(numbers) {
+function unavailableText(numbers) {
   const contents = numbers.map(contentsOf);
   const queues = wholeQueueNames(contents);
   const spread = contents.some((it) => it?.partitions > 0)
@@ -56,7 +56,8 @@ function unavailable(numbers) {
   return (queues === "" ? "" : ` Unavailable queues: ${queues}.`) + spread;
 }
 
-// What a fault changes in a prediction. The first sentence about each group is about its majority.
+// Describes the difference between the predictions before and after a fault. The first sentence about each group is
+// about its majority.
 function difference(before, after) {
   const isNew = (line, old) => !old?.says.includes(line);
   if (!isSharded()) {
@@ -65,7 +66,7 @@ function difference(before, after) {
       : after.says.filter((line) => isNew(line, before));
     return (
       (lines.join(" ") || "Nothing changes for clients.") +
-      unavailable(after.leadership.outlook === "nobody" ? [0] : [])
+      unavailableText(after.leadership.outlook === "nobody" ? [0] : [])
     );
   }
   const all = Object.entries(after.queue_groups);
@@ -79,9 +80,9 @@ function difference(before, after) {
   const unchanged =
     groupsWith("nobody").length > 0 ? "No further queue stops." : "All queues stay available.";
   const lines = [
-    stopped.length > 0 ? `Stops ${listed(stopped)}.${unavailable(stopped)}` : unchanged,
+    stopped.length > 0 ? `Stops ${groupList(stopped)}.${unavailableText(stopped)}` : unchanged,
   ];
-  if (electing.length > 0) lines.push(`A new leader is elected in ${listed(electing)}.`);
+  if (electing.length > 0) lines.push(`A new leader is elected in ${groupList(electing)}.`);
   if (after.leadership.outlook === "nobody")
     lines.push("Members and access keys cannot be changed.");
   const details = all.flatMap(([group, it]) =>
@@ -90,7 +91,7 @@ function difference(before, after) {
   return (
     lines.length > 1 || stopped.length > 0
       ? lines
-      : [...lines, ...[...new Set(details)].slice(0, MOST_DETAILS)]
+      : [...lines, ...[...new Set(details)].slice(0, MAX_DETAILS)]
   ).join(" ");
 }
 
@@ -101,7 +102,7 @@ export const leaders = () =>
 // The diagnosis, with the queues that are unavailable.
 export function availability() {
   const stopped = groups().filter((group) => !serves(group));
-  return `${cluster.picture.description.summary}.${unavailable(stopped.map(({ group }) => group))}`;
+  return `${cluster.picture.description.summary}.${unavailableText(stopped.map(({ group }) => group))}`;
 }
 
 // The state of the cluster, compared with these earlier leaders, if they are known.
@@ -115,7 +116,7 @@ export function outcome(before) {
     const elected = changed.filter((group) => group > 0);
     return elected.length === 0
       ? state
-      : `${state} A new leader was elected in ${listed(elected)}.`;
+      : `${state} A new leader was elected in ${groupList(elected)}.`;
   }
   const [[{ id, term }], [old]] = [now, before];
   if (id === null) return `${state} No node leads a majority.`;

@@ -9,12 +9,12 @@ import { linkTo, queueOfArn } from "./queue_address.js";
 import { get, Poll } from "./requests.js";
 import { clock, duration, rate } from "./times.js";
 
-const LOOK_MILLIS = 1000;
+const POLL_MILLIS = 1000;
 // Figures count as old if no response has renewed them for this long.
 const OLD_MILLIS = 3000;
 const TYPING_MILLIS = 150;
-const PAGE = 50;
-const MOST_NAMES = 3;
+const PAGE_SIZE = 50;
+const MAX_NAMES = 3;
 // Texts that replace the node's `reason`, by `reason_code`. The original would repeat a figure of its row, or be
 // unclear in a table.
 const STATES = {
@@ -25,21 +25,21 @@ const STATES = {
   locked: "message groups are locked by consumers",
 };
 // The CSS classes of a state, in the order of the rows. Queues without a consumer are normal during development.
-const LOOKS = ["bad", "warn", "quiet"];
-const LOOK_OF_CONDITION = { unavailable: "bad", dead_letters: "bad", no_consumer: "quiet" };
+const STATE_CLASSES = ["bad", "warn", "quiet"];
+const CLASS_OF_CONDITION = { unavailable: "bad", dead_letters: "bad", no_consumer: "quiet" };
 
 /**
  * @typedef {object} Flow A row of the table.
- * @property {Record<string, any>} of The report of the queue, topic or function.
+ * @property {Record<string, any>} report The report of the queue, topic or function.
  * @property {string} kind Empty for a queue.
  * @property {string} link
  * @property {string[]} figures Empty where one does not apply.
- * @property {string[]} links What feeds it, and what it feeds.
+ * @property {string[]} links The sources and the destinations of its messages.
  * @property {string} state
- * @property {string} look
+ * @property {string} stateClass The CSS class of the state.
  */
 
-let limit = PAGE;
+let limit = PAGE_SIZE;
 // When the shown figures have arrived.
 let shownAt = null;
 
@@ -52,20 +52,20 @@ const isNothing = (figure) => figure === "" || figure === "0";
 
 /** @type {(words: string, names: string[]) => string[]} One phrase, or none without names. */
 function phrase(words, names) {
-  const more = names.length > MOST_NAMES ? ` and ${count(names.length - MOST_NAMES)} more` : "";
-  return names.length === 0 ? [] : [`${words} ${names.slice(0, MOST_NAMES).join(", ")}${more}`];
+  const more = names.length > MAX_NAMES ? ` and ${count(names.length - MAX_NAMES)} more` : "";
+  return names.length === 0 ? [] : [`${words} ${names.slice(0, MAX_NAMES).join(", ")}${more}`];
 }
 
 /** @type {(queue: Record<string, any>, feeders: Map<string, string[]>, functions: Record<string, any>[]) => string[]} */
 function linksOfQueue(queue, feeders, functions) {
-  const called = functions.filter((it) => it.queue_arn === queue.arn).map((it) => it.name);
+  const triggered = functions.filter((it) => it.queue_arn === queue.arn).map((it) => it.name);
   return [
     ...phrase("from topic", feeders.get(queue.arn) ?? []),
     ...phrase("dead letters of", queue.dead_letter_sources),
     ...phrase("dead letters of topic", [
       ...new Set((queue.dead_letter_topics ?? []).map((it) => it.name)),
     ]),
-    ...phrase("to function", called),
+    ...phrase("to function", triggered),
     ...phrase("dead letters to", queue.dead_letter_queue ? [queue.dead_letter_queue] : []),
   ];
 }
@@ -80,14 +80,14 @@ function feedersOf(topics) {
 }
 
 /** @type {(queue: Record<string, any>, links: string[]) => Flow} */
-function ofQueue(queue, links) {
+function queueRow(queue, links) {
   const { condition, in_flight: inFlight, oldest_age_seconds: age } = queue;
   const isHeld = queue.reason_code === "in_flight" && queue.deleted_per_second === 0;
   const why = condition === "dead_letters" && queue.dead_letter_topics?.find((it) => it.reason);
   const state = STATES[queue.reason_code] ?? queue.reason;
   const atLeast = queue.partitions?.some((it) => it.uncounted) ? "≥\u00a0" : "";
   return {
-    of: queue,
+    report: queue,
     kind: "",
     link: linkTo({ name: queue.name, account: queue.account, region: queue.region }),
     figures: [
@@ -99,7 +99,7 @@ function ofQueue(queue, links) {
     ],
     links,
     state: isHeld ? "received, but not deleted yet" : why ? `${state}: ${why.reason}` : state,
-    look: condition === null ? "quiet" : (LOOK_OF_CONDITION[condition] ?? "warn"),
+    stateClass: condition === null ? "quiet" : (CLASS_OF_CONDITION[condition] ?? "warn"),
   };
 }
 
@@ -126,48 +126,48 @@ function stateOfTopic({ group, subscribers, published }) {
 }
 
 /** @type {(topic: Record<string, any>) => Flow} */
-function ofTopic(topic) {
-  const [state, look] = stateOfTopic(topic);
+function topicRow(topic) {
+  const [state, stateClass] = stateOfTopic(topic);
   const waiting = topic.subscribers.reduce((sum, it) => sum + it.waiting, 0);
   // A topic has no rates while its leader is missing.
   const rates = [topic.published_per_second, topic.delivered_per_second].map((it) =>
     it === undefined ? "" : rate(it),
   );
   return {
-    of: topic,
+    report: topic,
     kind: "topic",
     link: `#topic=${topic.arn}`,
     figures: [...rates, waiting > 0 ? count(waiting) : "", "", ""],
     links: phrase("to", topic.subscribers.map((it) => it.endpoint).sort()),
     state,
-    look,
+    stateClass,
   };
 }
 
 /** @type {(state: Record<string, any>) => Flow} A function has a row only while it needs attention. */
-function ofFunction(state) {
+function functionRow(state) {
   const { name, queue_arn: arn } = state;
   const queue = queueOfArn(arn);
   return {
-    of: { ...queue, name, arn: `${arn} ${name}` },
+    report: { ...queue, name, arn: `${arn} ${name}` },
     kind: "function",
     link: linkTo(queue),
     figures: ["", "", "", "", ""],
     links: [`from ${queue.name}`],
     state: troubleOf(state),
-    look: "bad",
+    stateClass: "bad",
   };
 }
 
 /** @param {Flow} flow */
-const makeRow = ({ link, of }) =>
+const makeRow = ({ link, report }) =>
   element(
     "tr",
     {},
     element(
       "td",
       {},
-      element("a", { href: link }, of.name),
+      element("a", { href: link }, report.name),
       " ",
       element("span", { class: "tag" }),
       element("div", { class: "links quiet" }),
@@ -175,15 +175,19 @@ const makeRow = ({ link, of }) =>
   );
 
 /** @type {(row: HTMLTableRowElement, flow: Flow, hasAccounts: boolean) => void} */
-function drawRow(row, { of, kind, figures, links, state, look }, hasAccounts) {
-  const tags = [kind, of.region !== own()?.region && of.region, hasAccounts && of.account];
+function drawRow(row, { report, kind, figures, links, state, stateClass }, hasAccounts) {
+  const tags = [
+    kind,
+    report.region !== own()?.region && report.region,
+    hasAccounts && report.account,
+  ];
   const [, tag, feeds] = row.cells[0].children;
   say(tag, tags.filter(Boolean).join(", "));
   say(feeds, visible(links.join(" · ")));
   cells(row, [
     null,
     ...figures.map((text) => ({ text, class: isNothing(text) ? "number nothing" : "number" })),
-    { text: state && visible(sentence(state)), class: `why ${look}` },
+    { text: state && visible(sentence(state)), class: `why ${stateClass}` },
   ]);
 }
 
@@ -195,19 +199,19 @@ function show({ queues, topics, functions, search }) {
   const troubled = functions.filter(isFound).filter((it) => troubleOf(it) !== null);
   const matching = queues.matching + found.length + troubled.length;
   const feeders = feedersOf(topics.topics);
-  const listed = queues.queues.map((it) => ofQueue(it, linksOfQueue(it, feeders, functions)));
+  const listed = queues.queues.map((it) => queueRow(it, linksOfQueue(it, feeders, functions)));
   // Idle rows go last only if not all rows fit. Otherwise, changes in traffic would move rows around.
   /** @param {Flow} flow */
-  const rank = ({ look, figures }) =>
-    LOOKS.indexOf(look) + (matching > limit && figures.every(isNothing) ? 0.5 : 0);
-  const flows = [...listed, ...found.map(ofTopic), ...troubled.map(ofFunction)]
-    .sort((a, b) => rank(a) - rank(b) || a.of.name.localeCompare(b.of.name))
+  const rank = ({ stateClass, figures }) =>
+    STATE_CLASSES.indexOf(stateClass) + (matching > limit && figures.every(isNothing) ? 0.5 : 0);
+  const flows = [...listed, ...found.map(topicRow), ...troubled.map(functionRow)]
+    .sort((a, b) => rank(a) - rank(b) || a.report.name.localeCompare(b.report.name))
     .slice(0, limit);
-  const hasAccounts = flows.some(({ of }) => of.account !== flows[0].of.account);
+  const hasAccounts = flows.some(({ report }) => report.account !== flows[0].report.account);
   keep(
     byId("flows").tBodies[0],
     flows,
-    ({ of }) => of.arn,
+    ({ report }) => report.arn,
     makeRow,
     (row, flow) => drawRow(row, flow, hasAccounts),
   );
@@ -237,7 +241,7 @@ function show({ queues, topics, functions, search }) {
   );
 }
 
-async function ask() {
+async function fetchOverview() {
   const search = byId("overview-search").value.trim().toLowerCase();
   const [queues, topics, functions] = await Promise.all([
     get(`/admin/queues?${new URLSearchParams({ search, limit: String(limit), partial: "true" })}`),
@@ -247,7 +251,7 @@ async function ask() {
   return { queues, topics, functions, search };
 }
 
-const table = new Poll(LOOK_MILLIS, ask, show, (error) =>
+const table = new Poll(POLL_MILLIS, fetchOverview, show, (error) =>
   say(byId("overview-said"), `These numbers are old: ${error.message}`, "bad"),
 );
 
@@ -265,12 +269,12 @@ function draw() {
 
 let typing = 0;
 byId("overview-search").addEventListener("input", () => {
-  limit = PAGE;
+  limit = PAGE_SIZE;
   clearTimeout(typing);
   typing = setTimeout(() => table.now(), TYPING_MILLIS);
 });
 byId("more-flows").addEventListener("click", () => {
-  limit += PAGE;
+  limit += PAGE_SIZE;
   table.now();
 });
 say(

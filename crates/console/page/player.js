@@ -7,7 +7,7 @@ import { drawQueues, queueMoments } from "./queue_stage.js";
 import { drawStage } from "./stage.js";
 
 const SPEEDS = [0.5, 1, 2, 4];
-// What each sign means. A lesson chooses among the first five with `shows`.
+// The legend: the meaning of each symbol in the picture. A lesson chooses among the first five with `shows`.
 export const SIGNS = {
   term: "An entry's corner has its term. A ring is the time until a node starts an election.",
   vote: "The column “vote” is whom a node has voted for in its term.",
@@ -63,9 +63,9 @@ export class Player {
       input: () => this.seek((this.slider.valueAsNumber / 1000) * this.pace.length),
     });
     this.details = new DetailsPanel();
-    this.why = element(
+    this.detailsButton = element(
       "button",
-      { type: "button", click: () => this.explain(this.told?.about) },
+      { type: "button", click: () => this.explain(this.currentMoment?.about) },
       "Details",
     );
     this.controls = element(
@@ -85,14 +85,14 @@ export class Player {
       this.slider,
       this.clock,
       this.speed,
-      this.why,
+      this.detailsButton,
     );
     this.signs = element("div");
     this.legend = element("details", {}, element("summary", {}, "Legend"), this.signs);
     // All captions as a list, also for screen readers.
     this.list = element("ol");
-    this.all = element("details", {}, element("summary", {}, "Events"), this.list);
-    this.more = element("div", { class: "on-demand" }, this.legend, this.all);
+    this.eventsPanel = element("details", {}, element("summary", {}, "Events"), this.list);
+    this.more = element("div", { class: "on-demand" }, this.legend, this.eventsPanel);
     const screen = element(
       "div",
       { class: "screen" },
@@ -157,7 +157,7 @@ export class Player {
     this.list.replaceChildren(...moments.map(item));
   }
 
-  // Shows how things stood at the start or the end of a recording, without captions or controls. `key` stands in place
+  // Shows the cluster at the start or the end of a recording, without captions or controls. `key` stands in place
   // of a caption.
   preview(recording, at, key = "") {
     this.toggle(false);
@@ -172,7 +172,7 @@ export class Player {
   load(recording) {
     this.recording = recording;
     this.details.close();
-    this.why.hidden = Boolean(recording.queueStory);
+    this.detailsButton.hidden = Boolean(recording.queueStory);
     const { queueStory, shows, nodes } = recording;
     const signs = signsOf(Boolean(queueStory), shows, nodes.length).map((sign) => SIGNS[sign]);
     if (!queueStory && shows.includes("queue")) signs.push(HIDDEN_SIGN);
@@ -185,8 +185,9 @@ export class Player {
   /** The message, entry or log at the place of a pointer.
    * @type {(event: MouseEvent) => import("./types").Subject | undefined} */
   subjectAt({ clientX, clientY, target, detail, type }) {
-    const isOfKeyboard = type === "click" && detail === 0;
-    if (isOfKeyboard || (target instanceof Element && target.closest("button"))) return undefined;
+    const isKeyboardClick = type === "click" && detail === 0;
+    if (isKeyboardClick || (target instanceof Element && target.closest("button")))
+      return undefined;
     const below = document
       .elementsFromPoint(clientX, clientY)
       .filter((it) => this.svg.contains(it));
@@ -237,7 +238,7 @@ export class Player {
   showControls(isShown) {
     this.words.hidden = !isShown;
     this.controls.hidden = !isShown;
-    this.all.hidden = !isShown;
+    this.eventsPanel.hidden = !isShown;
   }
 
   seek(millis) {
@@ -286,9 +287,9 @@ export class Player {
     drawPicture(this.svg, this.recording, this.pace, time);
     this.time = time;
     this.details.follow(time);
-    this.told = this.moments.findLast((moment) => moment.at <= time);
+    this.currentMoment = this.moments.findLast((moment) => moment.at <= time);
     const quiet = this.moments.length === 0 ? "There is nothing to tell." : "";
-    say(this.words, this.told?.words ?? quiet);
+    say(this.words, this.currentMoment?.words ?? quiet);
     this.slider.value = String(Math.round((this.at / this.pace.length) * 1000));
     say(this.clock, `${((time - this.pace.times[0]) / 1_000_000).toFixed(3)} s`);
   }

@@ -92,11 +92,11 @@ class Present {
   }
 }
 
-const drawnAs = new WeakMap();
+const drawnStates = new WeakMap();
 
 // Draws the nodes of a group, unless nothing visible has changed.
 export function drawPresent(svg, nodes) {
-  const looks = nodes.map(({ id, zone, seen }) => [
+  const visibleState = nodes.map(({ id, zone, seen }) => [
     id,
     zone,
     seen?.role,
@@ -109,8 +109,8 @@ export function drawPresent(svg, nodes) {
     seen?.log?.group,
     seen?.log?.entries.length,
   ]);
-  const as = JSON.stringify([looks, svg.clientWidth]);
-  if (drawnAs.get(svg) === as) return;
-  drawnAs.set(svg, as);
+  const state = JSON.stringify([visibleState, svg.clientWidth]);
+  if (drawnStates.get(svg) === state) return;
+  drawnStates.set(svg, state);
   drawStage(svg, new Present(nodes), null, 0);
 }

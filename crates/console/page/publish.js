@@ -26,7 +26,7 @@ const isMissing = (arn) =>
     ({ status }) => status === 404,
   );
 
-// What each subscription would do with a message now, by its id.
+// Predicts whether each subscription would get a message now. The keys of the result are subscription ids.
 export async function test({ account, region, name, subscribers }, { body, attributes }) {
   const { recipients, omissions } = await query("/admin/topics/recipients", {
     topic: { account, region, name },
@@ -69,7 +69,7 @@ export async function publish(topic, { body, attributes, subject, group, dedupli
   return read("MessageId");
 }
 
-/** @type {(stated: { outcome: string, says: string }) => Delivery} */
+/** @type {(reported: { outcome: string, says: string }) => Delivery} */
 function inWords({ outcome, says }) {
   if (outcome === "delivered") return gets("Got it");
   if (["waiting", "accepted"].includes(outcome)) return waits(`On its way: ${says}.`);
@@ -78,9 +78,9 @@ function inWords({ outcome, says }) {
 
 // The reported deliveries of a published message, by the id of the subscription. A subscriber that has unsubscribed
 // since has its position in the list as its key.
-export function deliveries({ subscribers }, { deliveries: stated, nodes }) {
+export function deliveries({ subscribers }, { deliveries: reported, nodes }) {
   const ids = new Map(subscribers.map(({ id, queue_arn: arn }) => [arn ?? id, id]));
-  const found = new Map(stated.map((it, at) => [ids.get(it.subscriber.id) ?? at, inWords(it)]));
+  const found = new Map(reported.map((it, at) => [ids.get(it.subscriber.id) ?? at, inWords(it)]));
   const awaited = nodes.flatMap(({ trace }) => trace?.on_its_way_to ?? []);
   for (const { id, endpoint } of subscribers)
     if (!found.has(id) && awaited.includes(endpoint)) found.set(id, waits("On its way"));

@@ -17,11 +17,11 @@ import { addressOf, sqs } from "./sqs.js";
 import { clock, duration } from "./times.js";
 
 // The queue is polled this often, so that an action needs no request of its own to show its effect.
-const LOOK_MILLIS = 100;
+const POLL_MILLIS = 100;
 const CURVE_MILLIS = 5000;
 
 let address = null;
-// What the node has last reported of the queue at that address.
+// The node's latest report on the queue at `address`.
 let queue = null;
 // The queue's URL as clients get it: null before the request, and then { text }, which the response fills.
 let url = null;
@@ -121,7 +121,7 @@ function showFailure(error) {
   if (!byId("queues").hidden) history.replaceState(null, "", "#queues");
 }
 
-const report = new Poll(LOOK_MILLIS, () => get(pathOf(queueAt(address))), showReport, showFailure);
+const report = new Poll(POLL_MILLIS, () => get(pathOf(queueAt(address))), showReport, showFailure);
 
 function drawCurves({ from_millis: from, interval_millis: interval, visible, sent, deleted }) {
   const at = (values) =>
@@ -181,20 +181,21 @@ function drawPlace() {
 
 // Shows the URL that `GetQueueUrl` returns. Until the response arrives, a URL with the page's own origin is shown.
 function drawUrl(isDown) {
-  const isUsual = queue.region === own()?.region;
-  if (url === null && isUsual && !isDown) {
-    const mine = { text: null };
-    url = mine;
+  const isDefaultRegion = queue.region === own()?.region;
+  if (url === null && isDefaultRegion && !isDown) {
+    const requested = { text: null };
+    url = requested;
     sqs("GetQueueUrl", { QueueName: queue.name, QueueOwnerAWSAccountId: queue.account }).then(
       ({ QueueUrl }) => {
-        mine.text = QueueUrl;
+        requested.text = QueueUrl;
       },
       () => {},
     );
   }
   say(
     byId("queue-url"),
-    url?.text ?? (isUsual ? `${location.origin}/${queue.account}/${queue.name}` : addressOf(queue)),
+    url?.text ??
+      (isDefaultRegion ? `${location.origin}/${queue.account}/${queue.name}` : addressOf(queue)),
   );
 }
 
@@ -262,7 +263,7 @@ byId("settings").addEventListener("submit", (event) => {
 
 /** A button that destroys the shown queue or its messages.
  * @type {(verb: string, operation: string, result: () => string) => Element} */
-const destroying = (verb, operation, result) =>
+const destructiveButton = (verb, operation, result) =>
   button(
     verb,
     () => {
@@ -277,6 +278,6 @@ const destroying = (verb, operation, result) =>
   );
 
 byId("queue-removal").append(
-  destroying("Purge", "PurgeQueue", () => `Purged at ${clock(Date.now())}.`),
-  destroying("Delete queue", "DeleteQueue", () => ""),
+  destructiveButton("Purge", "PurgeQueue", () => `Purged at ${clock(Date.now())}.`),
+  destructiveButton("Delete queue", "DeleteQueue", () => ""),
 );

@@ -22,7 +22,7 @@ export function queueOfUrl(url, usualRegion) {
   return name === undefined ? null : { region, account, name };
 }
 
-/** The region or account that tells a queue or topic from the others of its name in a list.
+/** The region or account that distinguishes a queue or topic from others with the same name in a list.
  * @type {(one: Record<string, any>, all: Record<string, any>[]) => string} */
 export const distinction = (one, all) =>
   ["region", "account"]
@@ -30,7 +30,7 @@ export const distinction = (one, all) =>
     .map((part) => one[part])
     .join(", ");
 
-/** A queue in a question or a title.
+/** The name of a queue with its region and account, for a question or a title.
  * @param {{ name: string, region: string, account: string }} queue */
 export const fullName = ({ name, region, account }) => `${name} (${region}, account ${account})`;
 

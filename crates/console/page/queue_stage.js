@@ -12,11 +12,16 @@ const WORKER_HEIGHT = 60;
 
 export function queueMoments(recording) {
   const { queueStory, storyStart, end, calls } = recording;
-  const own = queueStory
+  const queueEvents = queueStory
     .at(storyStart + end)
     .moments.map(({ at, words }) => ({ at: at - storyStart, words }));
   const sends = ofCalls({ calls: calls.filter(({ isSend }) => isSend) });
-  return inOrder(recording, [...ofFaults(recording), ...ofRoles(recording), ...sends, ...own]);
+  return inOrder(recording, [
+    ...ofFaults(recording),
+    ...ofRoles(recording),
+    ...sends,
+    ...queueEvents,
+  ]);
 }
 
 const centred = (style, x, y, words) =>
@@ -60,35 +65,35 @@ function drawItem(svg, queue, message, now, x, y) {
 
 // Draws a queue. Returns each drawn message with the point below it, where the line to its worker ends.
 function drawQueue(svg, queue, now, top, width) {
-  const most = Math.floor((width - ITEM.gap) / (ITEM.width + ITEM.gap));
-  const more = queue.messages.length - most;
+  const capacity = Math.floor((width - ITEM.gap) / (ITEM.width + ITEM.gap));
+  const overflowCount = queue.messages.length - capacity;
   const kind = queue.fifo ? "FIFO queue, one message group" : "standard queue";
   svg.append(
     drawn("rect", { class: "zone", x: 0, y: top, width, height: QUEUE_HEIGHT - 10, rx: 12 }),
     drawn(
       "text",
       { class: "note", x: 12, y: top + 21 },
-      `${queue.name}: ${kind}${more > 0 ? `, ${more} more` : ""}`,
+      `${queue.name}: ${kind}${overflowCount > 0 ? `, ${overflowCount} more` : ""}`,
     ),
   );
   if (queue.messages.length === 0) svg.append(centred("note", width / 2, top + 68, "empty"));
-  return queue.messages.slice(0, most).map((message, at) => {
+  return queue.messages.slice(0, capacity).map((message, at) => {
     const x = 12 + at * (ITEM.width + ITEM.gap);
     drawItem(svg, queue, message, now, x, top + 30);
     return [message, [x + ITEM.width / 2, top + 30 + ITEM.height]];
   });
 }
 
-function drawWorkers(svg, workers, below, top, width) {
+function drawWorkers(svg, workers, anchors, top, width) {
   // The picture has at least two workers, and at most the latest three.
   const idle = [1, 2].slice(workers.length).map((number) => ({ number, holds: [], says: "idle" }));
   const shown = [...workers, ...idle].slice(-3);
-  const each = Math.min(220, width / shown.length);
+  const workerWidth = Math.min(220, width / shown.length);
   for (const [at, worker] of shown.entries()) {
-    const middle = at * each + (each - 8) / 2;
+    const middle = at * workerWidth + (workerWidth - 8) / 2;
     const isLate = (message) => message.holder !== worker || message.hiddenUntil === null;
-    for (const message of worker.holds.filter((held) => below.has(held))) {
-      const [x2, y2] = below.get(message);
+    for (const message of worker.holds.filter((held) => anchors.has(held))) {
+      const [x2, y2] = anchors.get(message);
       svg.append(
         drawn("line", {
           class: isLate(message) ? "holds late" : "holds",
@@ -103,14 +108,14 @@ function drawWorkers(svg, workers, below, top, width) {
     svg.append(
       drawn("rect", {
         class: "worker",
-        x: at * each + 1,
+        x: at * workerWidth + 1,
         y: top,
-        width: each - 10,
+        width: workerWidth - 10,
         height: WORKER_HEIGHT,
         rx: 26,
       }),
       centred("title", middle, top + 25, `worker ${worker.number}`),
-      centred("note", middle, top + 45, shortened(says, Math.floor(each / 7.8))),
+      centred("note", middle, top + 45, shortened(says, Math.floor(workerWidth / 7.8))),
     );
   }
 }
@@ -122,15 +127,15 @@ export function drawQueues(svg, recording, _pace, time) {
   svg.replaceChildren();
   const send = recording.calls.findLast(({ isSend, from }) => isSend && from <= time);
   if (send !== undefined) drawCall(svg, send, time, [2, 18, "start"], "sender of ");
-  const below = new Map(
+  const anchors = new Map(
     queues.flatMap((queue, at) => drawQueue(svg, queue, now, 30 + at * QUEUE_HEIGHT, width)),
   );
   const top = 66 + queues.length * QUEUE_HEIGHT;
-  drawWorkers(svg, workers, below, top, width);
-  const isAway = (node) =>
+  drawWorkers(svg, workers, anchors, top, width);
+  const isIsolated = (node) =>
     recording.nodes.every((_, other) => other === node || recording.isCut(node, other, time));
   const roles = recording.nodes.map(
-    ({ name }, node) => `${name} ${isAway(node) ? "cut off" : recording.role(node, time).role}`,
+    ({ name }, node) => `${name} ${isIsolated(node) ? "cut off" : recording.role(node, time).role}`,
   );
   svg.append(
     drawn(

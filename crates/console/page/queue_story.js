@@ -1,9 +1,9 @@
-// What happens to the queues of a lesson and to their workers, derived from its requests. It spans all steps, because a
+// The history of a lesson's queues and workers, derived from its requests. The history spans all steps, because a
 // timer or a lock outlasts them. Times are microseconds on one clock.
 
 const inQuotes = (bodies) => bodies.map((body) => `“${body}”`).join(", ");
 
-// The queues and workers after some events. Each method applies one, and returns a sentence about it.
+// The queues and workers after some events. Each method applies an event, and returns a sentence about it.
 class QueueState {
   constructor(queues) {
     // A message is { body, times, holder, hiddenUntil }.

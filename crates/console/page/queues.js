@@ -16,12 +16,12 @@ import { addressOfQueue, distinction, linkTo } from "./queue_address.js";
 import { get, Poll } from "./requests.js";
 import { sqs } from "./sqs.js";
 
-const LOOK_MILLIS = 1000;
-const PAGE = 40;
+const POLL_MILLIS = 1000;
+const PAGE_SIZE = 40;
 // A search waits this long for further keystrokes.
 const TYPING_MILLIS = 150;
 const MESSAGE_ID = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i;
-// Red is for what needs action. Queues without a consumer are normal during development, and get no tag.
+// A red tag means that the queue needs action. Queues without a consumer are normal during development, and get no tag.
 const TAGS = {
   unavailable: ["unavailable", "tag bad"],
   growing: ["growing", "tag warn"],
@@ -35,7 +35,7 @@ const FILTERS = {
   "dead-letters": "Dead-letter queues",
 };
 
-const wanted = { show: "all", search: "", limit: PAGE, partial: true };
+const listQuery = { show: "all", search: "", limit: PAGE_SIZE, partial: true };
 
 const makeRow = () =>
   element(
@@ -68,7 +68,7 @@ function drawList(page) {
   );
   const rest = page.matching - page.queues.length;
   // The node limits the length of a page.
-  const isLimited = page.queues.length < wanted.limit;
+  const isLimited = page.queues.length < listQuery.limit;
   byId("more-queues").hidden = rest <= 0;
   byId("more-queues").disabled = isLimited;
   say(
@@ -82,10 +82,10 @@ function drawList(page) {
 }
 
 const list = new Poll(
-  LOOK_MILLIS,
+  POLL_MILLIS,
   () =>
     get(
-      `/admin/queues?${new URLSearchParams(Object.entries(wanted).map((pair) => pair.map(String)))}`,
+      `/admin/queues?${new URLSearchParams(Object.entries(listQuery).map((pair) => pair.map(String)))}`,
     ),
   drawList,
   (error) => say(byId("queues-said"), error.message, "bad"),
@@ -108,8 +108,8 @@ function draw() {
   drawMessage(shownQueue());
 }
 
-function narrow(change) {
-  Object.assign(wanted, { limit: PAGE }, change);
+function changeFilter(change) {
+  Object.assign(listQuery, { limit: PAGE_SIZE }, change);
   list.now();
 }
 
@@ -118,10 +118,14 @@ byId("queue-search").addEventListener("input", ({ target }) => {
   const text = target.value.trim();
   clearTimeout(typing);
   if (MESSAGE_ID.test(text)) [location.hash, target.value] = [`message=${text.toLowerCase()}`, ""];
-  typing = setTimeout(() => narrow({ search: target.value.trim() }), TYPING_MILLIS);
+  typing = setTimeout(() => changeFilter({ search: target.value.trim() }), TYPING_MILLIS);
 });
-byId("queue-filter").addEventListener("change", ({ target }) => narrow({ show: target.value }));
-byId("more-queues").addEventListener("click", () => narrow({ limit: wanted.limit + PAGE }));
+byId("queue-filter").addEventListener("change", ({ target }) =>
+  changeFilter({ show: target.value }),
+);
+byId("more-queues").addEventListener("click", () =>
+  changeFilter({ limit: listQuery.limit + PAGE_SIZE }),
+);
 const actions = new Actions(byId("queues-said"), { refresh: () => list.now() });
 byId("new-queue").addEventListener("click", () =>
   actions.ask(

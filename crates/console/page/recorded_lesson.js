@@ -15,9 +15,10 @@ const CLIENT_TURN = 10;
 function inTurns(step) {
   const copy = structuredClone(step);
   const { roles, progress, entries, elections = [], rpcs, complete_from: start } = copy.recording;
-  const later = (at, turn) => (at === null || at <= start[0] + 1 ? at : at + turn * TURN_MICROS);
+  const shiftToTurn = (at, turn) =>
+    at === null || at <= start[0] + 1 ? at : at + turn * TURN_MICROS;
   // A node goes down by a fault, which comes before all turns.
-  const ofNodes = [
+  const nodeEvents = [
     roles.filter(({ role }) => role !== "down"),
     progress,
     entries,
@@ -25,12 +26,12 @@ function inTurns(step) {
     copy.snapshots ?? [],
     copy.queues ?? [],
   ];
-  for (const event of ofNodes.flat()) event.at = later(event.at, event.node);
+  for (const event of nodeEvents.flat()) event.at = shiftToTurn(event.at, event.node);
   for (const rpc of rpcs)
-    [rpc.sent, rpc.received] = [later(rpc.sent, rpc.from), later(rpc.received, rpc.to)];
+    [rpc.sent, rpc.received] = [shiftToTurn(rpc.sent, rpc.from), shiftToTurn(rpc.received, rpc.to)];
   rpcs.sort((one, other) => one.sent - other.sent);
   for (const call of [...copy.sends, ...copy.receives, ...copy.changes])
-    call.ended = later(call.ended, CLIENT_TURN);
+    call.ended = shiftToTurn(call.ended, CLIENT_TURN);
   copy.recording.end += CLIENT_TURN * TURN_MICROS;
   return copy;
 }

@@ -1,9 +1,10 @@
-// What the nodes have recorded, and how things stood at any moment of it. Times are microseconds since the start.
+// A recording of the nodes' activity, which can be queried for the cluster's state at any moment. Times are
+// microseconds since the start.
 
 /** @import { Entry, FaultEffect, Message, RecordingData, Rpc, StepData } from "./types" */
 
 // Requests between nodes that the replay shows. All others are housekeeping.
-const SHOWN = /^(append|heartbeat|vote|prevote|forward|snapshot)( answer)?$/;
+const SHOWN_RPC_KINDS = /^(append|heartbeat|vote|prevote|forward|snapshot)( answer)?$/;
 
 // The number of items, ordered by time, that are not later than a moment.
 function countUntil(items, time) {
@@ -33,12 +34,12 @@ function asMessage(rpc) {
   };
 }
 
-/** What a message tells a leader about the log of a follower. A heartbeat names the last entry that both have.
+/** The match index that a leader learns from a message, if any. A heartbeat names the last entry that both have.
  * @param {Message} message */
 function matchesIn({ kind, from, to, says, answers, isRefusal, sent, received }) {
-  const [beat, accepted] = [says?.Entries, answers?.Entries];
-  if (kind === "heartbeat" && beat?.previous_term !== undefined)
-    return [{ at: sent, leader: from, node: to, term: beat.term, index: beat.from - 1 }];
+  const [heartbeat, accepted] = [says?.Entries, answers?.Entries];
+  if (kind === "heartbeat" && heartbeat?.previous_term !== undefined)
+    return [{ at: sent, leader: from, node: to, term: heartbeat.term, index: heartbeat.from - 1 }];
   if (kind !== "append answer" || accepted === undefined || isRefusal || received === null)
     return [];
   const index = accepted.from + accepted.count - 1;
@@ -55,7 +56,7 @@ export class Recording {
   /** The columns and signs of the picture. */
   shows = ["term", "vote", "commit", "match"];
   queueStory = undefined;
-  /** What the step of a lesson or script has shown, with the numbers of the picture.
+  /** The result of a step of a lesson or script, with entries numbered as in the picture.
    * @type {string | undefined} */
   result = undefined;
 
@@ -74,13 +75,14 @@ export class Recording {
     this.faults = data.faults;
     this.handOvers = data.hand_overs ?? [];
     /** @type {<Item extends { node?: number }>(items: Item[]) => Item[][]} */
-    const of = (items) => data.nodes.map((_, node) => items.filter((item) => item.node === node));
-    this.roles = of(data.roles);
-    this.progress = of(data.progress);
-    this.entries = of(data.entries);
-    this.snapshots = of(snapshots);
-    this.queues = of(queues);
-    this.writtenCommits = of(writtenCommits);
+    const groupByNode = (items) =>
+      data.nodes.map((_, node) => items.filter((item) => item.node === node));
+    this.roles = groupByNode(data.roles);
+    this.progress = groupByNode(data.progress);
+    this.entries = groupByNode(data.entries);
+    this.snapshots = groupByNode(snapshots);
+    this.queues = groupByNode(queues);
+    this.writtenCommits = groupByNode(writtenCommits);
     /** The commit indexes that nodes have forgotten in a restart. A node still had its index at the time `until` of a
      * recording, which can be that of an earlier step. That is the time `at` of this one, or before its start.
      * @type {{ recording: Recording, node: number, until: number, at: number }[]} */
@@ -92,7 +94,7 @@ export class Recording {
           .map(({ at }) => ({ recording: this, node, until: at, at })),
       ),
     ];
-    this.elections = of(data.elections ?? []);
+    this.elections = groupByNode(data.elections ?? []);
     const place = (name) => this.place(name);
     const links = (all) => all.filter(({ from, to }) => from >= 0 && to >= 0);
     const moved = (node) => place(previous.name(node));
@@ -106,7 +108,7 @@ export class Recording {
         to: moved(link.to),
       })),
     );
-    this.messages = data.rpcs.filter((rpc) => SHOWN.test(rpc.kind)).map(asMessage);
+    this.messages = data.rpcs.filter((rpc) => SHOWN_RPC_KINDS.test(rpc.kind)).map(asMessage);
     const known = (previous?.matches ?? []).flatMap((all) => all.slice(-1));
     const earlier = known.map((it) => ({
       ...it,
@@ -115,7 +117,7 @@ export class Recording {
       node: moved(it.node),
     }));
     /** For each follower, what leaders have learned about its log. */
-    this.matches = of(
+    this.matches = groupByNode(
       [...earlier, ...this.messages.flatMap(matchesIn)].sort((a, b) => a.at - b.at),
     );
     this.ballots = this.messages.filter((rpc) => rpc.isVote);
@@ -172,12 +174,12 @@ export class Recording {
   /** The kind of fault by which a node has lost data, until the node has got that data back.
    * @type {(node: number, time: number) => string | undefined} */
   damage(node, time) {
-    const isMended = ({ to, lost }) =>
+    const isRepaired = ({ to, lost }) =>
       this.nodes.length > 1 &&
       to !== null &&
       this.progress[node]?.some(({ at, committed }) => at > to && at <= time && committed >= lost);
     return this.damages.findLast(
-      (it) => it.name === this.nodes[node]?.name && it.from <= time && !isMended(it),
+      (it) => it.name === this.nodes[node]?.name && it.from <= time && !isRepaired(it),
     )?.kind;
   }
 
@@ -226,7 +228,7 @@ export class Recording {
     return this.hasFault("power-loss", node, time) ? "no power" : null;
   }
 
-  /** What a node calls the one with this id.
+  /** The name of node `id` in a sentence about `node`: "itself" if they are the same.
    * @type {(node: number, id: number) => string} */
   nameFor(node, id) {
     return this.name(node) === `n${id}` ? "itself" : `n${id}`;
@@ -254,7 +256,7 @@ export class Recording {
     const known = this.matches[node].filter(
       (it) => it.at <= time && it.leader === leader && it.term === term,
     );
-    return known.reduce((most, { index }) => Math.max(most ?? 0, index), undefined);
+    return known.reduce((highest, { index }) => Math.max(highest ?? 0, index), undefined);
   }
 
   /** @type {(request: Message) => Message | undefined} */
@@ -286,9 +288,9 @@ export class Recording {
   /** Whether the log of a node has the message with this body.
    * @type {(node: number, body: string, time: number) => boolean} */
   holds(node, body, time) {
-    const isIt = ({ index }) =>
+    const hasBody = ({ index }) =>
       this.names.get(`${this.entry(node, index, time)?.term}:${index}`) === body;
-    return this.entries[node].some(isIt);
+    return this.entries[node].some(hasBody);
   }
 
   // Whether any node knows that this entry is committed, or knew it before a restart. An entry of another term at the
@@ -358,7 +360,7 @@ export class Recording {
     };
   }
 
-  /** Whether a node is a voter. One that is down keeps its earlier membership.
+  /** Whether a node is a voter. A node that is down keeps its earlier membership.
    * @type {(node: number, time: number) => boolean} */
   isVoter(node, time) {
     const before = this.roles[node].findLast(({ at, role }) => at <= time && role !== "down");
@@ -396,7 +398,7 @@ export class Recording {
   }
 }
 
-// What the nodes of a Raft group have recorded in the last `millis`.
+// Fetches the recording of a Raft group for the last `millis`.
 export async function record(millis, group = 0) {
   const answer = await fetch(`/console/recording?millis=${Math.ceil(millis)}&group=${group}`);
   if (!answer.ok) throw new Error(await answer.text());

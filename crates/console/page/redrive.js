@@ -7,7 +7,7 @@ import { lookAgain, shownSearch } from "./messages.js";
 import { Poll } from "./requests.js";
 import { sqs } from "./sqs.js";
 
-const LOOK_MILLIS = 500;
+const POLL_MILLIS = 500;
 
 let source = null;
 let available = 0;
@@ -30,7 +30,7 @@ function showTask({ Results }) {
 }
 
 const poll = new Poll(
-  LOOK_MILLIS,
+  POLL_MILLIS,
   () => sqs("ListMessageMoveTasks", { SourceArn: source, MaxResults: 1 }),
   showTask,
   (error) => {
@@ -50,19 +50,22 @@ export function showRedrive() {
 
 export function drawRedrive(queue, isDown) {
   [source, available] = [queue.arn, queue.visible];
-  const [hasSources, runs] = [queue.dead_letter_sources.length > 0, task?.Status === "RUNNING"];
-  byId("redrive-start").hidden = !hasSources || runs;
+  const [hasSources, isRunning] = [
+    queue.dead_letter_sources.length > 0,
+    task?.Status === "RUNNING",
+  ];
+  byId("redrive-start").hidden = !hasSources || isRunning;
   byId("redrive-start").disabled = isDown || queue.visible === 0;
-  byId("redrive-cancel").hidden = !runs;
-  if (hasSources && !isDown && own()?.faults_enabled && (task === undefined || runs))
+  byId("redrive-cancel").hidden = !isRunning;
+  if (hasSources && !isDown && own()?.faults_enabled && (task === undefined || isRunning))
     poll.whenDue();
 }
 
 /** @type {(operation: string, parameters: object) => Promise<undefined>} */
 async function change(operation, parameters) {
-  const of = source;
+  const sourceAtStart = source;
   await sqs(operation, parameters);
-  if (of === source) [task, wasSeenRunning] = [undefined, true];
+  if (sourceAtStart === source) [task, wasSeenRunning] = [undefined, true];
   poll.reset();
   return undefined;
 }

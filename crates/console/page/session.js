@@ -4,7 +4,7 @@
 import { element, say } from "./elements.js";
 
 // The link may be opened in another tab, so the page asks the node this often.
-const LOOK_MILLIS = 1000;
+const POLL_MILLIS = 1000;
 const TIMEOUT_MILLIS = 5000;
 
 /** @type {Promise<void> | null} Resolves when the operator has signed in again. */
@@ -60,7 +60,7 @@ function showDialog() {
 
 async function signIn() {
   const dialog = showDialog();
-  while ((await statusOfPage()) !== 200) await new Promise((done) => setTimeout(done, LOOK_MILLIS));
+  while ((await statusOfPage()) !== 200) await new Promise((done) => setTimeout(done, POLL_MILLIS));
   dialog.close();
   dialog.remove();
   signingIn = null;

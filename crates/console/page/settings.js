@@ -6,7 +6,7 @@ import { get } from "./requests.js";
 import { addressOf, sqs } from "./sqs.js";
 
 const form = byId("settings").elements;
-const NUMBERS = [
+const NUMERIC_ATTRIBUTES = [
   "VisibilityTimeout",
   "DelaySeconds",
   "ReceiveMessageWaitTimeSeconds",
@@ -29,7 +29,7 @@ async function fill(queue) {
   // The user may have opened another queue meanwhile.
   if (shownArn !== queue.arn) return;
   shown = {};
-  for (const name of NUMBERS) shown[name] = current[name];
+  for (const name of NUMERIC_ATTRIBUTES) shown[name] = current[name];
   const policy = JSON.parse(current.RedrivePolicy ?? "null");
   shown.target = policy?.deadLetterTargetArn.split(":").at(-1) ?? "";
   shown.most = String(policy?.maxReceiveCount ?? "");
@@ -47,18 +47,18 @@ export async function showSettings(queue) {
 // Saves the changed settings, and resolves with a sentence about the result.
 export async function saveSettings(queue) {
   const Attributes = {};
-  for (const name of NUMBERS)
+  for (const name of NUMERIC_ATTRIBUTES)
     if (form[name].value !== shown[name]) Attributes[name] = form[name].value;
-  const [target, most] = [form.target.value.trim(), form.most.value];
-  if (target === "" && most !== "" && most !== shown.most)
+  const [target, maxReceives] = [form.target.value.trim(), form.most.value];
+  if (target === "" && maxReceives !== "" && maxReceives !== shown.most)
     throw new Error("Nothing was saved: maximum receives need a dead-letter queue.");
-  if (target !== shown.target || (target !== "" && most !== shown.most)) {
+  if (target !== shown.target || (target !== "" && maxReceives !== shown.most)) {
     Attributes.RedrivePolicy = "";
     if (target !== "") {
       const deadLetterTargetArn = (await get(pathOf({ ...queue, name: target }))).arn;
       Attributes.RedrivePolicy = JSON.stringify({
         deadLetterTargetArn,
-        maxReceiveCount: Number(most || form.most.placeholder),
+        maxReceiveCount: Number(maxReceives || form.most.placeholder),
       });
     }
   }
@@ -66,7 +66,7 @@ export async function saveSettings(queue) {
     await sqs("SetQueueAttributes", { QueueUrl: addressOf(queue), Attributes });
   await fill(queue);
   const saved = `The settings of ${queue.name} are saved.`;
-  // The API accepts such a policy, and ignores it.
+  // The API accepts a redrive policy whose target is the queue itself, but ignores it.
   if (target !== queue.name) return saved;
   const warning = " A queue cannot be its own dead-letter queue, so no message will be moved.";
   return [saved, element("span", { class: "warn" }, warning)];

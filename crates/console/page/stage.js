@@ -16,24 +16,25 @@ function drawZones(svg, nodes, places) {
     );
 }
 
-/** Whether the nodes of a side can commit: [how many they are, what follows, whether that is good].
+/** Whether the nodes of a side can commit: [their number, a label, whether they can].
  * @type {(recording: import("./recording.js").Recording, nodes: number[], time: number) => [string, string, boolean]} */
-function prospectOf(recording, nodes, time) {
+function commitStatusOf(recording, nodes, time) {
   const roleOf = (node) => recording.role(node, time);
   const running = nodes.filter((node) => roleOf(node).role !== "down");
   const voters = running.filter((node) => recording.isVoter(node, time));
-  const talk = (a, b) => !recording.isCut(a, b, time) && !recording.isCut(b, a, time);
+  const areConnected = (a, b) => !recording.isCut(a, b, time) && !recording.isCut(b, a, time);
   const [leader] = running
     .filter((node) => roleOf(node).role === "leader")
     .sort((a, b) => roleOf(b).term - roleOf(a).term);
-  const reached = voters.filter((node) => leader === undefined || talk(leader, node));
-  const isPartial = leader !== undefined && nodes.some((a) => nodes.some((b) => !talk(a, b)));
+  const reached = voters.filter((node) => leader === undefined || areConnected(leader, node));
+  const isPartial =
+    leader !== undefined && nodes.some((a) => nodes.some((b) => !areConnected(a, b)));
   const all = recording.voters(time);
   const count = `${isPartial ? `${recording.name(leader)} reaches ` : ""}${reached.length} of ${all}`;
   const isQuorum = (some) => 2 * some.length > all;
   if (leader === undefined) return [count, isQuorum(voters) ? "no leader" : "cannot commit", false];
-  const can = isQuorum(reached.filter((node) => roleOf(node).term <= roleOf(leader).term));
-  return [count, can ? "can commit" : "cannot commit", can];
+  const canCommit = isQuorum(reached.filter((node) => roleOf(node).term <= roleOf(leader).term));
+  return [count, canCommit ? "can commit" : "cannot commit", canCommit];
 }
 
 // Draws a zigzag between the sides of a partition. In a lesson, each side of a cut says whether it can commit.
@@ -50,9 +51,9 @@ function drawSides(svg, recording, { frames, height, width, places }, time) {
     ]);
     if (at > 0) svg.append(drawn("polyline", { class: "wall", points: teeth.join(" ") }));
     if (!recording.isLesson) continue;
-    const [count, follows, isGood] = prospectOf(recording, nodes, time);
+    const [count, consequence, isGood] = commitStatusOf(recording, nodes, time);
     const room = right - left;
-    const lines = width > 500 && room > 200 ? [`${count}: ${follows}`] : [count, follows];
+    const lines = width > 500 && room > 200 ? [`${count}: ${consequence}`] : [count, consequence];
     for (const [line, words] of lines.slice(0, room < 125 || width > 500 ? 1 : 2).entries()) {
       const place = { x: (left + right) / 2, y: 17 + 16 * line, "text-anchor": "middle" };
       svg.append(drawn("text", { class: `prospect ${isGood ? "good" : "bad"}`, ...place }, words));
@@ -97,14 +98,14 @@ function drawArrow(svg, { x, y }, towards) {
 function drawGates(svg, recording, { places, frames }, time) {
   const held = time < recording.start + 1 ? recording.heldBefore : recording.held;
   // Bars on all links would hide the few at which something waits.
-  const isAll = held?.length > 0 && held.length === places.length * (places.length - 1);
-  if (isAll && frames.length === 1 && svg.querySelector(".prospect") === null) {
+  const areAllLinksHeld = held?.length > 0 && held.length === places.length * (places.length - 1);
+  if (areAllLinksHeld && frames.length === 1 && svg.querySelector(".prospect") === null) {
     const place = { x: (frames[0].left + frames[0].right) / 2, y: 17, "text-anchor": "middle" };
     svg.append(drawn("text", { class: "prospect held", ...place }, "messages are held"));
   }
   for (const { from, to, messages } of held ?? []) {
     const [start, end] = [places[from], places[to]];
-    if (start.side !== end.side || (isAll && messages.length === 0)) continue;
+    if (start.side !== end.side || (areAllLinksHeld && messages.length === 0)) continue;
     const length = Math.hypot(end.x - start.x, end.y - start.y);
     const { x, y } = between(places, from, to, 1 - (RING + 16) / length);
     const degrees = (Math.atan2(end.y - start.y, end.x - start.x) * 180) / Math.PI;
@@ -169,7 +170,7 @@ function drawMessages(svg, recording, pace, layout, marks, time) {
   const { places, width } = layout;
   const held = new Set();
   // The boxes that a label must not cover: [x of the centre, y of the centre, half the width, half the height].
-  const taken = [
+  const occupiedBoxes = [
     ...marks.map(({ x, y }) => [x, y, 12, 14]),
     ...places.map(({ x, y }) => [x, y, RADIUS, RADIUS]),
     ...places.map(({ name: [x, y] }) => [x, y + 3, 64, 18]),
@@ -190,14 +191,14 @@ function drawMessages(svg, recording, pace, layout, marks, time) {
     const key = from;
     if (way.isHeld && held.has(key)) continue;
     if (way.isHeld) held.add(key);
-    const most = way.isHeld ? shareUntilCut(layout, from, to) : 1;
-    const { x, y } = between(places, from, to, way.share * most);
-    const what = message.isVote
+    const maxShare = way.isHeld ? shareUntilCut(layout, from, to) : 1;
+    const { x, y } = between(places, from, to, way.share * maxShare);
+    const colourClass = message.isVote
       ? "vote"
       : termColour(message.term || recording.role(from, time).term);
     svg.append(
       drawn("circle", {
-        class: `message ${isSmall ? "small" : what}`,
+        class: `message ${isSmall ? "small" : colourClass}`,
         cx: x,
         cy: y,
         r: isSmall ? 4 : 9,
@@ -215,13 +216,13 @@ function drawMessages(svg, recording, pace, layout, marks, time) {
     const half = 4.8 * words.length;
     const isFree = (middle) =>
       Math.abs(middle - width / 2) + half < width / 2 &&
-      taken.every(
+      occupiedBoxes.every(
         ([left, top, across, down]) =>
           Math.abs(left - middle) > across + half || Math.abs(top - y) > down + 9,
       );
     const middle = (isAcross ? [] : [x + 13 + half]).concat(x - 13 - half).find(isFree);
     if (words === "" || middle === undefined) continue;
-    taken.push([middle, y, half, 9]);
+    occupiedBoxes.push([middle, y, half, 9]);
     svg.append(
       drawn("text", { class: "says", x: middle, y: y + 5, "text-anchor": "middle" }, words),
     );
@@ -323,7 +324,7 @@ function drawNode(svg, recording, place, node, time) {
     );
 }
 
-/** What a client waits for, or what it has got: [words, class].
+/** The label of a client's request, pending or answered: [words, class].
  * @type {(call: any, time: number) => string[]} */
 const stateOfCall = ({ text, to, answer, isGood }, time) =>
   time < to
@@ -363,14 +364,14 @@ function drawClient(svg, recording, layout, time) {
     drawn("rect", { class: "client", x: x - 38, y: y - 16, width: 76, height: 32, rx: 4 }),
     drawn("text", { class: "title plain", x, y: y + 5, "text-anchor": "middle" }, "client"),
   );
-  const [most, letters] = isBeside ? [3, 23] : [1, 39];
-  const lines = begun.slice(0, most).flatMap((call) => {
+  const [maxLines, maxLetters] = isBeside ? [3, 23] : [1, 39];
+  const lines = begun.slice(0, maxLines).flatMap((call) => {
     const [words, style] = stateOfCall(call, time);
     const parts = isBeside ? words.match(/\S.{0,21}(?= |$)|\S+/g) : [words];
-    const kept = [...parts.slice(0, most - 1), parts.slice(most - 1).join(" ")];
-    return kept.filter((part) => part !== "").map((part) => [shortened(part, letters), style]);
+    const kept = [...parts.slice(0, maxLines - 1), parts.slice(maxLines - 1).join(" ")];
+    return kept.filter((part) => part !== "").map((part) => [shortened(part, maxLetters), style]);
   });
-  for (const [at, [words, style]] of lines.slice(0, most).entries()) {
+  for (const [at, [words, style]] of lines.slice(0, maxLines).entries()) {
     const place = isBeside ? { x: 2, y: y + 35 + 17 * at } : { x: x + 46, y: y + 5 };
     svg.append(drawn("text", { class: style, ...place }, words));
   }

@@ -34,12 +34,12 @@ export function sidesOf(recording, time) {
 }
 
 // The number of nodes of a side in its upper row.
-const upperOf = (count) => (count === 3 ? 1 : Math.ceil(count / 2));
+const upperRowCount = (count) => (count === 3 ? 1 : Math.ceil(count / 2));
 
 /** Two rows that bend towards each other, so that no link runs behind a node. Texts stand outside of them.
  * @type {(count: number, frame: { left: number, right: number }, rows: number[]) => any[]} */
 function inRows(count, { left, right }, [top, bottom]) {
-  const upper = upperOf(count);
+  const upper = upperRowCount(count);
   return Array.from({ length: count }, (_, at) => {
     const isUpper = at < upper;
     const [place, length] = isUpper ? [at, upper] : [at - upper, count - upper];
@@ -67,7 +67,7 @@ function inSides(sides, width, start, isNarrow) {
   const head = count === 1 ? 0 : isNarrow ? 43 : 29;
   const top = head + NAME_HEIGHT + RING;
   const depth = count === 1 ? 0 : count <= 4 ? 96 : count === 5 ? 132 : 176;
-  const needs = sides.map(({ length }) => Math.max(upperOf(length), length === 3 ? 2 : 1));
+  const needs = sides.map(({ length }) => Math.max(upperRowCount(length), length === 3 ? 2 : 1));
   const unit = (width - start) / needs.reduce((sum, need) => sum + need);
   const places = [];
   let right = start;
@@ -101,7 +101,7 @@ export function between(places, a, b, share) {
 export const pairsOf = (places) =>
   places.flatMap((_, a) => places.slice(a + 1).map((__, at) => [a, a + 1 + at]));
 
-// Whether a picture is narrow. A hidden one has no width yet, so that of the window counts.
+// Whether a picture is narrow. A hidden one has no width yet, so the window's width is used.
 export const isNarrowStage = (svg) => (svg.clientWidth || innerWidth) < 520;
 
 /** A place for each node, a frame for each side, and the middle of the client, if there is one. The nodes end at

@@ -13,17 +13,17 @@ import { get, Poll } from "./requests.js";
 import { sns } from "./sqs.js";
 import { clock, rate } from "./times.js";
 
-const LOOK_MILLIS = 1000;
+const POLL_MILLIS = 1000;
 // Another queue group may report its copies this long after a publish.
 const REPORTED_MILLIS = 5000;
 
 let page = null;
 // The ARN in the address, and the id of a message whose recipients it asks for.
-let wanted = null;
-let asked = null;
+let requested = null;
+let requestedMessage = null;
 let topic = null;
 let fields = null;
-// What the subscriptions got of the last message, by their ids.
+// The delivery results of the last message, by subscription id.
 let results = new Map();
 // Whether the results are those of a test, which hold only for the fields as they were.
 let isTested = false;
@@ -33,7 +33,7 @@ let followed = null;
 let created = null;
 
 const list = new Poll(
-  LOOK_MILLIS,
+  POLL_MILLIS,
   () => get("/admin/topics?partial=true"),
   (latest) => {
     page = latest;
@@ -41,16 +41,16 @@ const list = new Poll(
   },
   (error) => say(byId("topics-said"), error.message, "bad"),
 );
-const story = new Poll(
-  LOOK_MILLIS,
+const deliveryPoll = new Poll(
+  POLL_MILLIS,
   () => traceOf(followed.id),
-  showStory,
+  showDeliveries,
   (error) => say(followed.summary, `Its recipients are not known: ${error.message}`),
 );
 const actions = new Actions(byId("topic-said"), {
   outdate() {
     [results, isTested, followed] = [new Map(), false, null];
-    story.reset();
+    deliveryPoll.reset();
   },
   refresh: () => list.now(),
 });
@@ -106,8 +106,8 @@ function contractOf({ contract, breaches: { observed, refused, last } }) {
 }
 
 function makeRow({ id, endpoint, queue_arn: arn }) {
-  const [SubscriptionArn, who] = [`${topic.arn}:${id}`, visible(arn ?? endpoint)];
-  const details = `${who} will get no more messages of ${topic.arn}.`;
+  const [SubscriptionArn, subscriberName] = [`${topic.arn}:${id}`, visible(arn ?? endpoint)];
+  const details = `${subscriberName} will get no more messages of ${topic.arn}.`;
   const unsubscribe = () => sns("Unsubscribe", { SubscriptionArn }).then(() => "");
   const remove = button(
     "Unsubscribe",
@@ -186,18 +186,19 @@ function drawRow(row, subscriber) {
 }
 
 /** Shows the deliveries, unless a later action has begun, and sums them up.
- * @type {(found: Map<string, import("./publish.js").Delivery>, isCurrent: () => boolean, isWhole?: boolean) => string} */
-function showResults(found, isCurrent, isWhole = true) {
+ * @type {(found: Map<string, import("./publish.js").Delivery>, isCurrent: () => boolean, isComplete?: boolean) =>
+ * string} */
+function showResults(found, isCurrent, isComplete = true) {
   if (isCurrent()) results = found;
-  const count = (wanted) => [...found.values()].filter((it) => it.outcome === wanted).length;
+  const count = (requested) => [...found.values()].filter((it) => it.outcome === requested).length;
   // If events are missing, as after a change of leader, not all subscribers are known.
-  const reached = isWhole
+  const reached = isComplete
     ? `${count("gets")} of ${found.size} subscribers`
     : `at least ${count("gets")} of its subscribers`;
   return count("waits") === 0 ? reached : `${reached}, and is on its way to ${count("waits")} more`;
 }
 
-function showStory(found) {
+function showDeliveries(found) {
   const { since, summary } = followed;
   const reached = showResults(deliveries(topic, found), () => true, !found.missing);
   say(summary, `It has reached ${reached}. ${found.missing ?? ""}`.trim());
@@ -211,7 +212,7 @@ function showStory(found) {
 function follow(id, found) {
   const summary = element("span");
   followed = { id, since: performance.now(), summary };
-  if (found !== undefined) showStory(found);
+  if (found !== undefined) showDeliveries(found);
   return summary;
 }
 
@@ -261,19 +262,22 @@ function draw() {
   if (page === null) return;
   const before = topic?.arn;
   // Without a choice, the first topic is shown, and stays although others are created before it.
-  const chosen = page.topics.find(({ arn }) => arn === (wanted ?? before));
-  topic = chosen ?? (wanted === null ? page.topics[0] : null) ?? null;
+  const chosen = page.topics.find(({ arn }) => arn === (requested ?? before));
+  topic = chosen ?? (requested === null ? page.topics[0] : null) ?? null;
   drawList();
   byId("topic").hidden = topic === null;
-  say(byId("no-topic"), topic === null && wanted !== null ? "This topic is not in the list." : "");
+  say(
+    byId("no-topic"),
+    topic === null && requested !== null ? "This topic is not in the list." : "",
+  );
   if (topic === null) return;
   if (topic.arn !== before) {
     actions.clear();
     showForm();
     scrollTo(0, 0);
   }
-  if (asked !== null) showRecipients(asked);
-  asked = null;
+  if (requestedMessage !== null) showRecipients(requestedMessage);
+  requestedMessage = null;
   say(byId("topic-title"), topic.name);
   say(byId("topic-arn"), topic.arn);
   const [perSecond, published] = byId("topic-counts").querySelectorAll("dd");
@@ -286,7 +290,7 @@ function draw() {
       ? `Totals count what the current leader has seen while it led, since ${clock(since)}.`
       : "",
   );
-  if (followed !== null) story.whenDue();
+  if (followed !== null) deliveryPoll.whenDue();
   say(byId("contract"), ...contractOf(topic));
   const isDown = drawOutage(byId("topic-outage"), topic.group);
   for (const id of ["subscribe", "publish-now"])
@@ -338,9 +342,9 @@ const choice = (label, name, options) =>
   );
 
 byId("subscribe").addEventListener("click", () => {
-  const of = topic;
+  const shownTopic = topic;
   actions.ask(
-    `Subscribe to ${of.name}`,
+    `Subscribe to ${shownTopic.name}`,
     [
       field("Queue name, or URL of an endpoint", { name: "endpoint", required: true }),
       field(
@@ -355,7 +359,7 @@ byId("subscribe").addEventListener("click", () => {
       choice("Raw delivery", "raw", { false: "off", true: "on" }),
     ],
     "Subscribe",
-    (form) => subscribe(of, form),
+    (form) => subscribe(shownTopic, form),
   );
 });
 byId("new-topic").addEventListener("click", () =>
@@ -387,7 +391,7 @@ byId("publish").addEventListener("submit", (event) => {
     const id = await publish(to, message);
     form.renew();
     const link = linkToMessage(id);
-    // After a failure, the next request for the story tries again.
+    // After a failure, the next poll of the deliveries tries again.
     const found = await traceOf(id).catch(() => undefined);
     if (!hasDuplicate(found?.life ?? []))
       return isCurrent() ? ["Published as ", link, ". ", follow(id, found)] : "";
@@ -401,8 +405,8 @@ byId("topic-search").addEventListener("input", draw);
 byId("topic-address").append(copyButton("Copy ARN", () => topic.arn));
 
 function open(address) {
-  [wanted, asked] = [address.get("topic"), address.get("message")];
-  byId("topics").classList.toggle("opened", wanted !== null);
+  [requested, requestedMessage] = [address.get("topic"), address.get("message")];
+  byId("topics").classList.toggle("opened", requested !== null);
 }
 
 export const topicsView = { open, draw };

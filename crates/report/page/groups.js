@@ -17,7 +17,7 @@ function leaderSpan({ at, leader }, end) {
 
 function groupRow(group, changes) {
   const endAt = (place) => changes[place + 1]?.at ?? runEnd;
-  const without = changes.reduce(
+  const leaderlessTime = changes.reduce(
     (sum, { at, leader }, place) => sum + (leader === null ? endAt(place) - at : 0),
     0,
   );
@@ -32,7 +32,7 @@ function groupRow(group, changes) {
       ...changes.map((change, place) => leaderSpan(change, endAt(place))),
     ),
     element("td", { class: "number" }, String(terms.size - 1)),
-    element("td", { class: "number" }, seconds(without, 2)),
+    element("td", { class: "number" }, seconds(leaderlessTime, 2)),
   );
 }
 

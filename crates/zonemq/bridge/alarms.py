@@ -136,7 +136,7 @@ class Alarms:
             cloudwatch._set_alarm_state({}, change, is_cbor=False, is_json=True)
 
     def _read(self, alarm: Json) -> tuple[list[float], list[float]]:
-        """The values of the complete periods, and that of the current one, if any."""
+        """The values of the complete periods, and the value of the current period, if any."""
         period, now = int(alarm["Period"]), int(time.time())
         # A period of several minutes slides by one minute.
         step = min(period, 60)

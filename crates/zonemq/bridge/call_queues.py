@@ -53,7 +53,7 @@ NOT_STORED = "zonemq has not stored the call"
 
 
 class AsyncCall(NamedTuple):
-    """A message in such a queue. It is stored data, so a new field needs a default."""
+    """A message in a queue of calls. New fields need defaults, so that old messages load."""
 
     function: str
     event: Any
@@ -136,8 +136,8 @@ class CallQueues:
         patches.replace("services.lambda_svc", "_execute_function_with_config_scope")(self._execute)
         patches.replace("services.lambda_svc", "handle_request")(self._handle)
         for name in ("_delete_function", "reset"):
-            patches.replace("services.lambda_svc", name)(self._deleting_functions)
-        patches.replace(PROVISIONERS, "_delete_resource")(self._deleting_functions)
+            patches.replace("services.lambda_svc", name)(self._delete_with_queues)
+        patches.replace(PROVISIONERS, "_delete_resource")(self._delete_with_queues)
 
     def post(
         self,
@@ -226,8 +226,8 @@ class CallQueues:
 
     def _add(self, function: str) -> None:
         queue = queue_of(function)
-        ends = {"UUID": queue, "EventSourceArn": queue, "FunctionArn": function}
-        self.mappings.setdefault(queue, MAPPING | ends)
+        identifiers = {"UUID": queue, "EventSourceArn": queue, "FunctionArn": function}
+        self.mappings.setdefault(queue, MAPPING | identifiers)
 
     def resume(self) -> None:
         """Finds the queues of an earlier start. zonemq knows them even after a crash."""
@@ -239,13 +239,13 @@ class CallQueues:
                 self._add(arn)
 
     def _names_in(self, scope: Scope) -> set[str]:
-        asked = {"at": scope, "QueueNamePrefix": PREFIX, "MaxResults": 1000}
+        parameters = {"at": scope, "QueueNamePrefix": PREFIX, "MaxResults": 1000}
         while True:
             with contextlib.suppress(UnavailableError):
-                urls = self._zonemq.pages("sqs", "list_queues", "QueueUrls", **asked)
+                urls = self._zonemq.pages("sqs", "list_queues", "QueueUrls", **parameters)
                 return set(map(name_in, urls))
 
-    def _deleting_functions(self, delete: Callable[..., Any], *arguments: Any, **named: Any) -> Any:
+    def _delete_with_queues(self, delete: Callable[..., Any], *arguments: Any, **named: Any) -> Any:
         """Runs `delete`, and deletes the queues of exactly those functions that it has deleted."""
         existing = [it for it in list(self.mappings.values()) if find(it["FunctionArn"])]
         result = delete(*arguments, **named)

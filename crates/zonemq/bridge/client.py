@@ -11,8 +11,8 @@ from typing import Any, NamedTuple
 
 from ministack.core.responses import get_account_id, get_region
 
-# The bridge's user agents. Neither meets chaos, and the figures of a scenario count only the
-# requests of the first.
+# The bridge's user agents. Chaos affects neither of them, and the figures of a scenario count
+# only the requests of the first.
 AGENT_OF_MESSAGES = "zonemq-bridge"
 AGENT_OF_SETTINGS = "zonemq-bridge-settings"
 # Longer than a node takes to give up by itself, so only a node that hangs causes a timeout.
@@ -108,7 +108,7 @@ class Zonemq:
         self._node = 0
         self._session: Any = None
         self._clients: dict[tuple[object, ...], Any] = {}
-        self._creating = threading.Lock()
+        self._clients_lock = threading.Lock()
 
     def call(
         self, service: str, operation: str, at: Scope | None = None, **parameters: Any
@@ -199,7 +199,7 @@ class Zonemq:
 
         agent = AGENT_OF_SETTINGS if call.is_of_deployment() else AGENT_OF_MESSAGES
         identity = (url, call.scope, call.service, agent, timeout)
-        with self._creating:
+        with self._clients_lock:
             if identity not in self._clients:
                 self._session = self._session or Session()
                 self._clients[identity] = self._session.create_client(

@@ -102,11 +102,11 @@ class Functions:
             from ministack.core import lambda_runtime  # noqa: PLC0415
 
             # The stacks of init scripts have given their functions the URLs of queues at one node.
-            of_node = "|".join(re.escape(it) for it in self._zonemq.nodes)
+            node_urls = "|".join(re.escape(it) for it in self._zonemq.nodes)
             for function in functions._functions.all_values():
                 variables = (function["config"].get("Environment") or {}).get("Variables") or {}
                 for name, value in variables.items():
-                    variables[name] = re.sub(rf"(?:{of_node})\b", url, str(value))
+                    variables[name] = re.sub(rf"(?:{node_urls})\b", url, str(value))
             # The functions that init scripts have called still run, with the old address.
             await asyncio.to_thread(lambda_runtime.reset)
         return Response.of(200, {})

@@ -1,4 +1,7 @@
-"""As on AWS, no stack empties a table that exists, or deletes a protected one or a full bucket."""
+"""Keeps CloudFormation stacks from destroying data, as AWS does.
+
+A stack cannot overwrite an existing table, delete a protected table, or delete a non-empty bucket.
+"""
 
 import functools
 from collections.abc import Callable
@@ -11,7 +14,7 @@ from stacks import PROVISIONERS, Created, generated_name, is_true
 MAX_NAME_CHARACTERS = 255
 KEYS = ("KeySchema", "LocalSecondaryIndexes")
 # The CDK gives this tag to the buckets that its custom resource would empty.
-MAY_BE_EMPTIED = "aws-cdk:auto-delete-objects"
+AUTO_DELETE_TAG = "aws-cdk:auto-delete-objects"
 
 
 def create_table(create: Callable[..., Created], logical_id: str, new: Json, stack: str) -> Created:
@@ -41,7 +44,9 @@ def delete_table(delete: Callable[..., None], name: str, properties: Json) -> No
 
 def delete_bucket(delete: Callable[..., None], name: str, properties: Json) -> None:
     s3 = service("s3")
-    if name in s3._buckets and MAY_BE_EMPTIED in [it["Key"] for it in properties.get("Tags") or []]:
+    if name in s3._buckets and AUTO_DELETE_TAG in [
+        it["Key"] for it in properties.get("Tags") or []
+    ]:
         s3._buckets[name]["objects"].clear()
         for key in [it for it in s3._object_versions if it[0] == name]:
             del s3._object_versions[key]

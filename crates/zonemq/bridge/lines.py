@@ -8,7 +8,7 @@ import threading
 MAX_CHARACTERS = 600
 # After this many lines, only every hundredth is printed, with the count.
 MAX_LINES = 1000
-# Warnings of MiniStack on which no user can act. zonemq itself keeps it away from Docker.
+# Warnings of MiniStack on which no user can act. zonemq keeps MiniStack away from Docker.
 NOT_SHOWN = ("cryptography", "unpublished metrics", "falling back")
 
 
@@ -19,7 +19,7 @@ class Lines(logging.Handler):
         super().__init__(logging.WARNING)
         self._count = 0
         self._shown: set[str] = set()
-        self._counting = threading.Lock()
+        self._count_lock = threading.Lock()
 
     def emit(self, record: logging.LogRecord) -> None:
         """Shows a record of MiniStack's log."""
@@ -36,7 +36,7 @@ class Lines(logging.Handler):
 
     def warn(self, text: str) -> None:
         text = "".join(it if it.isprintable() else repr(it)[1:-1] for it in text[:MAX_CHARACTERS])
-        with self._counting:
+        with self._count_lock:
             self._count += 1
             if self._count > MAX_LINES:
                 if self._count % 100:

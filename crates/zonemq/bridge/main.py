@@ -24,9 +24,9 @@ from typing import Any, NoReturn
 from lines import Lines
 
 # zonemq's exit code for a mistake of the user.
-USAGE = 2
+USAGE_EXIT_CODE = 2
 POLL_SECONDS = 0.5
-# What does not work without each of these modules.
+# Each optional module, with the features that need it.
 OPTIONAL_MODULES = {"boto3": "most functions in Python", "samtranslator": "templates of SAM"}
 
 
@@ -38,24 +38,24 @@ def check_installation(settings: dict[str, Any], lines: Lines) -> None:
         found = "none"
     if found != settings["version"]:
         print(f"zonemq: MiniStack has the version {found}. {settings['advice']}", file=sys.stderr)
-        sys.exit(USAGE)
-    for module, users in OPTIONAL_MODULES.items():
+        sys.exit(USAGE_EXIT_CODE)
+    for module, features in OPTIONAL_MODULES.items():
         if not importlib.util.find_spec(module):
-            lines.warn(f"MiniStack lacks {module}, so {users} fail. {settings['advice']}")
+            lines.warn(f"MiniStack lacks {module}, so {features} fail. {settings['advice']}")
 
 
-def stop_with_input() -> None:
+def stop_when_stdin_closes() -> None:
     sys.stdin.read()
     os.kill(os.getpid(), signal.SIGTERM)
 
 
-def stop_with_file(lock: pathlib.Path) -> None:
+def stop_when_lock_is_removed(lock: pathlib.Path) -> None:
     while lock.exists():
         time.sleep(POLL_SECONDS)
     os.killpg(os.getpid(), signal.SIGKILL)
 
 
-def hold(lock: pathlib.Path) -> None:
+def hold_lock(lock: pathlib.Path) -> None:
     """Locks the file's first byte until this process ends. zonemq finds the process that way."""
     file = os.open(lock, os.O_WRONLY | os.O_CREAT, 0o600)
     fcntl.lockf(file, fcntl.LOCK_EX | fcntl.LOCK_NB, 1)
@@ -71,7 +71,7 @@ async def serve_and_end(settings: dict[str, Any], listener: int, lines: Lines) -
         await server.run(settings, listener, lines)
     except LoadError as error:
         print(f"zonemq: {error}", file=sys.stderr, flush=True)
-        os._exit(USAGE)
+        os._exit(USAGE_EXIT_CODE)
     except Exception:
         traceback.print_exc()
     # zonemq has made this process the leader of a group, which MiniStack's functions inherit.
@@ -84,14 +84,18 @@ def main() -> None:
     listener = os.dup(sys.stdout.fileno())
     os.dup2(sys.stderr.fileno(), sys.stdout.fileno())
     check_installation(settings, lines)
-    hold(lock := pathlib.Path(settings["lock"]))
-    stop = functools.partial(stop_with_file, lock) if settings["is_detached"] else stop_with_input
+    hold_lock(lock := pathlib.Path(settings["lock"]))
+    stop = (
+        functools.partial(stop_when_lock_is_removed, lock)
+        if settings["is_detached"]
+        else stop_when_stdin_closes
+    )
     threading.Thread(target=stop, daemon=True).start()
     # Raises the limit of open files, since each open call holds a connection. This can fail on
     # macOS, which refuses an unlimited number.
     with contextlib.suppress(ValueError, OSError):
-        _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
-        resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
+        _, hard_limit = resource.getrlimit(resource.RLIMIT_NOFILE)
+        resource.setrlimit(resource.RLIMIT_NOFILE, (hard_limit, hard_limit))
     asyncio.run(serve_and_end(settings, listener, lines))
 
 

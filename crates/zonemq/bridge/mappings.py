@@ -46,16 +46,16 @@ DEFAULTS: Json = {
 DEFAULTS_OF_STREAMS = {"FilterCriteria": {}, "MaximumRetryAttempts": -1}
 
 
-def is_of_queue(mapping: Json) -> bool:
+def reads_queue(mapping: Json) -> bool:
     return ":sqs:" in str(mapping.get("EventSourceArn"))
 
 
-def is_of_calls(mapping: Json) -> bool:
+def is_for_async_calls(mapping: Json) -> bool:
     return bool(mapping["UUID"] == mapping["EventSourceArn"])
 
 
 def check_settings(mapping: Json) -> None:
-    """Refuses what Lambda refuses, and MiniStack accepts."""
+    """Rejects the settings that Lambda rejects but MiniStack accepts."""
     size, window = int(mapping["BatchSize"]), int(mapping["MaximumBatchingWindowInSeconds"])
     concurrency = int(mapping["ScalingConfig"].get("MaximumConcurrency", DEFAULT_CONCURRENCY))
     if not (1 <= size <= 10_000 and 0 <= window <= 300 and 2 <= concurrency <= 1000):
@@ -87,7 +87,7 @@ def functions_behind(mapping: Json, lines: Lines) -> list[Json] | None:
 
 def settings_of_trigger(mapping: Json, lines: Lines) -> Json | None:
     """The settings of a mapping's trigger, or `None` if the mapping gets no trigger."""
-    if not is_of_queue(mapping) or (functions := functions_behind(mapping, lines)) is None:
+    if not reads_queue(mapping) or (functions := functions_behind(mapping, lines)) is None:
         return None
     given, pipe = DEFAULTS | mapping, mapping.get("Pipe")
     concurrency = int(given["ScalingConfig"].get("MaximumConcurrency", DEFAULT_CONCURRENCY))
@@ -96,7 +96,7 @@ def settings_of_trigger(mapping: Json, lines: Lines) -> Json | None:
         reserved = service("lambda_svc")._reserved_concurrency(function, function["config"])
         if reserved is not None:
             # Asynchronous calls are still taken one by one, so that they expire.
-            concurrency = min(concurrency, max(reserved, int(is_of_calls(mapping))))
+            concurrency = min(concurrency, max(reserved, int(is_for_async_calls(mapping))))
     if not concurrency:
         return None
     return Scope.of(mapping["EventSourceArn"])._asdict() | {
@@ -145,7 +145,7 @@ class Mappings:
     def _check(self, given: Json) -> None:
         if mistake := filters.mistake_in(given):
             raise ValueError(mistake)
-        if not is_of_queue(given):
+        if not reads_queue(given):
             return
         mapping, arn = DEFAULTS | given, given["EventSourceArn"]
         check_settings(mapping)
@@ -197,12 +197,13 @@ class Mappings:
             it["UUID"]: (it["EventSourceArn"], it["FunctionArn"]) for it in mappings.values()
         }
         # MiniStack would keep the value of a property that an update has dropped.
-        defaults = DEFAULTS if is_of_queue(properties) else DEFAULTS_OF_STREAMS
+        defaults = DEFAULTS if reads_queue(properties) else DEFAULTS_OF_STREAMS
         created = proceed(defaults | properties)
-        ends = mappings[created[0]]["EventSourceArn"], mappings[created[0]]["FunctionArn"]
-        if created[0] not in earlier and ends in earlier.values():
+        mapping = mappings[created[0]]
+        source, function = mapping["EventSourceArn"], mapping["FunctionArn"]
+        if created[0] not in earlier and (source, function) in earlier.values():
             service("lambda_svc")._delete_esm(created[0])
-            raise ValueError(f"An event source mapping from {ends[0]} to {ends[1]} already exists")
+            raise ValueError(f"An event source mapping from {source} to {function} already exists")
         asyncio.run(self.until_stopped())
         return created
 
@@ -228,9 +229,9 @@ class Mappings:
             if (it := settings_of_trigger(mappings[key], self._lines))
         ]
 
-    async def _until(self, is_so: Callable[[list[Json]], bool], seconds: float) -> list[Json]:
+    async def _until(self, condition: Callable[[list[Json]], bool], seconds: float) -> list[Json]:
         deadline = time.monotonic() + seconds
-        while not is_so(enabled := self._enabled()) and time.monotonic() < deadline:
+        while not condition(enabled := self._enabled()) and time.monotonic() < deadline:
             await asyncio.sleep(CHECK_SECONDS)
         return enabled
 
@@ -248,7 +249,7 @@ class Mappings:
     async def invoke(self, uuid: str, _headers: Json, body: bytes) -> Response:
         mapping = self._records.get(uuid)
         function = mapping and (mapping.get("Pipe") or find(mapping["FunctionArn"]))
-        if mapping and is_of_calls(mapping):
+        if mapping and is_for_async_calls(mapping):
             # The call of a function that has just been deleted still gets its outcome.
             function = function or {"config": mapping}
         if not (mapping and function):
@@ -271,7 +272,7 @@ class Mappings:
 
     def _run(self, mapping: Json, function: Json, event: Json) -> Response:
         IS_ERROR_REPORTED.set(True)
-        records, is_call = event["Records"], is_of_calls(mapping)
+        records, is_call = event["Records"], is_for_async_calls(mapping)
         with self._readers.open_messages.during_call(records, stay_hidden=is_call):
             if is_call:
                 result, remarks = self._readers.calls.run(function, *records)

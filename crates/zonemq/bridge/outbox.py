@@ -115,7 +115,7 @@ class Outbox:
         self._waiting_bytes = 0
         self._last_progress = 0.0
         self._open_sends = 0
-        self._announced = 0
+        self._announced_threads = 0
         self._changed = threading.Condition()
 
     def send(self, queue_arn: str, body: str, **parameters: object) -> None:
@@ -158,7 +158,7 @@ class Outbox:
     def announce(self, threads: int) -> None:
         """Counts the threads that are about to post events, so that a flush waits for them."""
         with self._changed:
-            self._announced += threads
+            self._announced_threads += threads
             self._changed.notify_all()
 
     def reset(self) -> None:
@@ -175,10 +175,10 @@ class Outbox:
         """
         with self._changed:
             self._last_progress = time.monotonic()
-            while self._waiting or self._announced:
-                if (left := self._last_progress + FLUSH_SECONDS - time.monotonic()) <= 0:
+            while self._waiting or self._announced_threads:
+                if (remaining := self._last_progress + FLUSH_SECONDS - time.monotonic()) <= 0:
                     break
-                self._changed.wait(left)
+                self._changed.wait(remaining)
             waiting = ((to, it) for to, events in self._waiting.items() for it in events)
             return [(to, it) for to, it in waiting if not (it.awaited_by or it.receipt.done())]
 

@@ -20,7 +20,7 @@ from targets import Targets, as_message, result_of
 
 ID_PARAMETERS = ("MessageGroupId", "MessageDeduplicationId")
 MAX_REASON_CHARACTERS = 300
-NOT_TAKEN = (RefusedError, UnavailableError, ValueError)
+DELIVERY_ERRORS = (RefusedError, UnavailableError, ValueError)
 
 
 def as_mapping(pipe: Json) -> Json:
@@ -119,13 +119,13 @@ class QueuePipes:
             if not events:
                 return {}, remarks
             if pipe["Target"].split(":")[2] in ("lambda", "states"):
-                return self._pass_together(pipe, [it for it, _ in events]), remarks
-            failed, reason = self._pass_in_order(pipe, events)
+                return self._deliver_batch(pipe, [it for it, _ in events]), remarks
+            failed, reason = self._deliver_in_order(pipe, events)
         listed = [{"itemIdentifier": it} for it in failed]
         reason = f"{target} has not taken it: {reason}"[:MAX_REASON_CHARACTERS]
         return {"body": {"batchItemFailures": listed}}, remarks | {"reason": reason}
 
-    def _pass_together(self, pipe: Json, events: list[Any]) -> Json:
+    def _deliver_batch(self, pipe: Json, events: list[Any]) -> Json:
         arn, given = pipe["Target"], pipe.get("TargetParameters") or {}
         is_function, batch = ":lambda:" in arn, batch_of(events, pipe, "Target")
         kind = "LambdaFunction" if is_function else "StepFunctionStateMachine"
@@ -139,13 +139,13 @@ class QueuePipes:
                 if is_function
                 else start_execution(arn, batch, invocation)
             )
-        except NOT_TAKEN as error:
+        except DELIVERY_ERRORS as error:
             return failure("TargetFailed", str(error))
         body = result.get("body")
         is_partial = isinstance(body, dict) and "batchItemFailures" in body
         return result if result.get("error") or is_partial else {}
 
-    def _pass_in_order(
+    def _deliver_in_order(
         self, pipe: Json, events: list[tuple[Any, list[Json]]]
     ) -> tuple[set[str], str]:
         """Passes events on one by one. Returns the ids of the failed messages, and a reason.
@@ -160,15 +160,15 @@ class QueuePipes:
             groups = {it["attributes"]["MessageGroupId"] for it in messages} if is_fifo else ids
             try:
                 if blocked.isdisjoint(groups):
-                    self._pass_one(pipe, event)
+                    self._deliver_one(pipe, event)
                     continue
-            except NOT_TAKEN as error:
+            except DELIVERY_ERRORS as error:
                 reason = reason or str(error)
             blocked |= groups
             failed |= ids
         return failed, reason
 
-    def _pass_one(self, pipe: Json, event: Any) -> None:
+    def _deliver_one(self, pipe: Json, event: Any) -> None:
         arn, text, document = pipe["Target"], text_of(event, pipe, "Target"), as_document(event)
         if ":events:" not in arn:
             ids = ids_for_queue(pipe, document) if ":sqs:" in arn else {}

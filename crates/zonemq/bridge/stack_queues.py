@@ -38,7 +38,7 @@ def attributes_in(properties: Json) -> Json:
     return {name: as_text(it) for name, it in properties.items() if name not in fixed}
 
 
-def described(url: str, arn: str) -> Created:
+def queue_resource(url: str, arn: str) -> Created:
     return url, {"Arn": arn, "QueueName": name_in(url), "QueueUrl": url}
 
 
@@ -46,7 +46,7 @@ class Queues:
     def __init__(self, zonemq: Zonemq) -> None:
         self._zonemq = zonemq
         # Two stacks must not both find a name free.
-        self._creating = threading.Lock()
+        self._create_lock = threading.Lock()
         # The ARNs of a scope differ only in the name, and a call for each would slow a stack down.
         self._arn_prefixes: dict[Scope, str] = {}
 
@@ -58,7 +58,7 @@ class Queues:
             stack, logical_id, MAX_NAME_CHARACTERS, is_fifo=is_fifo
         )
         attributes = attributes_in(properties) | ({"FifoQueue": "true"} if is_fifo else {})
-        with self._creating:
+        with self._create_lock:
             # CreateQueue succeeds for an existing queue with the same attributes. A generated name
             # is random, so no queue has it.
             if properties.get("QueueName"):
@@ -73,7 +73,7 @@ class Queues:
                 tags=tags_in(properties),
             )
         if prefix := self._arn_prefixes.get(Scope.current()):
-            return described(created["QueueUrl"], prefix + name)
+            return queue_resource(created["QueueUrl"], prefix + name)
         adopted = self.adopt(created)
         self._arn_prefixes[Scope.current()] = adopted[1]["Arn"].removesuffix(name)
         return adopted
@@ -83,7 +83,7 @@ class Queues:
         found = self._zonemq.call(
             "sqs", "get_queue_attributes", QueueUrl=url, AttributeNames=["QueueArn"]
         )
-        return described(url, found["Attributes"]["QueueArn"])
+        return queue_resource(url, found["Attributes"]["QueueArn"])
 
     def update(self, url: str, old: Json, new: Json, _stack: str) -> Created:
         attributes = changes(attributes_in(old), attributes_in(new), DEFAULTS)
@@ -138,15 +138,15 @@ def install(patches: Patches, types: ResourceTypes, zonemq: Zonemq) -> None:
         same = {"FifoQueue": None} if is_standard else {}
         return original(kind, old | same, new | same)
 
-    def of_queue(url: str, policy: str) -> None:
+    def set_queue_policy(url: str, policy: str) -> None:
         zonemq.call("sqs", "set_queue_attributes", QueueUrl=url, Attributes={"Policy": policy})
 
-    def of_topic(arn: str, policy: str) -> None:
+    def set_topic_policy(arn: str, policy: str) -> None:
         change = {"AttributeName": "Policy", "AttributeValue": policy}
         zonemq.call("sns", "set_topic_attributes", Scope.of(arn), TopicArn=arn, **change)
 
     types.replace("AWS::SQS::Queue", Queues(zonemq), ("QueueName", "FifoQueue"))
-    types.replace("AWS::SQS::QueuePolicy", Policies("Queues", of_queue))
-    types.replace("AWS::SQS::QueueInlinePolicy", Policies("Queue", of_queue))
-    types.replace("AWS::SNS::TopicPolicy", Policies("Topics", of_topic))
-    types.replace("AWS::SNS::TopicInlinePolicy", Policies("TopicArn", of_topic))
+    types.replace("AWS::SQS::QueuePolicy", Policies("Queues", set_queue_policy))
+    types.replace("AWS::SQS::QueueInlinePolicy", Policies("Queue", set_queue_policy))
+    types.replace("AWS::SNS::TopicPolicy", Policies("Topics", set_topic_policy))
+    types.replace("AWS::SNS::TopicInlinePolicy", Policies("TopicArn", set_topic_policy))

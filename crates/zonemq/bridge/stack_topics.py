@@ -1,4 +1,4 @@
-"""The topics and subscriptions of stacks."""
+"""The SNS topics and subscriptions of CloudFormation stacks."""
 
 import threading
 import uuid
@@ -23,8 +23,8 @@ TOPIC_DEFAULTS = {
     "SignatureVersion": "1",
     "TracingConfig": "PassThrough",
 }
-# The properties of a topic that are none of its attributes, or cannot change.
-NO_ATTRIBUTES = (
+# The properties of a topic that are not attributes, or cannot change.
+NON_ATTRIBUTE_PROPERTIES = (
     "DataProtectionPolicy",
     "DeliveryStatusLogging",
     "FifoTopic",
@@ -52,9 +52,13 @@ class Subscriptions:
             at=Scope.of(topic),
             TopicArn=topic,
         )
-        same = (it for it in listed if all(it[name] == properties.get(name) for name in IDENTITY))
+        matching = (
+            it for it in listed if all(it[name] == properties.get(name) for name in IDENTITY)
+        )
         # A pending subscription has no ARN, and cannot be deleted.
-        return next((it["SubscriptionArn"] for it in same if ":" in it["SubscriptionArn"]), None)
+        return next(
+            (it["SubscriptionArn"] for it in matching if ":" in it["SubscriptionArn"]), None
+        )
 
     def create(self, _logical_id: str, properties: Json, _stack: str) -> Created:
         # Subscribe succeeds for an existing subscription, which this stack would later delete.
@@ -87,8 +91,10 @@ class Subscriptions:
         differing = changes(before, after, SUBSCRIPTION_DEFAULTS)
         # A nested filter is valid only while the scope is the body. So the scope is set first if it
         # becomes the body, and otherwise last.
-        is_widened = differing.get("FilterPolicyScope") == "MessageBody"
-        for name in sorted(differing, key=lambda it: (it == "FilterPolicyScope") != is_widened):
+        becomes_body_scope = differing.get("FilterPolicyScope") == "MessageBody"
+        for name in sorted(
+            differing, key=lambda it: (it == "FilterPolicyScope") != becomes_body_scope
+        ):
             change = {"AttributeName": name, "AttributeValue": differing[name]}
             try:
                 self._zonemq.call(
@@ -108,8 +114,8 @@ class Subscriptions:
             self._zonemq.call("sns", "unsubscribe", Scope.of(arn), SubscriptionArn=arn)
 
 
-def attributes_in(properties: Json, others: tuple[str, ...]) -> Json:
-    return {name: as_text(it) for name, it in properties.items() if name not in others}
+def attributes_in(properties: Json, excluded: tuple[str, ...]) -> Json:
+    return {name: as_text(it) for name, it in properties.items() if name not in excluded}
 
 
 class Topics:
@@ -123,7 +129,7 @@ class Topics:
         name = properties.get("TopicName") or generated_name(
             stack, logical_id, MAX_NAME_CHARACTERS, is_fifo=is_fifo
         )
-        attributes = attributes_in(properties, NO_ATTRIBUTES)
+        attributes = attributes_in(properties, NON_ATTRIBUTE_PROPERTIES)
         attributes |= {"FifoTopic": "true"} if is_fifo else {}
         tags = [{"Key": key, "Value": value} for key, value in tags_in(properties).items()]
         with self._creating:
@@ -146,7 +152,7 @@ class Topics:
         return arn, {"TopicArn": arn, "TopicName": name_in(arn)}
 
     def update(self, arn: str, old: Json, new: Json, _stack: str) -> Created:
-        before, after = (attributes_in(it, NO_ATTRIBUTES) for it in (old, new))
+        before, after = (attributes_in(it, NON_ATTRIBUTE_PROPERTIES) for it in (old, new))
         for name, value in changes(before, after, TOPIC_DEFAULTS).items():
             change = {"AttributeName": name, "AttributeValue": value}
             self._zonemq.call("sns", "set_topic_attributes", TopicArn=arn, **change)

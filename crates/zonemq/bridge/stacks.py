@@ -36,22 +36,22 @@ class Handler(Protocol):
 class ResourceTypes:
     def __init__(self, patches: Patches) -> None:
         self._patches = patches
-        self._own: set[str] = set()
-        self._checked: set[str] = set()
+        self._replaced_types: set[str] = set()
+        self._wrapped_types: set[str] = set()
 
         @patches.replace(STACKS, "_runs_on_worker_thread")
-        def waits(original: Callable[[str], bool], kind: str) -> bool:
+        def needs_thread(original: Callable[[str], bool], kind: str) -> bool:
             """Runs handlers that wait for zonemq in a thread, not in the event loop."""
-            return kind in self._own or kind in self._checked or original(kind)
+            return kind in self._replaced_types or kind in self._wrapped_types or original(kind)
 
         @patches.replace(STACKS, "_sends_back_failed_update")
         def is_rolled_back(original: Callable[[str], bool], kind: str) -> bool:
             """Rolls a failed update back, since it takes several calls and can be half done."""
-            return kind in self._own or original(kind)
+            return kind in self._replaced_types or original(kind)
 
     def replace(self, kind: str, handler: Handler, replaced_by: tuple[str, ...] = ()) -> None:
         """Takes over a type. A change of a property in `replaced_by` replaces the resource."""
-        self._own.add(kind)
+        self._replaced_types.add(kind)
 
         @self._patches.after_import(PROVISIONERS)
         def register(provisioners: Any) -> None:
@@ -63,7 +63,7 @@ class ResourceTypes:
 
     def around(self, kind: str) -> Callable[[Step], Step]:
         """Wraps the creation and update of a type. The wrapper gets properties and `proceed`."""
-        self._checked.add(kind)
+        self._wrapped_types.add(kind)
 
         def add(step: Step) -> Step:
             @self._patches.after_import(PROVISIONERS)
@@ -123,12 +123,12 @@ def with_callers_host(zonemq: Zonemq, handle: Callable[..., Awaitable[Any]]) -> 
 
     async def rewritten(method: str, path: str, headers: Json, *request: Any) -> Any:
         status, response_headers, body = await handle(method, path, headers, *request)
-        own = "|".join(re.escape(it) for it in [*zonemq.nodes, zonemq.regional] if it)
+        zonemq_urls = "|".join(re.escape(it) for it in [*zonemq.nodes, zonemq.regional] if it)
         host = re.fullmatch(r"[\w.:\[\]-]+", headers.get("host", ""), re.ASCII)
         if host and isinstance(body, bytes):
-            here = f"http://{host[0]}".encode()
-            body = re.sub(rf"(?:{own})(?=/\d{{12}}/)".encode(), here, body)
-            body = OUTPUT.sub(lambda it: API.sub(here + rb"/_aws/execute-api/\1", it[0]), body)
+            base_url = f"http://{host[0]}".encode()
+            body = re.sub(rf"(?:{zonemq_urls})(?=/\d{{12}}/)".encode(), base_url, body)
+            body = OUTPUT.sub(lambda it: API.sub(base_url + rb"/_aws/execute-api/\1", it[0]), body)
         return status, response_headers, body
 
     return rewritten

@@ -1,4 +1,4 @@
-"""The format of the file with MiniStack's state. It is stored data: each earlier one must load.
+"""The format of the file with MiniStack's state. Files of all earlier versions must load.
 
 JSON has no bytes and no tuples, so MiniStack writes such values as objects with a marker. An item
 of a table can look the same, so each of these objects is wrapped into one with the key `ENCODED`.
@@ -47,7 +47,7 @@ def read(file: pathlib.Path, version: str) -> Json:
     if found != version:
         shutil.copy(file, file.with_name(f"state-{found}.json"))
     if found == FIRST_VERSION:
-        services = json.loads(text, object_hook=unless_item)["services"]
+        services = json.loads(text, object_hook=decode_unless_item)["services"]
         if scheduler := services.get("scheduler"):
             move_times_of_schedules(scheduler)
     return services
@@ -57,11 +57,11 @@ def unwrapped(value: Json) -> Any:
     return persistence._json_object_hook(value[ENCODED]) if ENCODED in value else value
 
 
-def unless_item(value: Json) -> Any:
+def decode_unless_item(value: Json) -> Any:
     """Decodes a marked value in a file of `FIRST_VERSION`, but leaves a table's item alone.
 
     An item can have an attribute that is named like a marker. The value of an attribute is an
-    object, and that of a marker never is.
+    object, and a marker's value never is.
     """
     is_item = any(isinstance(value.get(it), dict) for it in MARKERS)
     return value if is_item else persistence._json_object_hook(value)

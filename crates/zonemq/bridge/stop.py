@@ -1,4 +1,4 @@
-"""The orderly stop, which loses nothing that was acknowledged, or says what it has lost.
+"""The orderly stop, which loses nothing that was acknowledged, or reports the loss.
 
 It refuses new calls, lets the open ones finish, saves the state, and then empties the outbox. In
 this order, each event of a saved change has been posted before the outbox is found empty. Events
@@ -23,7 +23,7 @@ REFUSAL = Response.of(503, {"message": "MiniStack is stopping."})
 
 
 class UnsentEvents:
-    """The file with the events that a stop has left in the outbox. It is stored data."""
+    """The file with the events that a stop has left in the outbox. Old files must load."""
 
     def __init__(self, folder: str) -> None:
         self._file = pathlib.Path(folder, "events.json")

@@ -103,15 +103,15 @@ class Streams:
             return len(records)
         numbers = [it["dynamodb"]["SequenceNumber"] for it in records]
         done = min(numbers.index(it) if it in numbers else 0 for it in failed)
-        left, failures = records[done:], 1 if done else failures + 1
-        retry = Batch(len(left), failures, time.monotonic() + PAUSE_SECONDS)
+        rest, failures = records[done:], 1 if done else failures + 1
+        retry = Batch(len(rest), failures, time.monotonic() + PAUSE_SECONDS)
         if result.get("throttle"):
             self._retries[key] = retry._replace(failures=failures - 1)
-        elif len(left) > 1 and is_true(mapping.get("BisectBatchOnFunctionError")):
-            self._retries[key] = retry._replace(size=len(left) // 2, failures=0)
-        elif why := why_given_up(mapping, left[0], failures):
-            self._lines.warn(f"{len(left)} records of {arn} are given up: {why}")
-            lambda_svc._send_ddb_stream_failure_record(mapping, function, left, arn, result, why)
+        elif len(rest) > 1 and is_true(mapping.get("BisectBatchOnFunctionError")):
+            self._retries[key] = retry._replace(size=len(rest) // 2, failures=0)
+        elif why := why_given_up(mapping, rest[0], failures):
+            self._lines.warn(f"{len(rest)} records of {arn} are given up: {why}")
+            lambda_svc._send_ddb_stream_failure_record(mapping, function, rest, arn, result, why)
             return len(records)
         else:
             self._retries[key] = retry

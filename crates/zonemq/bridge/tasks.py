@@ -25,13 +25,13 @@ def method_of(action: str) -> str:
 
 def with_texts(parameters: Json) -> Json:
     """The parameters with each message that was given as a JSON value encoded as text."""
-    given = dict(parameters)
-    for name in given.keys() & {"MessageBody", "Message"}:
-        if not isinstance(given[name], str):
-            given[name] = json.dumps(given[name], separators=(",", ":"), ensure_ascii=False)
-    for name in given.keys() & {"Entries", "PublishBatchRequestEntries"}:
-        given[name] = [with_texts(it) for it in given[name]]
-    return given
+    encoded = dict(parameters)
+    for name in encoded.keys() & {"MessageBody", "Message"}:
+        if not isinstance(encoded[name], str):
+            encoded[name] = json.dumps(encoded[name], separators=(",", ":"), ensure_ascii=False)
+    for name in encoded.keys() & {"Entries", "PublishBatchRequestEntries"}:
+        encoded[name] = [with_texts(it) for it in encoded[name]]
+    return encoded
 
 
 def call_by_name(zonemq: Zonemq, service: str, action: str, parameters: Json) -> Json:
@@ -65,5 +65,7 @@ def install(patches: Patches, zonemq: Zonemq) -> None:
                 raise stepfunctions._ExecutionError(name, str(error)) from error
             return with_java_names(result) if "aws-sdk" in resource else result
 
-        for beginning, (service, prefix) in TASKS.items():
-            stepfunctions._SERVICE_DISPATCH[beginning] = functools.partial(run, service, prefix)
+        for resource_prefix, (service, prefix) in TASKS.items():
+            stepfunctions._SERVICE_DISPATCH[resource_prefix] = functools.partial(
+                run, service, prefix
+            )

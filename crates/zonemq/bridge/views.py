@@ -92,9 +92,11 @@ def install(patches: Patches, zonemq: Zonemq) -> None:
 
     @patches.after_import("services.tagging")
     def tag_in_zonemq(tagging: Any) -> None:
-        def change(how: Callable[[Zonemq, str, Any], None], _spec: Any, arn: str, of: Any) -> None:
+        def change(
+            apply: Callable[[Zonemq, str, Any], None], _spec: Any, arn: str, tags: Any
+        ) -> None:
             try:
-                how(zonemq, arn, of)
+                apply(zonemq, arn, tags)
             except RefusedError as error:
                 raise tagging._ResourceNotFound(arn) if error.is_missing else error from None
 

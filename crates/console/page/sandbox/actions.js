@@ -1,5 +1,5 @@
-// What a student can do at the end of a recording. An action is [label, step], with `false` for a step that is not
-// possible now. A third element has keys of the script that the step needs.
+// The actions that the sandbox offers at the end of a recording. An action is [label, step], with `false` for a step
+// that is not possible now. A third element has keys of the script that the step needs.
 
 // The labels of the actions that a beginner needs. All others are shown on request.
 export const isBasic = (label) =>
@@ -46,31 +46,33 @@ export function actionsOfCluster(recording) {
 
 export function actionsOfNode(recording, node) {
   const target = recording.name(node);
-  const has = (kind) => recording.hasFault(kind, node, Infinity);
+  const hasFault = (kind) => recording.hasFault(kind, node, Infinity);
   const { role } = recording.role(node, Infinity);
-  const runs = role !== "down";
-  const isAlone = has("isolate");
+  const isRunning = role !== "down";
+  const isIsolated = hasFault("isolate");
   const hasOwnCut =
-    isAlone || has("cut") || recording.faultsAt(Infinity).some(({ peer }) => peer === target);
+    isIsolated ||
+    hasFault("cut") ||
+    recording.faultsAt(Infinity).some(({ peer }) => peer === target);
   return [
-    ["Send", runs && { do: "send", via: target }],
-    ["Receive", runs && { do: "receive", via: target }],
+    ["Send", isRunning && { do: "send", via: target }],
+    ["Receive", isRunning && { do: "receive", via: target }],
     ["Time out now", ["follower", "candidate"].includes(role) && { do: "time-out", target }],
-    ["Isolate", !isAlone && cutOf(target)],
+    ["Isolate", !isIsolated && cutOf(target)],
     ["Reconnect", hasOwnCut && { do: "reconnect", target }],
-    runs ? ["Crash", { do: "kill", target }] : ["Restart", { do: "restart", target }],
-    ["Cut power", !has("power-loss") && { do: "power-loss", target }],
+    isRunning ? ["Crash", { do: "kill", target }] : ["Restart", { do: "restart", target }],
+    ["Cut power", !hasFault("power-loss") && { do: "power-loss", target }],
     [
       "Cut power after its next vote",
-      runs &&
-        !has("power-loss-after-vote") && {
+      isRunning &&
+        !hasFault("power-loss-after-vote") && {
           do: "power-loss-after-vote",
           target,
         },
     ],
-    ["Truncate its log file", runs && { do: "truncate-log", target }],
-    ["Destroy its disk", runs && { do: "destroy-disk", target }],
-    ["Take a snapshot", runs && { do: "snapshot", target }],
+    ["Truncate its log file", isRunning && { do: "truncate-log", target }],
+    ["Destroy its disk", isRunning && { do: "destroy-disk", target }],
+    ["Take a snapshot", isRunning && { do: "snapshot", target }],
     ["Remove from the cluster", { do: "remove-node", target }],
   ];
 }
@@ -96,32 +98,32 @@ export function actionsOfCut(recording, links) {
 }
 
 export function actionsOfLink(recording, a, b) {
-  const both = `${recording.name(a)}-${recording.name(b)}`;
+  const linkName = `${recording.name(a)}-${recording.name(b)}`;
   const ends = [recording.name(a), recording.name(b)];
-  const isOfLink = ({ node, peer }) => ends.includes(node) && ends.includes(peer);
+  const affectsLink = ({ node, peer }) => ends.includes(node) && ends.includes(peer);
   const isCut = (from, to) => recording.isCut(from, to, recording.end);
-  const ofDirection = ([from, to]) => {
+  const directionActions = ([from, to]) => {
     const [target, words] = ["->", " → "].map(
       (arrow) => recording.name(from) + arrow + recording.name(to),
     );
     const held = recording.held.find((link) => link.from === from && link.to === to);
-    const ofMessages =
+    const messageActions =
       held === undefined ? [["Hold", { do: "hold", target }]] : actionsOfHeld(recording, held);
-    return [["Cut", !isCut(from, to) && cutOf(target)], ...ofMessages].map(([label, step]) => [
+    return [["Cut", !isCut(from, to) && cutOf(target)], ...messageActions].map(([label, step]) => [
       `${label} ${words}`,
       step,
     ]);
   };
   return [
-    ["Cut both ways", !(isCut(a, b) && isCut(b, a)) && cutOf(both)],
+    ["Cut both ways", !(isCut(a, b) && isCut(b, a)) && cutOf(linkName)],
     [
       "Repair",
-      recording.faultsAt(Infinity).some(isOfLink) && {
+      recording.faultsAt(Infinity).some(affectsLink) && {
         do: "reconnect",
-        target: both,
+        target: linkName,
       },
     ],
-    ...ofDirection([a, b]),
-    ...ofDirection([b, a]),
+    ...directionActions([a, b]),
+    ...directionActions([b, a]),
   ];
 }

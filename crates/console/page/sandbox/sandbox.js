@@ -23,9 +23,13 @@ import {
 export const [page, recordings] = JSON.parse(byId("data").textContent);
 const player = new Player(byId("played"));
 const targets = new Targets(player.svg, drawButtons);
-const ofCluster = element("div", { class: "row actions", role: "group", "aria-label": "Actions" });
+const clusterButtons = element("div", {
+  class: "row actions",
+  role: "group",
+  "aria-label": "Actions",
+});
 const waiting = element("ul", { id: "waiting", "aria-label": "Waiting messages" });
-player.more.before(ofCluster, waiting);
+player.more.before(clusterButtons, waiting);
 player.speed.value = "2";
 player.showControls(false);
 
@@ -51,7 +55,7 @@ const FIRST_STEPS = [{ do: "send", body: "apple" }];
 // The keys of a new script. Without `elections`, a script has zonemq's elections, on which solutions of exercises rely.
 const NEW_SCRIPT = { elections: "paper" };
 
-const untilNow = () => ({ ...state.script, step: state.script.step.slice(0, state.done) });
+const executedScript = () => ({ ...state.script, step: state.script.step.slice(0, state.done) });
 
 const isAtEnd = () => state.done === state.script.step.length;
 
@@ -105,9 +109,9 @@ async function run(changes, known, moment) {
   drawExercise(grade);
   byId("first-try").hidden =
     (exercise ?? state.decision) !== undefined ||
-    fileOf({ step: untilNow().step }) !== fileOf({ step: FIRST_STEPS });
+    fileOf({ step: executedScript().step }) !== fileOf({ step: FIRST_STEPS });
   drawSteps(steps);
-  drawButtons(ofCluster, actionsOfCluster(recording));
+  drawButtons(clusterButtons, actionsOfCluster(recording));
   drawWaiting(recording);
   address = `${linkOf(fileOf(state.script), exercise)}${isAtEnd() ? "" : `&step=${done}`}`;
   byId("to-sandbox").href = address;
@@ -128,9 +132,9 @@ async function judgeRule(changes, known) {
   const file = fileToRun(next);
   state.judged = undefined;
   showRuleProgress("Trying your rule …", 0);
-  const own = known ?? (await simulate(file, next.exercise));
-  const judged = await tryRule(file, next.exercise, own);
-  if (!showsHarm(judged)) return run({ ...changes, judged }, own);
+  const scriptResult = known ?? (await simulate(file, next.exercise));
+  const judged = await tryRule(file, next.exercise, scriptResult);
+  if (!showsHarm(judged)) return run({ ...changes, judged }, scriptResult);
   // The browser's Back button then returns to the steps that the counterexample replaces.
   if (address === location.hash && decisionOf(state.script) === undefined)
     history.pushState(null, "", address);
@@ -157,7 +161,7 @@ function enqueue(action) {
 }
 
 function append(step, keys) {
-  const before = untilNow().step;
+  const before = executedScript().step;
   // The browser's Back button then returns to the later steps, which this one replaces.
   if (!isAtEnd() && address === location.hash) history.pushState(null, "", address);
   const body = step.do === "send" ? { body: nextBody(before) } : {};
@@ -240,7 +244,7 @@ export function openSandbox() {
 const MORE = "More …";
 
 // Shows all actions, or only the basic ones again: below the picture and in all menus.
-function toggleRare() {
+function toggleRareActions() {
   const isAll = document.body.classList.toggle("all-actions");
   for (const button of document.querySelectorAll("button.more"))
     say(button, isAll ? "Fewer" : MORE);
@@ -268,7 +272,7 @@ function drawButtons(parent, actions) {
       button.disabled = !isMore && !isAllowed(step, keys);
       // The second click of a double click is no further step.
       const act = ({ detail }) => (detail > 1 ? undefined : enqueue(() => append(step, keys)));
-      button.onclick = isMore ? toggleRare : act;
+      button.onclick = isMore ? toggleRareActions : act;
     },
   );
   if (focused?.disabled) parent.querySelector("button:enabled")?.focus({ preventScroll: true });
@@ -296,7 +300,7 @@ function drawWaiting(recording) {
     },
   );
   if (hadFocus && !waiting.contains(document.activeElement))
-    (waiting.querySelector("button") ?? ofCluster.querySelector("button")).focus({
+    (waiting.querySelector("button") ?? clusterButtons.querySelector("button")).focus({
       preventScroll: true,
     });
 }

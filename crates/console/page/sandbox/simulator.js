@@ -3,7 +3,7 @@
 import { byId } from "../elements.js";
 import { parameterOf } from "./script.js";
 
-// What `scripts/sandbox-page` has added to the page: { module, worker, sources, licenses }.
+// The data that `scripts/sandbox-page` has added to the page: { module, worker, sources, licenses }.
 export const bundle = JSON.parse(byId("bundle")?.textContent ?? "null");
 
 // The timeout of a run. Even a slow laptop runs the longest script in less time.
@@ -13,7 +13,7 @@ const LARGEST_FILE_BYTES = 256 << 10;
 let worker = null;
 let running = new AbortController();
 
-function inWorker(file, exercise, trial, signal) {
+function runInWorker(file, exercise, trial, signal) {
   if (worker === null) {
     worker = new Worker(
       URL.createObjectURL(new Blob([bundle.worker], { type: "text/javascript" })),
@@ -38,7 +38,7 @@ function inWorker(file, exercise, trial, signal) {
   });
 }
 
-async function atServer(body, exercise, trial, signal) {
+async function runOnServer(body, exercise, trial, signal) {
   const address = `/play?trial=${trial}${exercise === undefined ? "" : `&${parameterOf(exercise)}`}`;
   const answer = await fetch(address, { method: "POST", body, signal }).catch(() => {
     signal.throwIfAborted();
@@ -63,7 +63,7 @@ export async function simulate(content, exercise, trial = 0) {
   );
   try {
     return JSON.parse(
-      await (bundle === null ? atServer : inWorker)(file, exercise, trial, running.signal),
+      await (bundle === null ? runOnServer : runInWorker)(file, exercise, trial, running.signal),
     );
   } finally {
     clearTimeout(timer);

@@ -47,18 +47,18 @@ export class Targets {
     if (recording === undefined) return;
     const { places, frames, height } = layoutOf(this.svg, JSON.parse(this.svg.dataset.sides), true);
     const links = pairsOf(places).filter(([a, b]) => places[a].side === places[b].side);
-    const across = pairsOf(places).filter(([a, b]) => places[a].side !== places[b].side);
-    const ofCut = ({ left, nodes }) => ({
+    const linksAcrossCut = pairsOf(places).filter(([a, b]) => places[a].side !== places[b].side);
+    const cutTarget = ({ left, nodes }) => ({
       name: `Cut before ${recording.name(nodes[0])}`,
       shapes: [drawn("polyline", { points: `${left},0 ${left},${height}` })],
-      actions: () => actionsOfCut(this.recording, across),
+      actions: () => actionsOfCut(this.recording, linksAcrossCut),
     });
-    const ofNode = ({ x, y }, node) => ({
+    const nodeTarget = ({ x, y }, node) => ({
       name: recording.name(node),
       shapes: [drawn("circle", { cx: x, cy: y, r: RING })],
       actions: () => actionsOfNode(this.recording, node),
     });
-    const ofLink = ([a, b]) => {
+    const linkTarget = ([a, b]) => {
       const length = Math.hypot(places[a].x - places[b].x, places[a].y - places[b].y);
       const at = (part) =>
         between(places, a, b, RING / length + (part / 8) * (1 - (2 * RING) / length));
@@ -79,7 +79,7 @@ export class Targets {
       drawn("g", { role: "button", tabindex: 0, "aria-label": name, "aria-haspopup": "dialog" });
     keep(
       this.layer,
-      [...places.map(ofNode), ...links.map(ofLink), ...frames.slice(1).map(ofCut)],
+      [...places.map(nodeTarget), ...links.map(linkTarget), ...frames.slice(1).map(cutTarget)],
       ({ name }) => name,
       make,
       (button, target) => {
@@ -110,10 +110,10 @@ export class Targets {
   keepInSight() {
     const { menu } = this;
     const { right, top } = this.anchor ?? { right: 0, top: 0 };
-    const within = (wanted, room) =>
+    const clamp = (wanted, room) =>
       `${Math.max(MENU_MARGIN, Math.min(wanted, room - MENU_MARGIN))}px`;
-    menu.style.left = within(right, document.documentElement.clientWidth - menu.offsetWidth);
-    menu.style.top = within(top, innerHeight - menu.offsetHeight);
+    menu.style.left = clamp(right, document.documentElement.clientWidth - menu.offsetWidth);
+    menu.style.top = clamp(top, innerHeight - menu.offsetHeight);
   }
 
   enabled() {
