@@ -211,7 +211,7 @@ impl Connection {
             let since_1970 = SystemTime::now().duration_since(UNIX_EPOCH);
             let now = UnixSeconds(since_1970.unwrap_or_default().as_secs());
             let signature = Signature { key, region, service };
-            signature.add_with(&mut self.signing_key, &mut request, now);
+            signature.add_with_cached_key(&mut self.signing_key, &mut request, now);
         }
         request.map(Full::new)
     }

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use http::{Request, Response, StatusCode};
 use serde_json::Value;
 use zonemq_queue::ids::QueueKey;
-use zonemq_sqs::shared::called_by;
+use zonemq_sqs::shared::caller_of;
 use zonemq_sqs::{Defaults, Denial, Identity, OutcomeCode};
 
 use crate::protocol::{Output, Protocol};
@@ -45,7 +45,7 @@ pub struct Failure {
     is_unsupported: bool,
 }
 
-/// Decodes a request for which [`is_asked`](crate::is_asked) is true.
+/// Decodes a request for which [`is_cloudwatch_request`](crate::is_cloudwatch_request) is true.
 pub fn decode(request: &Request<Bytes>, defaults: &Defaults, identity: &Identity) -> Result<Call, Failure> {
     let protocol = Protocol::of(request);
     let (name, input) = protocol.read(request);
@@ -59,7 +59,7 @@ pub fn decode(request: &Request<Bytes>, defaults: &Defaults, identity: &Identity
     };
     let input = input.filter(Value::is_object).ok_or_else(|| Invalid::Value("The request cannot be read.".to_owned()));
     let question = input.and_then(|input| parse(&input)).map_err(|invalid| Failure::invalid(protocol, invalid))?;
-    let caller = called_by(request, defaults, identity);
+    let caller = caller_of(request, defaults, identity);
     Ok(Call { question, operation, protocol, account: caller.account, region: caller.region })
 }
 

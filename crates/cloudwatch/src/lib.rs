@@ -10,7 +10,7 @@ mod question;
 mod series;
 
 pub use call::{Call, Failure, METRICS_PER_PAGE, decode};
-pub use protocol::{SERVICE, is_asked};
+pub use protocol::{SERVICE, is_cloudwatch_request};
 pub use question::Question;
 pub use series::{Depth, Flow, Sample, Samples};
 

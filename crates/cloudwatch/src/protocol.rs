@@ -44,7 +44,7 @@ fn target(request: &Request<Bytes>) -> Option<&str> {
 }
 
 /// Whether a request is for CloudWatch, according to its headers.
-pub fn is_asked(request: &Request<Bytes>) -> bool {
+pub fn is_cloudwatch_request(request: &Request<Bytes>) -> bool {
     Protocol::of(request) != Protocol::Query || signed_service(request) == Some(SERVICE)
 }
 

@@ -32,9 +32,9 @@ pub enum Failure {
 impl Failure {
     /// Rejects a request with an error in the format of the service that it addresses.
     pub fn denied(request: &Request<Bytes>, Denied { denial, why }: Denied) -> Failure {
-        if zonemq_cloudwatch::is_asked(request) {
+        if zonemq_cloudwatch::is_cloudwatch_request(request) {
             Failure::Metrics(zonemq_cloudwatch::Failure::denied(request, denial, &why))
-        } else if zonemq_sns::is_asked(request) {
+        } else if zonemq_sns::is_sns_request(request) {
             Failure::Topics(zonemq_sns::Failure::denied(denial, &why))
         } else {
             Failure::Queues(zonemq_sqs::Failure::denied(request, denial, &why))
@@ -55,7 +55,7 @@ impl Failure {
     /// Replaces this failure if the request is for another AWS service, whose SDK could not parse an error of SQS.
     #[must_use]
     pub fn or_other_service(self, request: &Request<Bytes>) -> Failure {
-        if self.operation().is_some() || matches!(self, Failure::Metrics(_)) || CallerIdentity::is_asked(request) {
+        if self.operation().is_some() || matches!(self, Failure::Metrics(_)) || CallerIdentity::is_requested(request) {
             return self;
         }
         zonemq_sqs::OtherService::of(request).map_or(self, Failure::OtherService)

@@ -130,7 +130,7 @@ impl MemberList {
             if let Some(faults) = &self.faults {
                 faults.locate(member.id, &addresses);
             }
-            peers.know(member.id, addresses)?;
+            peers.set_addresses(member.id, addresses)?;
         }
         // Keep the link to a removed node until it has left Raft's membership, so that it can finish its requests.
         let raft_members = raft_members.all();

@@ -412,7 +412,7 @@ async fn connect_peers(world: &AnyWorld, config: &NodeConfig) -> Result<Peers, S
     let me = me.recorded_by(config.recorder.clone());
     let peers = Peers::new(world, &me);
     for member in &config.members {
-        let known = peers.know(member.id, vec![member.peer.clone()]);
+        let known = peers.set_addresses(member.id, vec![member.peer.clone()]);
         known.map_err(StartError::LinkKeys)?;
     }
     peers.check_single_instance(at).await?;

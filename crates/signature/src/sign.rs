@@ -22,12 +22,12 @@ pub struct Signature<'k> {
 impl Signature<'_> {
     /// Adds the signature to the headers of a request. All other headers must already be set.
     pub fn add_to(&self, request: &mut Request<Bytes>, now: UnixSeconds) {
-        self.add_with(&mut None, request, now);
+        self.add_with_cached_key(&mut None, request, now);
     }
 
     /// Like [`add_to`](Self::add_to), for a client with many requests. `cached_key` keeps the signing key between
     /// calls, because deriving a key takes longer than signing.
-    pub fn add_with(
+    pub fn add_with_cached_key(
         &self,
         cached_key: &mut Option<(Scope, SigningKey)>,
         request: &mut Request<Bytes>,

@@ -8,7 +8,7 @@ use http::{Method, Request, Response, StatusCode};
 use zonemq_queue::cluster::requester::Requester;
 use zonemq_queue::command::{Command, Reply};
 use zonemq_queue::topics::command::TopicCommand;
-use zonemq_sqs::shared::{called_by, parameters, write_text};
+use zonemq_sqs::shared::{caller_of, parameters, write_text};
 use zonemq_sqs::{Defaults, Denial, Identity, OutcomeCode};
 
 use crate::answer::ResponseEncoder;
@@ -23,7 +23,7 @@ const REQUEST_ID: HeaderName = HeaderName::from_static("x-amzn-requestid");
 
 /// Whether a request is for SNS. The service in its signature decides, or the API version. Links in messages have
 /// neither, but use actions that only SNS has.
-pub fn is_asked(request: &Request<Bytes>) -> bool {
+pub fn is_sns_request(request: &Request<Bytes>) -> bool {
     let authorization = request.headers().get(AUTHORIZATION);
     if let Some(authorization) = authorization.and_then(|authorization| authorization.to_str().ok()) {
         return authorization.contains("/sns/aws4_request");
@@ -65,7 +65,7 @@ pub fn decode(request: &Request<Bytes>, defaults: &Defaults, identity: &Identity
     let input = parameters(request).map_err(|why| Error::new(Kind::ValidationError, why));
     let input = Parameters(input.map_err(failed(None))?);
     let operation = operation(&input).map_err(failed(None))?;
-    let mut caller = called_by(request, defaults, identity);
+    let mut caller = caller_of(request, defaults, identity);
     if request.method() == Method::GET && !request.headers().contains_key(AUTHORIZATION) {
         // Requests from links have no region, so it comes from the ARN.
         let named = input.text("SubscriptionArn").or(input.text("TopicArn"));

@@ -157,7 +157,7 @@ impl DeliveryPolicy {
     }
 
     /// How many messages may be sent at once.
-    pub fn most_at_once(&self) -> usize {
+    pub fn max_concurrent(&self) -> usize {
         let rate = self.rate.map(|rate| usize::try_from(rate.get()));
         rate.and_then(Result::ok).unwrap_or(usize::MAX)
     }
@@ -279,7 +279,7 @@ mod tests {
         let own = r#"{"throttlePolicy":{"maxReceivesPerSecond":20}}"#;
         for (own, no_delay_retries, pause_after_ten) in [(None, 4, 2_500), (Some(own), 20, 500)] {
             let policy = DeliveryPolicy::of(Some(topic), own);
-            assert_eq!(policy.most_at_once(), no_delay_retries);
+            assert_eq!(policy.max_concurrent(), no_delay_retries);
             let pause = Duration::from_millis(pause_after_ten);
             assert_eq!(policy.pause_after(10), pause);
         }

@@ -70,7 +70,7 @@ pub(crate) fn remove(input: &Parameters, caller: &RequestCaller) -> Result<(Comm
 mod tests {
     use bytes::Bytes;
     use http::Request;
-    use zonemq_sqs::shared::called_by;
+    use zonemq_sqs::shared::caller_of;
     use zonemq_sqs::{Defaults, Identity};
 
     use super::*;
@@ -79,7 +79,7 @@ mod tests {
     fn unsupported_policies_are_rejected() {
         let request = Request::post("/").body(Bytes::new()).expect("a request");
         let refusal = |identity, statement: &str| {
-            let caller = called_by(&request, &Defaults::default(), &identity);
+            let caller = caller_of(&request, &Defaults::default(), &identity);
             let policy = format!(r#"{{"Statement": {{"Principal": "*", "Action": "*", {statement}}}}}"#);
             let checked = check_policy(&policy, &caller);
             checked.err().map(|error| error.to_string())

@@ -22,7 +22,7 @@ use crate::topic_signatures::Signatures;
 
 /// Whether the target, the path and the signature of a request all show that it is for SQS, as with all current SDKs.
 /// No other service then needs to look at the request.
-pub fn is_certainly_asked(request: &Request<Bytes>) -> bool {
+pub fn is_certainly_sqs_request(request: &Request<Bytes>) -> bool {
     json::has_target_of_sqs(request) && request.uri() == "/" && is_signed_for_sqs(request.headers())
 }
 

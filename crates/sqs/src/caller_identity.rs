@@ -26,7 +26,7 @@ impl CallerIdentity {
     pub const OPERATION: &str = "GetCallerIdentity";
 
     /// Whether a request calls this operation.
-    pub fn is_asked(request: &Request<Bytes>) -> bool {
+    pub fn is_requested(request: &Request<Bytes>) -> bool {
         let query = request.uri().query().unwrap_or_default().as_bytes();
         let mut parameters = [query, request.body()].into_iter();
         let is_action = |pair: &[u8]| pair.strip_prefix(b"Action=") == Some(Self::OPERATION.as_bytes());
@@ -90,7 +90,7 @@ mod tests {
     fn get_caller_identity_returns_the_account_and_name_of_the_caller() {
         let scope = "AWS4-HMAC-SHA256 Credential=111111111111/20261223/us-east-1/sts/aws4_request";
         let request = asked(scope);
-        assert!(CallerIdentity::is_asked(&request));
+        assert!(CallerIdentity::is_requested(&request));
         let defaults = Defaults::default();
         let of = |identity| CallerIdentity::of(&request, &defaults, &identity);
         let unverified = of(Identity::Unverified).unwrap();

@@ -36,7 +36,7 @@ mod tags;
 mod topic_signatures;
 
 pub use crate::md5::shared::SharedMd5;
-pub use call::{Call, Denial, Failure, Unreadable, decode, decode_for, is_certainly_asked, leaves_region_open};
+pub use call::{Call, Denial, Failure, Unreadable, decode, decode_for, is_certainly_sqs_request, leaves_region_open};
 pub use caller::Identity;
 pub use caller_identity::CallerIdentity;
 pub use defaults::{Defaults, QueueNames};

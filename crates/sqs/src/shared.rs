@@ -45,7 +45,7 @@ pub struct RequestCaller {
 }
 
 /// The caller of this request.
-pub fn called_by(request: &Request<Bytes>, defaults: &Defaults, identity: &Identity) -> RequestCaller {
+pub fn caller_of(request: &Request<Bytes>, defaults: &Defaults, identity: &Identity) -> RequestCaller {
     let caller = Caller::of(request, true, defaults, identity);
     RequestCaller {
         account: caller.account.to_owned(),

@@ -4,7 +4,7 @@
 //!
 //! - The runtime interface emulator exits when it gets a call while another one is open, even if the first caller has
 //!   disconnected. So a call first takes a lock on the server (a [`Turn`]), and holds it until the emulator has
-//! responded.
+//!   responded.
 //! - `sam local start-lambda` answers a timeout with status 200 and an empty body, exactly like the success of a .NET handler
 //!   without a result. Only a setting of the function tells the two apart.
 

@@ -68,9 +68,9 @@ impl Injector {
         if is_zone && routers.is_empty() && matches!(kind, Kind::Isolate | Kind::IsolateFromAll) {
             // Clients in the zone remain connected to it. All others are outside.
             let zone = &cluster.host(hosts[0]).zone;
-            let (in_zone, outside): (Vec<IpAddr>, Vec<IpAddr>) =
+            let (clients_in_zone, outside): (Vec<IpAddr>, Vec<IpAddr>) =
                 clients.iter().partition(|ip| cluster.zone_of(**ip) == Some(zone));
-            inside.extend(in_zone);
+            inside.extend(clients_in_zone);
             nodes.extend(&outside);
             clients = outside;
         }

@@ -22,7 +22,7 @@ use zonemq_queue::command::{Command, Outcome};
 use zonemq_queue::time::Millis;
 use zonemq_raft::{CopyState, Group, LogThrottle};
 use zonemq_signature::{Claim, Refusal, Scope, Signature, Signer, SigningKey};
-use zonemq_sns::is_asked as is_for_topics;
+use zonemq_sns::is_sns_request as is_for_topics;
 use zonemq_sqs::{CallerIdentity, Defaults, Denial, Identity};
 use zonemq_world::AnyClock;
 
@@ -361,9 +361,9 @@ pub(crate) fn check_signature(
     now: Now,
 ) -> Result<Signer, Denied> {
     // The signature must name the service that will decode the request.
-    let service = if CallerIdentity::is_asked(request) {
+    let service = if CallerIdentity::is_requested(request) {
         "sts"
-    } else if zonemq_cloudwatch::is_asked(request) {
+    } else if zonemq_cloudwatch::is_cloudwatch_request(request) {
         zonemq_cloudwatch::SERVICE
     } else if is_for_topics(request) {
         "sns"

@@ -24,19 +24,19 @@ pub(crate) fn decode(request: &Request<Bytes>, defaults: &Defaults, identity: &I
         let call = zonemq_sqs::decode(request, defaults, identity);
         call.map(Box::new).map(Call::Queues).map_err(Failure::Queues)
     };
-    if zonemq_sqs::is_certainly_asked(request) {
+    if zonemq_sqs::is_certainly_sqs_request(request) {
         for_queues()
-    } else if CallerIdentity::is_asked(request) {
+    } else if CallerIdentity::is_requested(request) {
         let caller = CallerIdentity::of(request, defaults, identity);
         caller.map(Box::new).map(Call::Identity).ok_or_else(|| {
             let why = "Request is missing Authentication Token".to_owned();
             let denial = Denial::IncompleteSignature;
             Failure::denied(request, Denied { denial, why })
         })
-    } else if zonemq_cloudwatch::is_asked(request) {
+    } else if zonemq_cloudwatch::is_cloudwatch_request(request) {
         let call = zonemq_cloudwatch::decode(request, defaults, identity);
         call.map(Box::new).map(Call::Metrics).map_err(Failure::Metrics)
-    } else if zonemq_sns::is_asked(request) {
+    } else if zonemq_sns::is_sns_request(request) {
         let call = zonemq_sns::decode(request, defaults, identity);
         call.map(Box::new).map(Call::Topics).map_err(Failure::Topics)
     } else {

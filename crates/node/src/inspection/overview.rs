@@ -96,7 +96,7 @@ pub(super) async fn overview_of(node: &InspectionContext, entries: u64, has_queu
     Overview {
         durable_index: group.durable_index(),
         snapshot_index: group.status().snapshot_index,
-        votes: group.votes(),
+        votes: group.may_vote(),
         durable_indexes: durable_indexes.map(|(node, index)| DurableIndex { node, index }).collect(),
         queues,
         more_queues,

@@ -109,9 +109,9 @@ impl RulesUpgrade {
 
     /// The next rules version, if it may be put in force now. A new cluster does not wait, since nobody would downgrade it.
     fn raised(&self, cluster: &Cluster, replicas: &BTreeSet<u64>, is_new: bool, now: Millis) -> Option<RulesVersion> {
-        let holding_back = cluster.holding_back(replicas).count();
-        let is_minority = || holding_back * 2 < replicas.len();
-        if holding_back > 0 && !(is_injected(Bug::RaisedByMajority) && is_minority()) {
+        let blocking_upgrade = cluster.blocking_upgrade(replicas).count();
+        let is_minority = || blocking_upgrade * 2 < replicas.len();
+        if blocking_upgrade > 0 && !(is_injected(Bug::RaisedByMajority) && is_minority()) {
             return None;
         }
         let last_registration = cluster.nodes.values().map(|node| node.since).max()?;

@@ -161,7 +161,7 @@ impl<'r> Partitions<'r> {
             dispatcher.groups.directory().partitions_of(self.queue),
             move |group| until_ready(shared.0.clone(), shared.1.clone(), group),
         );
-        let mut pace = Pace::since(Instant::now());
+        let mut backoff = Pace::since(Instant::now());
         loop {
             let group = tokio::select! {
                 biased;
@@ -184,7 +184,7 @@ impl<'r> Partitions<'r> {
             }
             place.note_empty(group);
             result?;
-            pace.after_empty_attempt().await;
+            backoff.after_empty_attempt().await;
         }
         if !self.all().any(|it| dispatcher.groups.reaches(it)) {
             return Err(Unavailable::because("This node hears no leader of any partition of the queue. Try again."));

@@ -71,7 +71,7 @@ impl Dispatcher {
                 && !is_injected(Bug::RepeatSkipsTheHome)
             {
                 let rules = self.groups.cluster().read(|it| it.cluster().rules);
-                if !rules.guard_first_attempts() {
+                if !rules.guards_first_attempts() {
                     // A node of the last release can choose a partition for the first attempt while that attempt has a
                     // lease.
                     sleep_until(first_lease_ends).await;

@@ -36,7 +36,7 @@ pub(super) struct Measurements {
 #[derive(Debug, Default)]
 pub(super) struct Answers {
     pub(super) asked: Mutex<BTreeMap<u64, Instant>>,
-    /// Each node's last answer, with the time of the question. `None` from a release that measures nothing.
+    /// Each node's last answer, with the time of the question.
     pub(super) latest: Mutex<BTreeMap<u64, (Instant, NodeTimes)>>,
 }
 

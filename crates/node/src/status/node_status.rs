@@ -67,7 +67,7 @@ pub(crate) fn status_of(node: &StatusContext) -> Status {
         rules: Some(cluster.rules.0),
         compared_index: compared.map(|(index, _)| index),
         compared_hash: compared.map(|(_, hash)| format!("{hash:016x}")),
-        rules_wait_for: cluster.holding_back(&replicas).collect(),
+        rules_wait_for: cluster.blocking_upgrade(&replicas).collect(),
         region: Some(config.region.clone()),
         must_sign: Some(node.authenticator.requires_signatures()),
         disk: Some(disk_monitor.disk()),

@@ -230,7 +230,7 @@ impl Worker {
         not_before: Instant,
     ) -> Result<Vec<(Notified, Permit)>, Unavailable> {
         let queue: &QueueKey = &settings.subscriber.subscription.queue;
-        let wanted = MAX_MESSAGES.min(settings.policy.most_at_once());
+        let wanted = MAX_MESSAGES.min(settings.policy.max_concurrent());
         let permits = async {
             sleep_until(not_before).await;
             self.wait_for_messages(queue).await;

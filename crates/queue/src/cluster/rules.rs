@@ -76,14 +76,14 @@ impl RulesVersion {
 
     /// Whether every node confirms each read by a round of heartbeats. Under earlier rules, a leader may answer reads
     /// while its lease lasts, so followers must not end that lease early.
-    pub fn read_without_lease(self) -> bool {
+    pub fn reads_without_lease(self) -> bool {
         self.0 >= 18
     }
 
     /// Whether every node keeps the first attempt of a repeatable send away from the partitions of a newly spread
     /// queue. The regional router may already have repeated that send at the queue's home. Under earlier rules, the
     /// repeat has to wait until the lease of the first attempt has expired.
-    pub fn guard_first_attempts(self) -> bool {
+    pub fn guards_first_attempts(self) -> bool {
         self.0 >= 18
     }
 
@@ -95,7 +95,7 @@ impl RulesVersion {
 
     /// Whether each send skips a message key. Only the simulator's extra version does this, so that replicas that
     /// disagree on the rules get different states.
-    pub(crate) fn leave_gaps(self) -> bool {
+    pub(crate) fn leaves_gaps(self) -> bool {
         self.0 > RELEASED
     }
 }
@@ -153,7 +153,7 @@ impl Cluster {
 
     /// Returns the voters that block the upgrade to the next rules version. Such a voter runs a build that does not
     /// support that version, or has not registered its build.
-    pub fn holding_back<'v>(&self, voters: impl IntoIterator<Item = &'v u64>) -> impl Iterator<Item = u64> {
+    pub fn blocking_upgrade<'v>(&self, voters: impl IntoIterator<Item = &'v u64>) -> impl Iterator<Item = u64> {
         let next = self.rules.next();
         let supports_next = move |node: &u64| {
             let registered = self.nodes.get(node);
@@ -172,8 +172,8 @@ mod tests {
         cluster.register(node, &build, Millis(at));
     }
 
-    fn holding_back(cluster: &Cluster) -> Vec<u64> {
-        cluster.holding_back(&[1, 2, 3]).collect()
+    fn blocking_upgrade(cluster: &Cluster) -> Vec<u64> {
+        cluster.blocking_upgrade(&[1, 2, 3]).collect()
     }
 
     #[test]
@@ -182,15 +182,15 @@ mod tests {
         assert_eq!(cluster.rules, RulesVersion(1));
         register(&mut cluster, 1, 2, 5);
         register(&mut cluster, 2, 1, 5);
-        assert_eq!(holding_back(&cluster), [2, 3]);
+        assert_eq!(blocking_upgrade(&cluster), [2, 3]);
         register(&mut cluster, 2, 3, 6);
         register(&mut cluster, 3, 2, 7);
-        assert_eq!(holding_back(&cluster), [0; 0]);
+        assert_eq!(blocking_upgrade(&cluster), [0; 0]);
         for (to, then) in [(3, 1), (2, 2), (2, 2), (3, 3)] {
             cluster.raise(RulesVersion(to));
             assert_eq!(cluster.rules, RulesVersion(then));
         }
-        assert_eq!(holding_back(&cluster), [1, 2, 3]);
+        assert_eq!(blocking_upgrade(&cluster), [1, 2, 3]);
     }
 
     #[test]

@@ -62,7 +62,7 @@ impl State {
         // The home of a spread FIFO queue declines messages that belong to the owners of their message groups.
         let mut passed_on = self.passed_on(key, messages).into_iter();
         let partition = self.maintained_partition(key, context)?;
-        if rules.leave_gaps() {
+        if rules.leaves_gaps() {
             partition.messages.leave_gap();
         }
         if rules.match_sqs_exactly() && !partition.has_deduplication_ids(messages) {

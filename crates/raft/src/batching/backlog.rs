@@ -82,7 +82,7 @@ struct Queued {
     flow: Flow,
     /// The virtual time at which the next request of the flow starts.
     finish: u64,
-    queued_at: Instant,
+    arrived_at: Instant,
     may_be_refused: bool,
 }
 
@@ -168,7 +168,7 @@ impl Backlog {
         self.flows.insert(flow.clone(), finish);
         self.size += request.size;
         self.arrivals += 1;
-        let queued = Queued { request, flow, finish, queued_at: now, may_be_refused };
+        let queued = Queued { request, flow, finish, arrived_at: now, may_be_refused };
         self.queued.insert((tag, self.arrivals), queued);
     }
 
@@ -284,7 +284,7 @@ impl Backlog {
         self.size = Size::default();
         self.flows.clear();
         for (position, queued) in std::mem::take(&mut self.queued) {
-            let waited = now - queued.queued_at;
+            let waited = now - queued.arrived_at;
             let allowed = self.allowed_ahead(WAITING_LIMIT_TENTHS, waited);
             if queued.may_be_refused && (self.size.work() > allowed || waited > longest_wait) {
                 refuse(queued.request);

@@ -33,7 +33,7 @@ impl Group {
     }
 
     /// Whether this node votes without restrictions: the peers were asked about its log, and nothing is missing.
-    pub fn votes(&self) -> bool {
+    pub fn may_vote(&self) -> bool {
         self.service().guard.completeness() == Completeness::Complete
     }
 

@@ -53,7 +53,7 @@ async fn queue_time_goes_back_with_a_leader_that_is_known_only_from_a_snapshot()
 async fn network(node: &TestNode) -> (PeerNetwork, TcpListener) {
     let follower = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = follower.local_addr().unwrap().into();
-    node.host.peers.know(2, vec![address]).unwrap();
+    node.host.peers.set_addresses(2, vec![address]).unwrap();
     let network = PeerNetwork {
         peers: node.host.peers.clone(),
         group: GroupId::CLUSTER,

@@ -105,7 +105,7 @@ impl Peers {
     }
 
     /// Adds a member, or updates its addresses, the most likely one first. Connections are opened when they are needed.
-    pub fn know(&self, node: NodeId, addresses: Vec<Address>) -> Result<(), LinkKeyError> {
+    pub fn set_addresses(&self, node: NodeId, addresses: Vec<Address>) -> Result<(), LinkKeyError> {
         if node == self.me.node {
             return Ok(());
         }

@@ -163,7 +163,7 @@ async fn start_node(
     let me = me.listening_at(addresses[&id].into());
     let peers = Peers::new(&world, &me);
     for (id, address) in addresses {
-        peers.know(*id, vec![(*address).into()]).unwrap();
+        peers.set_addresses(*id, vec![(*address).into()]).unwrap();
     }
     let (events_sender, mut events) = mpsc::channel(16);
     tokio::spawn(async move { while events.recv().await.is_some() {} });

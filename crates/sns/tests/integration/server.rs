@@ -54,7 +54,7 @@ impl Server {
             .header("content-type", "application/x-www-form-urlencoded; charset=utf-8")
             .body(Bytes::from(form))
             .expect("a request");
-        assert!(zonemq_sns::is_asked(&request));
+        assert!(zonemq_sns::is_sns_request(&request));
         let response = match zonemq_sns::decode(&request, &self.defaults, &Identity::Unverified) {
             Ok(mut call) => {
                 let command = call.take_command().expect("a command");

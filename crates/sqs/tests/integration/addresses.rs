@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use zonemq_queue::cluster::requester::Transport;
 use zonemq_queue::command::{Command, Outcome};
 use zonemq_queue::ids::QueueKey;
-use zonemq_sqs::{Defaults, Identity, decode, is_certainly_asked};
+use zonemq_sqs::{Defaults, Identity, decode, is_certainly_sqs_request};
 
 use crate::json;
 use crate::server::{decoded, over_both};
@@ -305,7 +305,7 @@ fn a_request_is_certainly_for_sqs_only_if_target_path_and_signature_agree() {
         let scope = format!("key/20260101/eu-west-1/{service}/aws4_request");
         let signature = format!("AWS4-HMAC-SHA256 Credential={scope}, SignedHeaders=host");
         let request = Request::post(path).header("x-amz-target", target).header("authorization", signature);
-        is_certainly_asked(&request.body(Bytes::new()).expect("a request"))
+        is_certainly_sqs_request(&request.body(Bytes::new()).expect("a request"))
     };
     assert!(is_certain("AmazonSQS.SendMessage", "/", "sqs"));
     assert!(!is_certain("AmazonSQS.SendMessage", "/", "sns"));

@@ -30,11 +30,11 @@ pub(super) struct Losses {
     /// The segment and offset of each damaged place that an earlier start has reported.
     known_damage: Vec<(SegmentId, u64)>,
     /// The segments with unknown losses that an earlier start found, and that the caller has not cleared yet.
-    earlier_losses: Vec<MarkedSegment>,
-    /// Whether a segment in `earlier_losses` is intact again, because an operator has put its file back.
+    from_earlier_starts: Vec<MarkedSegment>,
+    /// Whether a segment in `from_earlier_starts` is intact again, because an operator has put its file back.
     is_restored: bool,
     /// Segments with lost writes that the mark has not accounted for.
-    new_losses: Vec<MarkedSegment>,
+    newly_found: Vec<MarkedSegment>,
     since_loss: SinceLoss,
 }
 
@@ -54,7 +54,7 @@ impl Losses {
         let is_recent = newest <= Some(next);
         Losses {
             known_damage: mark.known_damage.clone(),
-            earlier_losses: mark.unknown_losses.clone(),
+            from_earlier_starts: mark.unknown_losses.clone(),
             mark: is_recent.then_some(mark),
             ..Losses::default()
         }
@@ -75,7 +75,7 @@ impl Losses {
     /// segment must be read in full, and not by its summary.
     pub(super) fn marked_length(&self, header: SegmentHeader) -> Option<u64> {
         let marked = self.mark.iter().map(|mark| &mark.segment);
-        let mut marked = marked.chain(&self.earlier_losses);
+        let mut marked = marked.chain(&self.from_earlier_starts);
         Some(marked.find(|it| it.header.describes(header))?.length)
     }
 
@@ -88,8 +88,8 @@ impl Losses {
 
     /// Notes that a segment has lost writes of unknown content.
     pub(super) fn add_unknown(&mut self, segment: MarkedSegment) {
-        if !self.new_losses.contains(&segment) {
-            self.new_losses.push(segment);
+        if !self.newly_found.contains(&segment) {
+            self.newly_found.push(segment);
         }
     }
 
@@ -97,9 +97,9 @@ impl Losses {
     /// segment has been reported, and before its writes are replayed.
     pub(super) fn before_replay(&mut self, header: SegmentHeader) {
         if self.damage.iter().all(|it| it.segment != header.id) {
-            let count_before = self.earlier_losses.len();
-            self.earlier_losses.retain(|it| !it.header.describes(header));
-            self.is_restored |= self.earlier_losses.len() < count_before;
+            let count_before = self.from_earlier_starts.len();
+            self.from_earlier_starts.retain(|it| !it.header.describes(header));
+            self.is_restored |= self.from_earlier_starts.len() < count_before;
         }
     }
 
@@ -116,7 +116,7 @@ impl Losses {
         let is_reached = |it: &mut EndMark| it.segment.header == segment.header && it.end <= end;
         let mark = self.mark.take_if(is_reached);
         if let Some(mark) = mark.filter(|mark| self.is_valid(mark, write, recovered)) {
-            self.new_losses.clear();
+            self.newly_found.clear();
             for (id, group) in mark.groups {
                 let log = recovered.groups.entry(id).or_default();
                 log.apply_mark(id, group);
@@ -132,8 +132,8 @@ impl Losses {
             for log in recovered.groups.values_mut() {
                 log.doubt_last_entry();
             }
-        } else if !self.new_losses.is_empty() && self.since_loss.is_settled_by(write, recovered) {
-            self.new_losses.clear();
+        } else if !self.newly_found.is_empty() && self.since_loss.is_settled_by(write, recovered) {
+            self.newly_found.clear();
         }
         segments
     }
@@ -155,8 +155,8 @@ impl Losses {
 
     /// All unknown losses, for the next mark.
     pub(super) fn unknown_losses(&self) -> Vec<MarkedSegment> {
-        let new = self.new_losses.iter().filter(|it| !self.earlier_losses.contains(it));
-        self.earlier_losses.iter().chain(new).copied().collect()
+        let new = self.newly_found.iter().filter(|it| !self.from_earlier_starts.contains(it));
+        self.from_earlier_starts.iter().chain(new).copied().collect()
     }
 
     /// Up to [`MAX_KNOWN_DAMAGE`] damaged places in segments that still exist, for the next mark.

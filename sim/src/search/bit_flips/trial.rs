@@ -135,7 +135,7 @@ impl Trial<'_> {
         self.outcome.unrepaired.append(&mut fixture.refusals);
         if !has_caught_up {
             let positions = fixture.cluster.describe_positions();
-            let votes = fixture.cluster.group(damaged).map(|group| group.votes());
+            let votes = fixture.cluster.group(damaged).map(|group| group.may_vote());
             self.outcome
                 .unrepaired
                 .push(format!("after {CATCH_UP_TIMEOUT:?} it is not up to date: {positions}; votes: {votes:?}"));
@@ -253,7 +253,7 @@ fn is_up_to_date(fixture: &Fixture) -> bool {
         return false;
     };
     let leader = cluster.leader().and_then(|leader| cluster.group(leader));
-    group.votes()
+    group.may_vote()
         && cluster.is_settled(&std::collections::BTreeSet::new())
         && leader.is_some_and(|leader| leader.fingerprint() == group.fingerprint())
 }

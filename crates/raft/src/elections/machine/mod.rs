@@ -172,7 +172,7 @@ impl Machine {
             (phase @ Phase::Watching(_), Event::ConnectionClosed) => {
                 (phase, Action::SetLeaseTimer(follower::lease_end(view)))
             }
-            (Phase::Watching(_), Event::ConnectionRefused(rules)) if rules.read_without_lease() => {
+            (Phase::Watching(_), Event::ConnectionRefused(rules)) if rules.reads_without_lease() => {
                 self.is_leader_gone = true;
                 self.pause(view)
             }

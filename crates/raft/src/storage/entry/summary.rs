@@ -310,7 +310,7 @@ mod tests {
         ];
         assert_eq!(payload.0, expected.concat());
         assert_eq!(entry::decode_batch(&payload, 9).unwrap().0, batch);
-        let EntryKind::Batch { commands, .. } = super::batch(&payload).unwrap() else {
+        let EntryKind::Batch { commands, .. } = super::summarize_batch(&payload).unwrap() else {
             panic!("a batch");
         };
         let listed = commands[0].requester.as_deref();

@@ -25,7 +25,7 @@ fn peers() -> (Peers, mpsc::UnboundedReceiver<DuplexStream>) {
         me,
         known: Arc::default(),
         start_client: Arc::new(start_client),
-        runs_at: Arc::new(|_| async { None }.boxed()),
+        probe_address: Arc::new(|_| async { None }.boxed()),
         peer_report,
     };
     (peers, connections)
@@ -55,6 +55,6 @@ async fn number_of_remembered_unknown_peers_is_limited() {
         peers.heard_at(node, &at).unwrap();
     }
     assert_eq!(peers.nodes().len(), MAX_CALLERS);
-    peers.know(300, vec![at]).unwrap();
+    peers.set_addresses(300, vec![at]).unwrap();
     assert_eq!(peers.nodes().len(), MAX_CALLERS + 1);
 }

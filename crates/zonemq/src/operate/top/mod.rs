@@ -28,7 +28,7 @@ pub(crate) struct TopArgs {
     pub(crate) cluster: ClusterArgs,
     /// Print the state once, and exit. This is the default if the output is not a terminal
     #[arg(long)]
-    pub(crate) print_once: bool,
+    pub(crate) once: bool,
 }
 
 /// Pause before another attempt if no node responds.
