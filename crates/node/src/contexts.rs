@@ -70,7 +70,7 @@ impl Contexts {
         let config = Arc::new(config);
         let metrics = Arc::new(metrics);
         let groups = &dispatcher.groups;
-        let disk_monitor = &groups.of_cluster().disk_monitor;
+        let disk_monitor = &groups.of_cluster().space.disk_monitor;
         let encryption = &groups.of_cluster().encryption;
         let clock = world.clock().clone();
         let cluster = groups.cluster().clone();

@@ -45,7 +45,7 @@ use crate::leader::arrivals::Arrivals;
 use crate::leader::bootstrap_barrier::BootstrapBarrier;
 use crate::leader::filter_gate::FilterGate;
 use crate::leader::long_polling::Waiters;
-use crate::leader::service::LeaderService;
+use crate::leader::service::{Capacity, LeaderService, Statistics};
 use crate::leader::topic_contracts::ContractChecker;
 use crate::leader::topic_filters::FilterEvaluator;
 use crate::member_list::MemberList;
@@ -68,9 +68,7 @@ use crate::slow_zones::{leaders, measurements};
 use crate::space::disk::DiskMonitor;
 use crate::space::slowdown::Slowdown;
 use crate::startup::Startup;
-use crate::statistics::message_counts::MessageCounters;
 use crate::statistics::partition_readings::PartitionReadings;
-use crate::statistics::queue_history::QueueHistory;
 use crate::status::context::StatusContext;
 use crate::status::settings_check;
 
@@ -203,15 +201,14 @@ impl Node {
             arrivals: Arrivals::default(),
             waiters: Waiters::default(),
             move_task_started: Arc::default(),
-            disk_monitor: disk_monitor.clone(),
-            lacks_disk_space: Arc::default(),
-            memory: Arc::default(),
-            slowdown: Arc::new(Slowdown::new(config.memory_budget, config.request_timeout)),
+            space: Capacity {
+                disk_monitor: disk_monitor.clone(),
+                lacks_disk_space: Arc::default(),
+                memory: Arc::default(),
+                slowdown: Arc::new(Slowdown::new(config.memory_budget, config.request_timeout)),
+            },
+            statistics: Statistics::default(),
             replies: BodyMemory::new(config.memory_budget.bodies_bytes()),
-            message_counters: MessageCounters::default(),
-            queue_history: QueueHistory::default(),
-            topic_counts: Arc::default(),
-            terms: Arc::default(),
             mistakes: Arc::new(Mistakes::new(config.setup.gives_hints)),
             partition_readings: PartitionReadings::default(),
             send_load: Arc::default(),
@@ -236,8 +233,14 @@ impl Node {
         let folder = config.data.clone();
         let weak = Arc::downgrade(&groups);
         let replicas = move || Some(replicas_of(&*weak.upgrade()?));
-        let watching =
-            disk_monitor.watch(&world, wal.clone(), folder, config.segment_bytes, service.memory.clone(), replicas);
+        let watching = disk_monitor.watch(
+            &world,
+            wal.clone(),
+            folder,
+            config.segment_bytes,
+            service.space.memory.clone(),
+            replicas,
+        );
         watching.map_err(StartError::Thread)?;
         let (leave, leaving) = watch::channel(false);
         let reports = Arc::new(Reports::new(config.id, groups.clone(), leaving));

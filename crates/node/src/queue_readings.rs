@@ -44,7 +44,7 @@ fn reading(
         holds = leader.with_other_partitions(&key, holds);
     }
     QueueReading {
-        moved: leader.message_counters.counts(&key),
+        moved: leader.statistics.message_counters.counts(&key),
         oldest_age_millis: holds.oldest_sent_at.map(|at| now.millis_since(at)),
         key,
         holds,
@@ -68,7 +68,7 @@ pub(crate) fn read_all_queues(groups: &[Arc<LeaderService>]) -> Vec<QueueReading
 /// Reads the queues of one group, in the order of their keys. Also drops the traffic counters of deleted queues.
 fn read_queues(leader: &LeaderService) -> Vec<QueueReading> {
     let stamp = leader.group.time().now();
-    let counters = &leader.message_counters;
+    let counters = &leader.statistics.message_counters;
     let mut all: Vec<QueueReading> = Vec::new();
     loop {
         let after = all.last().map(|queue| &queue.key);
@@ -101,7 +101,7 @@ pub(crate) async fn keep_history(leader: Arc<LeaderService>, has_led: Arc<Notify
             let stamp = leader.group.time().now();
             let at = Millis((stamp.0 + step / 10) / step * step);
             let term = leader.group.leadership().borrow().term;
-            leader.queue_history.note_due(at, term);
+            leader.statistics.queue_history.note_due(at, term);
             let elected = async {
                 while !leader.has_current_counts() {
                     sleep(LEADER_CHECK_INTERVAL).await;
@@ -122,10 +122,10 @@ pub(crate) async fn keep_history(leader: Arc<LeaderService>, has_led: Arc<Notify
         if leader.make_due_record() {
             has_led.notify_one();
         }
-        leader.message_counters.events.expire(stamp);
+        leader.statistics.message_counters.events.expire(stamp);
         let exists = |topic: &_| leader.group.read(|it| it.topics().get(topic).is_some());
         leader.contracts.retain_topics(exists);
-        leader.topic_counts.retain(|| leader.group.read(|it| it.topics().clone()));
+        leader.statistics.topic_counts.retain(|| leader.group.read(|it| it.topics().clone()));
     }
 }
 
@@ -136,7 +136,7 @@ impl LeaderService {
         let run = self.session.id().0 ^ self.group.time().now().0;
         // Ask the log itself, because the status of a replica that has just started does not show it yet.
         let is_new = self.group.last_log_position() == (0, 0);
-        self.queue_history.begin(run, is_new);
+        self.statistics.queue_history.begin(run, is_new);
     }
 
     /// Makes the next record ahead of time, because the replica is stopping.
@@ -149,13 +149,13 @@ impl LeaderService {
 
     /// Makes the record that is due, if any. Returns whether it made one, and this node has led since the previous record.
     fn make_due_record(&self) -> bool {
-        let Some((at, term)) = self.queue_history.take_due() else {
+        let Some((at, term)) = self.statistics.queue_history.take_due() else {
             return false;
         };
         self.note_term();
         let has_led = self.record_queues(at, false);
         if self.group.leadership().borrow().term != term {
-            self.queue_history.forget_first_term();
+            self.statistics.queue_history.forget_first_term();
         }
         has_led
     }
@@ -163,7 +163,7 @@ impl LeaderService {
     fn note_term(&self) {
         let leadership = *self.group.leadership().borrow();
         let leads = leadership.leader == Some(self.group.me());
-        self.queue_history.note_term(leadership.term, leads, self.group.time().now());
+        self.statistics.queue_history.note_term(leadership.term, leads, self.group.time().now());
     }
 
     /// Whether the counts of this replica are current.
@@ -188,13 +188,13 @@ impl LeaderService {
                 .holds
                 .oldest_sent_at
                 .and_then(|_| self.group.read(|it| it.waiting_since(&reading.key))),
-            duplicates: self.message_counters.duplicates(&reading.key),
+            duplicates: self.statistics.message_counters.duplicates(&reading.key),
             reading,
         };
         let queues: Vec<QueueRecord> = read_queues(self).into_iter().map(record).collect();
         let stamp = self.group.time().now();
         let queue_time = self.group.read(|state| state.queue_time(stamp));
-        self.queue_history.record(Moment { at, queue_time, standing }, &queues)
+        self.statistics.queue_history.record(Moment { at, queue_time, standing }, &queues)
     }
 
     /// Whether the state of this replica reflects its log. A replica that has just started applies its log only when a
@@ -234,10 +234,10 @@ impl LeaderService {
         let readings = state.spread_queues().filter_map(|(queue, _)| {
             let reading = PartitionReading {
                 holds: state.statistics_of(queue)?,
-                moved: self.message_counters.counts(queue),
-                rates: self.queue_history.rates(queue),
+                moved: self.statistics.message_counters.counts(queue),
+                rates: self.statistics.queue_history.rates(queue),
                 waiting_nodes: self.waiters.at(queue),
-                last_receive: self.message_counters.last_receive(queue),
+                last_receive: self.statistics.message_counters.last_receive(queue),
                 can_receive: state.readiness(queue, now) == Readiness::Now,
             };
             (reading != PartitionReading::default()).then(|| (queue.clone(), reading))

@@ -46,12 +46,12 @@ async fn exchange(peers: &Peers, replica: &LeaderService) {
 }
 
 async fn exchange_with(peers: &Peers, replica: &LeaderService, node: u64) -> Option<()> {
-    let mut offer = replica.queue_history.exchange(None);
+    let mut offer = replica.statistics.queue_history.exchange(None);
     for _ in 0..MAX_OFFERS {
         let query = Inspection::OfferHistory(replica.group.id().0, offer);
         let peer_offer: Offer = query_link(peers, node, &query).await?;
         let may_have_more = peer_offer.has_records();
-        offer = replica.queue_history.exchange(Some(peer_offer));
+        offer = replica.statistics.queue_history.exchange(Some(peer_offer));
         if !may_have_more && !offer.has_records() {
             break;
         }

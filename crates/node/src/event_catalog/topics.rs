@@ -151,7 +151,7 @@ fn first_topics(replica: &LeaderService) -> FirstTopics {
     // Read a clone of the state, so that requests are not blocked. Cloning is cheap, since clones share their memory.
     let state = replica.group.read(Clone::clone);
     let topics = state.topics().details().take(MAX_TOPICS + 1).map(|topic| {
-        let traffic = replica.topic_counts.of(&topic.key);
+        let traffic = replica.statistics.topic_counts.of(&topic.key);
         let now = replica.group.time().now();
         let contract = topic.attributes.get("Contract");
         let subscribers = topic.subscribers.into_iter().map(|subscriber| {
@@ -173,7 +173,7 @@ fn first_topics(replica: &LeaderService) -> FirstTopics {
             contract: contract.and_then(|text| Contract::parse(text)),
             breaches: replica.contracts.of(&topic.key),
             published: traffic.published.total,
-            counted_since_millis: replica.terms.first_led().map(|it| it.0),
+            counted_since_millis: replica.statistics.terms.first_led().map(|it| it.0),
             published_per_second: traffic.published.per_second(now),
             delivered_per_second: traffic.delivered.per_second(now),
             subscribers: subscribers.collect(),

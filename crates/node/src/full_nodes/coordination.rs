@@ -44,7 +44,7 @@ pub(crate) fn exchange_reports(service: Arc<LeaderService>, peers: Peers) -> imp
         me: service.group.me(),
         group: service.group.clone(),
         peers,
-        disk_monitor: service.disk_monitor.clone(),
+        disk_monitor: service.space.disk_monitor.clone(),
         service,
     };
     coordinator.run()
@@ -62,7 +62,7 @@ impl Coordinator {
     async fn run(self) {
         let mut leadership = self.group.leadership();
         let mut disk = self.disk_monitor.disk.subscribe();
-        let mut levels = self.service.memory.levels.subscribe();
+        let mut levels = self.service.space.memory.levels.subscribe();
         let mut record = LeaderRecord::default();
         loop {
             let leader = leadership.borrow_and_update().leader;
@@ -142,14 +142,14 @@ impl Coordinator {
     fn collect_memory(&self, responses: &mut BTreeMap<u64, Report>) {
         let members = self.group.members().all();
         self.forget_refusals();
-        let mut known = self.service.memory.reports.lock();
+        let mut known = self.service.space.memory.reports.lock();
         known.retain(|node, _| members.contains(node) && !responses.contains_key(node));
         known.extend(responses.iter_mut().filter_map(|(node, it)| it.memory_reports.remove_entry(node)));
     }
 
     /// Forgets which queues other nodes refuse or slow down. Those lists count only while the nodes keep reporting them.
     fn forget_refusals(&self) {
-        let mut known = self.service.memory.reports.lock();
+        let mut known = self.service.space.memory.reports.lock();
         let others = known.iter_mut().filter(|(node, _)| **node != self.me);
         for (_, report) in others {
             report.refused.clear();
@@ -180,7 +180,7 @@ impl Coordinator {
     }
 
     fn copy_memory(&self, mut leader_reports: MemoryReports) {
-        let mut known = self.service.memory.reports.lock();
+        let mut known = self.service.space.memory.reports.lock();
         leader_reports.extend(known.remove_entry(&self.me));
         *known = leader_reports;
     }

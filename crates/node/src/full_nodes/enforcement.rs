@@ -30,7 +30,7 @@ impl Enforcement {
     ) -> Plan {
         let group = &service.group;
         let durable = group.durable_indexes().into_iter().collect();
-        let levels = service.memory.levels.borrow().clone();
+        let levels = service.space.memory.levels.borrow().clone();
         let mut plan = plan(group.me(), &group.members(), disks, &levels, &durable);
         // A successor that cannot serve would hand leadership back.
         plan.successors.retain(|node| can_serve(*node));

@@ -41,7 +41,7 @@ const MAX_REPORTED_QUEUES: usize = 256;
 
 /// Checks once immediately, and returns a future that keeps checking until it is dropped.
 pub(crate) fn run(dispatcher: Dispatcher, budget: MemoryBudget) -> impl Future<Output = ()> + Send {
-    let monitor = dispatcher.groups.of_cluster().memory.clone();
+    let monitor = dispatcher.groups.of_cluster().space.memory.clone();
     let mut check = Check { dispatcher, monitor, budget, sizes: BTreeMap::new(), logged: Logged::Nothing };
     let mut pause = check.run();
     async move {
@@ -143,7 +143,7 @@ impl Check {
         let mut own = MemoryReport { capacity_bytes: self.budget.capacity_bytes(), ..MemoryReport::default() };
         let cache_bytes = self.budget.cache_bytes() / groups.len().max(1);
         for replica in self.dispatcher.groups.replicas() {
-            replica.message_counters.events.limit_to(cache_bytes);
+            replica.statistics.message_counters.events.limit_to(cache_bytes);
         }
         let sizes = groups.iter().map(|it| it.read(|state| (state.memory_bytes(), state.reserved_bytes())));
         let sizes: Vec<(u64, u64)> = sizes.collect();

@@ -13,8 +13,8 @@ use crate::space::memory_levels::Levels;
 
 /// Enforces the decisions for one replica until it is dropped. Sleeps while all nodes have enough disk space and memory.
 pub(crate) async fn run(dispatcher: Dispatcher, service: Arc<LeaderService>) {
-    let mut is_any_full = service.disk_monitor.is_any_full.subscribe();
-    let mut levels = service.memory.levels.subscribe();
+    let mut is_any_full = service.space.disk_monitor.is_any_full.subscribe();
+    let mut levels = service.space.memory.levels.subscribe();
     let mut enforcement = Enforcement::default();
     loop {
         let is_shortage = *is_any_full.borrow_and_update() || levels.borrow().is_any_high();
@@ -22,7 +22,7 @@ pub(crate) async fn run(dispatcher: Dispatcher, service: Arc<LeaderService>) {
         let disks = disks.map(|(id, it)| (id, it.into())).collect();
         let can_serve = |node| dispatcher.reports.is_ready_to_lead(node, service.group.id());
         let plan = enforcement.run(&service, &dispatcher.peers, disks, can_serve).await;
-        service.lacks_disk_space.store(plan.refuses_sends, Relaxed);
+        service.space.lacks_disk_space.store(plan.refuses_sends, Relaxed);
         if is_shortage {
             sleep(CHECK_PAUSES[1]).await;
         } else {

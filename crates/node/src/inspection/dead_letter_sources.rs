@@ -82,7 +82,7 @@ pub(crate) fn topics_in(replicas: &[Arc<LeaderService>]) -> Vec<(QueueKey, Sourc
             let source = SourceTopic {
                 name: topic.name.clone(),
                 arn: topic.arn(),
-                reason: replica.topic_counts.failure_of(topic, *id),
+                reason: replica.statistics.topic_counts.failure_of(topic, *id),
             };
             found.push((queue.clone(), source));
         }

@@ -212,7 +212,7 @@ async fn events_in_all_groups(node: &InspectionContext, id: MessageId, is_held: 
     let mut since = node.started;
     for replica in replicas {
         let group = &replica.group;
-        let message_counters = &replica.message_counters;
+        let message_counters = &replica.statistics.message_counters;
         let history = message_counters.events.of(id);
 
         let held_at = is_held.then(|| group.time().now());

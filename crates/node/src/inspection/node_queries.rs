@@ -55,7 +55,7 @@ async fn answer(node: &InspectionContext, query: &Inspection) -> Option<String> 
         }
         Inspection::OfferHistory(group, offer) => {
             let replica = node.groups.get(GroupId(*group))?.local_service()?;
-            serde_json::to_string(&replica.queue_history.exchange(Some(offer.clone()))).ok()
+            serde_json::to_string(&replica.statistics.queue_history.exchange(Some(offer.clone()))).ok()
         }
         Inspection::LastReadings(groups) => {
             let known = &node.groups.of_cluster().partition_readings;

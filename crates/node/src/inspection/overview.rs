@@ -144,7 +144,7 @@ pub(crate) fn queues_in(replicas: &[Arc<LeaderService>]) -> Vec<OverviewEntry> {
 fn first_queues(service: &LeaderService) -> Vec<OverviewEntry> {
     let stamp = service.group.time().now();
     let waiting = service.waiters.by_queue();
-    let message_counters = &service.message_counters;
+    let message_counters = &service.statistics.message_counters;
     // Read a clone, so that the state is not locked while the other partitions of spread queues are looked up.
     let state = service.group.read(Clone::clone);
     let now = state.queue_time(stamp);

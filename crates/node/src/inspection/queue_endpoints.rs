@@ -126,7 +126,7 @@ pub(super) async fn history(
     let route = node.groups.route_to_queue(&queue);
     // Without a replica of the queue's group, use the cluster's own group, which gives a window with empty curves.
     let service = route.local_service().unwrap_or_else(|| node.groups.of_cluster().clone());
-    let local_history = &service.queue_history;
+    let local_history = &service.statistics.queue_history;
     let intervals = number_in(&uri, "intervals", DEFAULT_INTERVALS)?.clamp(1, MAX_INTERVALS);
     let mut window = local_history.window(service.group.time().now(), intervals);
     window.from_millis = number_in(&uri, "from_millis", window.from_millis)?;

@@ -176,14 +176,14 @@ fn part_of(
     let matching = || ranking.iter().filter(|(it, _)| it.is_shown(query.show) && it.matches(&query.search));
     // Take the window from the cluster's own group, whose history began when the node started.
     let cluster_replica = node.groups.of_cluster();
-    let window = cluster_replica.queue_history.window(cluster_replica.group.time().now(), CURVE_INTERVALS);
+    let window = cluster_replica.statistics.queue_history.window(cluster_replica.group.time().now(), CURVE_INTERVALS);
     let queues = matching().skip(query.offset).take(query.limit);
     // The order may be some seconds old, but the numbers are current.
     let queues = queues.filter_map(|(queue, replica)| {
         let reading = read_queue(replica, &queue.reading.key)?;
         let listed = ListedQueue {
             report: QueueReport::of(replica, &reading, remote_sources),
-            curve: replica.queue_history.curves(&reading.key, window).visible,
+            curve: replica.statistics.queue_history.curves(&reading.key, window).visible,
         };
         Some((queue.rank, reading.key, as_text(&listed)))
     });
@@ -204,7 +204,8 @@ fn part_of(
 /// it.
 pub(super) fn curves_here(node: &InspectionContext, queue: &QueueKey, window: Window) -> Option<Curves> {
     let routes = node.groups.routes_to_partitions(queue).into_iter();
-    let per_partition = routes.filter_map(|route| Some(route.local_service()?.queue_history.curves(queue, window)));
+    let per_partition =
+        routes.filter_map(|route| Some(route.local_service()?.statistics.queue_history.curves(queue, window)));
     per_partition.reduce(|mut all, other| {
         all.add(&other);
         all

@@ -81,7 +81,7 @@ pub(super) fn backlog_of(leader: &LeaderService, reading: &QueueReading, remote_
         in_flight: statistics.in_flight,
         delayed: statistics.delayed,
         oldest_age_millis: reading.oldest_age_millis.unwrap_or(0),
-        rates: leader.queue_history.rates(key),
+        rates: leader.statistics.queue_history.rates(key),
         ..Backlog::default()
     };
     let others = leader.other_partitions(key);
@@ -104,8 +104,8 @@ pub(super) fn backlog_of(leader: &LeaderService, reading: &QueueReading, remote_
     let first = leader.group.read(|state| state.peek(key, None, 1)?.pop());
     backlog.first_receive_count = first.map_or(0, |it| it.receive_count);
     let last_receives = others.clone().map(|it| it.last_receive);
-    let last_receive = last_receives.fold(leader.message_counters.last_receive(key), Option::max);
-    let since = last_receive.max(leader.queue_history.leads_since());
+    let last_receive = last_receives.fold(leader.statistics.message_counters.last_receive(key), Option::max);
+    let since = last_receive.max(leader.statistics.queue_history.leads_since());
     backlog.idle_millis = since.map(|since| now.millis_since(since));
     let is_locked = key.is_fifo() && statistics.visible > 0 && !others.clone().any(|it| it.can_receive);
     let readiness = is_locked.then(|| leader.readiness(key));

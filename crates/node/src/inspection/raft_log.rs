@@ -94,7 +94,7 @@ pub(super) async fn log_of(node: &InspectionContext, replica: &LeaderService, en
         term: status.term,
         leader: status.leader,
         hears_majority: status.hears_majority,
-        terms: replica.terms.latest(),
+        terms: replica.statistics.terms.latest(),
         last_log_index: status.last_log_index,
         durable_index,
         committed_index: status.committed_index,

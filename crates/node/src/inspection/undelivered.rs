@@ -71,7 +71,7 @@ pub(super) async fn list(State(node): State<Arc<InspectionContext>>) -> Json<Vec
         let names = SubscriberNames::in_all(&states);
         let mut sums = Sums::default();
         for replica in replicas {
-            replica.message_counters.events.for_each(|it| sums.add(it, &names));
+            replica.statistics.message_counters.events.for_each(|it| sums.add(it, &names));
         }
         sums.into_list()
     };

@@ -27,7 +27,7 @@ impl LeaderService {
             // Boxed, so that the future of other sends stays small. The request is checked again after the wait, since
             // memory may have filled up.
             Verdict::SlowDown => {
-                Box::pin(self.slowdown.wait(&request.command)).await && self.verdict(request) != Verdict::Refuse
+                Box::pin(self.space.slowdown.wait(&request.command)).await && self.verdict(request) != Verdict::Refuse
             }
             Verdict::Refuse => false,
         }
@@ -35,15 +35,15 @@ impl LeaderService {
 
     fn verdict(&self, request: &Request) -> Verdict {
         // A full disk has an error of its own.
-        if !self.memory.is_any_refused() || self.refuses_sends() {
+        if !self.space.memory.is_any_refused() || self.refuses_sends() {
             return Verdict::Accept;
         }
-        self.memory.verdict(request, &self.group, |state, queue| self.is_consumed(state, queue))
+        self.space.memory.verdict(request, &self.group, |state, queue| self.is_consumed(state, queue))
     }
 
     /// Whether this replica knows that a queue is being consumed. `state` is the replica's own state.
     pub(crate) fn is_consumed(&self, state: &State, queue: &QueueKey) -> bool {
-        let last_receive = self.message_counters.last_receive(queue);
+        let last_receive = self.statistics.message_counters.last_receive(queue);
         slowdown::is_consumed(state, queue, last_receive, self.group.time().now())
     }
 }

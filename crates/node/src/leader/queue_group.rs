@@ -17,9 +17,7 @@ use zonemq_requests::Session;
 use super::arrivals::Arrivals;
 use super::filter_gate::FilterGate;
 use super::long_polling::Waiters;
-use super::service::LeaderService;
-use crate::statistics::message_counts::MessageCounters;
-use crate::statistics::queue_history::QueueHistory;
+use super::service::{Capacity, LeaderService, Statistics};
 
 impl LeaderService {
     /// Creates the service of a queue group. `self` is the service of the cluster's own group, whose node-wide parts it
@@ -32,11 +30,8 @@ impl LeaderService {
             arrivals: Arrivals::default(),
             waiters: Waiters::default(),
             move_task_started: Arc::default(),
-            lacks_disk_space: Arc::default(),
-            message_counters: MessageCounters::default(),
-            topic_counts: Arc::default(),
-            terms: Arc::default(),
-            queue_history: QueueHistory::default(),
+            space: Capacity { lacks_disk_space: Arc::default(), ..self.space.clone() },
+            statistics: Statistics::default(),
             contracts: self.contracts.for_another_group(),
             filter_gate: FilterGate::default(),
             send_load: Arc::default(),

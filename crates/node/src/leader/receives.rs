@@ -121,7 +121,7 @@ impl LeaderService {
             }
             let is_endless = is_injected(Bug::PollWithoutEnd) && self.has_reply(request.id);
             if Instant::now() >= deadline && !is_endless {
-                self.message_counters.note_receiver(&queue, self.group.time().now());
+                self.statistics.message_counters.note_receiver(&queue, self.group.time().now());
                 return Ok(LeaderReply::Done(reply));
             }
             // The state machine has kept the empty reply, and would repeat it whatever arrives.
@@ -288,14 +288,14 @@ impl LeaderService {
         if !is_empty(&reply)
             && let Some(counted) = self.counted(command)
         {
-            self.message_counters.count(counted, &reply, self.group.time().now());
+            self.statistics.message_counters.count(counted, &reply, self.group.time().now());
         }
         Ok(reply)
     }
 
     /// Limits a receive to what the memory budget allows. Only the state machine knows which messages it will get.
     fn with_byte_limit(&self, mut request: Box<Request>) -> Box<Request> {
-        request.max_bytes = self.memory.receive_bytes();
+        request.max_bytes = self.space.memory.receive_bytes();
         request
     }
 
@@ -327,7 +327,7 @@ impl LeaderService {
     }
 
     async fn after_deadline(&self, queue: &QueueKey) -> Result<LeaderReply, ProposeError> {
-        self.message_counters.note_receiver(queue, self.group.time().now());
+        self.statistics.message_counters.note_receiver(queue, self.group.time().now());
         let confirmed = self.confirm_leadership_within(EMPTY_POLL_DELAY).await;
         // One round of heartbeats can answer thousands of receivers, so their replies pass admission control.
         self.admission.admitted().await;

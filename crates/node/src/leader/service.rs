@@ -42,6 +42,25 @@ use crate::statistics::queue_history::QueueHistory;
 use crate::statistics::terms::Terms;
 use crate::statistics::topic_counts::TopicCounts;
 
+/// The free disk space and memory of the cluster, by which a leader refuses or slows down sends.
+#[derive(Clone, Debug)]
+pub(crate) struct Capacity {
+    pub(crate) disk_monitor: DiskMonitor,
+    /// Whether too few voters of this queue group have free space.
+    pub(crate) lacks_disk_space: Arc<AtomicBool>,
+    pub(crate) memory: Arc<MemoryMonitor>,
+    pub(crate) slowdown: Arc<Slowdown>,
+}
+
+/// The statistics of one group that this node keeps in memory.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Statistics {
+    pub(crate) message_counters: MessageCounters,
+    pub(crate) queue_history: QueueHistory,
+    pub(crate) topic_counts: Arc<TopicCounts>,
+    pub(crate) terms: Arc<Terms>,
+}
+
 /// Serves requests for one Raft group while this node leads.
 #[derive(Clone, Debug)]
 pub(crate) struct LeaderService {
@@ -53,18 +72,11 @@ pub(crate) struct LeaderService {
     pub(crate) waiters: Waiters,
     /// Wakes the driver of message move tasks.
     pub(crate) move_task_started: Arc<Notify>,
-    pub(crate) disk_monitor: DiskMonitor,
-    /// Whether too few voters of this queue group have free space.
-    pub(crate) lacks_disk_space: Arc<AtomicBool>,
-    pub(crate) memory: Arc<MemoryMonitor>,
-    pub(crate) slowdown: Arc<Slowdown>,
+    pub(crate) space: Capacity,
     /// The memory budget for received messages that this node reads as a leader, until they have left for their
     /// client's node.
     pub(crate) replies: BodyMemory,
-    pub(crate) message_counters: MessageCounters,
-    pub(crate) queue_history: QueueHistory,
-    pub(crate) topic_counts: Arc<TopicCounts>,
-    pub(crate) terms: Arc<Terms>,
+    pub(crate) statistics: Statistics,
     /// Logs hints about clients' mistakes. Shared by all groups of the node.
     pub(crate) mistakes: Arc<Mistakes>,
     pub(crate) partition_readings: PartitionReadings,
@@ -166,7 +178,7 @@ impl LeaderService {
         if let Some(refusal) = self.refusal_for_memory(&request).await? {
             return Ok(LeaderReply::Done(Err(refusal)));
         }
-        self.topic_counts.forget_if_deleted_by(&request.command);
+        self.statistics.topic_counts.forget_if_deleted_by(&request.command);
         let counted = self.counted(&request.command);
         let watched = known.is_none().then(|| self.send_load.begin(&request.command)).flatten();
         let reply = self.execute(request, known.is_some()).await?;
@@ -175,7 +187,7 @@ impl LeaderService {
         }
         if let (Some(counted), LeaderReply::Done(reply)) = (counted, &reply) {
             let now = self.group.time().now();
-            self.message_counters.count(counted, reply, now);
+            self.statistics.message_counters.count(counted, reply, now);
         }
         Ok(reply)
     }
@@ -211,7 +223,9 @@ impl LeaderService {
     }
 
     pub(super) fn counted(&self, command: &Command) -> Option<CountedRequest> {
-        self.message_counters.request(command, |queue| self.group.read(|state| state.visibility_timeout(queue)))
+        self.statistics
+            .message_counters
+            .request(command, |queue| self.group.read(|state| state.visibility_timeout(queue)))
     }
 
     /// Whether the cluster has queue groups. A new leader knows that only after it has applied the entries of its
@@ -234,8 +248,8 @@ impl LeaderService {
     /// next check of the disks.
     pub(crate) fn refuses_sends(&self) -> bool {
         match self.cluster_group {
-            None => self.disk_monitor.are_sends_refused(true),
-            Some(_) => self.lacks_disk_space.load(Relaxed) || self.disk_monitor.is_log_full(),
+            None => self.space.disk_monitor.are_sends_refused(true),
+            Some(_) => self.space.lacks_disk_space.load(Relaxed) || self.space.disk_monitor.is_log_full(),
         }
     }
 
@@ -272,8 +286,8 @@ impl LeaderService {
             if entry.is_proposed_here {
                 let now = self.group.time().now();
                 let pending = |report: &_| self.pending_subscriptions(report);
-                self.message_counters.count_applied(events, now, pending);
-                self.topic_counts.count(events, now, &self.mistakes);
+                self.statistics.message_counters.count_applied(events, now, pending);
+                self.statistics.topic_counts.count(events, now, &self.mistakes);
             }
         };
         let waiters = self.waiters.clone();

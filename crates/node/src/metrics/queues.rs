@@ -129,7 +129,7 @@ impl QueueMetrics {
             moved: reading.moved,
         });
         let mut moved = Counts::default();
-        for counts in groups.replicas().map(|it| it.message_counters.total()) {
+        for counts in groups.replicas().map(|it| it.statistics.message_counters.total()) {
             moved.add(counts);
         }
         let snapshot = Snapshot::of(all.collect(), named, MAX_SERIES_BYTES, moved);

@@ -226,12 +226,12 @@ impl Metrics {
         self.topics.read(groups);
         let waiting = groups.waiting_receivers();
         self.waiting_receivers.set(gauge_value(waiting as u64));
-        let disk = &groups.of_cluster().disk_monitor;
+        let disk = &groups.of_cluster().space.disk_monitor;
         self.disk_free.set(gauge_value(disk.free_bytes()));
         let reserve = gauge_value(disk.reserve_bytes());
         self.disk_reserve.set(reserve);
-        let slowed = groups.of_cluster().slowdown.slowed();
-        self.memory.read(&groups.of_cluster().memory.own.lock(), slowed);
+        let slowed = groups.of_cluster().space.slowdown.slowed();
+        self.memory.read(&groups.of_cluster().space.memory.own.lock(), slowed);
         self.active_faults.set(gauge_value(active_faults as u64));
         // Each group has its own clock, so report the largest offset.
         let offsets = groups.replicas().filter_map(|it| it.group.time().wall_clock_ahead_millis());

@@ -51,7 +51,7 @@ impl TopicMetrics {
     pub(super) fn read(&self, groups: &Groups) {
         let mut all = Vec::new();
         for replica in groups.replicas() {
-            replica.topic_counts.for_each(|topic, traffic| {
+            replica.statistics.topic_counts.for_each(|topic, traffic| {
                 let published = traffic.published.total;
                 all.push((topic.clone(), published, None));
                 let subscriptions = traffic.subscriptions.iter();

@@ -50,7 +50,7 @@ async fn note_terms(me: u64, world: AnyWorld, service: Arc<LeaderService>) {
     loop {
         let known = *leadership.borrow_and_update();
         if stored.is_none_or(|it| it.term != known.term) {
-            service.terms.note(me, known, Millis(world.clock().now_millis()));
+            service.statistics.terms.note(me, known, Millis(world.clock().now_millis()));
         }
         if leadership.changed().await.is_err() {
             return;

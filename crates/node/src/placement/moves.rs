@@ -60,7 +60,7 @@ impl Mover<'_> {
             match first.map(|first| (first, self.next_step(&members, keeps_up))) {
                 Some((first, Step::Settled)) if first != dispatcher.me => {
                     if keeps_up(first)
-                        && !dispatcher.groups.of_cluster().memory.levels.borrow().is_short(first)
+                        && !dispatcher.groups.of_cluster().space.memory.levels.borrow().is_short(first)
                         && self.slow_zones.may_return(group, first)
                         && self.may_hand_over()
                     {

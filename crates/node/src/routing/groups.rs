@@ -171,7 +171,7 @@ impl Groups {
         let replicas = self.routes_to_partitions(queue).into_iter().filter_map(Route::local_service);
         let periods = replicas.map(|it| {
             let created_at = it.group.read(|state| state.created_at(queue));
-            it.queue_history.periods(it.group.id().0, queue, created_at, seconds)
+            it.statistics.queue_history.periods(it.group.id().0, queue, created_at, seconds)
         });
         periods.collect()
     }

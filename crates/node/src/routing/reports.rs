@@ -58,7 +58,7 @@ impl Reports {
     pub(crate) fn new(me: u64, groups: Arc<Groups>, leaving: watch::Receiver<bool>) -> Reports {
         Reports {
             me,
-            disk_monitor: groups.of_cluster().disk_monitor.clone(),
+            disk_monitor: groups.of_cluster().space.disk_monitor.clone(),
             groups,
             leaving,
             received: Mutex::default(),

@@ -34,7 +34,7 @@ impl Dispatcher {
             bytes_in(&self.groups.route_to_queue(queue).local_service()?.group)
         };
         // A node that is short of memory may get no entries, and know messages that are long gone.
-        let memory = &self.groups.of_cluster().memory;
+        let memory = &self.groups.of_cluster().space.memory;
         let is_short = || memory.levels.borrow().is_short(self.me);
         let max_bytes = || {
             let limit = memory.receive_bytes();

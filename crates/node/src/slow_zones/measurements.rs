@@ -92,8 +92,8 @@ impl SlowZonesContext {
             Some((node, TimeRange { best: small.best.max(large), worst: small.worst.max(large), ..small }))
         };
         let is_fit = !dispatcher.reports.is_leaving()
-            && !groups.of_cluster().memory.levels.borrow().is_short(dispatcher.me)
-            && FreeSpace::from(groups.of_cluster().disk_monitor.disk()) == FreeSpace::Ample;
+            && !groups.of_cluster().space.memory.levels.borrow().is_short(dispatcher.me)
+            && FreeSpace::from(groups.of_cluster().space.disk_monitor.disk()) == FreeSpace::Ample;
         let can_lead = |it: &Arc<LeaderService>| is_fit && it.is_complete();
         let (sync, scheduling_delay) = {
             let mut measurements = self.measurements.lock();

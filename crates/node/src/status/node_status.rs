@@ -101,7 +101,7 @@ pub(crate) fn status_with_replicas(node: &StatusContext, names: QueueNames) -> S
 }
 
 pub(super) fn memory(node: &StatusContext, names: QueueNames) -> MemoryUse {
-    let mut memory = node.groups.of_cluster().memory.own.lock().clone();
+    let mut memory = node.groups.of_cluster().space.memory.own.lock().clone();
     if names == QueueNames::Hidden {
         memory.largest_queues.clear();
     }
@@ -119,7 +119,7 @@ pub(crate) struct PeerStatus {
 pub(crate) fn peer_status(node: &StatusContext) -> PeerStatus {
     PeerStatus {
         status: status_with_replicas(node, QueueNames::Shown),
-        memory_reports: node.groups.of_cluster().memory.reports.lock().clone(),
+        memory_reports: node.groups.of_cluster().space.memory.reports.lock().clone(),
     }
 }
 

@@ -300,14 +300,14 @@ impl Worker {
     fn record(&self, settings: &DeliverySettings, event: EventKind) {
         let now = self.service.group.time().now();
         let outbox = &settings.subscriber.subscription.queue;
-        self.service.message_counters.events.record(now, outbox, [event]);
+        self.service.statistics.message_counters.events.record(now, outbox, [event]);
     }
 
     fn count(&self, result: &CopyResult) {
         let topic = &self.topic;
         let id = self.subscription;
         let now = self.service.group.time().now();
-        self.service.topic_counts.count_for_endpoint(topic, id, result, now);
+        self.service.statistics.topic_counts.count_for_endpoint(topic, id, result, now);
         if *result == CopyResult::Dropped {
             self.node.dropped_messages.inc();
             let why = self.last_refusal.lock().clone();

@@ -134,7 +134,7 @@ impl Worker {
         });
         self.log_failure(server, "did not take a message", &refusal.why);
         self.last_refusal.lock().clone_from(&refusal.why);
-        let counts = &self.service.topic_counts;
+        let counts = &self.service.statistics.topic_counts;
         counts.note_failed_call(&self.topic, self.subscription, refusal.why.clone());
         let retry = self.retry_after(received, refusal, &settings.policy);
         let end = retry.map_or(AttemptEnd::GivenUp, AttemptEnd::Retried);
@@ -175,7 +175,7 @@ impl Worker {
         let (status, failure) = match response {
             Ok(status) | Err(Refusal { status: Some(status), .. }) => (Some(*status), None),
             Err(Refusal { why, .. }) => {
-                let events = &self.service.message_counters.events;
+                let events = &self.service.statistics.message_counters.events;
                 let now = self.service.group.time().now();
                 (None, events.explanation(now, why))
             }
