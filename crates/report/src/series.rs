@@ -1,4 +1,4 @@
-//! Figures over the time of a run.
+//! Time series of a run, for charts.
 
 use zonemq_plot::Curve;
 
@@ -10,7 +10,7 @@ use crate::queue::Interval;
 /// The values of a figure over time.
 #[derive(Clone, Copy)]
 pub(crate) struct Series {
-    /// The key of the figure that sums up the series.
+    /// The key of the number that summarizes the series, such as `backlog_peak`.
     pub(crate) key: &'static str,
     pub(crate) title: &'static str,
     source: Source,

@@ -95,7 +95,7 @@ impl<N: Network> ApplicationClient<N> {
         // The sender lives as long as `self`.
         let _ = self.is_set_up.subscribe().wait_for(|it| *it).await;
         self.start.until_begun().await;
-        self.client.client.stay_at_home();
+        self.client.client.prefer_first_node();
         // A send or a move task can still be under way long after the faults.
         self.note_busy(true);
         match job {

@@ -119,7 +119,7 @@ impl<N: Network> Client<N> {
     }
 
     /// Returns to the first node now, and after each failure as soon as that node serves again.
-    pub(crate) fn stay_at_home(&mut self) {
+    pub(crate) fn prefer_first_node(&mut self) {
         self.home_check = Some(JoinSet::new());
         if self.at != self.home {
             self.at = self.home;
@@ -163,7 +163,7 @@ impl<N: Network> Client<N> {
 
     async fn exchange(&mut self, api: Api<'_>, input: &Value, within: Duration) -> Result<Value, CallError> {
         if self.home_check.as_mut().is_some_and(|it| it.try_join_next().is_some()) {
-            self.stay_at_home();
+            self.prefer_first_node();
         }
         let deadline = Instant::now() + within;
         let result = self.attempt(api, input, deadline).await;

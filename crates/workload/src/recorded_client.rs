@@ -182,7 +182,7 @@ impl<N: Network, C> RecordedClient<N, C> {
         C: Clone,
     {
         let mut client = self.client.sibling();
-        client.stay_at_home();
+        client.prefer_first_node();
         RecordedClient {
             client,
             name: self.name.clone(),

@@ -21,7 +21,7 @@ const RETRY_PAUSE: Duration = Duration::from_millis(100);
 const MAX_ROUNDS_PER_QUEUE: u32 = 20;
 /// Maximum number of retries for a FIFO message with an unknown result.
 const RETRIES: u32 = 3;
-/// Processing time of a message that blocks others.
+/// How long a receiver of the workload `Turns` holds a message before it deletes it.
 const PROCESSING_TIME: Duration = Duration::from_millis(100);
 /// The age from which a receipt handle is stale. It is longer than the visibility timeout.
 const STALE_HANDLE_AGE: Duration = Duration::from_millis(3_300);
@@ -126,14 +126,14 @@ impl<N: Network, C: Random> Worker<N, C> {
             let missing = self.workload.missing_subscriber();
             // A cluster may be upgraded too late to support topics. Then there is nothing to drain.
             while self.is_working() && self.client.subscribe(topic, &queues, missing).await != CallResult::Done {
-                // Only the scenario's restarts bring that upgrade, so let the scenario begin.
+                // Nodes are upgraded only when the scenario restarts them, so its start must not wait for that.
                 self.setting_up = None;
                 sleep(RETRY_PAUSE).await;
             }
         }
         self.setting_up = None;
         self.start.until_begun().await;
-        self.client.client.stay_at_home();
+        self.client.client.prefer_first_node();
         match (role, self.jobs.take()) {
             (Role::Sender, Some(board)) => {
                 jobs::sender::send_jobs(board, self.client, position).await;

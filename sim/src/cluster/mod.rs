@@ -379,8 +379,8 @@ impl Cluster {
         });
         let voters = members.all_voters();
         // Before the log contains the voters, all initial nodes vote.
-        let are_wanted = wanted.is_empty() || wanted == voters;
-        (are_wanted && !members.is_joint()).then(|| voters.into_iter().collect())
+        let requires_a_fault = wanted.is_empty() || wanted == voters;
+        (requires_a_fault && !members.is_joint()).then(|| voters.into_iter().collect())
     }
 
     /// The current nodes for resolving targets of faults.

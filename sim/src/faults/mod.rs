@@ -25,9 +25,10 @@ pub(crate) fn plan(scenario: &Scenario, case: &Case) -> Vec<Planned> {
     plan
 }
 
-/// Whether the run counts as untested if no fault takes effect. It does not if the case or the swarm has left out all
+/// Whether a fault must take effect for the run to count as a test. That is not required if the case or the swarm has
+/// left out all
 /// faults, or if its application is drawn, which is a test even without faults.
-pub(crate) fn are_wanted(scenario: &Scenario, case: &Case, plan: &[Planned]) -> bool {
+pub(crate) fn requires_a_fault(scenario: &Scenario, case: &Case, plan: &[Planned]) -> bool {
     let may_have_none = case.faults.is_some() || scenario.random.as_ref().is_some_and(|it| it.swarm);
     scenario.has_faults() && !scenario.workload.drawn && !(may_have_none && plan.is_empty())
 }

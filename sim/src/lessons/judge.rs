@@ -85,7 +85,7 @@ impl LessonRunner {
 
     /// Reports a leader that is deposed although it reaches a majority. Call this periodically. The check applies only
     /// if the pre-vote is switched off: otherwise, a leader is deposed only for good reasons, such as entries that a
-    /// script holds back. The elections of the paper make no such promise.
+    /// script holds back. The elections of the Raft paper may depose a healthy leader, so they are exempt.
     pub(super) fn check_leader_stays(&mut self) {
         if self.disabled_rule != Some(Rule::PreVote) || self.elections == Elections::Paper {
             return;
@@ -128,7 +128,7 @@ impl LessonRunner {
         self.has_ended = true;
         // A node that returns could end an election that would never end by itself.
         self.until(PROGRESS_WITHIN + Duration::from_secs(1), |runner| !runner.lacks_leader())?;
-        // A written rule that elects nobody would keep the rest of the judging waiting for a leader.
+        // If the student's rule for votes elects no leader, stop here, because the remaining checks need one.
         if self.trial.is_some() && self.lacks_leader() {
             self.note_violations(None);
             return Ok(self.ranked_violations());

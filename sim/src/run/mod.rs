@@ -113,7 +113,7 @@ pub(crate) fn run(scenario: &Scenario, case: &Case, observer: Option<&Observer>)
         failing.arm(&cluster)?;
     }
     let plan = faults::plan(scenario, case);
-    let wants_faults = faults::are_wanted(scenario, case, &plan);
+    let wants_faults = faults::requires_a_fault(scenario, case, &plan);
     let busy = length_of_work(scenario, case)?;
 
     let pool = ClientPool::waiting(load, workload::recorder()).with_jobs(case.seed, busy, &plan);

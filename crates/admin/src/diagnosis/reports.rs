@@ -105,7 +105,7 @@ impl<'s> Reports<'s> {
         self.with_data(group).max_by_key(|(_, it)| (it.last_log, it.copy == ReplicaCopy::Whole, it.may_lead))
     }
 
-    /// The latest report from the leaders of a queue group that each node has received.
+    /// For each node that responds, the latest report that it has received from a leader of the queue group.
     pub(super) fn heard(&self, group: u32) -> impl Iterator<Item = &'s QueueGroup> {
         self.statuses.values().filter_map(move |status| queue_group(status, group))
     }

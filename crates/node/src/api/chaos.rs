@@ -152,7 +152,7 @@ impl Call<'_> {
     /// Executes a batch of sends or publishes, and may fail one entry. That is always the last entry, so that a client
     /// which sends it again keeps the order of a FIFO queue.
     async fn batch(&self, command: &Command) -> Executed {
-        if !self.count_opportunity(self.request.failing_entries())
+        if !self.count_opportunity(self.request.entry_failure_behaviour())
             || !self.chaos.locked().ledger.fail_last_entry(&self.request)
         {
             return self.execute(command).await;

@@ -86,8 +86,8 @@ fn is_from_own_page(headers: &HeaderMap) -> bool {
         && headers.get(header::ORIGIN).is_none_or(|origin| *origin == format!("http://{host}"))
 }
 
-/// `POST /play`: runs the script in the body. Returns the keys of the file, the lesson, its recording, and its grade if
-/// the query has an exercise, in the same form as a link. With `trial=N`, a written rule is tried in only that script.
+/// `POST /play`: runs the script in the body. Returns the script's fields, the lesson and its recording, and a grade if
+/// the query names an exercise as a link does. `trial=N` tests the student's rule against only one script.
 async fn play(
     State(runs): State<Arc<Semaphore>>,
     RawQuery(query): RawQuery,

@@ -13,7 +13,7 @@ use super::output::print_error;
 
 /// Shorter reads need no progress.
 const INITIAL_DELAY: Duration = Duration::from_secs(1);
-/// Update interval of the bar. Every tenth update is also logged.
+/// Update interval of the bar. Without a terminal, every tenth update is logged instead.
 const STEP: Duration = Duration::from_millis(200);
 const STEPS_IN_A_LINE: u32 = 10;
 const BAR: &str = "{msg} {wide_bar} {bytes} of {total_bytes}, {eta} left";

@@ -58,7 +58,7 @@ impl Request {
     }
 
     /// The behaviour that fails an entry of this batch.
-    pub(crate) fn failing_entries(&self) -> Behaviour {
+    pub(crate) fn entry_failure_behaviour(&self) -> Behaviour {
         if self.target.is_topic { Behaviour::FailedPublish } else { Behaviour::FailedEntry }
     }
 }
@@ -119,7 +119,7 @@ impl Traffic {
 #[derive(Debug)]
 struct Delivery {
     id: MessageId,
-    was_returned: bool,
+    was_delete_ignored: bool,
 }
 
 /// The record of everything that chaos has done on one node.
@@ -178,7 +178,7 @@ impl Ledger {
         }
         self.counts(Behaviour::ServerError).repeated += u64::from(is_repeat);
         if repeated_count > 0 {
-            self.counts(request.failing_entries()).repeated += repeated_count;
+            self.counts(request.entry_failure_behaviour()).repeated += repeated_count;
         }
         has_failed
     }
@@ -221,7 +221,7 @@ impl Ledger {
     /// not see that failure if the whole batch fails.
     pub(crate) fn settle_failed_entry(&mut self, request: &Request, was_reported: bool) {
         if was_reported {
-            self.acted(request.failing_entries(), request.example(None));
+            self.acted(request.entry_failure_behaviour(), request.example(None));
         } else if let Some((traffic, last)) = self.traffic(&request.target).zip(request.bodies.last()) {
             traffic.failed_entries.remove(last);
         }
@@ -268,11 +268,11 @@ impl Ledger {
     pub(crate) fn delivered(&mut self, message: &ReceivedMessage) {
         let key = (message.receipt_handle.queue, message.receipt_handle.message);
         if message.receive_count == 1 {
-            self.deliveries.insert(key, Delivery { id: message.id, was_returned: false });
+            self.deliveries.insert(key, Delivery { id: message.id, was_delete_ignored: false });
             if self.deliveries.len() > MAX_DELIVERIES {
                 self.deliveries.pop_first();
             }
-        } else if self.deliveries.remove(&key).is_some_and(|first| first.was_returned) {
+        } else if self.deliveries.remove(&key).is_some_and(|first| first.was_delete_ignored) {
             self.counts(Behaviour::Redelivery).repeated += 1;
         }
     }
@@ -281,10 +281,10 @@ impl Ledger {
     /// once for each message, and only if `may_redeliver` is set.
     pub(crate) fn deleted(&mut self, handle: &ReceiptHandle, may_redeliver: bool) -> Option<MessageId> {
         let key = (handle.queue, handle.message);
-        let first = self.deliveries.remove(&key).filter(|first| !first.was_returned)?;
+        let first = self.deliveries.remove(&key).filter(|first| !first.was_delete_ignored)?;
         self.counts(Behaviour::Redelivery).chances += 1;
         may_redeliver.then(|| {
-            self.deliveries.insert(key, Delivery { was_returned: true, ..first });
+            self.deliveries.insert(key, Delivery { was_delete_ignored: true, ..first });
             first.id
         })
     }
