@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
-"""Counts the instructions that three real nodes execute for a send, a receive and a delete.
+"""Counts the instructions of a router and three nodes for a send, a receive and a delete.
 
-The nodes run under valgrind with their default settings, so any release can be measured. 64 clients
-of the leader work in lockstep, one message of 1 KiB in each request. The kernel is not counted.
+The processes run under valgrind with their default settings, so any release since 0.7.0 can be
+measured. 64 clients of the router work in lockstep, one message of 1 KiB in each request. The
+kernel is not counted.
 """
 
 import argparse
@@ -15,12 +16,13 @@ import subprocess
 import sys
 import tempfile
 import time
+from collections import deque
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from http.client import HTTPConnection, HTTPResponse
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 import vdso
 from callgrind import by_layer
@@ -45,11 +47,20 @@ VALGRIND = [
 Json = dict[str, Any]
 
 
+class Cluster(NamedTuple):
+    """The running processes."""
+
+    nodes: dict[int, int]
+    """The process id for the port of each node."""
+    router_port: int
+    router_pid: int
+
+
 @contextlib.contextmanager
-def cluster(program: str, folder: Path) -> Iterator[dict[int, int]]:
-    """Runs three nodes, and yields the process id for the port of each."""
+def start(program: str, folder: Path) -> Iterator[Cluster]:
+    """Runs three nodes and a router."""
     with contextlib.ExitStack() as stack:
-        servers = [stack.enter_context(socket.create_server((HOST, 0))) for _ in range(6)]
+        servers = [stack.enter_context(socket.create_server((HOST, 0))) for _ in range(7)]
         ports = [server.getsockname()[1] for server in servers]
     key = folder / "cluster.key"
     key.touch(mode=0o600)
@@ -60,16 +71,23 @@ def cluster(program: str, folder: Path) -> Iterator[dict[int, int]]:
         command.append(
             f"--member={index + 1}={zone}@{HOST}:{ports[index]}/{HOST}:{ports[index + 3]}"
         )
+    router = [*VALGRIND, program, "router", f"--cluster-key={key}", "--threads=1"]
+    router += [f"--listen={HOST}:{ports[6]}", *(f"--node={HOST}:{port}" for port in ports[:3])]
     with contextlib.ExitStack() as stack:
-        nodes = {}
-        for number, port in enumerate(ports[:3], 1):
-            log = stack.enter_context((folder / f"n{number}.log").open("w"))
-            own = [f"--id={number}", f"--data=n{number}"]
-            node = subprocess.Popen([*command, *own], cwd=folder, stdout=log, stderr=log)
-            stack.enter_context(node)
-            stack.callback(node.terminate)
-            nodes[port] = node.pid
-        yield nodes
+
+        def spawn(name: str, words: list[str]) -> int:
+            log = stack.enter_context((folder / f"{name}.log").open("w"))
+            process = subprocess.Popen(words, cwd=folder, stdout=log, stderr=log)
+            stack.enter_context(process)
+            stack.callback(process.terminate)
+            return process.pid
+
+        router_pid = spawn("router", router)
+        nodes = {
+            port: spawn(f"n{number}", [*command, f"--id={number}", f"--data=n{number}"])
+            for number, port in enumerate(ports[:3], 1)
+        }
+        yield Cluster(nodes, ports[6], router_pid)
 
 
 def leader(nodes: dict[int, int]) -> tuple[int, int]:
@@ -92,8 +110,10 @@ def leader(nodes: dict[int, int]) -> tuple[int, int]:
 def call(clients: list[socket.socket], operation: str, inputs: list[Json]) -> list[Json]:
     """Makes a request for each input, with all clients at a time, and returns the responses."""
     outputs = []
-    for start in range(0, len(inputs), len(clients)):
-        requests = list(zip(clients, inputs[start : start + len(clients)], strict=False))
+    waiting = deque(inputs)
+    deadline = time.monotonic() + TIMEOUT_SECONDS
+    while waiting:
+        requests = [(client, waiting.popleft()) for client in clients[: len(waiting)]]
         for client, parameters in requests:
             body = json.dumps(parameters)
             # One write, so that the number of reads does not depend on timing.
@@ -102,58 +122,77 @@ def call(clients: list[socket.socket], operation: str, inputs: list[Json]) -> li
                 f"X-Amz-Target: AmazonSQS.{operation}\r\nContent-Length: {len(body)}\r\n"
                 f"Authorization: {AUTHORIZATION}\r\n\r\n{body}".encode()
             )
-        for client, _ in requests:
+        for client, parameters in requests:
             response = HTTPResponse(client)
             response.begin()
             text = response.read().decode()
-            if response.status != 200:
+            if response.status == 200:
+                outputs.append(json.loads(text or "{}"))
+                deadline = time.monotonic() + TIMEOUT_SECONDS
+            elif response.status == 503 and time.monotonic() < deadline:
+                # While valgrind translates new code, a node is too slow for the router's probes.
+                waiting.append(parameters)
+            else:
                 sys.exit(f"{operation} failed: {text}")
-            outputs.append(json.loads(text or "{}"))
     return outputs
 
 
-def tell_valgrind(nodes: dict[int, int], command: str) -> None:
-    """Runs a command of callgrind in all nodes at once, since each pauses meanwhile."""
-    commands = [["vgdb", f"--pid={pid}", command] for pid in nodes.values()]
+def tell_valgrind(cluster: Cluster, command: str) -> None:
+    """Runs a command of callgrind in all processes at once, since each pauses meanwhile."""
+    pids = [*cluster.nodes.values(), cluster.router_pid]
+    commands = [["vgdb", f"--pid={pid}", command] for pid in pids]
     with ThreadPoolExecutor() as threads:
         list(threads.map(partial(subprocess.run, check=True, capture_output=True), commands))
 
 
-def phase(nodes: dict[int, int], operation: str, inputs: list[Json], counted: bool) -> list[Json]:
-    """Makes these requests at the leader. If they are counted, each node writes a profile."""
-    port, term = leader(nodes)
+def phase(cluster: Cluster, operation: str, inputs: list[Json], counted: bool) -> list[Json]:
+    """Makes these requests at the router. If they are counted, each process writes a profile."""
     with contextlib.ExitStack() as stack:
-        opened = (socket.create_connection((HOST, port), TIMEOUT_SECONDS) for _ in range(CLIENTS))
+        address = (HOST, cluster.router_port)
+        opened = (socket.create_connection(address, TIMEOUT_SECONDS) for _ in range(CLIENTS))
         clients = [stack.enter_context(client) for client in opened]
+        # The last dump has paused the nodes, so this waits until the router has chosen one again.
+        call(clients, "ListQueues", [{}] * CLIENTS)
         if counted:
-            tell_valgrind(nodes, "zero")
+            tell_valgrind(cluster, "zero")
         outputs = call(clients, operation, inputs)
         if counted:
-            if leader(nodes) != (port, term):
-                sys.exit("the leader changed during the count: repeat it on a quieter machine")
-            tell_valgrind(nodes, "dump")
-        # If that pause has caused an election, this request waits for its end.
-        call(clients, "ListQueues", [{}])
+            tell_valgrind(cluster, "dump")
     return outputs
 
 
 def count(program: str, folder: Path) -> dict[str, dict[str, float]]:
-    """The instructions of all nodes, by operation and layer."""
-    with cluster(program, folder) as nodes:
+    """The instructions by operation: for each layer of the leader, and for each kind of process."""
+    with start(program, folder) as cluster:
+        leader(cluster.nodes)
         settings = {"QueueName": "counted", "Attributes": {"VisibilityTimeout": "3600"}}
-        (queue,) = phase(nodes, "CreateQueue", [settings], counted=False)
+        (queue,) = phase(cluster, "CreateQueue", [settings], counted=False)
         # The first round lets the cluster finish its start.
         for messages, counted in (MESSAGES // 4, False), (MESSAGES, True):
-            phase(nodes, "SendMessage", [{**queue, "MessageBody": "x" * 1024}] * messages, counted)
-            received = phase(nodes, "ReceiveMessage", [queue] * messages, counted)
-            handles = [output["Messages"][0]["ReceiptHandle"] for output in received]
-            phase(
-                nodes, "DeleteMessage", [{**queue, "ReceiptHandle": it} for it in handles], counted
-            )
+            port, term = leader(cluster.nodes)
+            sends = [{**queue, "MessageBody": "x" * 1024}] * messages
+            phase(cluster, "SendMessage", sends, counted)
+            received = phase(cluster, "ReceiveMessage", [queue] * messages, counted)
+            found = [it for output in received for it in output.get("Messages", [])]
+            deletes = [{**queue, "ReceiptHandle": it["ReceiptHandle"]} for it in found]
+            phase(cluster, "DeleteMessage", deletes, counted)
+        if leader(cluster.nodes) != (port, term):
+            sys.exit("the leader changed during the count: repeat it on a quieter machine")
+
+    def layers(pid: int, dump: int) -> dict[str, float]:
+        return by_layer((folder / f"callgrind.out.{pid}.{dump}").read_text().splitlines())
+
     counts = {}
-    for number, operation in enumerate(["send", "receive", "delete"], 1):
-        profiles = [file.read_text() for file in folder.glob(f"callgrind.out.*.{number}")]
-        counts[operation] = by_layer("".join(profiles).splitlines())
+    leader_pid = cluster.nodes[port]
+    followers = [pid for pid in cluster.nodes.values() if pid != leader_pid]
+    for dump, operation in enumerate(["send", "receive", "delete"], 1):
+        of_leader = layers(leader_pid, dump)
+        counts[operation] = {
+            **of_leader,
+            "leader": sum(of_leader.values()),
+            "router": sum(layers(cluster.router_pid, dump).values()),
+            "followers": sum(sum(layers(pid, dump).values()) for pid in followers),
+        }
     return counts
 
 
@@ -170,8 +209,6 @@ def main() -> None:
         args.keep.mkdir(parents=True)
     with tempfile.TemporaryDirectory() as temporary:
         counts = count(str(args.program.resolve()), Path(args.keep or temporary).resolve())
-    for layers in counts.values():
-        layers["all"] = sum(layers.values())
     print(" " * 10, *(f"{operation:>9}" for operation in counts))
     for layer in counts["send"]:
         print(f"{layer:10}", *(f"{layers[layer] / MESSAGES:9,.0f}" for layers in counts.values()))
