@@ -17,12 +17,22 @@ pub(crate) struct Messages<'h> {
     pub(crate) advances: Vec<(&'h Call, u64)>,
     /// Receives with an unknown result.
     pub(crate) lost_receives: Vec<QueueCall<'h>>,
+    /// Successful receives that were open for longer than the visibility timeout that they would give a message.
+    pub(crate) slow_receives: Vec<SlowReceive<'h>>,
     /// Changes of the visibility timeout by receipt handle.
     pub(crate) changes: BTreeMap<&'h str, Vec<&'h Call>>,
     /// The sends that have a deduplication id, by their queue and that id.
     by_deduplication_id: BTreeMap<(&'h str, &'h str), Vec<Send<'h>>>,
     /// The queues in which the field `published` tells publishes from direct sends.
     with_marked_publishes: BTreeSet<&'h str>,
+}
+
+/// A receive that may have taken messages which became visible again before its response.
+pub(crate) struct SlowReceive<'h> {
+    pub(crate) call: &'h Call,
+    pub(crate) queue: &'h str,
+    /// The earliest time at which such a message can have become visible again.
+    pub(crate) expires_from: u64,
 }
 
 /// A message.
@@ -91,6 +101,7 @@ impl<'h> Messages<'h> {
             moves: Vec::new(),
             advances: Vec::new(),
             lost_receives: Vec::new(),
+            slow_receives: Vec::new(),
             changes: BTreeMap::new(),
             by_deduplication_id: BTreeMap::new(),
             with_marked_publishes: BTreeSet::new(),
@@ -173,15 +184,13 @@ impl<'h> Messages<'h> {
     fn add_receive(&mut self, queue_call: QueueCall<'h>, visibility_micros: u64, is_attempt: bool) {
         match &queue_call.call.end {
             End::Ok(Outcome::Received { messages }) => {
+                let QueueCall { call, queue } = queue_call;
+                let expires_from = call.invoked_at + visibility_micros;
+                if expires_from < call.ended_at {
+                    self.slow_receives.push(SlowReceive { call, queue, expires_from });
+                }
                 for (position, delivery) in messages.iter().enumerate() {
-                    let delivered = Delivered {
-                        call: queue_call.call,
-                        queue: queue_call.queue,
-                        delivery,
-                        visibility_micros,
-                        is_attempt,
-                        position,
-                    };
+                    let delivered = Delivered { call, queue, delivery, visibility_micros, is_attempt, position };
                     let message = self.by_body.entry(&delivery.body).or_default();
                     message.deliveries.push(delivered);
                 }

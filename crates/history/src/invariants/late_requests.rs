@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use super::{Report, format_time};
-use crate::messages::{Message, Messages};
+use crate::messages::{Delivered, Message, Messages};
 use crate::verdict::Invariant;
 
 pub(super) fn check(messages: &Messages<'_>, report: &mut Report) {
@@ -19,7 +19,7 @@ pub(super) fn check(messages: &Messages<'_>, report: &mut Report) {
 }
 
 /// Each gap in the receive counts of a message must be explained by a receive with an unknown result that can have
-/// entered the log during the gap.
+/// entered the log during the gap, or by one whose response [may omit the message](may_be_omitted).
 fn check_receives(messages: &Messages<'_>, body: &str, message: &Message<'_>, report: &mut Report) {
     let (Some(send), Some(sent_at)) = (message.sends.first(), message.first_tried_at()) else {
         return;
@@ -37,7 +37,7 @@ fn check_receives(messages: &Messages<'_>, body: &str, message: &Message<'_>, re
         let is_explained = messages.lost_receives.iter().any(|lost| {
             lost.call.invoked_at <= until && lost.call.logged_by >= since && queues.iter().any(|it| it == lost.queue)
         });
-        if !is_explained {
+        if !is_explained && !may_be_omitted(messages, message, delivered) {
             let story = format!(
                 "message {body} was delivered to {} at {} as delivery {count}. No client got the delivery before, \
                  although all receives that can have taken effect since {} have their results",
@@ -48,6 +48,20 @@ fn check_receives(messages: &Messages<'_>, body: &str, message: &Message<'_>, re
             report.add(Invariant::LateRequests, until, &[body], story);
         }
     }
+}
+
+/// Whether a successful receive may have taken the message before `delivered`, without showing it in its response. If a
+/// reply is lost between nodes, the leader repeats it later, and leaves out the messages that were deleted meanwhile. So
+/// that receive must have been open for its whole visibility timeout before this delivery, and still when a delete began.
+fn may_be_omitted(messages: &Messages<'_>, message: &Message<'_>, delivered: &Delivered<'_>) -> bool {
+    let deletes = message.deliveries.iter().flat_map(|it| messages.deletes_of(it));
+    deletes.map(|it| it.call.invoked_at).min().is_some_and(|deleted_from| {
+        messages.slow_receives.iter().any(|slow| {
+            slow.queue == delivered.queue
+                && slow.expires_from <= delivered.call.ended_at
+                && deleted_from <= slow.call.ended_at
+        })
+    })
 }
 
 /// A FIFO message whose sends have all expired is not ordered behind a message of its group that was first sent after

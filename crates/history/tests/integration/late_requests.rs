@@ -38,6 +38,36 @@ fn an_expired_receive_takes_no_message() {
 }
 
 #[test]
+fn a_receive_that_is_open_until_its_message_is_deleted_may_omit_it() {
+    const SLOW_CALL: u64 = 1_000;
+    let history = |open_millis, is_open_at_delete: bool| {
+        let mut history = HistoryBuilder::with("q", standard());
+        history.event(EventKind::RequestsExpire { millis: 4_000 });
+        history.send("q", "a", "1");
+        let operation =
+            Operation::Receive { queue: "q".into(), visibility_millis: Some(3_000), attempt: None, wait_millis: None };
+        history.event(EventKind::Invoke { client: "slow".into(), call: SLOW_CALL, operation });
+        let end = || EventKind::Ok { call: SLOW_CALL, outcome: Outcome::Received { messages: Vec::new() } };
+        history.wait(open_millis);
+        let handle = history.receive("q", "a", "1", 2);
+        if !is_open_at_delete {
+            history.event(end());
+            history.wait(1);
+        }
+        history.delete("q", &handle);
+        if is_open_at_delete {
+            history.wait(5_000);
+            history.event(end());
+        }
+        history.drained("q");
+        history
+    };
+    passes(&history(3_100, true));
+    assert!(violated(&history(3_100, false)).contains(&Invariant::LateRequests));
+    assert!(violated(&history(2_900, true)).contains(&Invariant::LateRequests));
+}
+
+#[test]
 fn an_expired_purge_removes_no_message() {
     check(&standard(), &Operation::Purge { queue: "q".into() }, |it| it.send("q", "a", "1"), Invariant::NoLoss);
 }
