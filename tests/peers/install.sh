@@ -1,11 +1,12 @@
 #!/usr/bin/env bash
-# Unpacks Debian 13's RabbitMQ and NATS, with what they need, into the folder that is given. Nothing is
+# Unpacks the RabbitMQ and NATS of Debian sid, with what they need, into the folder that is given. Nothing is
 # installed: no root is needed, and the machine stays as it is.
 #
 #     tests/peers/install.sh .tools/peers
 set -euo pipefail
 
-suite=trixie
+# It has the latest releases of both.
+suite=sid
 mkdir -p "$1"
 folder="$(cd "$1" && pwd)"
 # Written last, with the place: Erlang has it in its scripts.

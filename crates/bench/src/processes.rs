@@ -12,7 +12,7 @@ pub struct ServerUse {
     pub cpu_seconds: f64,
     /// Messages per second of CPU time.
     pub messages_per_cpu_second: f64,
-    /// Resident memory of all processes at the end.
+    /// [Resident memory](resident_bytes) of all processes at the end.
     pub resident_bytes: u64,
 }
 
@@ -26,11 +26,12 @@ pub fn cpu_seconds(pids: &[u32]) -> Option<f64> {
     (!pids.is_empty()).then_some(ticks? / TICKS_PER_SECOND)
 }
 
-/// Resident memory of these processes; `None` if there are none, or one has ended.
+/// Resident memory of these processes; `None` if there are none, or one has ended. This is the proportional set size (PSS),
+/// in which pages that they share, such as those of their program, count once.
 pub fn resident_bytes(pids: &[u32]) -> Option<u64> {
     let each = pids.iter().map(|pid| {
-        let status = std::fs::read_to_string(format!("/proc/{pid}/status")).ok()?;
-        resident(&status)
+        let rollup = std::fs::read_to_string(format!("/proc/{pid}/smaps_rollup")).ok()?;
+        resident(&rollup)
     });
     let bytes: Option<u64> = each.sum();
     bytes.filter(|_| !pids.is_empty())
@@ -45,8 +46,8 @@ fn ticks(stat: &str) -> Option<f64> {
     Some(user + system)
 }
 
-fn resident(status: &str) -> Option<u64> {
-    let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"))?;
+fn resident(rollup: &str) -> Option<u64> {
+    let line = rollup.lines().find_map(|line| line.strip_prefix("Pss:"))?;
     let kibibytes: u64 = line.trim().strip_suffix("kB")?.trim().parse().ok()?;
     Some(kibibytes * 1024)
 }
@@ -60,8 +61,8 @@ mod tests {
         let stat = "7 (a ) name) S 1 7 7 0 -1 4194304 9 0 0 0 250 50 0 0 20 0 1 0 5 1 1";
         assert_eq!(ticks(stat), Some(300.0));
         assert_eq!(ticks("7 (x) S 1"), None);
-        let status = "VmHWM:\t 2048 kB\nVmRSS:\t 1024 kB\n";
-        assert_eq!(resident(status), Some(1 << 20));
+        let rollup = "Rss:   2048 kB\nPss:   1024 kB\nPss_Anon:   512 kB\n";
+        assert_eq!(resident(rollup), Some(1 << 20));
     }
 
     #[test]

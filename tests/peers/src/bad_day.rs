@@ -41,7 +41,7 @@ pub(crate) trait Broker {
     fn pids(&self) -> Vec<u32>;
 }
 
-/// The results of one broker. Memory is the resident memory of all three nodes.
+/// The results of one broker. Memory is the proportional set size of all three nodes.
 #[derive(Debug, Serialize)]
 pub(crate) struct BadDay {
     name: String,

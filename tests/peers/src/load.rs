@@ -6,10 +6,16 @@ use std::time::{Duration, Instant};
 
 use anyhow::Context;
 use bytes::Bytes;
+use futures_util::future::try_join_all;
 use hdrhistogram::Histogram;
 use serde::{Deserialize, Serialize};
+use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::task::JoinSet;
 use zonemq_bench::{Results, Schedule, cpu_seconds, resident_bytes};
+
+/// The messages that wait in the queues of a mixed load. Senders only replace those that were acknowledged, as in
+/// `zonemq bench mixed --standing`. Otherwise they would run ahead, and that work would not be counted.
+const BACKLOG: u64 = 1_000;
 
 /// The parameters of a load.
 #[derive(Clone, Copy, Debug)]
@@ -35,6 +41,11 @@ impl Load {
         if self.receive { self.in_flight / 2 } else { self.in_flight }
     }
 
+    /// The bounded backlog. A load on a schedule needs none.
+    pub(crate) fn backlog(&self) -> Option<u64> {
+        (self.receive && self.rate.is_none()).then_some(BACKLOG)
+    }
+
     /// The name of a client's queue.
     pub(crate) fn queue_of(&self, client: usize) -> String {
         format!("bench{}", client % self.queues)
@@ -48,13 +59,14 @@ pub(crate) struct Measured {
     /// Messages that were acknowledged in the measured time.
     pub(crate) messages: u64,
     pub(crate) messages_per_second: f64,
+    /// With receivers, `messages_per_second` counts the deletes, and this the sends.
+    pub(crate) sends_per_second: f64,
     pub(crate) p50_ms: f64,
     pub(crate) p99_ms: f64,
-    #[serde(default)]
     pub(crate) p99_9_ms: f64,
     /// Of all servers together, user and kernel.
     pub(crate) server_cpu_seconds: f64,
-    /// Of all servers together, at the end.
+    /// The proportional set size of all servers together, at the end.
     pub(crate) server_resident_bytes: u64,
     /// CPU time of the load generator.
     pub(crate) load_cpu_seconds: f64,
@@ -117,7 +129,7 @@ impl Tally {
 
 /// Runs the clients on the caller's thread, because `zonemq bench` also uses one thread.
 pub(crate) async fn run(
-    senders: Vec<impl Sender>,
+    mut senders: Vec<impl Sender>,
     receivers: Vec<impl Receiver>,
     load: &Load,
     body: &[u8],
@@ -127,12 +139,17 @@ pub(crate) async fn run(
     let receipts = Arc::new(Mutex::new(Tally::new()?));
     let mut clients = JoinSet::new();
     let schedule = load.rate.map(|rate| Schedule::new(rate, load.batch));
+    let mut deleted = None;
+    if let Some(backlog) = load.backlog() {
+        fill(&mut senders, backlog, body).await?;
+        deleted = Some(Arc::new(Semaphore::new(0)));
+    }
     let epoch = Instant::now();
     for sender in senders {
-        clients.spawn(send(sender, body.to_vec(), load.batch, schedule.clone(), epoch, tally.clone()));
+        clients.spawn(send(sender, body.to_vec(), load.batch, schedule.clone(), deleted.clone(), epoch, tally.clone()));
     }
     for receiver in receivers {
-        clients.spawn(receive(receiver, epoch, receipts.clone()));
+        clients.spawn(receive(receiver, deleted.clone(), epoch, receipts.clone()));
     }
     if let Some(schedule) = &schedule {
         schedule.start(epoch)?;
@@ -160,6 +177,7 @@ pub(crate) async fn run(
         seconds,
         messages: counted.latency_micros.len(),
         messages_per_second: float(counted.latency_micros.len()) / seconds,
+        sends_per_second: float(tally.latency_micros.len()) / seconds,
         p50_ms: percentile(0.5),
         p99_ms: percentile(0.99),
         p99_9_ms: percentile(0.999),
@@ -171,15 +189,33 @@ pub(crate) async fn run(
     })
 }
 
+/// Lets the senders share the sending of this many messages.
+async fn fill(senders: &mut [impl Sender], messages: u64, body: &[u8]) -> anyhow::Result<()> {
+    let step = senders.len();
+    let shares = senders.iter_mut().zip(0..).map(async |(sender, first)| {
+        for _ in (first..messages).step_by(step) {
+            sender.send(Bytes::copy_from_slice(body), 1).await?;
+        }
+        Ok(())
+    });
+    try_join_all(shares).await.map(drop)
+}
+
+/// `deleted` has a permit for each message that was acknowledged and not replaced, if the backlog is bounded.
 async fn send(
     mut sender: impl Sender,
     mut body: Vec<u8>,
     batch: usize,
     schedule: Option<Arc<Schedule>>,
+    deleted: Option<Arc<Semaphore>>,
     epoch: Instant,
     tally: Arc<Mutex<Tally>>,
 ) {
     loop {
+        if let Some(deleted) = &deleted {
+            // The semaphore is never closed.
+            deleted.acquire().await.into_iter().for_each(SemaphorePermit::forget);
+        }
         let planned = match &schedule {
             Some(schedule) => schedule.next().await,
             None => epoch.elapsed(),
@@ -190,9 +226,17 @@ async fn send(
     }
 }
 
-async fn receive(mut receiver: impl Receiver, epoch: Instant, tally: Arc<Mutex<Tally>>) {
+async fn receive(
+    mut receiver: impl Receiver,
+    deleted: Option<Arc<Semaphore>>,
+    epoch: Instant,
+    tally: Arc<Mutex<Tally>>,
+) {
     loop {
         let arrival = receiver.receive().await;
+        if let (Some(deleted), Ok(_)) = (&deleted, &arrival) {
+            deleted.add_permits(1);
+        }
         count(&tally, arrival.map(|it| it.at - (epoch + it.planned)), 1).await;
     }
 }
@@ -216,15 +260,17 @@ impl TryFrom<Results> for Measured {
 
     fn try_from(results: Results) -> anyhow::Result<Measured> {
         let errors = results.error_count();
+        let send = results.send.context("no send was answered")?;
         let latency = match results.rate {
             Some(_) => results.send_to_receive.context("no message has arrived")?,
-            None => results.send.context("no send was answered")?.latency,
+            None => send.latency,
         };
         let servers = results.servers.context("a server is gone")?;
         Ok(Measured {
             seconds: results.seconds,
             messages: results.messages,
             messages_per_second: results.messages_per_second,
+            sends_per_second: float(send.messages) / results.seconds,
             p50_ms: latency.p50_ms,
             p99_ms: latency.p99_ms,
             p99_9_ms: latency.p99_9_ms,
@@ -262,7 +308,8 @@ mod tests {
 
     impl Receiver for SlowClient {
         async fn receive(&mut self) -> anyhow::Result<Arrival> {
-            std::future::pending().await
+            tokio::time::sleep(self.0).await;
+            Ok(Arrival::of(&[]))
         }
     }
 
@@ -284,5 +331,22 @@ mod tests {
         assert!((8..=88).contains(&measured.messages), "{measured:?}");
         assert!(measured.p50_ms >= 19.9, "{measured:?}");
         assert_eq!(measured.errors, 0);
+    }
+
+    #[tokio::test]
+    async fn senders_of_a_mixed_load_do_not_run_ahead_of_slow_receivers() {
+        let load = Load {
+            in_flight: 200,
+            receive: true,
+            queues: 1,
+            batch: 1,
+            rate: None,
+            warm_up: Duration::ZERO,
+            duration: Duration::from_millis(200),
+        };
+        let clients = |millis| (0..load.senders()).map(|_| SlowClient(Duration::from_millis(millis))).collect();
+        let measured = run(clients(1), clients(20), &load, &[0; 8], &[std::process::id()]).await.expect("measured");
+        assert!(0.0 < measured.sends_per_second, "{measured:?}");
+        assert!(measured.sends_per_second <= measured.messages_per_second, "{measured:?}");
     }
 }

@@ -54,9 +54,9 @@ struct Cli {
     #[arg(long, default_value_t = 4, value_parser = clap::value_parser!(u64).range(1..=600))]
     seconds: u64,
     /// Messages in flight; each value is a separate load
-    #[arg(long, value_delimiter = ',', value_parser = some, default_values_t = [64, 256])]
+    #[arg(long, value_delimiter = ',', value_parser = some, default_values_t = [4, 64, 256])]
     in_flight: Vec<usize>,
-    /// Let half of the clients receive and acknowledge, and count these messages
+    /// Let half of the clients receive and acknowledge, and count these messages. Senders keep the backlog at 1,000
     #[arg(long)]
     receive: bool,
     /// Send this many messages per second on a schedule, and compare the time from send to receiver. Implies --receive
@@ -75,18 +75,18 @@ struct Cli {
     /// Send to the leader of zonemq instead of its regional address
     #[arg(long, conflicts_with = "bad_day")]
     at_leader: bool,
-    /// An environment with `rabbitmq-server` of conda-forge [default: the RabbitMQ of Debian 13]
+    /// An environment with `rabbitmq-server` of conda-forge [default: the RabbitMQ of Debian sid]
     #[arg(long, value_name = "FOLDER")]
     rabbitmq: Option<PathBuf>,
-    /// A nats-server of version 2.10 or later [default: that of Debian 13]
+    /// A nats-server of version 2.10 or later [default: that of Debian sid]
     #[arg(long, value_name = "PROGRAM")]
     nats: Option<PathBuf>,
-    /// Connections that the clients of RabbitMQ share; with 1 and with 16 it was slower
-    #[arg(long, default_value_t = 4, value_parser = some)]
-    rabbitmq_connections: usize,
-    /// Connections that the clients of NATS share; with 4 and with 16 it was slower
-    #[arg(long, default_value_t = 1, value_parser = some)]
-    nats_connections: usize,
+    /// Connections that the clients of RabbitMQ share; 4 is its fastest [default: one for each client]
+    #[arg(long, value_parser = some)]
+    rabbitmq_connections: Option<usize>,
+    /// Connections that the clients of NATS share; 1 is its fastest [default: one for each client]
+    #[arg(long, value_parser = some)]
+    nats_connections: Option<usize>,
 }
 
 /// Parses a number of clients or connections, which must not be zero.

@@ -33,7 +33,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 pub(crate) struct Nats {
     nodes: Vec<Server>,
     ports: Vec<u16>,
-    connections: usize,
+    connections: Option<usize>,
 }
 
 impl Nats {
@@ -42,7 +42,7 @@ impl Nats {
         program: &Path,
         settings: &str,
         folder: &Path,
-        connections: usize,
+        connections: Option<usize>,
     ) -> anyhow::Result<Nats> {
         // Some new clusters of version 2.10 elect a leader, and yet never find "suitable peers" for three replicas.
         let mut attempt = 1;
@@ -61,7 +61,12 @@ impl Nats {
         }
     }
 
-    async fn start_servers(program: &Path, settings: &str, folder: &Path, connections: usize) -> anyhow::Result<Nats> {
+    async fn start_servers(
+        program: &Path,
+        settings: &str,
+        folder: &Path,
+        connections: Option<usize>,
+    ) -> anyhow::Result<Nats> {
         let mut ports = Vec::new();
         let mut routes = Vec::new();
         for _ in 0..NODES {
@@ -91,7 +96,7 @@ impl Nats {
             leader = self.new_stream(&load.queue_of(queue), READY_WITHIN).await?;
         }
         let mut connections = Vec::new();
-        for _ in 0..self.connections.min(load.in_flight) {
+        for _ in 0..self.connections.unwrap_or(usize::MAX).min(load.in_flight) {
             connections.push(self.connect(leader).await?);
         }
         let mut publishers = Vec::new();

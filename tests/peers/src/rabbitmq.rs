@@ -32,7 +32,7 @@ pub(crate) struct RabbitMq {
     _epmd: Server,
     erlang: Erlang,
     ports: Vec<u16>,
-    connections: usize,
+    connections: Option<usize>,
 }
 
 impl RabbitMq {
@@ -40,7 +40,7 @@ impl RabbitMq {
     pub(crate) async fn start(
         installation: &Installation,
         folder: &Path,
-        connections: usize,
+        connections: Option<usize>,
     ) -> anyhow::Result<RabbitMq> {
         let erlang = Erlang::new(installation, folder)?;
         let mut epmd = erlang.command("epmd");
@@ -89,7 +89,7 @@ impl RabbitMq {
             declare(&channel, &load.queue_of(queue)).await?;
         }
         let mut connections = Vec::new();
-        for _ in 0..self.connections.min(load.in_flight) {
+        for _ in 0..self.connections.unwrap_or(usize::MAX).min(load.in_flight) {
             let (connection, channel) = self.confirming_channel(0).await?;
             // For each consumer.
             channel.basic_qos(1, BasicQosOptions::default()).await?;

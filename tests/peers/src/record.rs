@@ -29,6 +29,8 @@ pub(crate) struct Row {
     /// The index in the list of subjects.
     pub(crate) subject: usize,
     pub(crate) messages_per_second: Option<f64>,
+    /// With receivers, `messages_per_second` counts the deletes, and this the sends.
+    pub(crate) sends_per_second: Option<f64>,
     pub(crate) p50_ms: Option<f64>,
     pub(crate) p99_ms: Option<f64>,
     pub(crate) p99_9_ms: Option<f64>,
@@ -73,6 +75,7 @@ fn row(in_flight: usize, subject: usize, scale: &Scale, runs: &[Run]) -> Row {
         in_flight,
         subject,
         messages_per_second: of(|it| it.messages_per_second),
+        sends_per_second: of(|it| it.sends_per_second),
         p50_ms: of(|it| it.p50_ms),
         p99_ms: of(|it| it.p99_ms),
         p99_9_ms: of(|it| it.p99_9_ms),
@@ -122,8 +125,8 @@ pub(crate) mod tests {
             rate: None,
             body_bytes: 1024,
             at_leader: false,
-            rabbitmq_connections: 1,
-            nats_connections: 1,
+            rabbitmq_connections: None,
+            nats_connections: None,
         };
         let rates = rounds.iter().flatten().copied().enumerate();
         let runs: Vec<Run> = rates
@@ -149,6 +152,7 @@ pub(crate) mod tests {
             seconds: 1.0,
             messages: 1000,
             messages_per_second: rate,
+            sends_per_second: rate,
             p50_ms: 1.0,
             p99_ms: 2.0,
             p99_9_ms: 3.0,

@@ -36,10 +36,10 @@ pub(crate) struct Scale {
     pub(crate) body_bytes: usize,
     /// Whether the clients of zonemq bypass the regional address.
     pub(crate) at_leader: bool,
-    /// Connections that the clients of RabbitMQ share. Each client has its own channel.
-    pub(crate) rabbitmq_connections: usize,
-    /// Connections that the clients of NATS share.
-    pub(crate) nats_connections: usize,
+    /// Connections that the clients of RabbitMQ share. With `None`, each client has its own.
+    pub(crate) rabbitmq_connections: Option<usize>,
+    /// Connections that the clients of NATS share. With `None`, each client has its own.
+    pub(crate) nats_connections: Option<usize>,
 }
 
 /// Where a message is when it is acknowledged.
@@ -115,12 +115,7 @@ impl Brokers {
         let connections = scale.rabbitmq_connections;
         let name = format!("RabbitMQ {}, quorum queue", rabbitmq.version()?);
         let rabbitmq = RabbitMq::start(rabbitmq, &folder.join("rabbitmq"), connections).await?;
-        brokers.add(
-            Cluster::RabbitMq(Box::new(rabbitmq)),
-            name,
-            Durability::OnDisk,
-            format!("connections with a channel each, shared by all clients: {connections}"),
-        );
+        brokers.add(Cluster::RabbitMq(Box::new(rabbitmq)), name, Durability::OnDisk, describe(connections));
 
         let version = nats::version(nats_program)?;
         let connections = scale.nats_connections;
@@ -129,12 +124,7 @@ impl Brokers {
             ("", "default settings", Durability::InPageCache),
         ] {
             let nats = Nats::start(nats_program, settings, &folder.join(name), connections).await?;
-            brokers.add(
-                Cluster::Nats(nats),
-                format!("NATS {version}, R3, {name}"),
-                durability,
-                format!("connections, shared by all clients: {connections}"),
-            );
+            brokers.add(Cluster::Nats(nats), format!("NATS {version}, R3, {name}"), durability, describe(connections));
         }
         Ok(brokers)
     }
@@ -193,6 +183,13 @@ impl Brokers {
             Cluster::RabbitMq(rabbitmq) => rabbitmq.measure(load, &self.body).await,
             Cluster::Nats(nats) => nats.measure(load, &self.body).await,
         }
+    }
+}
+
+fn describe(shared_connections: Option<usize>) -> String {
+    match shared_connections {
+        Some(count) => format!("connections, shared by all clients: {count}"),
+        None => "one connection for each client".to_owned(),
     }
 }
 

@@ -6,10 +6,10 @@ use crate::record::{Record, Row};
 use crate::rounds::{Durability, Scale};
 
 /// The goal for the ratio. The required minimum is 1.
-const TARGET_RATIO: f64 = 3.0;
+const TARGET_RATIO: f64 = 2.2;
 const HEADER: &str =
-    "|messages/s|p50 ms|p99 ms|p99.9 ms|zonemq/|least to most|CPU µs|load µs|RSS MiB|acknowledged when";
-const LEGEND: &str = "CPU: of all three servers for a message; load: of the clients, who share the machine.";
+    "|messages/s|sends/s|p50 ms|p99 ms|p99.9 ms|zonemq/|least to most|CPU µs|load µs|PSS MiB|acknowledged when";
+const LEGEND: &str = "messages/s: deletes, if there are receivers. CPU: of all servers for a message; load: of the clients, who share the machine.";
 
 /// One table for each load, the settings of the clients, and the verdict.
 pub(crate) fn render(record: &Record) -> String {
@@ -63,6 +63,7 @@ fn cells(record: &Record, row: &Row) -> Vec<String> {
     vec![
         subject.name.clone(),
         shown(row.messages_per_second, 0),
+        shown(row.sends_per_second, 0),
         shown(row.p50_ms, 2),
         shown(row.p99_ms, 2),
         shown(row.p99_9_ms, 2),

@@ -41,7 +41,7 @@ impl Zonemq {
         let mut case = Case {
             name: "sends",
             subject: Subject::Leader,
-            workload: if load.receive { Workload::Mixed { standing: None } } else { Workload::Send },
+            workload: if load.receive { Workload::Mixed { standing: load.backlog() } } else { Workload::Send },
             clients: load.in_flight,
             batch: load.batch,
             receive_up_to: 1,
