@@ -213,8 +213,13 @@ pub(crate) fn encode_batch(batch: Batch, mut next_identity: impl FnMut() -> Iden
     let head = codec::encode(&BatchHead { stamp: batch.stamp, nonce: batch.nonce, requests: requests.collect() });
     let start = [&[BATCH][..], &length_of(&head).to_le_bytes(), &head].concat();
     let unused = head_room.saturating_sub(start.len());
-    // If the room is too small, this moves the contents.
-    payload.splice(unused..head_room, start);
+    if start.len() <= head_room {
+        // `splice` would copy byte by byte.
+        payload[unused..head_room].copy_from_slice(&start);
+    } else {
+        // The room is too small, so the contents must move.
+        payload.splice(..head_room, start);
+    }
     Payload(Bytes::from(payload).slice(unused..))
 }
 
