@@ -37,6 +37,8 @@ struct Buffer {
     /// The events, each with the id of its Raft group.
     events: VecDeque<(u32, Event)>,
     bytes: usize,
+    /// The highest id of a group that has recorded an event.
+    last_group: u32,
     /// The state of each group before the first event.
     before: BTreeMap<u32, NodeState>,
     /// The faults that were active before the first event.
@@ -119,8 +121,10 @@ pub struct Recorded {
     pub(crate) elections: Vec<Event>,
 }
 
+const EVENT_BYTES: usize = size_of::<(u32, Event)>();
+
 fn event_bytes(event: &Event) -> usize {
-    size_of::<(u32, Event)>() + event.1.heap_bytes()
+    EVENT_BYTES + event.1.heap_bytes()
 }
 
 /// A time in microseconds, as events have it.
@@ -132,9 +136,11 @@ impl Buffer {
     fn push(&mut self, group: u32, event: Event) {
         let oldest = event.0.saturating_sub(micros(KEPT));
         self.bytes += event_bytes(&event);
-        self.events.push_back((group, event));
+        self.last_group = self.last_group.max(group);
+        // No answer could have more events than these.
+        let max_events = MAX_RETURNED_EVENTS.saturating_mul(self.last_group as usize + 1).min(MAX_BYTES / EVENT_BYTES);
         while let Some((group, first)) = self.events.front()
-            && (first.0 < oldest || self.bytes > MAX_BYTES)
+            && (first.0 < oldest || self.bytes > MAX_BYTES || self.events.len() >= max_events)
         {
             self.bytes -= event_bytes(first);
             self.before.entry(*group).or_default().update(&first.1);
@@ -142,6 +148,14 @@ impl Buffer {
             self.complete_from = first.0 + 1;
             self.events.pop_front();
         }
+        // A ring buffer uses all of its capacity in turn, so that must neither double past the limit nor outlast the load.
+        let length = self.events.len();
+        if length == self.events.capacity() {
+            self.events.reserve_exact(length.clamp(1, max_events - length));
+        } else if length < self.events.capacity() / 4 {
+            self.events.shrink_to(2 * length);
+        }
+        self.events.push_back((group, event));
     }
 }
 
@@ -262,6 +276,21 @@ mod tests {
         let second = recorder.of_group(2).last(KEPT);
         assert_eq!((own.before.term, own.events.len()), (7, 0));
         assert_eq!((second.before.term, second.events.len()), (3, 1));
+    }
+
+    #[test]
+    fn the_buffer_takes_memory_only_for_events_that_an_answer_can_have() {
+        let (recorder, clock) = recorder();
+        let capacity = || recorder.shared.as_ref().unwrap().buffer.lock().events.capacity();
+        for index in 0..2 * MAX_RETURNED_EVENTS as u64 {
+            recorder.record(EventKind::Durable(index));
+        }
+        let all = recorder.last(KEPT);
+        assert_eq!((all.events.len(), all.before.durable), (MAX_RETURNED_EVENTS, MAX_RETURNED_EVENTS as u64 - 1));
+        assert_eq!(capacity(), MAX_RETURNED_EVENTS);
+        clock.store(2 * micros(KEPT), Ordering::Relaxed);
+        recorder.record(EventKind::Applied(1));
+        assert!(capacity() < 10);
     }
 
     #[test]
