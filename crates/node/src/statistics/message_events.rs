@@ -2,6 +2,9 @@
 //!
 //! The events are kept in a ring buffer in memory for about an hour, and for less under load. Each node has only the
 //! events of the time in which it led, so the history of a message is complete only with those of all nodes.
+//!
+//! While a backlog grows, nearly all events are sends. So consecutive sends to one queue in one millisecond are stored as a
+//! *run*, in which each takes 16 bytes instead of 64.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -18,10 +21,12 @@ use super::reasons::Reasons;
 
 /// The age after which an event is dropped, even if the buffer has room.
 const RETENTION_MILLIS: u64 = 3_600_000;
-/// The capacity of the buffer. An event takes 64 bytes, so this is 16 MB.
+/// The capacity of the buffer. An event takes up to 64 bytes, so this is 16 MB at most.
 const MAX_EVENTS: usize = 250_000;
 /// The number of events that a search reads under one lock. No request can record an event meanwhile.
 const EVENTS_PER_LOCK: usize = 10_000;
+/// The most sends in one run. A run is dropped as a whole, so it must be small beside the smallest buffer.
+const MAX_RUN: usize = 64;
 
 /// Events of all messages. Clones share them.
 #[derive(Clone, Debug, Default)]
@@ -29,14 +34,22 @@ pub(crate) struct MessageEvents(Arc<Mutex<Buffer>>);
 
 #[derive(Debug, Default)]
 struct Buffer {
-    events: VecDeque<MessageEvent>,
+    entries: VecDeque<Entry>,
+    /// The number of events in `entries`.
+    events: usize,
     /// The capacity that the memory budget allows, at most [`MAX_EVENTS`]. `None` until it is set.
     limit: Option<usize>,
-    /// The number of events that were dropped from the front, and so the position of the first one among all events.
+    /// The number of entries that were dropped from the front, and so the position of the first one among all entries.
     dropped: usize,
     /// The time of the last dropped event.
     since: Option<Millis>,
     reasons: Reasons,
+}
+
+#[derive(Debug)]
+enum Entry {
+    Single(MessageEvent),
+    Run { at: Millis, queue: Option<Arc<QueueKey>>, sent: Vec<MessageId> },
 }
 
 /// Something that happened to a message.
@@ -210,7 +223,7 @@ impl MessageEvents {
 
     /// Limits the number of events so that they fit into `bytes`, even if the buffer's capacity has just doubled.
     pub(crate) fn limit_to(&self, bytes: usize) {
-        let max_events = (bytes / 2 / size_of::<MessageEvent>()).next_power_of_two();
+        let max_events = (bytes / 2 / size_of::<Entry>()).next_power_of_two();
         self.0.lock().limit = Some(max_events.min(MAX_EVENTS));
     }
 
@@ -218,8 +231,8 @@ impl MessageEvents {
     pub(crate) fn expire(&self, now: Millis) {
         let mut buffer = self.0.lock();
         buffer.make_room(now, usize::MAX);
-        if buffer.events.len() < buffer.events.capacity() / 4 {
-            buffer.events.shrink_to_fit();
+        if buffer.entries.len() < buffer.entries.capacity() / 4 {
+            buffer.entries.shrink_to_fit();
         }
     }
 
@@ -255,14 +268,16 @@ impl MessageEvents {
         let mut next = 0;
         loop {
             let buffer = self.0.lock();
-            let first = next.max(buffer.dropped) - buffer.dropped;
-            let chunk = buffer.events.iter().skip(first).take(EVENTS_PER_LOCK);
-            let count = chunk.len();
-            chunk.for_each(&mut read);
-            if count == 0 {
-                return buffer.since;
+            next = next.max(buffer.dropped);
+            let mut events = 0;
+            while events < EVENTS_PER_LOCK {
+                let Some(entry) = buffer.entries.get(next - buffer.dropped) else {
+                    return buffer.since;
+                };
+                entry.for_each(&mut read);
+                events += entry.events();
+                next += 1;
             }
-            next = buffer.dropped + first + count;
         }
     }
 }
@@ -289,18 +304,66 @@ impl MessageEvent {
     }
 }
 
+impl Entry {
+    fn at(&self) -> Millis {
+        match self {
+            Entry::Single(MessageEvent { at, .. }) | Entry::Run { at, .. } => *at,
+        }
+    }
+
+    fn events(&self) -> usize {
+        match self {
+            Entry::Single(_) => 1,
+            Entry::Run { sent, .. } => sent.len(),
+        }
+    }
+
+    fn for_each(&self, read: &mut impl FnMut(&MessageEvent)) {
+        match self {
+            Entry::Single(event) => read(event),
+            Entry::Run { at, queue, sent } => {
+                for id in sent {
+                    read(&MessageEvent { at: *at, queue: queue.clone(), kind: EventKind::Sent(*id) });
+                }
+            }
+        }
+    }
+
+    /// Adds a send that continues this entry. Returns whether the event is such a send.
+    fn extend(&mut self, event: &MessageEvent) -> bool {
+        let EventKind::Sent(id) = event.kind else {
+            return false;
+        };
+        let continues = |at: &Millis, queue: &Option<Arc<QueueKey>>| *at == event.at && *queue == event.queue;
+        match self {
+            Entry::Single(MessageEvent { at, queue, kind: EventKind::Sent(first) }) if continues(at, queue) => {
+                *self = Entry::Run { at: *at, queue: queue.take(), sent: vec![*first, id] };
+            }
+            Entry::Run { at, queue, sent } if continues(at, queue) && sent.len() < MAX_RUN => sent.push(id),
+            _ => return false,
+        }
+        true
+    }
+}
+
 impl Buffer {
     fn push(&mut self, event: MessageEvent, max_events: usize) {
         self.make_room(event.at, max_events);
-        self.events.push_back(event);
+        self.events += 1;
+        if !self.entries.back_mut().is_some_and(|last| last.extend(&event)) {
+            self.entries.push_back(Entry::Single(event));
+        }
     }
 
     /// Drops old events, and further ones until there are fewer than `max_events`.
     fn make_room(&mut self, now: Millis, max_events: usize) {
-        let is_old = |first: &MessageEvent| now.millis_since(first.at) > RETENTION_MILLIS;
-        while self.events.len() >= max_events || self.events.front().is_some_and(is_old) {
-            self.since = self.events.pop_front().map(|event| event.at);
+        while let Some(first) = self.entries.front()
+            && (self.events >= max_events || now.millis_since(first.at()) > RETENTION_MILLIS)
+        {
+            self.events -= first.events();
+            self.since = Some(first.at());
             self.dropped += 1;
+            self.entries.pop_front();
         }
     }
 }
@@ -346,17 +409,39 @@ mod tests {
         for at in [1, 2, 3] {
             buffer.push(event(at), 2);
         }
-        assert_eq!((buffer.events.len(), buffer.since), (2, Some(Millis(1))));
+        assert_eq!((buffer.events, buffer.since), (2, Some(Millis(1))));
         buffer.push(event(RETENTION_MILLIS + 3), 9);
-        assert_eq!((buffer.events.len(), buffer.since), (2, Some(Millis(2))));
+        assert_eq!((buffer.events, buffer.since), (2, Some(Millis(2))));
         let events = MessageEvents(Arc::new(Mutex::new(buffer)));
         assert_eq!(events.of(ID).events.len(), 2);
         assert_eq!(events.of(MessageId(1)).events, []);
     }
 
     #[test]
+    fn sends_in_a_run_are_read_as_they_were_recorded() {
+        let events = MessageEvents::default();
+        let mut recorded = Vec::new();
+        // More than one lock's worth, with runs that end by their length, the queue, the time and another kind of event.
+        for (at, name, count) in [(1, "a", 2 * EVENTS_PER_LOCK + 1), (1, "b", 3), (2, "b", 1), (2, "b", 0), (2, "b", 2)]
+        {
+            let sent = (recorded.len()..).take(count).map(|id| EventKind::Sent(MessageId(id as u128)));
+            let kinds: Vec<_> = if count == 0 { vec![EventKind::Deleted(KEY)] } else { sent.collect() };
+            events.record(Millis(at), &queue(name), kinds.clone());
+            recorded.extend(kinds.into_iter().map(|kind| MessageEvent {
+                at: Millis(at),
+                queue: Some(queue(name)),
+                kind,
+            }));
+        }
+        let mut read = Vec::new();
+        events.for_each(|event| read.push(event.clone()));
+        assert!(read == recorded);
+        assert_eq!(events.0.lock().entries.len(), (2 * EVENTS_PER_LOCK + 1).div_ceil(MAX_RUN) + 4);
+    }
+
+    #[test]
     fn event_has_the_size_that_the_limit_assumes() {
-        assert_eq!(size_of::<MessageEvent>(), 64);
+        assert_eq!(size_of::<Entry>(), 64);
     }
 
     #[test]
@@ -366,8 +451,8 @@ mod tests {
         let sent = (0..100).map(|id| EventKind::Sent(MessageId(id)));
         events.record(Millis(0), &queue, sent);
         events.expire(Millis(RETENTION_MILLIS));
-        assert_eq!(events.0.lock().events.len(), 100);
+        assert_eq!(events.0.lock().events, 100);
         events.expire(Millis(RETENTION_MILLIS + 1));
-        assert_eq!(events.0.lock().events.capacity(), 0);
+        assert_eq!(events.0.lock().entries.capacity(), 0);
     }
 }
