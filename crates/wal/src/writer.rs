@@ -30,8 +30,9 @@ use crate::shared_index::SharedIndex;
 use crate::stats::Stats;
 use crate::write_batch;
 
-/// The largest write buffer that is kept for the next batch. A larger one, which is rare, is freed.
-const MAX_KEPT_BUFFER_BYTES: usize = 4 << 20;
+/// The largest write buffer that is kept for the next batch. A larger one costs little beside its write, and an idle node
+/// would hold it for nothing.
+const MAX_KEPT_BUFFER_BYTES: usize = 256 << 10;
 /// The number of full segments that stay in the page cache: half a GiB with segments of 16 MiB. Older ones are dropped,
 /// because writing to recently freed memory is faster than to unused memory (up to 1.5 times on a virtual machine), and
 /// because other nodes on the same machine need memory as well. Reading a segment brings it back into the cache.
