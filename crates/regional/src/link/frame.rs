@@ -255,11 +255,30 @@ fn read_headers(content: &mut Bytes) -> Option<HeaderMap> {
     let count = content.try_get_u32().ok()?;
     let mut headers = HeaderMap::try_with_capacity(count as usize).ok()?;
     for _ in 0..count {
-        let name = HeaderName::from_bytes(&read_field(content)?).ok()?;
+        let name = read_header_name(content)?;
         let value = HeaderValue::from_maybe_shared(read_field(content)?).ok()?;
         headers.try_append(name, value).ok()?;
     }
     Some(headers)
+}
+
+fn read_header_name(content: &mut Bytes) -> Option<HeaderName> {
+    /// The names that nearly each request or response has. Any other name outside of the HTTP standard costs an allocation.
+    static USUAL: [HeaderName; 7] = [
+        HeaderName::from_static("x-amz-target"),
+        HeaderName::from_static("x-amzn-requestid"),
+        HeaderName::from_static("x-amz-date"),
+        HeaderName::from_static("x-amzn-query-mode"),
+        HeaderName::from_static("x-amz-user-agent"),
+        HeaderName::from_static("amz-sdk-request"),
+        HeaderName::from_static("amz-sdk-invocation-id"),
+    ];
+    let length = content.try_get_u32().ok()? as usize;
+    let bytes = content.get(..length)?;
+    let usual = USUAL.iter().find(|it| it.as_str().as_bytes() == bytes).cloned();
+    let name = usual.or_else(|| HeaderName::from_bytes(bytes).ok());
+    content.advance(length);
+    name
 }
 
 fn put_field(bytes: &mut Vec<u8>, field: &[u8]) {
