@@ -1,9 +1,13 @@
-"""Calls SQS, SNS and the metrics of queues in zonemq, through their public APIs."""
+"""Calls SQS, SNS and the metrics of queues in zonemq, through their public APIs.
+
+botocore only validates and encodes the requests, and parses the responses. Its clients would also
+resolve endpoints, sign and emit events, which takes most of the time of a call.
+"""
 
 import asyncio
 import contextlib
+import functools
 import json
-import threading
 import time
 import urllib.request
 from collections.abc import Iterator
@@ -22,7 +26,9 @@ RETRY_FOR_SECONDS = 60
 RETRY_FOR_IN_LOOP_SECONDS = 2
 RETRY_SECONDS = 0.2
 # A cluster with MiniStack checks no signatures. An access key of twelve digits names its account.
-SECRET = "zonemq"
+AUTHORIZATION = (
+    "AWS4-HMAC-SHA256 Credential={}/20260101/{}/{}/aws4_request, SignedHeaders=host, Signature=0"
+)
 FORM = {"content-type": "application/x-www-form-urlencoded"}
 THROTTLED = ("RequestThrottled", "Throttling")
 
@@ -99,6 +105,72 @@ class Call(NamedTuple):
         return not has_messages or '"s3:TestEvent"' in str(body)
 
 
+@functools.cache
+def operations_of(service: str) -> Json:
+    """The models of a service's operations, by names such as `send_message`."""
+    # botocore is imported on first use, so users of buckets and tables need not wait for it.
+    from botocore import loaders, model, xform_name  # noqa: PLC0415
+
+    found = model.ServiceModel(loaders.Loader().load_service_model(service, "service-2"))
+    return {xform_name(it): found.operation_model(it) for it in found.operation_names}
+
+
+@functools.cache
+def connections_to(url: str) -> Any:
+    import urllib3  # noqa: PLC0415
+
+    return urllib3.connection_from_url(url, maxsize=256, retries=False)
+
+
+def post(url: str, path: str, headers: Json, body: Any, timeout: int) -> Any:
+    from urllib3 import exceptions  # noqa: PLC0415
+
+    try:
+        return connections_to(url).urlopen("POST", path, body, headers, timeout=timeout)
+    except exceptions.HTTPError as error:
+        is_closed = isinstance(error, exceptions.NewConnectionError)
+        kind = NotConnectedError if is_closed else UnavailableError
+        raise kind(f"zonemq is unavailable: {error}") from error
+
+
+def headers_of(scope: Scope, service: str, agent: str) -> Json:
+    return {"authorization": AUTHORIZATION.format(*scope, service), "user-agent": agent}
+
+
+def send(url: str, call: Call, timeout: int) -> Json:
+    from botocore import parsers, serialize, utils  # noqa: PLC0415
+
+    if not (operation := operations_of(call.service).get(call.operation)):
+        raise RefusedError("InvalidParameter", f"{call.service} has no action {call.operation}")
+    service = operation.service_model
+    agent = AGENT_OF_SETTINGS if call.is_of_deployment() else AGENT_OF_MESSAGES
+    try:
+        utils.validate_region_name(call.scope.region)
+        serializer = serialize.create_serializer(service.resolved_protocol)
+        request = serializer.serialize_to_request(call.parameters, operation)
+        if isinstance(body := request["body"], dict):
+            body = utils.percent_encode_sequence(body)
+        headers = request["headers"] | headers_of(call.scope, service.signing_name, agent)
+        timeout += call.parameters.get("WaitTimeSeconds", 0)
+        response = post(url, request["url_path"], headers, body, timeout)
+        parts = {"status_code": response.status, "headers": response.headers, "body": response.data}
+        parser = parsers.create_parser(service.resolved_protocol)
+        result: Json = parser.parse(parts, operation.output_shape)
+    except UnavailableError:
+        raise
+    except Exception as error:
+        # No request can be made of these values, such as half an emoji or an invalid region.
+        raise RefusedError("InvalidParameter", str(error)) from error
+    if response.status >= 300:
+        code, message = (result["Error"].get(it, "") for it in ("Code", "Message"))
+        if response.status >= 500 or code in THROTTLED:
+            raise UnavailableError(f"zonemq is unavailable: {message}")
+        shape = service.shape_for_error_code(result["Error"].get("QueryErrorCode", code))
+        raise RefusedError(code, message, response.status, shape.name if shape else "ClientError")
+    result.pop("ResponseMetadata", None)
+    return result
+
+
 class Zonemq:
     """Calls the regional address, and the nodes in turn if there is none or nothing listens."""
 
@@ -106,9 +178,6 @@ class Zonemq:
         self.regional: str | None = settings["regional"]
         self.nodes: list[str] = settings["nodes"]
         self._node = 0
-        self._session: Any = None
-        self._clients: dict[tuple[object, ...], Any] = {}
-        self._clients_lock = threading.Lock()
 
     def call(
         self, service: str, operation: str, at: Scope | None = None, **parameters: Any
@@ -131,16 +200,13 @@ class Zonemq:
 
     def post_form(self, service: str, form: bytes) -> tuple[int, Json, bytes]:
         """Passes on a call of the Query protocol. Its signature names the scope."""
-        from botocore import auth, awsrequest, credentials, exceptions, httpsession  # noqa: PLC0415
-
-        url, (account, region) = self.regional or self.nodes[self._node], Scope.current()
-        request = awsrequest.AWSRequest("POST", url, FORM | {"user-agent": AGENT_OF_MESSAGES}, form)
-        auth.SigV4Auth(credentials.Credentials(account, SECRET), service, region).add_auth(request)
+        headers = FORM | headers_of(Scope.current(), service, AGENT_OF_MESSAGES)
+        url = self.regional or self.nodes[self._node]
         try:
-            response = httpsession.URLLib3Session(timeout=TIMEOUT_SECONDS).send(request.prepare())
-        except exceptions.BotoCoreError:
+            response = post(url, "/", headers, form, TIMEOUT_SECONDS)
+        except UnavailableError:
             return 503, {}, b'{"message":"Service Unavailable"}'
-        return response.status_code, {"Content-Type": "text/xml"}, response.content
+        return response.status, {"Content-Type": "text/xml"}, response.data
 
     def ask(self, path: str, body: Json | None = None) -> bytes:
         """Requests a path such as `/admin/functions` once, with POST if there is a body."""
@@ -162,58 +228,10 @@ class Zonemq:
     def attempt(self, call: Call, timeout: int = TIMEOUT_SECONDS) -> Json:
         if regional := self.regional:
             with contextlib.suppress(NotConnectedError):
-                return self._send(regional, call, timeout)
+                return send(regional, call, timeout)
         node = self._node
         try:
-            return self._send(self.nodes[node], call, timeout)
+            return send(self.nodes[node], call, timeout)
         except UnavailableError:
             self._node = (node + 1) % len(self.nodes)
             raise
-
-    def _send(self, url: str, call: Call, timeout: int) -> Json:
-        # This import takes a third of a second, which users of buckets and tables need not pay.
-        from botocore import exceptions  # noqa: PLC0415
-
-        try:
-            client = self._client(url, call, timeout + call.parameters.get("WaitTimeSeconds", 0))
-            response: Json = getattr(client, call.operation)(**call.parameters)
-        except exceptions.ClientError as error:
-            code, message = (error.response["Error"].get(it, "") for it in ("Code", "Message"))
-            status = error.response["ResponseMetadata"]["HTTPStatusCode"]
-            if status >= 500 or code in THROTTLED:
-                raise UnavailableError(f"zonemq is unavailable: {message}") from error
-            raise RefusedError(code, message, status, type(error).__name__) from error
-        except exceptions.EndpointConnectionError as error:
-            raise NotConnectedError(f"zonemq is unavailable: {error}") from error
-        except (exceptions.ConnectionError, exceptions.HTTPClientError) as error:
-            raise UnavailableError(f"zonemq is unavailable: {error}") from error
-        except Exception as error:
-            # No request can be made of these values, such as half an emoji or an invalid region.
-            raise RefusedError("InvalidParameter", str(error)) from error
-        del response["ResponseMetadata"]
-        return response
-
-    def _client(self, url: str, call: Call, timeout: int) -> Any:
-        from botocore.config import Config  # noqa: PLC0415
-        from botocore.session import Session  # noqa: PLC0415
-
-        agent = AGENT_OF_SETTINGS if call.is_of_deployment() else AGENT_OF_MESSAGES
-        identity = (url, call.scope, call.service, agent, timeout)
-        with self._clients_lock:
-            if identity not in self._clients:
-                self._session = self._session or Session()
-                self._clients[identity] = self._session.create_client(
-                    call.service,
-                    call.scope.region,
-                    endpoint_url=url,
-                    aws_access_key_id=call.scope.account,
-                    aws_secret_access_key=SECRET,
-                    config=Config(
-                        user_agent=agent,
-                        retries={"total_max_attempts": 1},
-                        connect_timeout=timeout,
-                        read_timeout=timeout,
-                        max_pool_connections=256,
-                    ),
-                )
-            return self._clients[identity]
