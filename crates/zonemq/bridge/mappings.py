@@ -29,7 +29,9 @@ from stacks import Created, ResourceTypes, is_true
 
 DEFAULT_CONCURRENCY = 2
 LONG_POLL_SECONDS = 20
-CHECK_SECONDS = 0.05
+# A check for changes reads all mappings. The pause after it is 20 times its CPU time, within these
+# limits, so that many idle mappings do not keep the event loop busy.
+MIN_PAUSE_SECONDS, MAX_PAUSE_SECONDS, PAUSE_FACTOR = 0.05, 0.5, 20
 # How long a change waits for a trigger to stop. Its open receive can take a second.
 STOP_TIMEOUT_SECONDS = 3
 SQS_BATCH = 10
@@ -230,9 +232,11 @@ class Mappings:
         ]
 
     async def _until(self, condition: Callable[[list[Json]], bool], seconds: float) -> list[Json]:
-        deadline = time.monotonic() + seconds
+        deadline, began = time.monotonic() + seconds, time.thread_time()
         while not condition(enabled := self._enabled()) and time.monotonic() < deadline:
-            await asyncio.sleep(CHECK_SECONDS)
+            pause = PAUSE_FACTOR * (time.thread_time() - began)
+            await asyncio.sleep(min(max(pause, MIN_PAUSE_SECONDS), MAX_PAUSE_SECONDS))
+            began = time.thread_time()
         return enabled
 
     async def until_stopped(self) -> None:

@@ -14,6 +14,7 @@ import filters
 from client import Json
 from functions import find, is_served
 from lines import Lines
+from mappings import reads_queue
 from patches import Patches, service
 from stacks import is_true
 
@@ -52,7 +53,8 @@ class Streams:
         )
 
     def _served(self, mappings: Callable[[], Any]) -> list[Any]:
-        return [it for it in mappings() if is_served(it[2], self._lines)]
+        of_streams = (it for it in mappings() if not reads_queue(it[2]))
+        return [it for it in of_streams if is_served(it[2], self._lines)]
 
     def _poll(self, _original: object) -> bool:
         """Returns whether a mapping has advanced."""
