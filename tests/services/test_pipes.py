@@ -148,6 +148,19 @@ def handler(batch, context):
     assert app.events_in("failed") == [2] and app.is_empty("orders")
 
 
+@pytest.mark.parametrize("kind", ["queue", "topic"])
+def test_a_refused_message_fails_alone_in_its_batch(app, kind):
+    source, target = with_dead_letters(app, "orders", 1, 10), TARGETS[kind](app)[0]
+    app.sqs.set_queue_attributes(
+        QueueUrl=app.url("seen"), Attributes={"MaximumMessageSize": "1024"}
+    )
+    bodies = [[it, "x" * 300_000 if it == 4 else ""] for it in range(10)]
+    app.send("orders", *map(json.dumps, bodies))
+    pipe(app, target, source, "<$.body>")
+    assert sorted(app.events_in("seen", 9)) == bodies[:4] + bodies[5:]
+    assert app.events_in("failed") == [bodies[4]] and app.is_empty("orders")
+
+
 def send_in_groups(app, numbers, padded=()):
     for it in numbers:
         app.sqs.send_message(
@@ -171,7 +184,8 @@ def test_a_refused_message_holds_back_only_its_own_group(app):
 
 def test_no_message_is_lost_or_overtaken_while_the_target_and_zones_fail(cluster):
     app, sent = cluster.up(*WITH_MINISTACK), 0
-    source = with_dead_letters(app, "orders.fifo", 1000, 1, FifoQueue="true")
+    # A batch that always outlasts the visibility timeout is received again before it is deleted.
+    source = with_dead_letters(app, "orders.fifo", 1000, 4, FifoQueue="true")
     target = app.queue("seen.fifo", FifoQueue="true")
     pipe(app, target, source, "<$.body>", {"SqsQueueParameters": IN_ITS_GROUP})
 

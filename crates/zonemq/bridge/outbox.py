@@ -33,6 +33,11 @@ STUCK_SECONDS = 30
 # A flush gives up if no event has left for this long, which is longer than an election.
 FLUSH_SECONDS = 10
 SQS_BATCH = 10
+# For each operation with batches: the parameter for its target, and that for a batch's entries.
+BATCHES = {
+    "send_message": ("QueueUrl", "Entries"),
+    "publish": ("TopicArn", "PublishBatchRequestEntries"),
+}
 # A reset deletes the queues before it tells the bridge. So an event for a missing queue waits this
 # long for the news of a reset, before it is reported as lost.
 RESET_GRACE_SECONDS = 1
@@ -53,6 +58,12 @@ class Receipts(list[Receipt]):
     # Whether the caller reports a refusal itself, so that the outbox prints no warning.
     is_quiet = False
 
+    def confirm(self) -> None:
+        """Waits until zonemq has the events. Raises the reason if not, unless that was printed."""
+        for error in (it.result() for it in self):
+            if error and (self.is_quiet or isinstance(error, UnavailableError)):
+                raise error
+
 
 RECEIPTS = contextvars.ContextVar[Receipts | None]("receipts", default=None)
 
@@ -70,9 +81,10 @@ class Event(NamedTuple):
 
 
 @contextlib.contextmanager
-def receipts() -> Iterator[Receipts]:
+def receipts(*, is_quiet: bool = False) -> Iterator[Receipts]:
     """Collects the receipts of all events that are posted inside the `with` block."""
     token = RECEIPTS.set(collected := Receipts())
+    collected.is_quiet = is_quiet
     try:
         yield collected
     finally:
@@ -80,31 +92,22 @@ def receipts() -> Iterator[Receipts]:
         RECEIPTS.reset(token)
 
 
-@contextlib.contextmanager
-def confirmed() -> Iterator[None]:
-    """Waits until zonemq has the events that are posted meanwhile, or raises the reason."""
-    with receipts() as events:
-        events.is_quiet = True
-        yield
-    for receipt in events:
-        if error := receipt.result():
-            raise error
-
-
 def as_batch(events: list[Event]) -> Event | None:
-    """One call for several events of a target, if they are messages for a queue."""
+    """One call for several events of a target, if they are messages for a queue or topic."""
     first = events[0]
+    scope, service, operation, _ = first.call
     if len(events) == 1 or not all(
-        it.call.operation == "send_message"
+        it.call.operation in BATCHES
         and not it.call.is_of_deployment()
-        and (it.call.scope, it.resets) == (first.call.scope, first.resets)
+        and (it.call.scope, it.call.operation, it.resets) == (scope, operation, first.resets)
         for it in events
     ):
         return None
+    target, member = BATCHES[operation]
     entries = [it.call.parameters | {"Id": str(number)} for number, it in enumerate(events)]
-    (url, *_) = [it.pop("QueueUrl", None) for it in entries]
-    parameters = {"QueueUrl": url, "Entries": entries}
-    return first._replace(call=Call(first.call.scope, "sqs", "send_message_batch", parameters))
+    (name, *_) = [it.pop(target, None) for it in entries]
+    parameters = {target: name, member: entries}
+    return first._replace(call=Call(scope, service, f"{operation}_batch", parameters))
 
 
 class Outbox:

@@ -6,6 +6,7 @@ function's, and lists the messages that the target does not have. The trigger de
 
 import contextlib
 import json
+from collections.abc import Iterator
 from typing import Any
 
 from ministack.core.responses import request_scope
@@ -14,7 +15,7 @@ import filters
 from async_calls import failure
 from client import Json, RefusedError, Scope, UnavailableError, name_in
 from functions import find, unqualified
-from outbox import RESETS_AT_CAUSE, Outbox
+from outbox import RESETS_AT_CAUSE, Outbox, Receipts
 from patches import imported_service, service
 from targets import Targets, as_message, result_of
 
@@ -148,36 +149,48 @@ class QueuePipes:
     def _deliver_in_order(
         self, pipe: Json, events: list[tuple[Any, list[Json]]]
     ) -> tuple[set[str], str]:
-        """Passes events on one by one. Returns the ids of the failed messages, and a reason.
+        """Passes events on. Returns the ids of the failed messages, and a reason.
 
-        After a failure, later messages of the same FIFO message group fail too, to keep their
-        order.
+        Each round posts the next event of each group, so that these can share a request. A group is
+        a FIFO message group, a standard message, or the result of an enrichment. After a failure,
+        the rest of its group fails too, to keep the order.
         """
-        failed: set[str] = set()
-        blocked, reason, is_fifo = set[str](), "", pipe["Source"].endswith(".fifo")
+        groups: dict[str, list[tuple[Any, list[Json]]]] = {}
+        is_fifo = pipe["Source"].endswith(".fifo")
         for event, messages in events:
-            ids = {it["messageId"] for it in messages}
-            groups = {it["attributes"]["MessageGroupId"] for it in messages} if is_fifo else ids
-            try:
-                if blocked.isdisjoint(groups):
-                    self._deliver_one(pipe, event)
-                    continue
-            except DELIVERY_ERRORS as error:
-                reason = reason or str(error)
-            blocked |= groups
-            failed |= ids
-        return failed, reason
+            first = messages[0]
+            key = first["attributes"]["MessageGroupId"] if is_fifo else first["messageId"]
+            groups.setdefault(key, []).append((event, messages))
+        reasons: dict[str, str] = {}
 
-    def _deliver_one(self, pipe: Json, event: Any) -> None:
+        @contextlib.contextmanager
+        def noting_failure(key: str) -> Iterator[None]:
+            try:
+                yield
+            except DELIVERY_ERRORS as error:
+                reasons[key] = str(error)
+
+        while keys := [key for key, rest in groups.items() if rest and key not in reasons]:
+            posted = {}
+            for key in keys:
+                with noting_failure(key):
+                    posted[key] = self._post(pipe, groups[key][0][0])
+            for key, receipts in posted.items():
+                with noting_failure(key):
+                    receipts.confirm()
+                    del groups[key][0]
+        left = (it for rest in groups.values() for _, messages in rest for it in messages)
+        return {it["messageId"] for it in left}, next(iter(reasons.values()), "")
+
+    def _post(self, pipe: Json, event: Any) -> Receipts:
         arn, text, document = pipe["Target"], text_of(event, pipe, "Target"), as_document(event)
         if ":events:" not in arn:
             ids = ids_for_queue(pipe, document) if ":sqs:" in arn else {}
-            self._targets.to_queue_or_topic(arn, text, **ids)
-            return
+            return self._targets.post_to_queue_or_topic(arn, text, **ids)
         pipes = service("pipes")
         given = (pipe.get("TargetParameters") or {}).get("EventBridgeEventBusParameters") or {}
         record = {"eventSource": "aws:sqs"} | (document if isinstance(document, dict) else {})
         entry = pipes._event_bus_entry(arn, pipe, given, record) | {"Detail": text}
         if mistake := pipes._event_bus_entry_error(entry):
             raise ValueError(mistake)
-        self._targets.to_bus(entry)
+        return self._targets.post_to_bus(entry)

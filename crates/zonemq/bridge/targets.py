@@ -1,7 +1,8 @@
 """Hands a message over to a target, for a caller that deletes its own copy afterwards.
 
-Each method returns once the target has the message. Otherwise, it raises `RefusedError` or
-`UnavailableError`, and the caller reports that.
+A method `to_…` returns once the target has the message. A method `post_…` returns receipts at once,
+so that several messages can share a request, and the caller must confirm them. The caller also
+reports a `RefusedError` or `UnavailableError` of either step.
 """
 
 import json
@@ -9,9 +10,9 @@ import re
 from typing import Any
 
 from call_queues import CallQueues
-from client import Json, RefusedError, UnavailableError, name_in
+from client import Json, RefusedError, name_in
 from functions import find
-from outbox import Outbox, confirmed, receipts
+from outbox import Outbox, Receipts, receipts
 from patches import service
 
 
@@ -34,18 +35,20 @@ class Targets:
     def __init__(self, outbox: Outbox, queues: CallQueues) -> None:
         self._outbox, self._queues = outbox, queues
 
-    def to_queue_or_topic(self, arn: str, text: str, **parameters: Any) -> None:
-        with confirmed():
+    def post_to_queue_or_topic(self, arn: str, text: str, **parameters: Any) -> Receipts:
+        with receipts(is_quiet=True) as events:
             (self._outbox.send if ":sqs:" in arn else self._outbox.publish)(arn, text, **parameters)
+        return events
 
     def to_function(self, arn: str, event: Any) -> None:
         if not find(arn):
             raise RefusedError("ResourceNotFoundException", f"there is no function {arn}")
-        with confirmed():
+        with receipts(is_quiet=True) as calls:
             self._queues.post(arn, event)
+        calls.confirm()
 
-    def to_bus(self, entry: Json) -> None:
-        """Puts an event on a bus, and waits for its rules' targets, since a bus stores nothing."""
+    def post_to_bus(self, entry: Json) -> Receipts:
+        """Returns the receipts of the rules' targets, since a bus stores nothing."""
         buses, name = service("eventbridge"), name_in(entry["EventBusName"])
         if not buses._event_bus_exists(name):
             raise RefusedError("ResourceNotFoundException", f"there is no event bus {name}")
@@ -53,9 +56,7 @@ class Targets:
             (result,) = result_of(buses._put_events({"Entries": [entry]}))["Entries"]
         if "ErrorCode" in result:
             raise RefusedError(result["ErrorCode"], result["ErrorMessage"])
-        for error in (it.result() for it in events):
-            if isinstance(error, UnavailableError):
-                raise error
+        return events
 
     def to_bucket(self, arn: str, key: str, text: str) -> None:
         headers = {"content-type": "application/json"}
