@@ -18,9 +18,9 @@ fn main() {
         None => println!("cargo::rerun-if-changed=build.rs"),
     }
     let commit = git(&["rev-parse", "--short=9", "HEAD"]);
-    // `OUT_DIR` is PROFILE/build/zonemq-HASH/out.
+    // `OUT_DIR` is below PROFILE/build, at a depth that depends on the version of cargo.
     let folder = env::var("OUT_DIR").unwrap_or_default();
-    let profile = Path::new(&folder).ancestors().nth(3);
+    let profile = Path::new(&folder).ancestors().find(|it| it.ends_with("build")).and_then(Path::parent);
     let profile = profile.and_then(Path::file_name).unwrap_or_default();
     let profile = profile.display();
     let commit = commit.as_deref().unwrap_or("unknown");
