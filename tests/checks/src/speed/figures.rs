@@ -86,7 +86,9 @@ const MEASURES: [Measure; 11] = [
     },
     Measure {
         name: "batches of 10, 64 clients: rate / yardstick",
-        bound: at_least(0.6, 1.0),
+        // Batches leave only the work for each byte. The reference server neither encrypts nor indexes its messages, and
+        // overwrites the same blocks, while three nodes sync new blocks on one disk. On tmpfs, the ratio is 0.6.
+        bound: at_least(0.35, 1.0),
         of: |round| round.ratio(rate, BATCH_64, REFERENCE_BATCH_64),
     },
     Measure {
@@ -96,7 +98,9 @@ const MEASURES: [Measure; 11] = [
     },
     Measure {
         name: "send, receive, delete, 32+32: rate / yardstick's send-64",
-        bound: at_least(0.25, 0.5),
+        // The senders run ahead, so each deleted message stands for 3.8 requests: 1.8 sends, a receive and a delete. These
+        // are the bounds of sends, divided by that.
+        bound: at_least(0.16, 0.26),
         of: |round| round.ratio(rate, MIXED_64, REFERENCE_SEND_64),
     },
     Measure {
@@ -106,7 +110,8 @@ const MEASURES: [Measure; 11] = [
     },
     Measure {
         name: "sends, 64 clients: at a follower / at the leader",
-        bound: at_least(0.8, 0.95),
+        // A forwarded request and its reply are encoded, encrypted and decoded once more, on the same processors.
+        bound: at_least(0.65, 0.95),
         of: |round| round.ratio(rate, SEND_64_FOLLOWER, SEND_64),
     },
     Measure {
@@ -121,7 +126,9 @@ const MEASURES: [Measure; 11] = [
     },
     Measure {
         name: "idle long polls: CPU, % of a core",
-        bound: at_most(5.0, 1.0),
+        // 10,000 polls of 20 s are 500 requests per second, of which two thirds are forwarded. They arrive alone, and take
+        // about 0.12 ms each. Heartbeats add 1.5%.
+        bound: at_most(10.0, 1.0),
         of: |round| {
             let results = round.results(IDLE_MANY)?;
             let servers = results.servers.as_ref()?;
@@ -130,7 +137,8 @@ const MEASURES: [Measure; 11] = [
     },
     Measure {
         name: "idle long polls: memory over that with one, MiB",
-        bound: at_most(200.0, 100.0),
+        // The memory budget counts 32 KiB for each connection, of which hyper's two buffers take half.
+        bound: at_most(312.0, 100.0),
         of: |round| Some(round.resident_mib(IDLE_MANY)? - round.resident_mib(IDLE_ONE)?),
     },
 ];

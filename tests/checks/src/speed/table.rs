@@ -12,7 +12,7 @@ pub fn render(record: &Record, before: Option<&Record>) -> String {
     // Each case has one run in the first round.
     let cases = record.runs.iter().filter(|run| run.round == 0);
     let mut lines = table(
-        "medians|messages/s|p50 ms|p99 ms|msg/CPU-s|RSS MiB|errors",
+        "medians|messages/s|p50 ms|p99 ms|msg/CPU-s|PSS MiB|errors",
         cases.map(|run| case_row(&run.case, &record.runs)),
     );
     lines.extend(table(
