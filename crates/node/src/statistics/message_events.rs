@@ -435,7 +435,7 @@ mod tests {
         }
         let mut read = Vec::new();
         events.for_each(|event| read.push(event.clone()));
-        assert!(read == recorded);
+        assert_eq!(read, recorded);
         assert_eq!(events.0.lock().entries.len(), (2 * EVENTS_PER_LOCK + 1).div_ceil(MAX_RUN) + 4);
     }
 
