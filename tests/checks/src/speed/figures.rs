@@ -87,7 +87,7 @@ const MEASURES: [Measure; 11] = [
     Measure {
         name: "batches of 10, 64 clients: rate / yardstick",
         // Batches leave only the work for each byte. The reference server neither encrypts nor indexes its messages, and
-        // overwrites the same blocks, while three nodes sync new blocks on one disk. On tmpfs, the ratio is 0.6.
+        // overwrites the same blocks, while three nodes sync new blocks on one disk. On tmpfs, they are 1.4 times faster.
         bound: at_least(0.35, 1.0),
         of: |round| round.ratio(rate, BATCH_64, REFERENCE_BATCH_64),
     },
