@@ -1,13 +1,13 @@
 # Builds the image from this checkout: docker build -f packaging/Dockerfile -t zonemq .
 # `scripts/package` builds the same image without a Docker daemon.
 # `zonemq container` knows the settings below.
-# Both stages use Debian 12, because the program needs at least the version of glibc that it was built with.
-FROM rust:1.100-slim-bookworm AS build
+# Both stages use Debian 13, because the program needs at least the version of glibc that it was built with.
+FROM rust:1.100-slim-trixie AS build
 WORKDIR /source
 COPY . .
 RUN cargo build --release --locked -p zonemq && strip target/release/zonemq && mkdir /data
 
-FROM gcr.io/distroless/cc-debian12:nonroot
+FROM gcr.io/distroless/cc-debian13:nonroot
 COPY --from=build /source/target/release/zonemq /usr/bin/zonemq
 COPY --from=build --chown=65532:65532 /data /data
 ENV ZONEMQ_IMAGE=zonemq ZONEMQ_CLUSTER=zonemq ZONEMQ_ID=1 ZONEMQ_BOOTSTRAP=true ZONEMQ_DATA=/data \

@@ -285,6 +285,7 @@ def npm(release: Release) -> tuple[str, bytes]:
         "description": ABOUT,
         "license": LICENSE,
         "bin": {"zonemq": "zonemq.js"},
+        "engines": {"node": ">=26"},
         "optionalDependencies": {f"zonemq-{name}": release.version for name in NPM_PLATFORMS},
     }
     files = {

@@ -47,7 +47,7 @@ Resources:
     Properties:
       CodeUri: .
       Handler: !Ref Handler
-      Runtime: python3.13
+      Runtime: python3.14
       Timeout: 5
       Policies:
         - DynamoDBCrudPolicy: { TableName: !Ref Usage }

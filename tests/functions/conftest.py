@@ -114,7 +114,7 @@ class Machine:
         port = free_port()
         service = {
             "service": "shop",
-            "provider": {"name": "aws", "runtime": "nodejs24.x", "timeout": TIMEOUT},
+            "provider": {"name": "aws", "runtime": "nodejs26.x", "timeout": TIMEOUT},
             "plugins": ["serverless-offline"],
             "functions": {"charge": {"handler": "handler.handle"}},
             **settings,
@@ -132,7 +132,7 @@ class Machine:
 
     def sam(self, *options):
         port = free_port()
-        code = {"CodeUri": "code", "Handler": "handler.handle", "Runtime": "python3.11"}
+        code = {"CodeUri": "code", "Handler": "handler.handle", "Runtime": "python3.14"}
         function = {"Type": "AWS::Serverless::Function", "Properties": {**code, "Timeout": TIMEOUT}}
         template = {"Transform": "AWS::Serverless-2016-10-31", "Resources": {"Charge": function}}
         (self.folder / "template.json").write_text(json.dumps(template))

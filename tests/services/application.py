@@ -206,7 +206,7 @@ class Application:
         """Creates a function, and returns its ARN."""
         with zipfile.ZipFile(packed := io.BytesIO(), "w") as archive:
             archive.writestr(file, code)
-        settings = {"Runtime": "python3.13", "Handler": "index.handler", "Timeout": 30} | settings
+        settings = {"Runtime": "python3.14", "Handler": "index.handler", "Timeout": 30} | settings
         return self.functions.create_function(
             FunctionName=name, Role=self.role, Code={"ZipFile": packed.getvalue()}, **settings
         )["FunctionArn"]

@@ -66,7 +66,7 @@ resource "aws_iam_role" "reader" {
 resource "aws_lambda_function" "reader" {
   function_name = "reader"
   role          = aws_iam_role.reader.arn
-  runtime       = "python3.13"
+  runtime       = "python3.14"
   handler       = "index.handler"
   filename      = "reader.zip"
   timeout       = 30

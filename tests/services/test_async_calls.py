@@ -162,7 +162,7 @@ def test_calls_wait_for_a_throttled_function_and_use_no_attempt(app, hold):
 
 def test_the_reserved_concurrency_of_a_template_applies_until_it_is_removed(app):
     def reader(**more):
-        settings = {"Runtime": "python3.13", "Handler": "index.handler", "Role": app.role}
+        settings = {"Runtime": "python3.14", "Handler": "index.handler", "Role": app.role}
         code = {"ZipFile": "def handler(event, context): return event"}
         return {
             "F": resource("Lambda::Function", FunctionName="reader", Code=code, **settings, **more)

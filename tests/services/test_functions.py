@@ -19,7 +19,7 @@ def map_queue(app, function, name="work", attributes=None, **settings):
 
 
 def stack(app, **mapping):
-    settings = {"Runtime": "python3.13", "Handler": "index.handler", "Role": app.role}
+    settings = {"Runtime": "python3.14", "Handler": "index.handler", "Role": app.role}
     inline = [{"Protocol": "lambda", "Endpoint": arn_of("Reader")}]
     return {
         "Seen": resource("SQS::Queue", QueueName="seen"),
@@ -180,7 +180,7 @@ def test_a_function_for_node_finds_the_sdk_of_the_project_or_is_told_how(
     }
     with Server(tmp_path) as server:
         app = Application(server.endpoint)
-        function = app.function("reader", code[file], file, Runtime="nodejs22.x")
+        function = app.function("reader", code[file], file, Runtime="nodejs26.x")
 
         def load(package):
             called = app.functions.invoke(FunctionName=function, Payload=json.dumps(package))
@@ -213,7 +213,7 @@ def test_a_failing_function_behind_a_topic_shows_its_error_and_reaches_its_desti
 
 
 def test_the_function_of_a_stack_delivers_its_results_and_its_dead_letters(server, app):
-    settings = {"Runtime": "python3.13", "Handler": "index.handler", "Role": app.role}
+    settings = {"Runtime": "python3.14", "Handler": "index.handler", "Role": app.role}
     code = {"ZipFile": "def handler(event, context): return 6 // event"}
     letters = {"TargetArn": app.queue("failed")}
     function = resource(

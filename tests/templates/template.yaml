@@ -8,7 +8,7 @@ Conditions:
 Globals:
   Function:
     CodeUri: handlers
-    Runtime: python3.13
+    Runtime: python3.14
     Timeout: 10
     Environment:
       Variables: { TABLE: !Ref Seen, RELEASE: !Ref Release }

@@ -4,7 +4,7 @@ Transform: AWS::Serverless-2016-10-31
 Parameters:
   Release: { Type: String }
 Globals:
-  Function: { Runtime: python3.13, Handler: index.handler, Timeout: 10 }
+  Function: { Runtime: python3.14, Handler: index.handler, Timeout: 10 }
 Resources:
   Role:
     Type: AWS::IAM::Role

@@ -17,7 +17,7 @@ const table = new dynamodb.Table(stack, "Seen", {
 
 function functionBehind(name, source) {
   const handler = new lambda.Function(stack, name, {
-    runtime: lambda.Runtime.PYTHON_3_13,
+    runtime: lambda.Runtime.PYTHON_3_14,
     code: lambda.Code.fromAsset(path.join(__dirname, "../handlers")),
     handler: `functions.${name}`,
     timeout: cdk.Duration.seconds(10),
