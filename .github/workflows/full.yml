@@ -31,11 +31,12 @@ jobs:
           - { name: hosts, suites: short-checks network packages manual, needs_root: true }
           - { name: guest, suites: guest, needs_root: true }
           - { name: browser, suites: browser engines }
-          - { name: sandbox, suites: sandbox, needs_micromamba: true }
+          - { name: sandbox, suites: sandbox, targets: wasm32-wasip1 }
           - { name: upgrades, suites: upgrade }
           - { name: terraform, suites: terraform services templates, needs_micromamba: true }
-          - { name: deployment, suites: alerts kubernetes, needs_micromamba: true }
-          - { name: other systems, suites: workflows macos arm, needs_micromamba: true }
+          - { name: deployment, suites: alerts kubernetes workflows, needs_micromamba: true }
+          - { name: macos, suites: macos, targets: aarch64-apple-darwin x86_64-apple-darwin }
+          - { name: arm, suites: arm, targets: aarch64-unknown-linux-gnu }
     runs-on: ubuntu-24.04
     timeout-minutes: 180
     env:
@@ -46,6 +47,8 @@ jobs:
       - uses: actions/checkout@v7
         with: { fetch-depth: 0 }
       - uses: ./.github/actions/tools
+      - if: matrix.targets
+        run: rustup target add ${{ matrix.targets }} && rustup component add rust-src
       - if: matrix.needs_micromamba
         uses: mamba-org/setup-micromamba@v3
       - if: ${{ !matrix.needs_root }}

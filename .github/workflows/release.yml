@@ -86,8 +86,9 @@ jobs:
     timeout-minutes: 90
     steps:
       - uses: actions/checkout@v7
-      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
-      - uses: mamba-org/setup-micromamba@v3
+      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --target wasm32-wasip1 --component rust-src
+      - uses: actions/setup-node@v7
+        with: { node-version: 26 }
       - run: scripts/sandbox-page packages/sandbox.html
       - uses: actions/upload-artifact@v7
         with: { name: sandbox, path: packages, if-no-files-found: error }

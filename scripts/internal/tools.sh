@@ -54,23 +54,34 @@ conda_packages() { # a folder under .tools/, and packages of conda-forge with th
     echo "$*" >"$folder/packages"
 }
 
+# Whether the machine's Rust has the standard library of a target, as after `rustup target add`.
+has_target() { [ -d "$(rustc --print target-libdir --target "${1%%.*}")" ]; } # a target, perhaps with a version of glibc
+
+# Whether it has what the sandbox needs: the target, and the source of the standard library.
+has_wasi_target() { has_target wasm32-wasip1 && [ -d "$(rustc --print sysroot)/lib/rustlib/src" ]; }
+
 # Runs cargo for another system. All targets share .tools/cross, and so their build scripts and macros. Zig compiles the
-# parts in C. The standard library is built from its source, so that no target has to be installed.
-# The compiler is older than Cargo.toml requires: the flags of scripts/sandbox-page are unstable, and later versions of
-# Rust unwind in another way on WASI. When you raise this version, run `scripts/test sandbox macos arm`.
+# parts in C.
 zig_cargo() { # a command of cargo-zigbuild, and its arguments
+    python_packages zigbuild scripts/internal/zigbuild.txt
+    PATH="$PWD/.tools/zigbuild/bin:$PATH" CARGO_TARGET_DIR="$PWD/.tools/cross" CARGO_INCREMENTAL=0 \
+        CARGO_ZIGBUILD_CACHE_DIR="$PWD/.tools/zig" ZIG_GLOBAL_CACHE_DIR="$PWD/.tools/zig" cargo-zigbuild "$@"
+}
+
+# The same for a machine that cannot install rustup's targets, so that it can run their tests too. The caller passes
+# `-Z build-std`. The compiler is older than Cargo.toml requires: conda-forge has no source of the standard library 1.100.
+older_zig_cargo() {
     local version=1.95.0
     local rust=$PWD/.tools/rust-$version
     conda_packages "rust-$version" "rust=$version" "rust-src=$version"
-    python_packages zigbuild scripts/internal/zigbuild.txt
-    RUSTC_WORKSPACE_WRAPPER="$PWD/scripts/internal/cross-rustc" PATH="$rust/bin:$PWD/.tools/zigbuild/bin:$PATH" \
-        CARGO="$rust/bin/cargo" CARGO_TARGET_DIR="$PWD/.tools/cross" CARGO_INCREMENTAL=0 \
-        CARGO_ZIGBUILD_CACHE_DIR="$PWD/.tools/zig" ZIG_GLOBAL_CACHE_DIR="$PWD/.tools/zig" RUSTC_BOOTSTRAP=1 \
-        cargo-zigbuild "$1" --ignore-rust-version "${@:2}"
+    RUSTC_WORKSPACE_WRAPPER="$PWD/scripts/internal/cross-rustc" PATH="$rust/bin:$PATH" CARGO="$rust/bin/cargo" \
+        RUSTC_BOOTSTRAP=1 zig_cargo "$1" --ignore-rust-version "${@:2}"
 }
 
-# The same, as cheaply as possible.
-cross_cargo() { # `check` or `zigbuild`, and its arguments
+# Builds for another system as cheaply as possible.
+cross_cargo() { # `check` or `zigbuild`, a target, and more arguments
+    local cargo=(zig_cargo "$1")
+    has_target "$2" || cargo=(older_zig_cargo "$1" -Z build-std)
     CARGO_PROFILE_DEV_DEBUG=false CARGO_PROFILE_DEV_DEBUG_ASSERTIONS=false RUSTFLAGS=-Copt-level=0 CFLAGS=-O0 \
-        zig_cargo "$@" -Z build-std --locked
+        "${cargo[@]}" --locked --target "${@:2}"
 }

@@ -1,6 +1,7 @@
 # shellcheck shell=bash
 # What each suite of scripts/test needs on the machine, and cannot install into .tools/ by itself. That script
 # sets `is_strict`.
+. scripts/internal/tools.sh
 
 prerequisites_of() {
     echo rust cc
@@ -18,15 +19,16 @@ prerequisites_of() {
     functions | templates) echo python node ;;
     console) echo node chromium ;;
     pages) echo node chromium openssl ;;
-    sandbox) echo python node chromium firefox micromamba ;;
+    sandbox) echo python node chromium firefox wasi-target ;;
     chaos) echo python node curl ;;
     manual | packages) echo python node curl git ip debian ;;
     seeds) echo git ;;
     fuzz) echo c++ ;;
     upgrade) echo history ;;
     workflows) echo micromamba ;;
-    terraform | services | macos) echo python micromamba ;;
-    arm) echo python micromamba debian ;;
+    terraform | services) echo python micromamba ;;
+    macos) echo python aarch64-apple-darwin x86_64-apple-darwin ;;
+    arm) echo python aarch64-unknown-linux-gnu debian ;;
     alerts) echo debian ;;
     guest) echo python git debian x86 debootstrap-root ;;
     kubernetes) echo python micromamba openssl ;;
@@ -73,6 +75,11 @@ describe_if_missing() {
     x86) [ "$(uname -m)" = x86_64 ] || echo "a machine with a 64-bit x86 processor" ;;
     debian) command -v apt-get >&2 || echo "Debian or Ubuntu" ;;
     micromamba) command -v micromamba >&2 || echo "micromamba: see \"Micromamba Installation\" in Mamba's manual" ;;
+    wasi-target)
+        has_wasi_target || command -v micromamba >&2 ||
+            echo "micromamba, or Rust for WASI: rustup target add wasm32-wasip1 && rustup component add rust-src"
+        ;;
+    aarch64-* | x86_64-*) has_target "$1" || command -v micromamba >&2 || echo "micromamba, or: rustup target add $1" ;;
     *) command -v "$1" >&2 || echo "$1: apt install $1" ;;
     esac 2>/dev/null
 }
