@@ -71,7 +71,7 @@ zig_cargo() { # a command of cargo-zigbuild, and its arguments
 # The same for a machine that cannot install rustup's targets, so that it can run their tests too. The caller passes
 # `-Z build-std`. The compiler is older than Cargo.toml requires: conda-forge has no source of the standard library 1.100.
 older_zig_cargo() {
-    local version=1.95.0
+    local version=1.96.0
     local rust=$PWD/.tools/rust-$version
     conda_packages "rust-$version" "rust=$version" "rust-src=$version"
     RUSTC_WORKSPACE_WRAPPER="$PWD/scripts/internal/cross-rustc" PATH="$rust/bin:$PATH" CARGO="$rust/bin/cargo" \
