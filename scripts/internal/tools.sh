@@ -78,10 +78,9 @@ older_zig_cargo() {
         RUSTC_BOOTSTRAP=1 zig_cargo "$1" --ignore-rust-version "${@:2}"
 }
 
-# Builds for another system as cheaply as possible.
+# The first of these two if the target is installed.
 cross_cargo() { # `check` or `zigbuild`, a target, and more arguments
     local cargo=(zig_cargo "$1")
-    has_target "$2" || cargo=(older_zig_cargo "$1" -Z build-std)
-    CARGO_PROFILE_DEV_DEBUG=false CARGO_PROFILE_DEV_DEBUG_ASSERTIONS=false RUSTFLAGS=-Copt-level=0 CFLAGS=-O0 \
-        "${cargo[@]}" --locked --target "${@:2}"
+    has_target "$2" || cargo=(older_zig_cargo "$1" -Z 'build-std=std,panic_abort')
+    "${cargo[@]}" --locked --target "${@:2}"
 }
