@@ -114,7 +114,8 @@ class Machine:
         port = free_port()
         service = {
             "service": "shop",
-            "provider": {"name": "aws", "runtime": "nodejs26.x", "timeout": TIMEOUT},
+            # The latest runtime that osls accepts. The handler runs in the Node.js of the machine.
+            "provider": {"name": "aws", "runtime": "nodejs24.x", "timeout": TIMEOUT},
             "plugins": ["serverless-offline"],
             "functions": {"charge": {"handler": "handler.handle"}},
             **settings,
