@@ -58,9 +58,7 @@ class Printed(Cluster):
         """The process of a command that is typed on a machine."""
         command = command.replace("zonemq ", f"exec {os.environ['ZONEMQ_BIN']} ", 1)
         script = f"cd {self.folder} && {command}"
-        return self.network.start(
-            node, "sh", "-c", script, stdin=subprocess.DEVNULL, stderr=subprocess.DEVNULL
-        )
+        return self.network.start(node, "sh", "-c", script, stdin=subprocess.DEVNULL)
 
     def output(self, node, script):
         """What a script prints on a machine. It must succeed."""
