@@ -9,7 +9,7 @@ use clap::builder::NonEmptyStringValueParser;
 use futures_util::future::join_all;
 use serde::{Deserialize, Serialize};
 use tokio::task::JoinSet;
-use zonemq_admin::messages::{CopyOutcome, EntryPosition};
+use zonemq_admin::messages::{CopyOutcome, EntryPosition, TimelineEvent};
 use zonemq_admin::story::{NodeEvents, Story};
 
 use crate::client::view::{View, ViewedNode};
@@ -181,9 +181,13 @@ fn render(nodes: &[NodeTrace], copies: &[(String, Vec<NodeTrace>)]) -> String {
         }
         table.add_row(row);
     }
-    let mut parts = Vec::from_iter(timeline(nodes, "event"));
+    let own = story(nodes).life;
+    let mut parts = Vec::from_iter(timeline(nodes, &own, "event"));
     for (queue, copy) in copies {
-        parts.extend(timeline(copy, &format!("event of the copy in {queue}")));
+        // The story of a dead letter includes the failed deliveries of its original, which the first table has.
+        let mut events = story(copy).life;
+        events.retain(|event| !own.iter().any(|it| it.at_millis == event.at_millis && it.says == event.says));
+        parts.extend(timeline(copy, &events, &format!("event of the copy in {queue}")));
     }
     parts.extend([summary(nodes), table.to_string()]);
     parts.join("\n\n") + "\n"
@@ -202,13 +206,12 @@ fn story(nodes: &[NodeTrace]) -> Story {
 }
 
 /// A table of the events, if any are known.
-fn timeline(nodes: &[NodeTrace], title: &str) -> Option<String> {
+fn timeline(nodes: &[NodeTrace], events: &[TimelineEvent], title: &str) -> Option<String> {
     let traces = nodes.iter().filter_map(|node| node.trace.as_ref());
     let now = traces.map(|it| it.life_now_millis.unwrap_or(it.now_millis));
     let now = now.max()?;
-    let events = story(nodes).life;
     let mut table = table::with_header(["seconds ago", title]);
-    for event in &events {
+    for event in events {
         let ago = Duration::from_millis(now.saturating_sub(event.at_millis));
         let other = event.other_id.as_deref().map(|id| format!(": {id}"));
         let says = format!("{}{}", event.says, other.unwrap_or_default());
