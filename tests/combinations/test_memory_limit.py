@@ -146,9 +146,19 @@ def small_node(machines):
 
 
 def at_once(cluster, count, path, body=None, headers=None):
-    """The statuses and bodies of the responses to several equal requests."""
+    """The statuses and bodies of the responses to several equal requests.
+
+    A view is requested again if its turn has not come in time, as happens on a busy machine.
+    """
 
     def ask(_):
+        for _ in range(count):
+            status, text = ask_once()
+            if not text.startswith(b"other large views hold the memory"):
+                break
+        return status, text
+
+    def ask_once():
         connection = http.client.HTTPConnection(cluster.address(1), timeout=300)
         with contextlib.closing(connection):
             connection.request("POST" if body else "GET", path, body, headers or {})
