@@ -78,7 +78,7 @@ older_zig_cargo() {
         RUSTC_BOOTSTRAP=1 zig_cargo "$1" --ignore-rust-version "${@:2}"
 }
 
-# The first of these two if the target is installed.
+# Runs cargo for a target: with the Rust of the machine if that has the target, and otherwise with the older one.
 cross_cargo() { # `check` or `zigbuild`, a target, and more arguments
     local cargo=(zig_cargo "$1")
     has_target "$2" || cargo=(older_zig_cargo "$1" -Z 'build-std=std,panic_abort')
