@@ -57,7 +57,7 @@ conda_packages() { # a folder under .tools/, and packages of conda-forge with th
 # Whether the machine's Rust has the standard library of a target, as after `rustup target add`.
 has_target() { [ -d "$(rustc --print target-libdir --target "${1%%.*}")" ]; } # a target, perhaps with a version of glibc
 
-# Whether it has what the sandbox needs: the target, and the source of the standard library.
+# Whether the machine's Rust can build the sandbox, which needs its target and the source of the standard library.
 has_wasi_target() { has_target wasm32-wasip1 && [ -d "$(rustc --print sysroot)/lib/rustlib/src" ]; }
 
 # Runs cargo for another system. All targets share .tools/cross, and so their build scripts and macros. Zig compiles the
@@ -70,6 +70,7 @@ zig_cargo() { # a command of cargo-zigbuild, and its arguments
 
 # The same for a machine that cannot install rustup's targets, so that it can run their tests too. The caller passes
 # `-Z build-std`. The compiler is older than Cargo.toml requires: conda-forge has no source of the standard library 1.100.
+# When you raise this version, run `scripts/test sandbox macos arm`.
 older_zig_cargo() {
     local version=1.96.0
     local rust=$PWD/.tools/rust-$version
