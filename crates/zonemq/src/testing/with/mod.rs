@@ -58,7 +58,7 @@ pub(crate) struct WithArgs {
     #[command(flatten)]
     pub(crate) setup: SetupArgs,
     /// Use TLS, with certificates that the cluster creates
-    #[arg(long, value_name = "AUTO", env = "ZONEMQ_TLS")]
+    #[arg(long, value_name = "AUTO|OFF", env = "ZONEMQ_TLS")]
     pub(crate) tls: Option<Tls>,
     /// Port of the address that the command gets, for an application with a fixed endpoint. Further nodes take the next ports [default: a free one]
     #[arg(long)]
