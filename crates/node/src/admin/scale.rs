@@ -58,7 +58,7 @@ fn in_progress(node: &AdminContext, progress: &str) -> Refusal {
 
 /// Brings this node's replica up to date.
 async fn catch_up(node: &AdminContext) -> Result<(), Refusal> {
-    node.dispatcher.until_bootstrapped().await;
+    node.dispatcher.until_members_recorded().await;
     Ok(node.dispatcher.until_cluster_is_current().await?)
 }
 

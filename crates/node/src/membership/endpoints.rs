@@ -137,8 +137,7 @@ async fn change(
         };
         return Err(Refusal::unavailable(why).with_code(code, []));
     }
-    node.dispatcher.until_bootstrapped().await;
-    until_members_recorded(&node).await;
+    node.dispatcher.until_members_recorded().await;
     let change = match change_request {
         MemberChange::Join(new_node) => return join(&node, new_node).await,
         MemberChange::Replace { node } => Change::Replace(node),
@@ -159,15 +158,6 @@ async fn change(
         }
     }
     Ok(Json(apply_change(&node, change).await?).into_response())
-}
-
-/// Waits until a new cluster has recorded its initial nodes, without which it refuses every change. On a slow machine,
-/// this takes longer than the bootstrap barrier waits, and a refused `zonemq node --join` would exit.
-async fn until_members_recorded(node: &MembershipContext) {
-    let group = node.groups.cluster();
-    let are_recorded = group.wait_for(|_| group.read(|state| state.members().are_known()));
-    // On a timeout, the state machine gives the reason.
-    let _ = timeout(node.config.request_timeout, are_recorded).await;
 }
 
 /// Lets a member that has lost its disk join again under its id: checks the request, and responds with the other members.

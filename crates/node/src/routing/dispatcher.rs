@@ -146,6 +146,16 @@ impl Dispatcher {
         self.bootstrap_barrier.wait(self.groups.cluster()).await;
     }
 
+    /// Waits until a new cluster has recorded its initial nodes, without which it refuses to change its members or to
+    /// create queue groups. On a slow machine, this takes longer than the bootstrap barrier waits.
+    pub(crate) async fn until_members_recorded(&self) {
+        self.until_bootstrapped().await;
+        let group = self.groups.cluster();
+        let are_recorded = group.wait_for(|_| group.read(|state| state.members().are_known()));
+        // After a timeout, the caller's request is refused with the reason.
+        let _ = timeout(self.request_timeout, are_recorded).await;
+    }
+
     /// Executes a command in the groups that it concerns.
     pub(super) async fn dispatch(
         &self,
