@@ -93,6 +93,8 @@ class Release:
             run(program, "manual-pages", pages)
             self.pages = {page.name: page.read_bytes() for page in pathlib.Path(pages).iterdir()}
         self.docs = all_of(HERE.parent / "docs")
+        # The manual's upgrade begins with the steps in the changelog.
+        self.changelog = {"CHANGELOG.md": File((HERE.parent / "CHANGELOG.md").read_bytes())}
         self.monitoring = all_of(HERE / "monitoring")
         self.completions = {
             shell: File(run(program, "completions", shell)) for shell in ("bash", "zsh", "fish")
@@ -140,7 +142,8 @@ def tar(files: Files, compressed: bool = True) -> bytes:
 
 def tarball(release: Release) -> tuple[str, bytes]:
     """The tarball."""
-    files = {"zonemq": release.program, **release.notices, **within("docs", release.docs)}
+    files = {"zonemq": release.program, **release.notices, **release.changelog}
+    files |= within("docs", release.docs)
     files |= within("man", {name: File(page) for name, page in release.pages.items()})
     files |= {f"completions/zonemq.{shell}": it for shell, it in release.completions.items()}
     if release.system == "linux":
@@ -176,7 +179,7 @@ def server_debian(release: Release) -> tuple[str, bytes]:
         "usr/lib/systemd/system/zonemq.service": File((HERE / "zonemq.service").read_bytes()),
         "etc/zonemq/node.env": File((HERE / "node.env").read_bytes()),
     }
-    files |= within(doc, release.docs)
+    files |= within(doc, release.docs | release.changelog)
     files |= {f"usr/{at[shell]}": it for shell, it in release.completions.items()}
     files |= within("usr/share/zonemq", release.monitoring)
     for name, page in release.pages.items():

@@ -65,6 +65,7 @@ def test_the_tarballs_contain_working_programs_and_their_licenses(package, tmp_p
     sends(folder)
     names = {path.name for path in folder.rglob("*")}
     assert names >= {"zonemq.service", "zonemq.1", "zonemq-up.1", "zonemq.bash", "operate.md"}
+    assert (folder / "CHANGELOG.md").is_file()
     notices = (folder / "THIRD-PARTY.txt").read_text()
     assert "tokio 1." in notices and "openraft 0." in notices
     assert "turmoil" not in notices
