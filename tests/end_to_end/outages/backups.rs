@@ -1,4 +1,4 @@
-//! The backup that `zonemq status` advises.
+//! The backup that `zonemq status` advises, and a local cluster that begins with a backup file.
 
 use std::fs;
 
@@ -63,4 +63,17 @@ async fn backup_that_is_made_during_a_move_stops_no_group_and_restores_the_clust
     }
     cluster.up_and_recover(&["--yes"]);
     queues.drain(&cluster.clients_except(0)).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn restored_cluster_outlasts_the_loss_of_its_first_node_as_soon_as_it_is_ready() {
+    let original = TestCluster::start_with(&["--zones", "a"]);
+    original.create_queue(1, "orders").await;
+    let [file, key] = ["backup", "cluster.key"].map(|it| original.data().join(it).display().to_string());
+    original.stdout(&["backup", &file]);
+
+    let restored = TestCluster::start_with(&["--restore", &file, "--cluster-key", &key]);
+    restored.fault("kill", "n1");
+    restored.leader().await;
+    restored.stdout(&["send", "orders", "shoes"]);
 }

@@ -176,6 +176,7 @@ pub(crate) async fn run(mut args: UpArgs) -> Result<(), Failure> {
     let undo = protections::Undo::before_start(&folder)?;
     let backup = restore::check(&mut args, &folder).await?;
     let mut cluster = prepare_cluster(&args, &plan, &folder).await?;
+    let is_restored = backup.is_some();
     if let Some(backup) = backup {
         restore::write(backup, &folder, &cluster).await?;
     }
@@ -208,6 +209,9 @@ pub(crate) async fn run(mut args: UpArgs) -> Result<(), Failure> {
             && let Err(error) = router::start(&folder, &cluster, address, lifetime).await
         {
             print_error!("there is no regional address, so use those of the nodes: {error:#}");
+        }
+        if is_restored {
+            restore::until_all_vote(&folder, &cluster).await?;
         }
         services.until_ready(&cluster).await?;
         set_up(&folder, &cluster, &plan, setup).await?;

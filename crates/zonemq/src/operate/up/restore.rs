@@ -1,16 +1,24 @@
 //! `zonemq up --restore`: a local cluster that begins with the contents of a backup file.
 
 use std::path::PathBuf;
+use std::time::Duration;
 
 use anyhow::Context;
 use clap::Args;
+use tokio::time::{Instant, sleep};
+use zonemq_admin::diagnosis::GroupState;
 
 use super::UpArgs;
+use crate::client::status;
 use crate::failure::Failure;
 use crate::local::cluster::{Cluster, DataFolder};
 use crate::operate::backup::new_cluster::CheckedFile;
 use crate::options::Auth;
 use crate::terminal::output::print_error;
+
+/// Nodes that have their copy get their votes within some seconds.
+const VOTERS_TIMEOUT: Duration = Duration::from_mins(1);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 #[derive(Args, Debug, Default)]
 pub(crate) struct RestoreArgs {
@@ -69,5 +77,20 @@ pub(super) async fn write(backup: CheckedFile, folder: &DataFolder, cluster: &Cl
     for remark in remarks {
         print_error!("{remark}");
     }
+    Ok(())
+}
+
+/// Waits until each group has all its voters. A restored cluster begins with the first node as its only voter, and would
+/// stop if that one failed.
+pub(super) async fn until_all_vote(folder: &DataFolder, cluster: &Cluster) -> anyhow::Result<()> {
+    let deadline = Instant::now() + VOTERS_TIMEOUT;
+    while Instant::now() < deadline {
+        let groups = status::collect(folder, cluster).await?.diagnosis.groups;
+        if groups.iter().all(|group| group.state == GroupState::Available) {
+            return Ok(());
+        }
+        sleep(POLL_INTERVAL).await;
+    }
+    print_error!("the cluster may not outlast the loss of a node yet: see `zonemq status`");
     Ok(())
 }
