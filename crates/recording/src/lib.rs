@@ -1,6 +1,6 @@
 //! Recordings of the last minute of a cluster: RPCs between nodes, role changes, client calls and faults.
 //!
-//! Each node writes [`Event`]s into its [`Recorder`], a buffer with a limit in bytes. [`merge`] combines the buffers of
+//! Each node writes [`Event`]s into its [`Recorder`], a buffer with a limit in bytes. [`merge()`] combines the buffers of
 //! all nodes into one [`Recording`], which the console plays back, and which the report of a run on real processes
 //! shows. Message bodies are never recorded.
 

@@ -1,7 +1,7 @@
 //! Scenarios: a cluster, its clients, and the faults that happen to it, as pure data.
 //!
 //! The simulator and `zonemq run` read the same files, and inject the faults in their own ways. [`load`] finds a
-//! [`Scenario`] by its name, and [`plan`] draws its faults and their times from a seed.
+//! [`Scenario`] by its name, and [`plan()`] draws its faults and their times from a seed.
 
 mod application;
 mod bundled;

@@ -3,7 +3,7 @@
 //! The same clients run in the simulator and on real processes: network and random numbers come from `world`, time
 //! from tokio. A [`Worker`] is one client of a workload, and the [`ClientPool`] tells all of them when to drain their
 //! queues. Each request goes through a [`RecordedClient`] into a [`Recorder`], which creates the history for the judge.
-//! [`calls`] describes them for a report. An [`ApplicationClient`] takes the place of a worker if the application is
+//! [`calls()`] describes them for a report. An [`ApplicationClient`] takes the place of a worker if the application is
 //! drawn at random from the seed. If the scenario has `[arrivals]` or `[workers]`, a worker sends or processes jobs:
 //! see the module `jobs`.
 

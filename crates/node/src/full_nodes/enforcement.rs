@@ -1,4 +1,4 @@
-//! Computes and carries out the [plan](crate::space::decision::plan) for a Raft group whose nodes may lack disk space or
+//! Computes and carries out the [plan] for a Raft group whose nodes may lack disk space or
 //! memory.
 
 use std::collections::BTreeMap;

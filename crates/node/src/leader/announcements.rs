@@ -63,7 +63,7 @@ impl Announcements {
     }
 
     /// Claims the right to propose a receive behind the announced send. Returns `true` only once, after
-    /// [`claim_for_node`](Self::tell).
+    /// [`claim_for_node`](Self::claim_for_node).
     pub(crate) fn follow(&self, queue: &QueueKey) -> bool {
         self.advance(queue, Stage::NodeNotified, Stage::ReceiveProposed)
     }

@@ -275,7 +275,7 @@ impl Dispatcher {
         }
     }
 
-    /// Has the leader of a group [check a command](State::check_references) and the permissions of its caller.
+    /// Has the leader of a group check the references of a command, and the permissions of its caller.
     pub(super) async fn check(
         &self,
         route: &Route,

@@ -43,7 +43,7 @@ const CLUSTER_ID: u16 = 8;
 const LAST_DISK_TIME: u16 = 9;
 /// No value: the sender has no data from which it could know its cluster.
 const EMPTY: u16 = 10;
-/// The server's number for this connection, by which it asks for renewals of [leases](crate::lease). Only in answers.
+/// The server's number for this connection, by which it asks for renewals of [leases](zonemq_requests::Lease). Only in answers.
 const CONNECTION: u16 = 11;
 
 /// The first message of each side of a connection.

@@ -1,4 +1,4 @@
-//! The [leases](crate::lease) of forwarded calls, at the node that serves them.
+//! The [leases](zonemq_requests::Lease) of forwarded calls, at the node that serves them.
 //!
 //! This node sends readings of its clock on the connection, and the caller uses them to timestamp its calls. So a call
 //! that arrives promptly needs no extra round trip. For calls that are late or run long, this node asks whether the

@@ -62,7 +62,7 @@ pub(crate) struct Reachability {
     is_greeted: AtomicBool,
     pub(super) unanswered: Unanswered,
     pub(crate) round_trips: RoundTrips,
-    /// The state for dating [leases](crate::lease) on the latest connection. `None` if the peer's release has no
+    /// The state for dating [leases](zonemq_requests::Lease) on the latest connection. `None` if the peer's release has no
     /// leases.
     grant_state: Mutex<Option<GrantState>>,
 }

@@ -36,7 +36,7 @@ pub enum Kind {
     /// Begins a call with a `POST`: its caller, target (a field), headers and body.
     Request,
     /// The length of a large body (4 bytes) or else 0, then the status (2), the headers and a small body. In place of a
-    /// large body, the frame has `OBEYS_WINDOWS`, which a node of version 0.7.0 omits.
+    /// large body, the frame has [`OBEYS_WINDOWS`], which a node of version 0.7.0 omits.
     Response,
     /// The router has memory for this many further bytes of a large body (4 bytes). A pull without content asks for the
     /// whole body.

@@ -1,6 +1,6 @@
 //! The beginning of a link, in which the router proves that it has the cluster key (challenge and response).
 //!
-//! The router sends `PREFACE`, and the node 16 random bytes. The router returns their HMAC as 64 hexadecimal digits,
+//! The router sends [`PREFACE`], and the node 16 random bytes. The router returns their HMAC as 64 hexadecimal digits,
 //! and the node accepts it with one byte, or closes the connection.
 
 use std::io;
