@@ -66,7 +66,10 @@ struct JobResult {
 /// The time that the workers of a queue have spent on their deliveries.
 #[derive(Clone, Copy, Default)]
 struct Effort {
-    deliveries: u32,
+    /// The deliveries whose work has ended within the run, and the time of that work.
+    finished: u32,
+    finished_work: Duration,
+    /// Includes the work that the end of the run has cut off.
     work: Duration,
     requests: Duration,
 }

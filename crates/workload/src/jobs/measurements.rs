@@ -52,23 +52,22 @@ impl JobBoard {
     /// A warning for each queue whose workers were busy, and have lost much of their capacity to slow requests.
     pub(crate) fn capacity_warnings(&self) -> Vec<String> {
         let warning = |(queue, effort): (&WorkQueue, &Effort)| {
-            let work = effort.work;
             let busy = effort.work + effort.requests;
             let workers = u32::try_from(queue.workers.count).map_or(0.0, f64::from);
             let utilisation = busy.div_duration_f64(self.length) / workers;
             let has_lost_capacity = queue.workers.work_millis > 0
-                && effort.deliveries > 0
+                && !effort.finished_work.is_zero()
                 && utilisation > MIN_UTILISATION
                 && effort.requests > busy.mul_f64(MAX_SHARE_OF_REQUESTS);
-            let capacity = |time: Duration| workers * f64::from(effort.deliveries) / time.as_secs_f64();
+            let capacity = workers * f64::from(effort.finished) / effort.finished_work.as_secs_f64();
             has_lost_capacity.then(|| {
                 format!(
                     "the workers of the queue {} were busy for {:.0}% of the run, and can do only {:.0} jobs a second instead \
                      of {:.0}, because each job also needs a receive and a delete: add workers, or use a faster cluster",
                     queue.name,
                     100.0 * utilisation,
-                    capacity(busy),
-                    capacity(work)
+                    capacity * effort.work.div_duration_f64(busy),
+                    capacity
                 )
             })
         };

@@ -49,8 +49,12 @@ pub(crate) async fn work<N: Network, C: Random>(
             }
             let delete_time = now().saturating_sub(finished_at);
             let effort = &mut board.state().efforts[position];
-            effort.deliveries += u32::from(finished_at < board.length);
-            effort.work += finished_at.saturating_sub(received_at);
+            let work_time = finished_at.saturating_sub(received_at);
+            effort.work += work_time;
+            if finished_at < board.length {
+                effort.finished += 1;
+                effort.finished_work += work_time;
+            }
             // The time of a receive includes waiting for a job. Estimate the request itself by the time of the delete.
             effort.requests += delete_time + delete_time.min(received_at.saturating_sub(requested_at));
         }
