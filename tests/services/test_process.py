@@ -117,14 +117,33 @@ def test_without_ministack_the_start_says_how_to_install_it():
     assert code == 2 and INSTALL in printed
 
 
-def test_another_version_of_ministack_is_refused(tmp_path):
+@pytest.fixture
+def old_ministack(tmp_path):
+    """The variables with which Python finds another version."""
     (tmp_path / "ministack-1.5.1.dist-info").mkdir()
     (tmp_path / "ministack-1.5.1.dist-info/METADATA").write_text("Name: ministack\nVersion: 1.5.1")
-    code, printed = under_with(
-        [], "echo", "has run", PYTHONPATH=str(tmp_path), TMPDIR=str(tmp_path)
-    )
+    return {"PYTHONPATH": str(tmp_path)}
+
+
+def test_another_version_of_ministack_is_refused(old_ministack, tmp_path):
+    code, printed = under_with([], "echo", "has run", TMPDIR=str(tmp_path), **old_ministack)
     assert code != 0 and "has run" not in printed
     assert "has the version 1.5.1" in printed and INSTALL in printed
+
+
+@pytest.mark.parametrize("options", [[], ["--fresh"]])
+def test_a_start_with_another_version_of_ministack_changes_no_file(cluster, old_ministack, options):
+    def files():
+        # Each `up` writes its process id into its lock.
+        stored = (it for it in cluster.data.rglob("*") if it.is_file() and it.name != "up.pid")
+        return {it: it.stat().st_mtime_ns for it in stored}
+
+    cluster.up(*WITH_MINISTACK).queue("orders")
+    cluster.run("down")
+    before = files()
+    code, printed = cluster.run("up", "--detach", *options, **old_ministack)
+    assert code == 2 and "has the version 1.5.1" in printed and INSTALL in printed, printed
+    assert files() == before
 
 
 def test_the_printed_exports_lead_all_services_to_the_server():

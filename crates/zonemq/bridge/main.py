@@ -8,7 +8,6 @@ import asyncio
 import contextlib
 import fcntl
 import functools
-import importlib.metadata
 import importlib.util
 import json
 import os
@@ -21,6 +20,7 @@ import time
 import traceback
 from typing import Any, NoReturn
 
+import pinned_version
 from lines import Lines
 
 # zonemq's exit code for a mistake of the user.
@@ -31,13 +31,9 @@ OPTIONAL_MODULES = {"boto3": "most functions in Python", "samtranslator": "templ
 
 
 def check_installation(settings: dict[str, Any], lines: Lines) -> None:
-    """Exits unless MiniStack has the exact version, whose private names the adapters replace."""
-    try:
-        found = importlib.metadata.version("ministack")
-    except importlib.metadata.PackageNotFoundError:
-        found = "none"
-    if found != settings["version"]:
-        print(f"zonemq: MiniStack has the version {found}. {settings['advice']}", file=sys.stderr)
+    """Exits if MiniStack has another version, and warns of missing modules."""
+    if mismatch := pinned_version.mismatch(settings["version"]):
+        print(f"zonemq: {mismatch}. {settings['advice']}", file=sys.stderr)
         sys.exit(USAGE_EXIT_CODE)
     for module, features in OPTIONAL_MODULES.items():
         if not importlib.util.find_spec(module):

@@ -68,6 +68,7 @@ const SOURCES: &[(&str, &str)] = sources![
     "open_messages.py",
     "outbox.py",
     "patches.py",
+    "pinned_version.py",
     "pipe_targets.py",
     "queue_pipes.py",
     "runtimes.py",
@@ -106,7 +107,7 @@ impl Launch {
         if !cluster.other_services.starts_ministack() {
             return Ok(None);
         }
-        let mut command = Command::new(python()?);
+        let mut command = python()?;
         let home = folder.ministack_folder();
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0));
         let listener = listener.context("no port is free for MiniStack")?;
@@ -117,11 +118,8 @@ impl Launch {
         let runs_code = !others.other_services_on_demand;
         // Saved schedules and pipes must go on without a call.
         others.other_services_on_demand &= !has_state(folder);
-        let kept = KEPT_VARIABLES.into_iter().filter_map(|name| Some((name, std::env::var_os(name)?)));
         command
             .arg(home.join(BRIDGE).join("main.py"))
-            .env_clear()
-            .envs(kept)
             .envs(variables(cluster, &home))
             .stdin(Stdio::piped())
             .process_group(0);
@@ -226,12 +224,28 @@ pub(crate) fn how_to_install() -> String {
     )
 }
 
-/// The interpreter of the program `ministack` in `PATH`.
-pub(crate) fn python() -> Result<PathBuf, Failure> {
+/// Fails if `MiniStack` is missing or has another version. This takes one start of Python.
+pub(crate) async fn check_version() -> Result<(), Failure> {
+    // `-c` puts the current folder first in the search path, where the user's files would replace modules of Python.
+    let script = concat!("import sys; del sys.path[0]\n", include_str!("../../bridge/pinned_version.py"));
+    let output = python()?.args(["-c", script, VERSION]).output().await;
+    let output = output.context("the Python of MiniStack cannot be started")?;
+    if output.status.success() {
+        return Ok(());
+    }
+    Err(Failure::Usage(format!("{}. {}", String::from_utf8_lossy(&output.stderr).trim(), how_to_install())))
+}
+
+/// The interpreter of the program `ministack` in `PATH`, with only the [`KEPT_VARIABLES`].
+pub(crate) fn python() -> Result<Command, Failure> {
     let program = in_path("ministack").and_then(|it| it.canonicalize().ok());
-    program.and_then(|it| interpreter_of(&it)).ok_or_else(|| {
+    let interpreter = program.and_then(|it| interpreter_of(&it)).ok_or_else(|| {
         Failure::Usage(format!("--other-services ministack needs the program ministack in PATH. {}", how_to_install()))
-    })
+    })?;
+    let kept = KEPT_VARIABLES.into_iter().filter_map(|name| Some((name, std::env::var_os(name)?)));
+    let mut command = Command::new(interpreter);
+    command.env_clear().envs(kept);
+    Ok(command)
 }
 
 /// The first line of a script names Python. If the path is too long for that, or the script is a shim, Python is beside it.

@@ -369,7 +369,7 @@ async fn prepare_cluster(args: &UpArgs, plan: &SetupPlan, folder: &DataFolder) -
     let other_services = args.other_services.clone().or_remembered(last.map(|it| &it.other_services));
     other_services.check(Some(cluster.first_address().port()))?;
     if other_services.starts_ministack() {
-        other_services::check(&service, args.temporary)?;
+        other_services::check(&service, args.temporary).await?;
     }
     // The old cluster is deleted only after all options are checked, so that a wrong option deletes nothing.
     if let Some(old) = existing.filter(|_| args.fresh) {

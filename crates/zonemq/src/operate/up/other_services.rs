@@ -27,16 +27,18 @@ const REPORT_WAIT_AFTER: Duration = Duration::from_secs(2);
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 const QUEUES_ONLY_ADVICE: &str = "`--other-services none` starts the queues alone";
 
-/// Fails if `MiniStack` is missing, or must not run with these settings.
-pub(super) fn check(service: &ServiceArgs, is_temporary: bool) -> Result<(), Failure> {
+/// Fails if `MiniStack` is missing, has another version, or must not run with these settings.
+pub(super) async fn check(service: &ServiceArgs, is_temporary: bool) -> Result<(), Failure> {
     if service.auth == Some(Auth::On) {
         return Err(Failure::Usage(format!(
             "MiniStack cannot run while clients must sign, as with --auth on or `up --listen`: it checks no signatures, so \
              each of its callers could use all queues. Add --auth off to accept that. {QUEUES_ONLY_ADVICE}"
         )));
     }
-    let python = ministack::python().map_err(|why| with_advice(why, is_temporary));
-    python.map(drop)
+    // The bridge checks the version too, but by then the nodes have run, and may have switched stored data to newer rules.
+    // A temporary cluster has no such data, so it saves the time.
+    let checked = if is_temporary { ministack::python().map(drop) } else { ministack::check_version().await };
+    checked.map_err(|why| with_advice(why, is_temporary))
 }
 
 /// Adds advice to a failure of `MiniStack`: a cluster that keeps its data can start its queues alone.
