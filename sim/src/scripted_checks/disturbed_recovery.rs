@@ -85,7 +85,8 @@ fn silence_a_node(operator: &mut Operator, loss: &Loss) -> anyhow::Result<()> {
     ensure!(missed >= MISSED_SURVEYS, "the silence was not noticed");
     ensure!(recovered.removed == loss.request.destroyed, "only {:?} are removed", recovered.removed);
     operator.gone.extend(&loss.declared);
-    Ok(())
+    // The command returns while the survivor may still be the only voter of its group.
+    operator.settle()
 }
 
 fn empty_the_survivor(operator: &mut Operator, loss: &Loss) -> anyhow::Result<()> {
