@@ -41,12 +41,17 @@ fn end_of(segment: &[u8]) -> usize {
     (words.rposition(|word| word == TRAILER).unwrap() + 1) * TRAILER.len()
 }
 
+/// The positions in the two end marks beside this segment.
+fn marked_ends(segment: &Path) -> Vec<usize> {
+    let end_in = |mark: &PathBuf| usize::from_le_bytes(fs::read(mark).unwrap()[52..60].try_into().unwrap());
+    files(segment.parent().unwrap(), "end-mark").iter().map(end_in).collect()
+}
+
 /// Waits until the end mark covers all that was written to this segment.
 async fn until_marked(segment: &Path) {
-    let end_in = |mark: &PathBuf| usize::from_le_bytes(fs::read(mark).unwrap()[52..60].try_into().unwrap());
     until("the end is marked", async || {
         let end = end_of(&fs::read(segment).unwrap());
-        files(segment.parent().unwrap(), "end-mark").iter().any(|mark| end_in(mark) == end)
+        marked_ends(segment).contains(&end)
     })
     .await;
 }
@@ -146,12 +151,27 @@ async fn survives_each_damage(arguments: &[&str]) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_damaged_node_and_one_that_is_behind_wait_for_the_intact_one() {
-    survives_each_damage(&[]).await;
+    survives_each_damage(&["--sync-end-mark", "off"]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_damaged_disk_loses_nothing_of_any_queue_group() {
-    survives_each_damage(&["--queue-groups", "3", "--sync-end-mark"]).await;
+    survives_each_damage(&["--queue-groups", "3"]).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn by_default_the_end_mark_covers_a_message_before_it_is_acknowledged() {
+    let mut cluster = TestCluster::start();
+    let queue = cluster.create_queue(1, "orders").await;
+    // Each majority now includes n2.
+    cluster.terminate(3).await;
+    let segment = newest_segment(&cluster, 2);
+    for _ in 0..10 {
+        let before = end_of(&fs::read(&segment).unwrap());
+        send(&queue, 1).await;
+        let marked = marked_ends(&segment);
+        assert!(marked.iter().any(|end| *end > before + 1_000), "the message follows {before}, but {marked:?}");
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -14,7 +14,7 @@ pub const BUNDLED: &[(&str, &str)] = files! {
     "far-apart" "lost-response" "failing-disks" "sync-calls" "bit-rot" "disk-replaced" "disks-fill"
     "disk-rolled-back" "node-replaced" "two-changes" "joined-and-restarted" "learner-behind" "three-to-five"
     "addresses-changed" "old-addresses" "slow-leader" "stalled" "lossy" "leader-clock-ahead" "clocks"
-    "slow-zone" "rolling-restart" "upgrade" "disk-damaged" "disk-damaged-synced" "memory-fills" "small-node"
+    "slow-zone" "rolling-restart" "upgrade" "disk-damaged" "disk-damaged-unmarked" "memory-fills" "small-node"
     "overload" "overload-in-groups" "given-up" "applications-upgraded" "swarm" "zone-loss" "stopped-workers"
     "retry-storm" "short-visibility" "poison-in-a-group" "slow-subscriber" "noisy-tenant" "flaky-work"
     "database-outage"

@@ -23,7 +23,7 @@ pub struct Size {
     pub spreads_busy_queues: bool,
     /// Whether leadership leaves a slow zone, as it does by default outside of scenarios.
     pub leaves_slow_zones: bool,
-    /// Whether nodes record the end of their log before each acknowledgement, as with `--sync-end-mark`.
+    /// Whether nodes record the end of their log before each acknowledgement: see `--sync-end-mark`.
     pub sync_end_mark: bool,
     /// Whether nodes without queue groups find a way around a cut link, as they do outside of scenarios.
     pub takes_detours: bool,
@@ -63,8 +63,7 @@ struct WrittenSize {
     #[serde(default)]
     spread_busy_queues: bool,
     leave_slow_zones: Option<Switch>,
-    #[serde(default)]
-    sync_end_mark: bool,
+    sync_end_mark: Option<bool>,
     take_detours: Option<Switch>,
     queue_groups: Option<u32>,
 }
@@ -89,7 +88,7 @@ impl TryFrom<WrittenSize> for Size {
             queue_groups: written.queue_groups.filter(|count| *count > 0),
             spreads_busy_queues: written.spread_busy_queues,
             leaves_slow_zones: written.leave_slow_zones == ON,
-            sync_end_mark: written.sync_end_mark,
+            sync_end_mark: written.sync_end_mark.unwrap_or(default.sync_end_mark),
             takes_detours: written.take_detours == ON,
             drawn: DrawnSwitches {
                 leaves_slow_zones: written.leave_slow_zones == DRAWN,
@@ -107,7 +106,7 @@ impl Default for Size {
             queue_groups: None,
             spreads_busy_queues: false,
             leaves_slow_zones: false,
-            sync_end_mark: false,
+            sync_end_mark: true,
             takes_detours: false,
             drawn: DrawnSwitches::default(),
         }

@@ -187,7 +187,7 @@ impl From<Store> for Layout {
             queue_groups: 0,
             cooldown: Cooldown::Off,
             leaves_slow_zones: false,
-            sync_end_mark: false,
+            sync_end_mark: true,
             takes_detours: false,
             request_timeout: REQUEST_TIMEOUT,
             open_files: None,

@@ -18,7 +18,7 @@ use crate::world::disk::{DiskFaults, PowerLoss};
 pub(super) const NO_NODE_TO_DAMAGE: &str =
     "its target is not running with a complete log, or another node has lost data";
 
-/// By default, a node need not notice the loss of writes that became durable within this time before a crash.
+/// With `--sync-end-mark off`, a node need not notice the loss of writes that became durable within this time before a crash.
 const UNNOTICED_LOSS_WINDOW: Duration = Duration::from_millis(100);
 /// After a start or a fault of its disk, a node has this time to record the end of its log.
 const CATCH_UP: Duration = Duration::from_secs(1);

@@ -158,7 +158,8 @@ impl LessonRunner {
             sim,
             lesson.seed,
             size,
-            Layout { takes_detours: lesson.takes_detours, ..Store::default().into() },
+            // A lesson shows the one sync that Raft needs.
+            Layout { takes_detours: lesson.takes_detours, sync_end_mark: false, ..Store::default().into() },
             1,
             Builds::Newest,
             world::recorder,

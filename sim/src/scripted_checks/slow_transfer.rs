@@ -15,9 +15,11 @@ use crate::world::SimRandom;
 pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
     let mut operator = Operator::in_three_zones(seed, 1, 0)?;
     let random = SimRandom::new(seed, "slow transfer");
-    let result = (100..300).step_by(50).try_for_each(|min_millis| {
-        let delay = Duration::from_millis(random.draw(|rng| rng.random_range(min_millis..min_millis + 50)));
-        transfer(&mut operator, delay).with_context(|| format!("with syncs of {delay:?}"))
+    // If a vote takes longer than 0.6 s to store, openraft gives the transfer up, and an ordinary election follows.
+    let result = (200..600).step_by(100).try_for_each(|min_millis| {
+        let vote = Duration::from_millis(random.draw(|rng| rng.random_range(min_millis..min_millis + 90)));
+        // The log and its end mark are each written and synced.
+        transfer(&mut operator, vote / 4).with_context(|| format!("with votes of {vote:?}"))
     });
     Ok(operator.violations(result))
 }

@@ -23,7 +23,7 @@ fn repeated_damage_to_one_disk_loses_nothing() {
 
 #[test]
 fn one_damaged_file_loses_nothing_while_another_node_is_behind() {
-    for scenario in ["disk-damaged", "disk-damaged-synced"] {
+    for scenario in ["disk-damaged", "disk-damaged-unmarked"] {
         simulate(0, &["explore", scenario, "--seeds", "2..10"]);
         simulate(0, &["explore", scenario, "--seeds", "10..14", "--queue-groups", "3"]);
     }

@@ -45,7 +45,7 @@ pub(crate) fn config(id: u64, addresses: &[[SocketAddr; 2]], folder: &Path) -> N
         last_key: None,
         is_key_lost: false,
         segment_bytes: 1 << 20,
-        marking: zonemq_node::Marking::Background,
+        marking: zonemq_node::Marking::EachWrite,
         snapshot_log_bytes: 4 << 20,
         open_files: 256,
         memory_budget: zonemq_edge::memory_budget::MemoryBudget(4 << 30),

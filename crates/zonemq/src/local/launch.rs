@@ -91,7 +91,8 @@ pub(crate) fn start(
     if let Some(switch) = cluster.service.leave_slow_zones {
         command.args(["--leave-slow-zones", &word(&switch)]);
     }
-    if let Some(switch) = cluster.service.sync_end_mark {
+    // The mark reveals lost writes after a crash of the machine, which ends a temporary cluster anyway.
+    if let Some(switch) = cluster.service.sync_end_mark.or(cluster.temporary.then_some(Switch::Off)) {
         command.args(["--sync-end-mark", &word(&switch)]);
     }
     command.args(cluster.memory_options());

@@ -234,8 +234,8 @@ fn config(
         memory_budget,
         segment_bytes: NodeConfig::SEGMENT_BYTES,
         marking: match args.service.sync_end_mark {
-            Some(Switch::On) => Marking::EachWrite,
-            Some(Switch::Off) | None => Marking::Background,
+            Some(Switch::On) | None => Marking::EachWrite,
+            Some(Switch::Off) => Marking::Background,
         },
         snapshot_log_bytes: memory_budget.snapshot_log_bytes(),
         scrub_pause: args.service.scrub_pause.0,

@@ -8,11 +8,11 @@ use anyhow::Context;
 use crate::failure::Failure;
 use crate::local::cluster::{Cluster, DataFolder};
 use crate::options::service::ServiceArgs;
-use crate::options::{Auth, Switch, word};
+use crate::options::{Auth, word};
 use crate::terminal::output::{print_error, print_line};
 
-pub(super) const HELP: &str = "It remembers --auth, --tls, --kms-keys, --sync-end-mark and --memory-budget until you give \
-    another value, or --fresh.";
+pub(super) const HELP: &str =
+    "It remembers --auth, --tls, --kms-keys and --memory-budget until you give another value, or --fresh.";
 /// The value of `--kms-keys` that forgets the file of the last start.
 const NONE: &str = "none";
 
@@ -29,12 +29,10 @@ impl Protections<'_> {
         let before = &last.service;
         let auth = before.auth.filter(|it| *it != Auth::Off);
         let tls = before.tls.filter(|_| before.has_tls());
-        let end_mark = before.sync_end_mark.filter(|it| *it == Switch::On);
         let kept = [
             fill_if_unset(&mut now.auth, auth).map(|it| format!("--auth {}", word(it))),
             fill_if_unset(&mut now.tls, tls).map(|it| format!("--tls {}", word(it))),
             fill_if_unset(self.kms_keys, last.kms_keys.clone()).map(|it| format!("--kms-keys {}", it.display())),
-            fill_if_unset(&mut now.sync_end_mark, end_mark).map(|_| "--sync-end-mark on".to_owned()),
             fill_if_unset(&mut now.memory_budget, before.memory_budget).map(|it| match it % (1 << 20) {
                 0 => format!("--memory-budget {}MiB", it >> 20),
                 _ => format!("--memory-budget {it}"),
