@@ -161,7 +161,7 @@ async fn a_damaged_disk_loses_nothing_of_any_queue_group() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn by_default_the_end_mark_covers_a_message_before_it_is_acknowledged() {
-    let mut cluster = TestCluster::start();
+    let cluster = TestCluster::start();
     let queue = cluster.create_queue(1, "orders").await;
     // Each majority now includes n2.
     cluster.terminate(3).await;
