@@ -65,6 +65,11 @@ impl SharedMachine {
     pub(crate) fn silence(&self) -> Duration {
         (self.origin + self.locked().last_heard()).elapsed()
     }
+
+    /// See [`Machine::unanswered_for`].
+    pub(crate) fn unanswered_for(&self, quorum_age: Option<Duration>) -> Duration {
+        self.locked().unanswered_for(self.origin.elapsed(), quorum_age)
+    }
 }
 
 /// The parts that one node needs to take part in the elections of one group. Clones share them.

@@ -83,8 +83,9 @@ impl Group {
         let is_majority_heard = || {
             let is_only_voter = members.is_majority(|node| node == self.me());
             let is_refused = !members.is_majority(|node| !self.service().heartbeat_replies.is_refused_by(node));
+            let unanswered_for = self.service().elections.machine.unanswered_for(last_answer);
             !self.has_failed_to_hand_over(metrics.current_term)
-                && ((hears_majority(is_only_voter, last_answer) && !is_refused)
+                && ((hears_majority(is_only_voter, unanswered_for) && !is_refused)
                     || self.is_answered_by_majority(&members))
         };
         let leader = metrics.current_leader.filter(|leader| *leader != NO_NODE);
@@ -197,21 +198,31 @@ impl Group {
     }
 }
 
-/// Whether a leader hears a majority, given the time since the last answer. `None` means that it was just elected. A
-/// leader that has lost its vote depends on the others, even if the group has only one voter.
-fn hears_majority(is_only_voter: bool, last_answer: Option<Duration>) -> bool {
-    is_only_voter || last_answer.is_none_or(|since| since < QUORUM_LEASE.get())
+/// Whether a leader hears a majority. A leader that has lost its vote depends on the others, even if the group has only
+/// one voter.
+fn hears_majority(is_only_voter: bool, unanswered_for: Duration) -> bool {
+    is_only_voter || unanswered_for < QUORUM_LEASE.get()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::elections::machine::Machine;
 
     #[test]
     fn leader_reports_a_quorum_only_if_a_majority_responded_recently() {
-        assert!(hears_majority(false, Some(Duration::from_millis(1300))));
-        assert!(!hears_majority(false, Some(Duration::from_millis(1500))));
-        assert!(hears_majority(false, None), "elected just now");
-        assert!(hears_majority(true, Some(Duration::MAX)), "the only voter is a majority");
+        assert!(hears_majority(false, Duration::from_millis(1300)));
+        assert!(!hears_majority(false, Duration::from_millis(1500)));
+        assert!(hears_majority(true, Duration::MAX), "the only voter is a majority");
+    }
+
+    #[test]
+    fn leader_whose_voters_fail_right_after_its_election_reports_a_quorum_for_one_lease() {
+        let elected = Duration::from_mins(1);
+        let mut machine = Machine::default();
+        machine.begin_leading(elected);
+        let hears_after = |time| hears_majority(false, machine.unanswered_for(elected + time, None));
+        assert!(hears_after(Duration::ZERO));
+        assert!(!hears_after(QUORUM_LEASE.get()));
     }
 }

@@ -36,6 +36,12 @@ impl Machine {
         self.stall = Stall::default();
     }
 
+    /// How long this leader has been without the answer of a majority. Until the first one, that is the time since its
+    /// election.
+    pub(crate) fn unanswered_for(&self, now: Time, quorum_age: Option<Duration>) -> Duration {
+        quorum_age.unwrap_or(now.saturating_sub(self.led_since))
+    }
+
     /// Whether the next heartbeat is sent. A leader without a majority pauses its heartbeats from time to time, if the
     /// group has four voters or more.
     ///
@@ -43,9 +49,7 @@ impl Machine {
     /// follower could keep the other voters from forming a majority. With three voters, one follower already gives the
     /// leader a majority. The Raft paper has no leases, and so no such pause.
     pub(in crate::elections) fn sends_heartbeat(&self, view: &View) -> bool {
-        let time_as_leader = view.now.saturating_sub(self.led_since);
-        let unanswered_for = view.quorum_age.unwrap_or(time_as_leader);
-        let Some(overdue) = unanswered_for.checked_sub(QUORUM_LEASE.get()) else {
+        let Some(overdue) = self.unanswered_for(view.now, view.quorum_age).checked_sub(QUORUM_LEASE.get()) else {
             return true;
         };
         // Alternate between pausing and sending, for twice the quorum lease each.
