@@ -9,6 +9,7 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
+use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_world::{Disk, DiskFile, OpenMode};
 
 use super::EndMark;
@@ -73,7 +74,11 @@ impl<D: Disk> MarkFiles<D> {
                 None => self.open_both().await?,
             };
             files[file_index].write_at(0, &mark.encode(sequence)).await?;
-            files[file_index].sync_data().await?;
+            let synced = files[file_index].sync_data().await;
+            // An error here would stop the node before its acknowledgement, and so hide the injected bug.
+            if !is_injected(Bug::SyncErrorIgnored) {
+                synced?;
+            }
             Ok(files)
         };
         let failed = |source| DiskError::new(&self.directory.join(END_MARK_FILES[file_index]), source);
