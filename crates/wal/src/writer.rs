@@ -117,7 +117,7 @@ impl<W: World> Writer<W> {
             known_damage: position.known_damage,
         };
         let mut writer = Writer {
-            marker: Marker::start(world.disk(), &directory, position.mark_sequence, mark)?,
+            marker: Marker::start(world.disk(), &directory, marking, position.mark_sequence, mark)?,
             marking,
             world,
             directory,

@@ -1,6 +1,6 @@
-//! The thread that writes the end mark, so that appends need not wait for a second sync.
+//! The task that writes the end mark.
 //!
-//! The log's writer updates the mark in memory after each durable batch. This thread writes the latest value at most
+//! The log's writer updates the mark in memory after each durable batch. This task writes the latest value at most
 //! every 50 ms, or at once if the writer asks for a flush. The mark on disk may therefore lag behind the log, but is
 //! never ahead of it.
 //!
@@ -17,6 +17,7 @@ use zonemq_world::{Disk, Urgency, is_lack_of_space};
 use super::EndMark;
 use super::files::MarkFiles;
 use crate::error::DiskError;
+use crate::options::Marking;
 
 /// The time between two marks while the log grows. [`Marking::Background`](crate::Marking::Background) promises 100 ms,
 /// and this leaves half of that for the mark's own sync.
@@ -26,7 +27,7 @@ const FULL_DISK_RETRY_PAUSE: Duration = Duration::from_secs(1);
 
 type Reply = oneshot::Sender<Result<(), DiskError>>;
 
-/// The writer's handle on the thread. It holds the current mark, whose changes the thread writes to disk.
+/// The writer's handle on the task. It holds the current mark, whose changes the task writes to disk.
 pub(crate) struct Marker {
     directory: PathBuf,
     mark: watch::Sender<EndMark>,
@@ -35,14 +36,26 @@ pub(crate) struct Marker {
 }
 
 impl Marker {
-    /// Starts the thread. `sequence` is the number of the latest mark on the disk.
-    pub(crate) fn start(disk: &impl Disk, directory: &Path, sequence: u64, mark: EndMark) -> Result<Marker, DiskError> {
+    /// Starts the task, from the writer's thread. `sequence` is the number of the latest mark on the disk.
+    pub(crate) fn start(
+        disk: &impl Disk,
+        directory: &Path,
+        marking: Marking,
+        sequence: u64,
+        mark: EndMark,
+    ) -> Result<Marker, DiskError> {
         let (mark, marks) = watch::channel(mark);
         let (requests, waiting) = mpsc::channel(1);
         let (fail, failure) = watch::channel(None);
         let files = MarkFiles::new(disk, directory, sequence);
         let work = async move { drop(fail.send_replace(run(files, marks, waiting).await)) };
-        disk.spawn("log-end-mark", Urgency::Foreground, work).map_err(|source| DiskError::new(directory, source))?;
+        match marking {
+            // The writer waits for each mark, so another thread would only add two wake-ups to each write.
+            Marking::EachWrite => drop(tokio::spawn(work)),
+            Marking::Background => disk
+                .spawn("log-end-mark", Urgency::Foreground, work)
+                .map_err(|source| DiskError::new(directory, source))?,
+        }
         Ok(Marker { directory: directory.to_owned(), mark, requests, failure })
     }
 
@@ -58,7 +71,7 @@ impl Marker {
     /// Makes the current mark durable now. If the disk is full, this fails, and may be called again.
     pub(crate) async fn flush(&mut self) -> Result<(), DiskError> {
         let (reply, result) = oneshot::channel();
-        // If the thread has ended, the reply is dropped.
+        // If the task has ended, the reply is dropped.
         let _ = self.requests.send(reply).await;
         match result.await {
             Ok(result) => result,
@@ -70,7 +83,7 @@ impl Marker {
     pub(crate) async fn failed(&mut self) -> DiskError {
         let failure = self.failure.wait_for(Option::is_some).await;
         failure.ok().and_then(|it| it.clone()).unwrap_or_else(|| {
-            let source = io::Error::other("the thread that writes the end mark has ended");
+            let source = io::Error::other("the task that writes the end mark has ended");
             DiskError::new(&self.directory, source)
         })
     }
