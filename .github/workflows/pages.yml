@@ -5,7 +5,7 @@ on:
   workflow_dispatch:
     inputs:
       tag:
-        description: The tag of a published release, such as v0.8.0
+        description: The tag of a published release, such as v0.9.0
         required: true
 
 jobs:

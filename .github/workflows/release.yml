@@ -1,4 +1,4 @@
-# A tag like v0.8.0 makes a draft release with packages for each machine, if all tests pass and each package starts.
+# A tag like v0.9.0 makes a draft release with packages for each machine, if all tests pass and each package starts.
 # Weekly runs and runs by hand do all but the last step, so that a broken workflow is noticed before a release.
 name: release
 on:

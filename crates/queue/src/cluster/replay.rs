@@ -119,4 +119,10 @@ impl RulesVersion {
     pub(crate) fn split_snapshot_metadata(self) -> bool {
         self.0 >= 17
     }
+
+    /// Whether every queue with a `Deny` is [guarded](crate::queues::withdrawn_grants). Under earlier rules, a queue
+    /// becomes guarded only when its policy is changed.
+    pub(crate) fn guard_every_deny(self) -> bool {
+        self.0 >= 18
+    }
 }

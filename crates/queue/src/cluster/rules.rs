@@ -28,7 +28,8 @@
 //! | 16 | e-mail addresses can be subscribed, and stay pending; waiting messages are stored packed, and count with their packed size, or as dead letters if their queue has a redrive policy | 0.5.0 |
 //! | 17 | the log holds [the leader's decisions](crate::command::Decisions) about published messages, so their bodies stay encrypted, and the policy of a queue can stop a topic; acknowledgements of channels name duplicates; subscriptions of functions need no confirmation; snapshots have parts for deleted queues and move tasks | 0.7.0 |
 //! | 18 | no leader reads from a lease, so followers replace a leader as soon as its process has ended; a send that a regional router repeats does not wait for the lease of its first attempt; every stored `Deny` of a queue applies to topics | 0.8.0 |
-//! | 19, only in the simulator's build | message keys have gaps | |
+//! | 19 | | 0.9.0 |
+//! | 20, only in the simulator's build | message keys have gaps | |
 //!
 //! The [glossary](crate#glossary) explains the terms of this crate.
 
@@ -40,7 +41,7 @@ use zonemq_bug_injection::RULES_OF_SIMULATION;
 use crate::time::Millis;
 
 /// The newest rules version of the released build.
-const RELEASED: u16 = 18;
+const RELEASED: u16 = 19;
 
 /// A rules version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -56,7 +57,7 @@ impl RulesVersion {
     /// The rules of a state that does not name any.
     pub const FIRST: RulesVersion = RulesVersion(1);
     /// The rules of the last release. Entries of earlier rules are replayed, but no request is served under them.
-    pub const OLDEST_SERVED: RulesVersion = RulesVersion(17);
+    pub const OLDEST_SERVED: RulesVersion = RulesVersion(18);
     /// The newest rules that this build supports. The simulator's build has an additional version, so that raising
     /// the rules can be tested.
     pub const NEWEST: RulesVersion = RulesVersion(RELEASED + RULES_OF_SIMULATION);
@@ -84,12 +85,6 @@ impl RulesVersion {
     /// queue. The regional router may already have repeated that send at the queue's home. Under earlier rules, the
     /// repeat has to wait until the lease of the first attempt has expired.
     pub fn guards_first_attempts(self) -> bool {
-        self.0 >= 18
-    }
-
-    /// Whether every queue with a `Deny` is [guarded](crate::queues::withdrawn_grants). Under earlier rules, a queue
-    /// becomes guarded only when its policy is changed.
-    pub(crate) fn guard_every_deny(self) -> bool {
         self.0 >= 18
     }
 
