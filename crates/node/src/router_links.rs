@@ -131,7 +131,7 @@ impl Link {
             Kind::Cancel => drop(self.open.lock().remove(&frame.call)),
             Kind::Pull => {
                 if let Some(signal) = self.open.lock().get_mut(&frame.call) {
-                    let window = frame::read_window(frame.content);
+                    let window = frame::read_window(frame.content)?;
                     let (pull_sender, next) = oneshot::channel();
                     // An error means that the call has just stopped sending its body. The call reports that to the
                     // router itself.

@@ -155,11 +155,10 @@ impl Nodes {
     async fn pull(&self, response: Response<LargeBody>) -> Result<Response<Content>, NoResponse> {
         let (mut head, body) = response.into_parts();
         let length = body.length();
-        let room = self.responses.room_for(length as u64, body.obeys_windows).await;
+        let room = self.responses.room_for(length as u64).await;
         let content = match room.ok_or(NoResponse::NoMemory)? {
             Room::Whole(reserved) => Content::Whole(reserved.keep_with(body.whole().await?)),
             Room::Window(reserved) => {
-                debug_assert!(body.obeys_windows, "a body that arrives at once needs memory for all of it");
                 head.headers.insert(CONTENT_LENGTH, length.into());
                 let parts = stream::unfold(body, async |mut body| {
                     let part = body.next_part(WINDOW_BYTES).await?;
@@ -219,7 +218,7 @@ async fn exchange(
     };
     let reserved = match length {
         ..=SMALL_BYTES => None,
-        _ => match Box::pin(memory.room_for(length, true)).await {
+        _ => match Box::pin(memory.room_for(length)).await {
             Some(Room::Whole(reserved)) => Some(reserved),
             Some(Room::Window(reserved)) => {
                 debug_assert!(!memory.is_observed, "an observer of the traffic gets each body of known length whole");

@@ -173,7 +173,7 @@ impl Forwarder {
                      but may still take effect; it may be sent again."
                 ),
             };
-            if !attempts.as_mut().is_some_and(|it| it.note_failure_and_may_repeat(&node, has_chaos())) {
+            if !attempts.as_mut().is_some_and(|it| it.note_failure_and_may_repeat(has_chaos())) {
                 return Err(why);
             }
             failed_node = Some(node);

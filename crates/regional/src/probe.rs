@@ -43,7 +43,8 @@ pub struct Report {
 /// The features that a node offers a router besides single HTTP requests.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Accepts {
-    /// Always true. A router of the previous release repeats requests only at a node that sets this field.
+    /// Always true. A router of 0.8.0 cannot read a report without this field.
+    #[serde(default)]
     pub repeats: bool,
     /// The version of the link protocol that the node accepts. A node without a cluster key accepts none.
     pub link: Option<u8>,

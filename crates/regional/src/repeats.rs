@@ -23,8 +23,6 @@ use zonemq_requests::{LoneTicket, Repeatable, RequestIdentity, Resumable, Sessio
 use zonemq_sqs::named_operation;
 use zonemq_world::Random;
 
-use crate::upstream::Upstream;
-
 /// A receive is not resumed once it is this old: the longest wait time (20 s) plus the default request timeout.
 const MAX_RECEIVE_AGE: Duration = Duration::from_secs(30);
 /// Other requests are repeated this often at most, and not once they are this old.
@@ -59,7 +57,6 @@ impl Sessions {
             is_receive,
             began: Instant::now(),
             failed: 0,
-            first_lease_ends: None,
         })
     }
 }
@@ -70,8 +67,6 @@ pub(crate) struct Attempts {
     is_receive: bool,
     began: Instant,
     failed: u64,
-    /// When the lease of the first attempt is invalid. Set when that attempt fails.
-    first_lease_ends: Option<Instant>,
 }
 
 impl Attempts {
@@ -85,19 +80,12 @@ impl Attempts {
                 waited: self.began.elapsed(),
             });
         }
-        // Rounded up, since the node gets whole milliseconds.
-        let time_until = |end: Instant| (end + Duration::from_millis(1)) - Instant::now();
-        RequestIdentity::Other(Repeatable {
-            id,
-            earlier_attempts: self.failed,
-            first_lease: self.first_lease_ends.map_or_default(time_until),
-        })
+        RequestIdentity::Other(Repeatable { id, earlier_attempts: self.failed })
     }
 
-    /// Counts an attempt that has failed at this node. Returns whether another one may follow.
-    pub(crate) fn note_failure_and_may_repeat(&mut self, node: &Upstream, has_chaos: bool) -> bool {
+    /// Counts an attempt that has failed. Returns whether another one may follow.
+    pub(crate) fn note_failure_and_may_repeat(&mut self, has_chaos: bool) -> bool {
         self.failed += 1;
-        self.first_lease_ends.get_or_insert(node.leased_until());
         let (max_repeats, max_age) =
             if self.is_receive { (Resumable::MAX_MOVES, MAX_RECEIVE_AGE) } else { (MAX_REPEATS, MAX_REPEAT_AGE) };
         self.failed <= max_repeats && self.began.elapsed() <= max_age && !(self.is_receive && has_chaos)

@@ -30,12 +30,12 @@ pub(crate) enum Room {
 
 impl ResponseMemory {
     /// Reserves memory for a body of this length. Returns `None` if no memory becomes free within [`MEMORY_TIMEOUT`].
-    pub(crate) async fn room_for(&self, length: u64, comes_in_parts: bool) -> Option<Room> {
+    pub(crate) async fn room_for(&self, length: u64) -> Option<Room> {
         if is_injected(Bug::RouterWaitsWithMessages) {
             return Some(Room::Whole(self.pools.reserve(length).await));
         }
         let reserving = async {
-            if self.is_observed || !comes_in_parts || length <= MEDIUM_BYTES {
+            if self.is_observed || length <= MEDIUM_BYTES {
                 Room::Whole(self.pools.reserve(length).await)
             } else if let Some(reserved) = self.pools.try_reserve(length) {
                 Room::Whole(reserved)
@@ -59,11 +59,11 @@ mod tests {
         let began = Instant::now();
         let mut rooms = Vec::new();
         for _ in 0..3 {
-            rooms.push(memory.room_for(3 * MEDIUM_BYTES, true).await.unwrap());
+            rooms.push(memory.room_for(3 * MEDIUM_BYTES).await.unwrap());
         }
         assert!(matches!(rooms[..], [Room::Whole(_), Room::Window(_), Room::Window(_)]));
         assert!(began.elapsed().is_zero());
-        assert!(memory.room_for(3 * MEDIUM_BYTES, true).await.is_none());
+        assert!(memory.room_for(3 * MEDIUM_BYTES).await.is_none());
         assert_eq!(began.elapsed(), MEMORY_TIMEOUT);
     }
 }

@@ -39,8 +39,6 @@ pub(crate) struct Upstream {
     left: watch::Sender<Option<Reach>>,
     /// The number of the current lease.
     lease: watch::Sender<u64>,
-    /// The time until which the grants so far are valid at the node.
-    leased_until: Mutex<Instant>,
     probed: Mutex<Probed>,
 }
 
@@ -64,7 +62,6 @@ impl Upstream {
             idle: Mutex::default(),
             link: Mutex::default(),
             accepts_link: Notify::new(),
-            leased_until: Mutex::new(Instant::now()),
             left: watch::Sender::new(None),
             lease: watch::Sender::new(first_lease),
             probed: Mutex::default(),
@@ -91,18 +88,11 @@ impl Upstream {
         let probed = *self.probed.lock();
         let at = Duration::from_millis(probed.clock?.millis());
         let grant = Grant::new(at).across(probed.round_trip);
-        let mut leased_until = self.leased_until.lock();
-        *leased_until = (Instant::now() + grant.valid_for).max(*leased_until);
         Some(RouterGrant {
             at_millis: millis(grant.at),
             valid_millis: millis(grant.valid_for),
             lease: *self.lease.borrow(),
         })
-    }
-
-    /// The time by which each lease that has ended is invalid at the node.
-    pub(crate) fn leased_until(&self) -> Instant {
-        *self.leased_until.lock()
     }
 
     /// Switches to the next lease if `number` is the current one, because a request under it has been given up.

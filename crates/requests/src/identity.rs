@@ -8,8 +8,6 @@ use zonemq_queue::ids::{RequestId, SessionId};
 use zonemq_queue::time::Seconds;
 use zonemq_world::millis;
 
-use crate::lease::Lease;
-
 /// The request id and the history that a router sends with each attempt, so that the request takes effect once.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RequestIdentity {
@@ -72,11 +70,12 @@ impl RequestIdentity {
         matches!(self, RequestIdentity::Receive(_)).then_some(self)
     }
 
-    /// The session and the sequence number of the request id, the number of earlier attempts, and a time in milliseconds.
+    /// The session and the sequence number of the request id, the number of earlier attempts, and the milliseconds that a
+    /// receive has waited.
     pub fn to_numbers(self) -> [u64; 4] {
         let (id, earlier, time) = match self {
             RequestIdentity::Receive(it) => (it.id, it.moves, it.waited),
-            RequestIdentity::Other(it) => (it.id, it.earlier_attempts, it.first_lease),
+            RequestIdentity::Other(it) => (it.id, it.earlier_attempts, Duration::ZERO),
         };
         [id.session.0, id.sequence, earlier, millis(time)]
     }
@@ -93,11 +92,7 @@ impl RequestIdentity {
                 waited: time,
             }));
         }
-        (sequence > 0).then_some(RequestIdentity::Other(Repeatable {
-            id,
-            earlier_attempts: earlier,
-            first_lease: time.min(Lease::LIMIT),
-        }))
+        (sequence > 0).then_some(RequestIdentity::Other(Repeatable { id, earlier_attempts: earlier }))
     }
 }
 
@@ -127,9 +122,6 @@ pub struct Repeatable {
     pub id: RequestId,
     /// The number of nodes that have had the request before.
     pub earlier_attempts: u64,
-    /// For a repeat: how much longer the lease of the first attempt may be valid. It matters only if that attempt may
-    /// be at a node of the last release.
-    pub first_lease: Duration,
 }
 
 impl Repeatable {

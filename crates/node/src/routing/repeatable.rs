@@ -13,7 +13,7 @@
 //! A send to a spread queue belongs to the last row. Its repeat is therefore executed only if the home says that the
 //! queue is not spread. A [late first attempt](super::spread_sightings) then goes to no other partition.
 
-use tokio::time::{Instant, sleep_until};
+use tokio::time::Instant;
 use zonemq_bug_injection::{Bug, is_injected};
 use zonemq_queue::cluster::requester::Requester;
 use zonemq_queue::command::{Command, CommandError, Reply};
@@ -56,7 +56,6 @@ impl Dispatcher {
         let refusal = || Unavailable::because(Repeatable::REFUSAL);
         let identity = RequestIdentity::Other(*repeat);
         identity.id_for(command).ok_or_else(refusal)?;
-        let first_lease_ends = Instant::now() + repeat.first_lease;
         if !self.groups.is_sharded() {
             // The first node may have known of queue groups that this one has yet to hear of.
             self.until_current(self.groups.of_cluster()).await?;
@@ -69,16 +68,9 @@ impl Dispatcher {
             }
             if let Command::SendMessages { queue, .. } = command
                 && !is_injected(Bug::RepeatSkipsTheHome)
+                && self.knows_as_spread(home, queue).await?
             {
-                let rules = self.groups.cluster().read(|it| it.cluster().rules);
-                if !rules.guards_first_attempts() {
-                    // A node of the last release can choose a partition for the first attempt while that attempt has a
-                    // lease.
-                    sleep_until(first_lease_ends).await;
-                }
-                if self.knows_as_spread(home, queue).await? {
-                    return Err(refusal());
-                }
+                return Err(refusal());
             }
             if self.may_overtake(command) {
                 self.await_channels(command).await?;

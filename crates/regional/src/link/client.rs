@@ -96,8 +96,6 @@ pub(crate) struct LargeBody {
     call: CancelGuard,
     parts: mpsc::UnboundedReceiver<Bytes>,
     length: usize,
-    /// Whether the node sends only as many bytes as each pull asks for. Otherwise the first pull brings the whole body.
-    pub(crate) obeys_windows: bool,
     /// How many bytes were asked for, and how many were handed out.
     pulled: usize,
     taken: usize,
@@ -165,8 +163,7 @@ impl Link {
             Reply::Whole(response) => Ok(response.map(LinkBody::Small)),
             Reply::NotExecuted => Err(NoResponse::NotExecuted),
             Reply::Large(response, length, parts) => {
-                let body =
-                    LargeBody { call, parts, length, obeys_windows: !response.body().is_empty(), pulled: 0, taken: 0 };
+                let body = LargeBody { call, parts, length, pulled: 0, taken: 0 };
                 Ok(response.map(|_| LinkBody::Large(body)))
             }
         }

@@ -22,7 +22,7 @@ const MAX_CONTENT_BYTES: usize = 1 << 20;
 /// The free space for one read, which can then return many frames.
 const READ_BYTES: usize = 64 << 10;
 
-/// The flag with which a node announces that it sends no more of a large body than a pull asks for.
+/// Tells a router of 0.8.0 that the node sends no more of a large body than a pull asks for.
 const OBEYS_WINDOWS: u8 = 1;
 
 /// The maximum number of bytes of a request or a body in one frame, so that no call delays the others for long.
@@ -36,10 +36,9 @@ pub enum Kind {
     /// Begins a call with a `POST`: its caller, target (a field), headers and body.
     Request,
     /// The length of a large body (4 bytes) or else 0, then the status (2), the headers and a small body. In place of a
-    /// large body, the frame has [`OBEYS_WINDOWS`], which a node of version 0.7.0 omits.
+    /// large body, the frame has [`OBEYS_WINDOWS`].
     Response,
-    /// The router has memory for this many further bytes of a large body (4 bytes). A pull without content asks for the
-    /// whole body.
+    /// The router has memory for this many further bytes of a large body (4 bytes).
     Pull,
     /// The next bytes of a large body.
     Part,
@@ -213,8 +212,8 @@ pub(super) fn put_window(bytes: &mut Vec<u8>, window: usize) {
 }
 
 /// Reads how many bytes a pull asks for.
-pub fn read_window(mut content: Bytes) -> usize {
-    content.try_get_u32().map_or(usize::MAX, |it| it as usize)
+pub fn read_window(mut content: Bytes) -> Option<usize> {
+    Some(content.try_get_u32().ok()? as usize)
 }
 
 /// Whether a body is left out of the frame of its response, and follows in parts after a pull.
@@ -305,7 +304,7 @@ mod tests {
             transport: Transport::Tls,
             port: 3,
             grant: Some(RouterGrant { lease: 0, at_millis: 4, valid_millis: 5 }),
-            identity: RequestIdentity::from_numbers([6, 7, 1, 9]),
+            identity: RequestIdentity::from_numbers([6, 7, 1, 0]),
         }
     }
 
@@ -321,7 +320,7 @@ mod tests {
     fn the_encoding_of_frames_is_stable() {
         let request = Request::post("/q").header("a", "b").body("c".into());
         let expected = "0000005a 00 0000000000000001 00000000000000000000ffff0a000001 0002 01 0003 0000000000000004 \
-                        0000000000000005 0000000000000006 0000000000000007 0000000000000001 0000000000000009 \
+                        0000000000000005 0000000000000006 0000000000000007 0000000000000001 0000000000000000 \
                         00000002 2f71 00000001 00000001 61 00000001 62 63";
         let expected = expected.replace(' ', "");
         assert_eq!(hex::encode(encoded(&request.unwrap())), expected);
