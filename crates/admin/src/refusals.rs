@@ -15,8 +15,6 @@ pub enum RefusalCode {
     NotDeclared,
     /// No node that responds has any data.
     NoData,
-    /// A node runs a release that does not support the request, or ran such a release until recently.
-    EarlierRelease,
     /// A majority of the voters does not respond.
     NoMajority,
     /// The node that was asked is still receiving its data.
@@ -37,11 +35,10 @@ pub enum RefusalCode {
 
 impl RefusalCode {
     /// All codes.
-    pub const ALL: [RefusalCode; 12] = [
+    pub const ALL: [RefusalCode; 11] = [
         RefusalCode::NodeResponds,
         RefusalCode::NotDeclared,
         RefusalCode::NoData,
-        RefusalCode::EarlierRelease,
         RefusalCode::NoMajority,
         RefusalCode::CatchingUp,
         RefusalCode::NeedsRecovery,
@@ -58,7 +55,6 @@ impl RefusalCode {
             RefusalCode::NodeResponds => "node-responds",
             RefusalCode::NotDeclared => "not-declared",
             RefusalCode::NoData => "no-data",
-            RefusalCode::EarlierRelease => "earlier-release",
             RefusalCode::NoMajority => "no-majority",
             RefusalCode::CatchingUp => "catching-up",
             RefusalCode::NeedsRecovery => "needs-recovery",

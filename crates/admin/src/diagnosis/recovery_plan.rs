@@ -105,9 +105,6 @@ pub enum RecoveryRefused {
     /// No responding node has data from which to continue.
     #[error("no node that responds has any data. {}", NextStep::Restore)]
     NoData,
-    /// A node does not list its replicas, so its data would count as lost.
-    #[error("n{0} runs a release that is too old for this: start it with this release")]
-    EarlierRelease(u64),
 }
 
 impl RecoveryRefused {
@@ -120,7 +117,6 @@ impl RecoveryRefused {
             }
             RecoveryRefused::NotDeclared(_) => (RefusalCode::NotDeclared, BTreeSet::new()),
             RecoveryRefused::NoData => (RefusalCode::NoData, BTreeSet::new()),
-            RecoveryRefused::EarlierRelease(node) => (RefusalCode::EarlierRelease, [*node].into()),
         }
     }
 }
@@ -128,9 +124,6 @@ impl RecoveryRefused {
 /// Plans a recovery from the statuses of the nodes that respond. The same request is planned again after each step,
 /// until nothing is left.
 pub fn plan_recovery(statuses: &[Status], request: &RecoveryRequest) -> Result<RecoveryPlan, RecoveryRefused> {
-    if let Some(outdated) = statuses.iter().find(|status| status.replicas.is_none()) {
-        return Err(RecoveryRefused::EarlierRelease(outdated.id));
-    }
     let reports = Reports::of(statuses);
     let diagnosis = Diagnosis::of(&reports);
     if let Some(node) = request.destroyed.iter().find(|node| reports.responds(**node)) {

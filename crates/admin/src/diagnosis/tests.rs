@@ -262,14 +262,6 @@ fn backup_never_costs_a_group_its_majority() {
 }
 
 #[test]
-fn no_recovery_is_planned_beside_a_node_that_does_not_list_its_replicas() {
-    let mut statuses = cluster(&SIX_NODES[..1], 3);
-    statuses[1].replicas = None;
-    let plan = plan_recovery(&statuses, &RecoveryRequest::default());
-    assert_eq!(plan, Err(RecoveryRefused::EarlierRelease(2)));
-}
-
-#[test]
 fn voters_that_have_created_a_second_cluster_do_not_hide_the_first() {
     let mut statuses = after(&[1, 2, 3], &[], &[0, 1]);
     let second = cluster(&[&[1, 2, 3]], 3);

@@ -25,16 +25,13 @@ use crate::space::memory::MemoryReports;
 /// How long a round waits for the status of a node.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// The fields of a node's status that are needed here. Releases that do not report disks omit them.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
+/// The fields of a node's status that are needed here.
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 struct Report {
-    disk: Option<DiskSpace>,
-    #[serde(default)]
+    disk: DiskSpace,
     refuses_sends: bool,
-    #[serde(default)]
     full_disks: Vec<u64>,
     hears_majority: Option<bool>,
-    #[serde(default)]
     memory_reports: MemoryReports,
 }
 
@@ -104,7 +101,7 @@ impl Coordinator {
         let answering = members.all().into_iter();
         let answering = answering.filter(|node| reports.contains_key(node) || responds(node));
         let answering: Vec<u64> = answering.collect();
-        record.disks.extend(reports.into_iter().filter_map(|(node, it)| Some((node, it.disk?))));
+        record.disks.extend(reports.into_iter().map(|(node, it)| (node, it.disk)));
         record.disks.insert(self.me, self.disk_monitor.disk());
         record.disks.retain(|node, _| members.all().contains(node));
 
@@ -220,10 +217,10 @@ mod tests {
 
     #[test]
     fn disk_fields_are_read_from_a_status() {
-        let status =
-            r#"{"disk":{"free_bytes":7,"reserve_bytes":9,"is_full":true},"refuses_sends":true,"full_disks":[2]}"#;
+        let status = r#"{"disk":{"free_bytes":7,"reserve_bytes":9,"is_full":true},"refuses_sends":true,
+            "full_disks":[2],"memory_reports":{}}"#;
         let report: Report = serde_json::from_str(status).unwrap();
-        assert!(report.disk.is_some_and(|disk| disk.is_full) && report.refuses_sends);
+        assert!(report.disk.is_full && report.refuses_sends);
         assert_eq!(report.full_disks, [2]);
     }
 }

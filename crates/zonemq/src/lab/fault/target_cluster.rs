@@ -60,8 +60,7 @@ pub(super) struct ActiveFault {
 /// The field of `/admin/queues/NAME` that is needed.
 #[derive(Debug, Deserialize)]
 struct Queue {
-    /// The queue's Raft group. Missing in releases without queue groups.
-    #[serde(default)]
+    /// The queue's Raft group.
     group: u32,
 }
 
