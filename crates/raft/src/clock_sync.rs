@@ -197,7 +197,7 @@ impl ClockSync {
 
     /// The answer of one peer.
     async fn ask_one(&self, node: NodeId, term: u64) -> Option<(TimeReply, TimeDetails)> {
-        let request = codec::encode(&(TimeRequest { term }, WITH_DETAILS)).into();
+        let request = codec::encode(&TimeRequest { term }).into();
         let reply = self.peers.call(node, Service::Time, self.group, request);
         codec::decode(&reply.await.ok()?).ok()
     }
@@ -238,9 +238,6 @@ pub(crate) struct TimeRequest {
     /// The term of the last entry in the log of the node that asks.
     term: u64,
 }
-
-/// The byte that follows each [`TimeRequest`].
-pub(crate) const WITH_DETAILS: u8 = 1;
 
 /// The details that follow a [`TimeReply`].
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]

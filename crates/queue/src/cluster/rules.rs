@@ -28,7 +28,7 @@
 //! | 16 | e-mail addresses can be subscribed, and stay pending; waiting messages are stored packed, and count with their packed size, or as dead letters if their queue has a redrive policy | 0.5.0 |
 //! | 17 | the log holds [the leader's decisions](crate::command::Decisions) about published messages, so their bodies stay encrypted, and the policy of a queue can stop a topic; acknowledgements of channels name duplicates; subscriptions of functions need no confirmation; snapshots have parts for deleted queues and move tasks | 0.7.0 |
 //! | 18 | no leader reads from a lease, so followers replace a leader as soon as its process has ended; a send that a regional router repeats does not wait for the lease of its first attempt; every stored `Deny` of a queue applies to topics | 0.8.0 |
-//! | 19 | | 0.9.0 |
+//! | 19 | a leader that a majority cannot reach gives way; CreateQueue refuses an existing queue with other tags; a queue file can pair FIFO and standard queues for dead letters; a contract can gain properties in any of its objects, unless its readers would reject them | 0.9.0 |
 //! | 20, only in the simulator's build | message keys have gaps | |
 //!
 //! The [glossary](crate#glossary) explains the terms of this crate.
@@ -75,17 +75,26 @@ impl RulesVersion {
         if self.0 == 12 && goal.0 >= 14 { RulesVersion(14) } else { self.next() }
     }
 
-    /// Whether every node confirms each read by a round of heartbeats. Under earlier rules, a leader may answer reads
-    /// while its lease lasts, so followers must not end that lease early.
-    pub fn reads_without_lease(self) -> bool {
-        self.0 >= 18
+    /// Whether every voter answers probes, by which a leader learns that requests do not reach it. A node of the last
+    /// release would close the connection.
+    pub fn has_probes(self) -> bool {
+        self.0 >= 19
     }
 
-    /// Whether every node keeps the first attempt of a repeatable send away from the partitions of a newly spread
-    /// queue. The regional router may already have repeated that send at the queue's home. Under earlier rules, the
-    /// repeat has to wait until the lease of the first attempt has expired.
-    pub fn guards_first_attempts(self) -> bool {
-        self.0 >= 18
+    /// Whether CreateQueue fails for an existing queue that lacks one of the given tags.
+    pub(crate) fn compares_queue_tags(self) -> bool {
+        self.0 >= 19
+    }
+
+    /// Whether a FIFO queue can have a standard dead-letter queue, and the reverse, as in ElasticMQ. The SQS protocol
+    /// still refuses such a pair.
+    pub fn mixes_dead_letter_types(self) -> bool {
+        self.0 >= 19
+    }
+
+    /// Whether the versions of a contract are compared in all subschemas.
+    pub(crate) fn compares_all_subschemas(self) -> bool {
+        self.0 >= 19
     }
 
     /// Whether each send skips a message key. Only the simulator's extra version does this, so that replicas that

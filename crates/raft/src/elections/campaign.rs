@@ -15,7 +15,6 @@ use zonemq_world::Random;
 use super::leadership::Leadership;
 use super::machine::{Action, Event, Time};
 use super::{Elections, cast_vote};
-use crate::applied;
 use crate::raft::message_summary;
 use crate::raft::tracking::until_may_lead;
 use crate::timing::UNREAD_GRACE;
@@ -177,8 +176,7 @@ impl Elections {
             sleep(UNREAD_GRACE).await;
             self.peers.gone(leader, self.guard.group).await;
             if self.peers.refuses_connections(leader) {
-                let rules = applied::read(&self.applied, |state| state.cluster().rules);
-                return Event::ConnectionRefused(rules);
+                return Event::ConnectionRefused;
             }
         }
     }

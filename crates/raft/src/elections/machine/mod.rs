@@ -17,7 +17,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use zonemq_bug_injection::holds_paper_elections;
-use zonemq_queue::cluster::rules::RulesVersion;
 
 use crate::members::GroupMembers;
 use crate::transport::frame::Service;
@@ -61,8 +60,8 @@ pub(super) enum Event {
     /// The action is complete, or its time is up.
     Done,
     ConnectionClosed,
-    /// After its connection had closed, the leader's machine has refused a new one. These rules are in force.
-    ConnectionRefused(RulesVersion),
+    /// After its connection had closed, the leader's machine has refused a new one.
+    ConnectionRefused,
     LeaseTimer,
     /// This node has refused a pre-vote, which may shorten its [`Action::Sleep`].
     PreVoteRefused,
@@ -172,7 +171,7 @@ impl Machine {
             (phase @ Phase::Watching(_), Event::ConnectionClosed) => {
                 (phase, Action::SetLeaseTimer(follower::lease_end(view)))
             }
-            (Phase::Watching(_), Event::ConnectionRefused(rules)) if rules.reads_without_lease() => {
+            (Phase::Watching(_), Event::ConnectionRefused) => {
                 self.is_leader_gone = true;
                 self.pause(view)
             }

@@ -60,7 +60,6 @@ struct Cluster {
     in_flight: Vec<Message>,
     cut: BTreeSet<(NodeId, NodeId)>,
     committed: Option<LogId>,
-    rules: RulesVersion,
     output: String,
 }
 
@@ -82,11 +81,7 @@ impl Cluster {
         let links = from.iter().flat_map(|a| to.iter().map(|b| (*a, *b)));
         let links: BTreeSet<_> = links.collect();
         match step.directive.clone().as_str() {
-            "cluster" => {
-                let rules = step.try_take_arg("rules").unwrap();
-                self.rules = rules.map_or(RulesVersion::NEWEST, RulesVersion);
-                self.create(number(step, "voters").unwrap());
-            }
+            "cluster" => self.create(number(step, "voters").unwrap()),
             "set" => self.set(&nodes, step),
             "cut" => self.cut.extend(links.iter().flat_map(|&(a, b)| [(a, b), (b, a)])),
             "heal" => self.cut.clear(),
@@ -288,7 +283,7 @@ impl Cluster {
             node.redial = Some(now + UNREAD_GRACE);
         }
         if node.redial.take_if(|at| *at <= now).is_some() {
-            self.step(id, Event::ConnectionRefused(self.rules));
+            self.step(id, Event::ConnectionRefused);
         } else if node.lease_timer.take_if(|at| *at <= now).is_some() {
             self.step(id, Event::LeaseTimer);
         } else if node.lease_timer.is_none() && leader.is_some() && node.view.is_leader_lost {
