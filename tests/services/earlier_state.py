@@ -1,6 +1,6 @@
 """Lets a release deploy a stack, and packs its data folder for test_earlier_state.py.
 
-    ZONEMQ_BIN=PROGRAM python tests/services/earlier_state.py 0.7.0
+    ZONEMQ_BIN=PROGRAM python tests/services/earlier_state.py 0.8.0
 
 The MiniStack of that release must be in `PATH`.
 """
@@ -22,8 +22,8 @@ LOGS = ("/functions.log", "/ministack.log", "/node.log", "/router.log")
 LEFT_OUT = (*LOGS, ".lock", ".pid", "/bridge", "/tmp")
 
 
-def shop(**changed):
-    """The resources named `Loose` have patterns that release 0.7.0 accepted, and AWS refuses."""
+def shop(release, **changed):
+    """The stack of a release. That of 0.7.0 has parts that it accepted, and AWS refuses."""
     stream, start = {"Fn::GetAtt": ["Orders", "StreamArn"]}, {"StartingPosition": "TRIM_HORIZON"}
     runtime = {"Runtime": "python3.13", "Handler": "index.handler", "Role": ROLE, "Timeout": 30}
     uploads = [{"Event": "s3:ObjectCreated:*", "Function": arn_of("Reader")}]
@@ -41,7 +41,7 @@ def shop(**changed):
         "Seen": resource("SQS::Queue", QueueName="seen"),
         "Work": resource("SQS::Queue", QueueName="work"),
         "Loose": resource("SQS::Queue", QueueName="loose"),
-        "Piped": resource("SQS::Queue", QueueName="piped", FifoQueue=False),
+        "Piped": resource("SQS::Queue", QueueName="piped"),
         "Orders": table(StreamSpecification={"StreamViewType": "NEW_IMAGE"}),
         "Reader": resource("Lambda::Function", Code={"ZipFile": FORWARD}, **runtime),
         "Other": resource("Lambda::Function", Code={"ZipFile": FORWARD}, **runtime),
@@ -56,17 +56,21 @@ def shop(**changed):
         "OfQueue": mapping("Reader", arn_of("Work"), {"body": {"kind": ["paid"]}}),
         "OfStream": mapping("Reader", stream, {"eventName": ["INSERT"]}, **start),
         "Pipe": pipe({"eventName": ["INSERT"]}),
-        "LooseOfQueue": mapping("Other", arn_of("Loose"), {"body": {"kind": "paid"}}),
-        "LooseOfStream": mapping("Other", stream, {"eventName": "REMOVE"}, **start),
-        "LoosePipe": pipe({"eventName": "REMOVE"}),
     }
+    if release == "0.7.0":
+        resources |= {
+            "Piped": resource("SQS::Queue", QueueName="piped", FifoQueue=False),
+            "LooseOfQueue": mapping("Other", arn_of("Loose"), {"body": {"kind": "paid"}}),
+            "LooseOfStream": mapping("Other", stream, {"eventName": "REMOVE"}, **start),
+            "LoosePipe": pipe({"eventName": "REMOVE"}),
+        }
     for name, properties in changed.items():
         resources[name]["Properties"] = properties(resources[name]["Properties"])
     return resources
 
 
-def use(app):
-    app.deploy(shop())
+def use(app, release):
+    app.deploy(shop(release))
     soon = datetime.datetime.now(datetime.UTC) + datetime.timedelta(seconds=3)
     app.scheduler.create_schedule(
         Name="once",
@@ -90,6 +94,6 @@ def anonymous(member):
 if __name__ == "__main__":
     with tempfile.TemporaryDirectory() as folder:
         with Cluster(pathlib.Path(folder)) as cluster:
-            use(cluster.up(*WITH_MINISTACK, "--zones=a"))
+            use(cluster.up(*WITH_MINISTACK, "--zones=a"), sys.argv[1])
         with tarfile.open(ARCHIVES / f"ministack-{sys.argv[1]}.tar.gz", "w:gz") as archive:
             archive.add(cluster.data, "data", filter=anonymous)

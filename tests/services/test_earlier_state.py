@@ -9,15 +9,18 @@ import pytest
 from application import filtered
 from earlier_state import ARCHIVES, ITEM, ROLE, shop
 
+ALL_RELEASES = pytest.mark.parametrize("release", ["0.7.0", "0.8.0"])
+LENIENT_RELEASE = pytest.mark.parametrize("release", ["0.7.0"])
 
-@pytest.fixture(params=sorted(ARCHIVES.glob("ministack-*.tar.gz")), ids=lambda it: it.name)
-def app(cluster, request):
+
+@pytest.fixture
+def app(cluster, release):
     # The recorded ports can be in use, so the recorded cluster gets the ports of a new one.
     cluster.up("--zones=a")
     assert cluster.run("down")[0] == 0
     new = json.loads((file := cluster.data / "cluster.json").read_text())
     shutil.rmtree(cluster.data)
-    with tarfile.open(request.param) as archive:
+    with tarfile.open(ARCHIVES / f"ministack-{release}.tar.gz") as archive:
         archive.extractall(cluster.data.parent, filter="tar")
     ports = {it: new[it] for it in ("nodes", "regional")}
     file.write_text(json.dumps(json.loads(file.read_text()) | ports))
@@ -39,13 +42,14 @@ def use(app, text):
     assert [text in str(it) for it in events] == [True] * 5
 
 
-def test_its_stack_works_is_updated_and_is_destroyed(cluster, app):
+@ALL_RELEASES
+def test_its_stack_works_is_updated_and_is_destroyed(cluster, app, release):
     assert app.dynamodb.scan(TableName=table_of(app))["Items"] == [ITEM]
     assert app.s3.get_object(Bucket="photos", Key="shoes.jpg")["Body"].read() == b"picture"
     use(app, "first")
     tagged = {"Tags": [{"Key": "team", "Value": "shop"}]}
     changed = dict.fromkeys(("Orders", "Photos", "Reader", "Work"), lambda it: it | tagged)
-    app.deploy(shop(Pipe=lambda it: it | {"Description": "orders"}, **changed), "update")
+    app.deploy(shop(release, Pipe=lambda it: it | {"Description": "orders"}, **changed), "update")
     app = cluster.restart()
     assert ITEM in app.dynamodb.scan(TableName=table_of(app))["Items"]
     use(app, "second")
@@ -56,6 +60,7 @@ def test_its_stack_works_is_updated_and_is_destroyed(cluster, app):
     assert app.s3.list_buckets()["Buckets"] == app.functions.list_functions()["Functions"] == []
 
 
+@ALL_RELEASES
 def test_no_schedule_fires_again_and_its_file_is_kept(cluster, app):
     # If the recorded schedule fired again, it would do so before this new one.
     soon = datetime.datetime.now(datetime.UTC) + datetime.timedelta(seconds=3)
@@ -69,7 +74,8 @@ def test_no_schedule_fires_again_and_its_file_is_kept(cluster, app):
     assert len(list(cluster.data.glob("ministack/state/state-*.json"))) == 1
 
 
-def test_a_filter_that_is_not_valid_drops_nothing_until_it_is_corrected(cluster, app):
+@LENIENT_RELEASE
+def test_a_filter_that_is_not_valid_drops_nothing_until_it_is_corrected(cluster, app, release):
     app.send("loose", '{"kind": "paid"}')
     app.dynamodb.delete_item(TableName=table_of(app), Key={"id": ITEM["id"]})
     use(app, "first")
@@ -77,6 +83,7 @@ def test_a_filter_that_is_not_valid_drops_nothing_until_it_is_corrected(cluster,
     assert log.count("Invalid filter pattern") == 3 and not app.is_empty("loose")
     removals = filtered({"eventName": ["REMOVE"]})
     corrected = shop(
+        release,
         LooseOfQueue=lambda it: it | filtered({"body": {"kind": ["paid"]}}),
         LooseOfStream=lambda it: it | removals,
         LoosePipe=lambda it: it | {"SourceParameters": it["SourceParameters"] | removals},
@@ -86,7 +93,8 @@ def test_a_filter_that_is_not_valid_drops_nothing_until_it_is_corrected(cluster,
     assert sorted(it.get("eventName", "message") for it in events) == ["REMOVE"] * 2 + ["message"]
 
 
-def test_a_queue_keeps_its_messages_when_a_property_that_is_now_refused_is_removed(app):
+@LENIENT_RELEASE
+def test_a_queue_keeps_its_messages_when_a_property_that_is_now_refused_is_removed(app, release):
     app.send("piped", "17")
-    app.deploy(shop(Piped=lambda _: {"QueueName": "piped"}), "update")
+    app.deploy(shop(release, Piped=lambda _: {"QueueName": "piped"}), "update")
     assert app.events_in("piped") == [17]
