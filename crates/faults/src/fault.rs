@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::chaos::Behaviour;
-use crate::rules::{ClientRule, DiskRule, LinkRule, Passage};
+use crate::rules::{ClientRule, DiskRule, LinkRule};
 
 /// The maximum number of active faults. More than this indicates a mistake in a script.
 pub const MAX_FAULTS: usize = 100;
@@ -174,7 +174,7 @@ impl Fault {
                     return Err(FaultError::OutOfRange("the delay of an fsync", "at most 24 h"));
                 }
                 // These rules work below HTTP, where a single request cannot be refused.
-                Effect::Clients { rule, .. } if [rule.requests, rule.answers].contains(&Passage::Refused) => {
+                Effect::Clients { rule, .. } if rule.requests.is_firewall() || rule.answers.is_firewall() => {
                     let passages = "open, held or swallowed";
                     return Err(FaultError::OutOfRange("the passage of clients", passages));
                 }

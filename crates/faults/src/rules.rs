@@ -12,18 +12,26 @@ pub enum Passage {
     /// Data passes.
     #[default]
     Open,
+    /// The connections that the sender opens are reset and refused, as by a firewall that rejects packets. Those that
+    /// the receiver opens work.
+    Refused,
+    /// Like [`Passage::Refused`], but the connections get no answer, as from a firewall that drops packets.
+    Dropped,
     /// Data is held back and arrives once the link is open again, as with TCP retransmissions.
     Held,
     /// Data is lost without an error, and the connection stays dead for ever.
     Swallowed,
-    /// Connections are reset and refused, as by a firewall that rejects packets.
-    Refused,
 }
 
 impl Passage {
     /// Whether everything passes.
     pub fn is_open(&self) -> bool {
         *self == Passage::Open
+    }
+
+    /// Whether only the connections that the sender opens are blocked.
+    pub fn is_firewall(self) -> bool {
+        matches!(self, Passage::Refused | Passage::Dropped)
     }
 }
 
@@ -60,6 +68,19 @@ impl LinkRule {
     /// A rule that only lets data pass or blocks it.
     pub fn passing(passage: Passage) -> LinkRule {
         LinkRule { passage, ..LinkRule::default() }
+    }
+
+    /// This rule as it applies to a connection that the sender of its direction has opened.
+    #[must_use]
+    pub fn for_requests(self) -> LinkRule {
+        LinkRule { passage: if self.passage == Passage::Dropped { Passage::Held } else { self.passage }, ..self }
+    }
+
+    /// This rule as it applies to a connection that the receiver of its direction has opened. A firewall lets such
+    /// replies pass.
+    #[must_use]
+    pub fn for_replies(self) -> LinkRule {
+        LinkRule { passage: if self.passage.is_firewall() { Passage::Open } else { self.passage }, ..self }
     }
 
     /// Combines two rules.
@@ -151,7 +172,12 @@ impl FaultRules {
         *rules = rules.and(rule);
     }
 
-    /// Whether a connection can be opened, which needs both directions.
+    /// The outbound and the inbound rule of a connection that `opener` opens to `listener`.
+    pub fn connection(&self, opener: u64, listener: u64) -> (LinkRule, LinkRule) {
+        (self.link(opener, listener).for_requests(), self.link(listener, opener).for_replies())
+    }
+
+    /// Whether each of two nodes can connect to the other.
     pub fn can_connect(&self, from: u64, to: u64) -> bool {
         [self.link(from, to), self.link(to, from)].iter().all(|rule| rule.passage.is_open())
     }

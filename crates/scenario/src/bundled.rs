@@ -9,7 +9,7 @@ macro_rules! files {
 /// The name and the text of each bundled scenario.
 pub const BUNDLED: &[(&str, &str)] = files! {
     "smoke" "everything" "applications" "retention" "leader-kill" "topics" "fifo-topics" "between-queues"
-    "one-busy-queue" "leader-restart" "leader-in-the-minority" "halves" "one-way" "one-link" "bridge"
+    "one-busy-queue" "leader-restart" "leader-in-the-minority" "halves" "one-way" "firewall" "one-link" "bridge"
     "partial-partition" "all-apart" "zone-power-loss" "power-loss-of-all" "power-cuts" "slow-votes" "slow-election"
     "far-apart" "lost-response" "failing-disks" "sync-calls" "bit-rot" "disk-replaced" "disks-fill"
     "disk-rolled-back" "node-replaced" "two-changes" "joined-and-restarted" "learner-behind" "three-to-five"

@@ -160,6 +160,9 @@ kinds! {
     /// Calls of the service in the target fail, as if it were unavailable; `amount`: share of the calls, by default all.
     /// Only a command makes such calls, so the simulator refuses it.
     FailService: both_engines(&[]).amount(share(1.0, 1.0)),
+
+    /// A firewall rejects or drops the connections that are opened in the direction of a link.
+    Refuse: both_engines(&["network: connects refused", "network: connects blocked"]).or_links(),
 }
 
 const PARTITION_COUNTERS: &[&str] = &["network: packets held", "network: packets swallowed"];

@@ -100,6 +100,7 @@ impl Injector {
                 vec![(inside, clients, swallowed)]
             }
             Kind::HalfOpen => both_ways(&inside, &everyone, swallowed),
+            Kind::Refuse => both_ways(&inside, &nodes, self.firewall_rule()),
             Kind::Delay | Kind::SlowNode | Kind::Jitter | Kind::Loss | Kind::SlowLink => {
                 both_ways(&inside, &everyone, quality(kind, amount))
             }
@@ -107,14 +108,22 @@ impl Injector {
         }
     }
 
-    /// The rule of a cut link: blocked packets are either retransmitted later, or lost with the connection. The seed
-    /// decides which, unless the scenario specifies it.
+    /// The rule of a cut link: blocked packets are either retransmitted later, or lost with the connection.
     fn cut_rule(&self) -> LinkRule {
-        let is_lost = match self.network.cut {
+        LinkRule::passing(if self.drops_packets(0.25) { Passage::Swallowed } else { Passage::Held })
+    }
+
+    /// The rule of a firewall, which rejects packets unless it drops them.
+    fn firewall_rule(&self) -> LinkRule {
+        LinkRule::passing(if self.drops_packets(0.5) { Passage::Dropped } else { Passage::Refused })
+    }
+
+    /// Whether a fault drops packets: as the scenario says, or else with this probability.
+    fn drops_packets(&self, probability: f64) -> bool {
+        match self.network.cut {
             Some(cut) => cut == Cut::Drop,
-            None => self.random.draw(|rng| rng.random_bool(0.25)),
-        };
-        LinkRule::passing(if is_lost { Passage::Swallowed } else { Passage::Held })
+            None => self.random.draw(|rng| rng.random_bool(probability)),
+        }
     }
 
     /// The links and rules of a fault whose target is a list of links.
@@ -122,6 +131,7 @@ impl Injector {
         let rule = match fault.kind {
             Kind::Isolate => self.cut_rule(),
             Kind::HalfOpen => LinkRule::passing(Passage::Swallowed),
+            Kind::Refuse => self.firewall_rule(),
             kind => quality(kind, fault.amount),
         };
         let ips = |id: u64| {

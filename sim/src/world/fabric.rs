@@ -132,8 +132,9 @@ impl Fabric {
         let mut was_blocked = false;
         poll_fn(|context| {
             let mut state = self.state.lock();
-            for (from, to) in [(from, to), (to, from)] {
-                if state.rule(from, to).passage != Passage::Open {
+            let (requests, replies) = (state.rule(from, to), state.rule(to, from).for_replies());
+            for (from, to, rule) in [(from, to, requests), (to, from, replies)] {
+                if !rule.passage.is_open() {
                     if !was_blocked {
                         self.coverage.add("network: connects blocked", 1);
                         was_blocked = true;

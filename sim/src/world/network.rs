@@ -15,12 +15,12 @@ use std::time::Duration;
 use bytes::{Buf, Bytes};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::{Sleep, sleep};
-use zonemq_faults::Passage;
+use zonemq_faults::{LinkRule, Passage};
 use zonemq_world::faulty::Latency;
 use zonemq_world::{Address, Host, Listener, Network};
 
 use super::elapsed;
-use super::fabric::Fabric;
+use super::fabric::{Fabric, FabricState};
 use super::gates::Gate;
 use crate::cluster::addresses::FIRST_PEER_PORT;
 
@@ -84,7 +84,9 @@ impl Network for SimNetwork {
         };
         let address = SocketAddr::new(ip, address.port);
         let is_refused = self.fabric.rule(self.me, ip).passage == Passage::Refused;
-        if !is_refused {
+        if is_refused {
+            self.fabric.coverage.add("network: connects refused", 1);
+        } else {
             self.fabric.passable(self.me, ip).await;
         }
         let outbound = self.fabric.rule(self.me, address.ip());
@@ -147,7 +149,7 @@ struct Reset {
 
 impl Drop for Reset {
     fn drop(&mut self) {
-        if self.fabric.rule(self.from.ip(), self.to).passage == Passage::Held {
+        if self.fabric.rule(self.from.ip(), self.to).for_requests().passage == Passage::Held {
             self.fabric.state.lock().reset.insert(self.from);
             self.fabric.coverage.add("network: resets lost", 1);
         }
@@ -187,6 +189,12 @@ pub(crate) struct SimStream {
 }
 
 impl SimStream {
+    /// The rule for the packets that this end receives.
+    fn inbound(&self, state: &FabricState) -> LinkRule {
+        let rule = state.rule(self.peer, self.me);
+        if self.is_opener { rule.for_replies() } else { rule.for_requests() }
+    }
+
     /// Takes data that turmoil has delivered.
     fn take_arrivals(&mut self, context: &mut Context<'_>) {
         match self.gate.as_ref().map(|gate| gate.delivered(context.waker())) {
@@ -217,7 +225,7 @@ impl SimStream {
     }
 
     fn arrive(&mut self, arrival: Arrival, latency: Duration) {
-        let rule = self.fabric.rule(self.peer, self.me);
+        let rule = self.inbound(&self.fabric.state.lock());
         let length = match &arrival {
             Arrival::Bytes(bytes) => bytes.len(),
             Arrival::End(_) => 0,
@@ -228,7 +236,7 @@ impl SimStream {
         }
         match rule.passage {
             Passage::Open => {}
-            Passage::Held => self.fabric.coverage.add("network: packets held", 1),
+            Passage::Held | Passage::Dropped => self.fabric.coverage.add("network: packets held", 1),
             Passage::Swallowed | Passage::Refused => self.has_lost_data = true,
         }
         if self.has_lost_data {
@@ -259,11 +267,9 @@ impl SimStream {
         }
         let mut state = self.fabric.state.lock();
         state.wait(self.peer, self.me, reader);
-        match state.rule(self.peer, self.me).passage {
-            Passage::Refused => true,
-            Passage::Open => self.has_lost_data && self.gate.is_some(),
-            Passage::Held | Passage::Swallowed => false,
-        }
+        let (opener, listener) = if self.is_opener { (self.me, self.peer) } else { (self.peer, self.me) };
+        state.rule(opener, listener).passage == Passage::Refused
+            || (self.inbound(&state).passage.is_open() && self.has_lost_data && self.gate.is_some())
     }
 
     /// Completes when the first data may be read.
@@ -273,7 +279,7 @@ impl SimStream {
         };
         let mut state = self.fabric.state.lock();
         let reply_passage = state.replies.get(&(self.peer, self.me)).filter(|_| self.is_opener).copied();
-        if reply_passage.unwrap_or_else(|| state.rule(self.peer, self.me).passage) != Passage::Open {
+        if reply_passage.unwrap_or_else(|| self.inbound(&state).passage) != Passage::Open {
             state.wait(self.peer, self.me, context.waker());
             return Poll::Pending;
         }
@@ -342,7 +348,7 @@ impl AsyncWrite for SimStream {
         }
         match written {
             // The peer's reset was lost, so the data is lost without an error.
-            Err(_) if self.fabric.rule(self.peer, self.me).passage != Passage::Open => Poll::Ready(Ok(bytes.len())),
+            Err(_) if !self.inbound(&self.fabric.state.lock()).passage.is_open() => Poll::Ready(Ok(bytes.len())),
             written => Poll::Ready(written),
         }
     }

@@ -27,6 +27,6 @@ async fn wait_for_passage(injected: Option<&ActiveFaults>, passage: impl Fn(&Fau
         Passage::Held => {
             Box::pin(shared_rules.wait_until(|rules| passage(rules) != Passage::Held)).await;
         }
-        Passage::Swallowed | Passage::Refused => std::future::pending().await,
+        Passage::Swallowed | Passage::Refused | Passage::Dropped => std::future::pending().await,
     }
 }

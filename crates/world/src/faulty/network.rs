@@ -69,16 +69,16 @@ impl<N: Network, C: Random> FaultyNetwork<N, C> {
             return Ok(FaultyStream::plain(connect.await?));
         };
         if !faults.is_calm() {
-            let refuses = |rules: &FaultRules| {
-                let passages = [rules.link(me, peer).passage, rules.link(peer, me).passage];
-                passages.contains(&Passage::Refused)
+            let is_decided = |rules: &FaultRules| {
+                let (outbound, inbound) = rules.connection(me, peer);
+                outbound.passage == Passage::Refused || (outbound.passage.is_open() && inbound.passage.is_open())
             };
             // The caller's deadline ends a wait that is too long.
-            faults.wait_until(|rules| rules.can_connect(me, peer) || refuses(rules)).await;
-            if faults.read(refuses) {
+            faults.wait_until(is_decided).await;
+            let (outbound, inbound) = faults.read(|rules| rules.connection(me, peer));
+            if outbound.passage == Passage::Refused {
                 return Err(io::ErrorKind::ConnectionRefused.into());
             }
-            let (outbound, inbound) = faults.read(|rules| (rules.link(me, peer), rules.link(peer, me)));
             let delay = outbound.lateness(&self.random) + inbound.lateness(&self.random);
             if !delay.is_zero() {
                 tokio::time::sleep(delay).await;

@@ -80,11 +80,11 @@ impl<C: Random> Link<C> {
         self.ends.faults.is_calm() && self.leaving.is_untouched() && self.arriving.is_untouched() && self.end.is_none()
     }
 
-    /// The rules for both directions, or an error if one of them resets the connection.
+    /// The rules for both directions, or an error if a firewall resets the connection.
     fn rules(&self) -> io::Result<(LinkRule, LinkRule)> {
         let Ends { me, peer, .. } = self.ends;
-        let (outbound, inbound) = self.ends.faults.read(|rules| (rules.link(me, peer), rules.link(peer, me)));
-        if [outbound.passage, inbound.passage].contains(&Passage::Refused) {
+        let (outbound, inbound) = self.ends.faults.read(|rules| rules.connection(me, peer));
+        if outbound.passage == Passage::Refused {
             return Err(io::ErrorKind::ConnectionReset.into());
         }
         Ok((outbound, inbound))
@@ -100,7 +100,7 @@ impl<C: Random> Link<C> {
         match outbound.passage {
             Passage::Open => {}
             Passage::Swallowed if !self.leaving.is_empty() => self.leaving.lose_all(),
-            Passage::Swallowed | Passage::Held | Passage::Refused => return None,
+            Passage::Swallowed | Passage::Held | Passage::Refused | Passage::Dropped => return None,
         }
         while let Some((due, bytes)) = self.leaving.first() {
             if due > Instant::now() && outbound != LinkRule::default() {
@@ -294,7 +294,7 @@ impl<S: Send + 'static, C> Drop for FaultyStream<S, C> {
             return;
         };
         let Ends { faults, me, peer, .. } = link.ends;
-        let blocks = move |passage| matches!(passage, Passage::Held | Passage::Swallowed);
+        let blocks = move |passage| matches!(passage, Passage::Dropped | Passage::Held | Passage::Swallowed);
         if !faults.read(|rules| blocks(rules.link(me, peer).passage)) {
             return;
         }

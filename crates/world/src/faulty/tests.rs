@@ -208,18 +208,27 @@ async fn packet_loss_and_bandwidth_limits_cause_delays() {
 
 #[tokio::test(start_paused = true)]
 async fn connecting_fails_if_either_direction_of_the_link_is_cut() {
-    let mut dialer = dialer();
+    let dialer = dialer();
     dialer.pass(2, 1, Passage::Held);
     let there = address();
     let connect = dialer.network.connect(&there);
     assert!(timeout(LONG, connect).await.is_err());
+}
+
+#[tokio::test(start_paused = true)]
+async fn firewall_blocks_only_the_connections_that_are_opened_in_its_direction() {
+    let mut dialer = dialer();
     dialer.pass(2, 1, Passage::Refused);
-    let refused = dialer.network.connect(&address()).await;
-    assert_eq!(refused.unwrap_err().kind(), io::ErrorKind::ConnectionRefused);
-    dialer.heal();
-    let (mut near, _far) = dialer.connected().await;
+    let (mut near, mut far) = dialer.connected().await;
+    far.write_u8(7).await.unwrap();
+    assert_eq!(near.read_u8().await.unwrap(), 7);
     dialer.pass(1, 2, Passage::Refused);
     assert_eq!(near.read_u8().await.unwrap_err().kind(), io::ErrorKind::ConnectionReset);
+    let there = address();
+    assert_eq!(dialer.network.connect(&there).await.unwrap_err().kind(), io::ErrorKind::ConnectionRefused);
+    dialer.heal();
+    dialer.pass(1, 2, Passage::Dropped);
+    assert!(timeout(LONG, dialer.network.connect(&there)).await.is_err());
 }
 
 #[tokio::test(start_paused = true)]

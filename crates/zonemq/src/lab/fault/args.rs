@@ -65,7 +65,7 @@ pub(crate) enum Injection {
         /// Links such as `n1-n2` or `n1->n3`, or nodes, meaning their links to the rest
         links: Links,
     },
-    /// Close connections and reject new ones, as a firewall does
+    /// Close and reject the connections that are opened in each given direction, as a firewall does
     Refuse {
         /// Links such as `n1-n2` or `n1->n3`, or nodes, meaning their links to the rest
         links: Links,

@@ -60,7 +60,7 @@ impl Action {
         nodes
     }
 
-    /// Makes the links that this action cuts drop their packets instead of holding them.
+    /// Makes the links that this action cuts drop their packets instead of holding or rejecting them.
     pub(super) fn drop_held_packets(&mut self) {
         let Action::Inject(effects) = self else {
             return;
@@ -70,8 +70,12 @@ impl Action {
             Effect::Clients { rule, .. } => vec![&mut rule.requests, &mut rule.answers],
             Effect::Disk { .. } | Effect::Chaos { .. } | Effect::Service { .. } => Vec::new(),
         });
-        for passage in passages.filter(|it| **it == Passage::Held) {
-            *passage = Passage::Swallowed;
+        for passage in passages {
+            *passage = match *passage {
+                Passage::Held => Passage::Swallowed,
+                Passage::Refused => Passage::Dropped,
+                other => other,
+            };
         }
     }
 

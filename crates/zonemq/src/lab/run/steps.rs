@@ -95,6 +95,7 @@ fn targeted_commands(kind: Kind, amount: f64, links: Links) -> Vec<Injection> {
         Kind::CutClients => vec![Injection::CutClients { target }],
         Kind::LoseResponses => vec![Injection::LoseResponses { target }],
         Kind::HalfOpen => vec![Injection::HalfOpen { links }],
+        Kind::Refuse => vec![Injection::Refuse { links }],
         Kind::Delay | Kind::Jitter | Kind::Loss | Kind::SlowLink => vec![slow(links)],
         Kind::SlowNode => vec![slow(links), slow_disk(target)],
         Kind::SlowDisk => vec![slow_disk(target)],
