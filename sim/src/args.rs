@@ -272,6 +272,8 @@ pub(crate) enum GroupCheck {
     Bursts,
     /// Leadership leaves a slow zone once, and stays where it is if all links are alike
     SlowZone,
+    /// A leader behind a firewall gives way once. A firewall at a follower or at all nodes moves no leader
+    UnreachableLeader,
     /// A follower serves its clients over a slow, narrow or cut link, and what it has given up stays so
     BadLink,
     /// A waiting receive at the regional address outlasts its node, and takes messages once

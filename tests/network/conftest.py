@@ -114,7 +114,7 @@ class Cluster(NodeProcesses):
 
     @contextlib.contextmanager
     def router(self, host, *options):
-        """Runs a router on the host of a node, and returns a client of it."""
+        """Runs a router on a host, and returns a client of it."""
         words = [f"--node={hosts.name(node)}:{API}" for node in NODES]
         words.append("--cluster-key=" + ",".join(str(self.folder / key) for key in self.keys))
         words += [f"--listen=0.0.0.0:{ROUTER}", *options]
@@ -134,9 +134,9 @@ class Cluster(NodeProcesses):
 
 
 @contextlib.contextmanager
-def started(folder, **options):
+def started(folder, other_hosts=(), **options):
     """A new cluster on a network that works."""
-    network = hosts.Network(NODES, folder / "hosts")
+    network = hosts.Network((*NODES, *other_hosts), folder / "hosts")
     try:
         running = Cluster(network, folder, **options)
         try:

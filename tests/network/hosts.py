@@ -23,6 +23,7 @@ TUNSETIFF = 0x400454CA
 TUN_WITHOUT_HEADER = 0x0001 | 0x1000
 PACKET_BYTES = 65_536
 TCP = 6
+RST, ACK = 0x04, 0x10
 
 ME = 100
 """The number of the host that this process is."""
@@ -42,7 +43,27 @@ class Packet:
         self.source, self.target = data[15], data[19]
         header = (data[0] & 15) * 4
         ports = struct.unpack_from("!HH", data, header) if data[9] == TCP else (0, 0)
+        self.target_port = ports[1]
         self.connection = frozenset([(self.source, ports[0]), (self.target, ports[1])])
+
+    def reset(self):
+        """The TCP reset with which a firewall rejects this packet (RFC 9293, section 3.10.7.1)."""
+        header = (self.data[0] & 15) * 4
+        source_port, _, sequence, acknowledged, _, flags = struct.unpack_from(
+            "!HHIIBB", self.data, header
+        )
+        numbers = (acknowledged, 0) if flags & ACK else (0, (sequence + 1) % 2**32)
+        flags = RST if flags & ACK else RST | ACK
+        addresses = self.data[16:20] + self.data[12:16]
+        tcp = struct.pack("!HHIIBBH", self.target_port, source_port, *numbers, 5 << 4, flags, 0)
+        tcp += checksum(addresses + struct.pack("!HH", TCP, 20) + tcp) + bytes(2)
+        ip = struct.pack("!BxH4xBB", 0x45, 40, 64, TCP)
+        return Packet(ip + checksum(ip + addresses) + addresses + tcp)
+
+
+def checksum(data):
+    """The Internet checksum (RFC 1071): the complement of the sum of all 16-bit words."""
+    return struct.pack("!H", -int.from_bytes(data) % 0xFFFF)
 
 
 class Network:
@@ -57,6 +78,8 @@ class Network:
         """The way from a host to another takes so long."""
         self.drops = lambda packet: False
         """Whether a packet is lost."""
+        self.rejects = lambda packet: False
+        """Whether a TCP packet is answered with a reset, instead of being delivered."""
         self.connections = set()
         """All that there ever were."""
         self._devices = {}
@@ -120,6 +143,8 @@ class Network:
             return None
         packet = Packet(data)
         self.connections.add(packet.connection)
+        if self.rejects(packet):
+            return packet.reset()
         return None if self.drops(packet) else packet
 
     def _deliver(self, packet):

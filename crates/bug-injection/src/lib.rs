@@ -255,6 +255,8 @@ bugs! {
     WaitNotRenewed = "wait-not-renewed",
     /// A queue group returns to its wanted leader although it has left that node's slow zone.
     ReturnsToSlowZone = "returns-to-slow-zone",
+    /// A leader stays although a majority cannot get requests through to it.
+    UnreachableLeaderStays = "unreachable-leader-stays",
     /// The name of a spread queue can be used again before all partitions are deleted.
     NameReusedEarly = "name-reused-early",
     /// A partition takes requests that were routed for an earlier queue of the same name.

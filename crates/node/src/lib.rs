@@ -46,6 +46,7 @@ mod status;
 
 mod cluster_query;
 mod slow_zones;
+mod unreachable_leader;
 
 mod access;
 

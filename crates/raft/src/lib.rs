@@ -108,6 +108,7 @@ pub use transport::link_security::{LinkKey, LinkKeyError};
 pub use transport::message_trace;
 pub use transport::peer::Pause;
 pub use transport::peers::Peers;
+pub use transport::probes::Probes;
 pub use transport::recent_times::{RecentTimes, TimeRange};
 pub use transport::rpc_client::RpcError;
 pub use types::NodeId;

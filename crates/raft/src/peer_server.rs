@@ -64,7 +64,12 @@ impl PeerServer {
         let server = Arc::new(ServerContext {
             peers: host.peers.clone(),
             clock: host.clock.clone(),
-            services: Arc::new(Services { groups: host.served.clone(), forwarded, inspections }),
+            services: Arc::new(Services {
+                groups: host.served.clone(),
+                peers: host.peers.clone(),
+                forwarded,
+                inspections,
+            }),
             refusals: LogThrottle::default(),
             connections: AtomicU64::default(),
         });

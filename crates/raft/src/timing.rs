@@ -73,6 +73,10 @@ pub const QUORUM_LEASE: Scaled = Scaled(1_400);
 /// the other voters can replace it.
 pub(crate) const STALL_LIMIT: Scaled = Scaled(5_000);
 
+/// A leader whose requests or entries do not get through gives way only if that is still so this long after it has
+/// found a successor. The fault may have been at all nodes, and have ended just then.
+pub const UNREACHABLE_GRACE: Duration = Duration::from_millis(1_500);
+
 /// A commit of this many bytes at once shows that large packets get through. A new connection transfers less in small
 /// packets.
 pub(crate) const PROGRESS_BYTES: usize = 16 << 10;
@@ -121,8 +125,6 @@ pub(crate) fn pause_before(round: u32, random: u64) -> Duration {
 const _: () = {
     // One late or lost heartbeat has no effect.
     assert!(LEADER_LEASE.0 > 2 * HEARTBEAT_INTERVAL.0);
-    // A leader of the last release answers reads for 150 ms after a heartbeat, and clocks run at different speeds.
-    assert!(LEADER_LEASE.0 >= 150 * 5 / 4);
     // When a node runs for leader, the leases of the others have expired.
     assert!(ELECTION_TIMEOUT.0 >= LEADER_LEASE.0 + HEARTBEAT_INTERVAL.0);
     // Answers to heartbeats arrive one round trip apart, and each confirms the time at which its heartbeat was sent.

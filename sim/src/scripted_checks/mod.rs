@@ -9,6 +9,7 @@ mod dead_letter_poll;
 mod deposed_leader;
 mod disturbed_recovery;
 mod interrupted_copy;
+mod leaders;
 mod operator;
 mod outage;
 mod queue_time;
@@ -21,6 +22,7 @@ mod slow_transfer;
 mod slow_zone;
 mod spread_queues;
 mod stalled_publish;
+mod unreachable_leader;
 mod waiting_receivers;
 
 use std::process::ExitCode;
@@ -75,6 +77,7 @@ pub(crate) fn check(args: &GroupCheckArgs) -> anyhow::Result<ExitCode> {
         GroupCheck::Balance => regional::check_balance(args.seed)?,
         GroupCheck::SlowTransfer => slow_transfer::check(args.seed)?,
         GroupCheck::SlowZone => slow_zone::check(args.seed)?,
+        GroupCheck::UnreachableLeader => unreachable_leader::check(args.seed)?,
         GroupCheck::SpreadQueues => spread_queues::check(args.seed)?,
         GroupCheck::AbandonedHome => abandoned_home::check(args.seed)?,
     };

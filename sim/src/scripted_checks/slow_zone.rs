@@ -1,7 +1,6 @@
 //! Leadership moves exactly once out of a zone whose links are slow, narrow or lossy, and queue groups return when the
 //! links have recovered. If all links are alike, no leader moves.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
@@ -14,7 +13,6 @@ use zonemq_scenario::{Size, Store};
 use super::operator::Operator;
 use crate::cluster::HostIndex;
 use crate::cluster::software::Layout;
-use crate::script::Scripted;
 use crate::world::SimRandom;
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -24,9 +22,6 @@ const MOVE_LIMIT: Duration = Duration::from_secs(20);
 const WATCH_TIME: Duration = Duration::from_secs(40);
 /// For a moment, each sync takes this much longer. That must not make the slow zone look as good as the others.
 const BRIEF_SYNC_DELAY: Duration = Duration::from_millis(300);
-
-/// The leader and the term of each group that has a leader.
-type Leaders = BTreeMap<GroupId, (HostIndex, u64)>;
 
 /// Returns the violations.
 pub(super) fn check(seed: u64) -> anyhow::Result<Vec<String>> {
@@ -60,31 +55,31 @@ fn size(zones: u8, nodes_per_zone: u8) -> Size {
 
 fn equal_links(operator: &mut Operator, rule: LinkRule) -> anyhow::Result<()> {
     operator.sqs("CreateQueue", "q", json!({}))?;
-    let before = leaders(operator);
+    let before = operator.leaders();
     set_all_links(operator, rule);
-    expect_same_leaders(operator, WATCH_TIME, &before)
+    operator.expect_same_leaders(WATCH_TIME, &before)
 }
 
 fn slow_zone(operator: &mut Operator, near: LinkRule, slow: LinkRule) -> anyhow::Result<()> {
-    let wanted = leaders(operator);
+    let wanted = operator.leaders();
     let cluster = &operator.cluster;
     let zone = &cluster.host(cluster.leader().context("there is no leader")?).zone;
     let (inside, outside): (Vec<_>, Vec<_>) = cluster.indexes().partition(|it| cluster.host(*it).zone == *zone);
     operator.contact = outside[0];
     set_all_links(operator, near);
     operator.set_links(&inside, slow);
-    send_for(operator, MOVE_LIMIT)?;
-    let moved = leaders(operator);
+    operator.send_for(MOVE_LIMIT)?;
+    let moved = operator.leaders();
     ensure!(
         moved.len() == wanted.len() && moved.values().all(|(host, _)| outside.contains(host)),
         "with {slow:?}, the leaders are {moved:?} after {MOVE_LIMIT:?}"
     );
-    send_for(operator, WATCH_TIME / 2)?;
+    operator.send_for(WATCH_TIME / 2)?;
     let all: Vec<HostIndex> = operator.cluster.indexes().collect();
     operator.set_sync_delay(&all, BRIEF_SYNC_DELAY);
-    send_for(operator, 2 * SECOND)?;
+    operator.send_for(2 * SECOND)?;
     operator.set_sync_delay(&all, Duration::ZERO);
-    expect_same_leaders(operator, WATCH_TIME, &moved)?;
+    operator.expect_same_leaders(WATCH_TIME, &moved)?;
 
     set_all_links(operator, near);
     let is_back = |operator: &Operator| {
@@ -106,41 +101,14 @@ fn hub(operator: &mut Operator) -> anyhow::Result<()> {
     let far = LinkRule { latency_millis: 50, ..LinkRule::default() };
     set_all_links(operator, far);
     operator.set_links(&[hub], LinkRule::default());
-    send_for(operator, MOVE_LIMIT)?;
-    let moved = leaders(operator);
+    operator.send_for(MOVE_LIMIT)?;
+    let moved = operator.leaders();
     ensure!(moved.values().all(|(host, _)| *host == hub), "the leaders are {moved:?}");
-    expect_same_leaders(operator, WATCH_TIME, &moved)
-}
-
-fn expect_same_leaders(operator: &mut Operator, time: Duration, before: &Leaders) -> anyhow::Result<()> {
-    send_for(operator, time)?;
-    let after = leaders(operator);
-    ensure!(after == *before, "leaders have moved from {before:?} to {after:?}");
-    Ok(())
+    operator.expect_same_leaders(WATCH_TIME, &moved)
 }
 
 fn set_all_links(operator: &Operator, rule: LinkRule) {
     for host in operator.cluster.indexes() {
         operator.set_links(&[host], rule);
     }
-}
-
-/// Sends a message every half second for this time. Each send must succeed.
-fn send_for(operator: &mut Operator, time: Duration) -> anyhow::Result<()> {
-    let end = operator.now() + time;
-    while operator.now() < end {
-        operator.sqs("SendMessage", "q", json!({"MessageBody": "m"}))?;
-        operator.pass((SECOND / 2).min(end.saturating_sub(operator.now())))?;
-    }
-    Ok(())
-}
-
-fn leaders(operator: &Operator) -> Leaders {
-    let cluster = &operator.cluster;
-    let of_group = |group| {
-        let host = cluster.leader_of(group)?;
-        Some((group, (host, cluster.replica(host, group)?.term())))
-    };
-    let groups = operator.groups().into_iter().chain([GroupId::CLUSTER]);
-    groups.filter_map(of_group).collect()
 }

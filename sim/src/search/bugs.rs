@@ -224,6 +224,7 @@ fn scenario_for(bug: Bug) -> &'static str {
         Bug::SnapshotNotSent => "play snapshot --without send-snapshots",
         Bug::NoPreVote => "play partial-partition --without pre-vote",
         Bug::ReturnsToSlowZone => "groups slow-zone",
+        Bug::UnreachableLeaderStays => "groups unreachable-leader",
         Bug::EmptyNodeVotes | Bug::DirectoryDisagrees => "disk-replaced",
         Bug::OlderDiskUnnoticed => "disk-rolled-back",
         Bug::VoteNotAwaited | Bug::AppendAcknowledgedAtOnce => "slow-votes",

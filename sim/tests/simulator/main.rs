@@ -45,7 +45,7 @@ const TESTED_SEPARATELY: [&str; 7] = [
 
 /// Scenarios with repeating faults, and the second at which their first rounds end. `cargo sim explore` runs all
 /// rounds.
-const FIRST_ROUNDS: [(&str, &str); 25] = [
+const FIRST_ROUNDS: [(&str, &str); 26] = [
     ("addresses-changed", "12"),
     ("all-apart", "16"),
     ("between-queues", "5"),
@@ -62,6 +62,7 @@ const FIRST_ROUNDS: [(&str, &str); 25] = [
     ("lost-response", "11"),
     ("one-busy-queue", "1"),
     ("one-way", "15"),
+    ("firewall", "15"),
     ("power-cuts", "19"),
     ("power-loss-of-all", "14"),
     ("rolling-restart", "14"),
@@ -148,6 +149,11 @@ fn scripted_checks_of_groups_pass() {
     ] {
         simulate(0, &["groups", check]);
     }
+}
+
+#[test]
+fn leader_behind_a_firewall_gives_way_whether_that_rejects_or_drops() {
+    simulate(0, &["groups", "unreachable-leader", "--seeds", "0..4"]);
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! While this node leads a queue group, moves the group's replicas to the nodes that the placement names. Afterwards it
-//! transfers leadership to the first of these nodes, unless that one is slow or short of memory. If the leader fails, its
-//! successor continues from Raft's membership.
+//! transfers leadership to the first of these nodes, unless that one is slow, unreachable or short of memory. If the
+//! leader fails, its successor continues from Raft's membership.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -62,6 +62,7 @@ impl Mover<'_> {
                     if keeps_up(first)
                         && !dispatcher.groups.of_cluster().space.memory.levels.borrow().is_short(first)
                         && self.slow_zones.may_return(group, first)
+                        && group.is_reached_by_majority(first).await
                         && self.may_hand_over()
                     {
                         group.hand_over_to(|id| id == first).await;

@@ -139,6 +139,10 @@ impl Dispatcher {
                  {voters}) of {nodes}. The request was not acknowledged; it may be sent again.{late_effect_note}",
                 self.me
             ),
+            Some(leader) if self.peers.has_lost_requests_to(leader) => format!(
+                "This node (n{}) cannot get requests through to the leader (n{leader}), and has given up after {seconds} s. The request was not acknowledged, but may still take effect.",
+                self.me
+            ),
             Some(leader) => {
                 let why = last_error.map_or_else(String::new, |why| format!(" The last try: {why}."));
                 format!(

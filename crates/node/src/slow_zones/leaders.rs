@@ -110,6 +110,9 @@ impl Term {
 
 impl SlowZonesContext {
     async fn hand_over(&self, group: &Group, successor: Successor) {
+        if !group.is_reached_by_majority(successor.id).await {
+            return;
+        }
         let planned = HandOver {
             group: group.id().0,
             from: group.me(),

@@ -11,7 +11,7 @@ use futures_util::future::{Fuse, join_all};
 use openraft::Instant as _;
 use openraft::async_runtime::WatchReceiver;
 use tokio::sync::watch;
-use tokio::time::{Instant, sleep_until};
+use tokio::time::{Instant, sleep, sleep_until};
 use zonemq_wal::GroupId;
 
 use super::leadership::Leadership;
@@ -23,7 +23,7 @@ use crate::applied;
 use crate::members::Membership;
 use crate::raft::Raft;
 use crate::storage::log_store::LogStore;
-use crate::timing::{IDLE_AFTER, OWN_HEARTBEAT_ONE_IN};
+use crate::timing::{IDLE_AFTER, OWN_HEARTBEAT_ONE_IN, UNREACHABLE_GRACE};
 use crate::types::{LogId, NodeId};
 
 impl Elections {
@@ -68,12 +68,12 @@ impl Elections {
             let progress = self.progress();
             let bytes_of = |entries| self.log.latest_bytes(entries);
             if self.decide(|machine, view| machine.steps_down(view, &progress, bytes_of)) {
-                stall_check.set(self.have_entries_arrived(progress.committed).fuse());
+                stall_check.set(self.would_successor_help(progress.committed).fuse());
             }
             tokio::select! {
                 biased;
                 () = sleep_until(next) => {}
-                have_arrived = &mut stall_check => if !have_arrived {
+                would_help = &mut stall_check => if would_help {
                     self.step_down().await;
                 },
                 Ok(()) = leadership.changed() => {}
@@ -118,6 +118,25 @@ impl Elections {
         }
     }
 
+    /// Whether entries that have stalled behind `committed` would get through from another leader. They would not if
+    /// large packets are dropped at all nodes, or if they only wait for slow disks.
+    async fn would_successor_help(&self, committed: Option<LogId>) -> bool {
+        if self.has_probes() {
+            let members = self.membership.now();
+            let probes = self.peers.probe_successors(&[&members]).await;
+            if probes.successors(self.membership.me, &members).is_empty() {
+                return false;
+            }
+            sleep(UNREACHABLE_GRACE).await;
+        }
+        !self.have_entries_arrived(committed).await
+    }
+
+    /// Whether all voters answer [probes](crate::transport::probes).
+    pub(crate) fn has_probes(&self) -> bool {
+        applied::read(&self.applied, |state| state.cluster().rules.has_probes())
+    }
+
     /// Whether a majority has received entries beyond the committed ones. If so, those entries only wait for slow
     /// disks, as they would under any other leader.
     async fn have_entries_arrived(&self, committed: Option<LogId>) -> bool {
@@ -138,6 +157,11 @@ impl Elections {
             "this leader steps down: its heartbeats reach a majority, but its entries do not. The network between \
              the nodes may drop large packets: check its MTU"
         );
+        self.leave_term().await;
+    }
+
+    /// See [`leave_term`].
+    pub(crate) async fn leave_term(&self) {
         leave_term(&self.raft, &self.log, &self.membership).await;
     }
 }

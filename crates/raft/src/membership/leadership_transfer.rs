@@ -1,5 +1,6 @@
 //! The transfer of leadership to another voter.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use openraft::async_runtime::WatchReceiver;
@@ -48,6 +49,28 @@ impl Group {
         transfer == Transfer::Done
     }
 
+    /// Transfers leadership to one of `successors`, from a leader that they cannot reach. So the successor may never
+    /// announce itself to this node, which then leaves its term by itself.
+    pub async fn give_way_to(&self, successors: &BTreeSet<NodeId>) {
+        let term = self.led_term();
+        self.hand_over_to(|node| successors.contains(&node)).await;
+        if term.is_some() && self.led_term() == term {
+            self.service().elections.leave_term().await;
+        }
+    }
+
+    /// Whether all voters answer [probes](crate::Probes).
+    pub fn has_probes(&self) -> bool {
+        self.service().elections.has_probes()
+    }
+
+    /// Whether a majority gets requests through to `node`. A leader asks this before a transfer that it can do without,
+    /// since an unreachable successor would give way again.
+    pub async fn is_reached_by_majority(&self, node: NodeId) -> bool {
+        let members = self.members();
+        !self.has_probes() || self.peers().probe_node(node, &[&members]).await.is_reached(node, &members)
+    }
+
     /// The other voter with the most complete log among the chosen ones. `None` unless this node leads.
     fn voter_with_latest_log(&self, is_chosen: impl Fn(NodeId) -> bool) -> Option<NodeId> {
         let replication = self.raft().metrics().borrow_watched().replication.clone()?;
@@ -84,7 +107,7 @@ impl Group {
                 Transfer::SuccessorStopped
             }
             () = sleep(HAND_OVER_TIMEOUT) => {
-                tracing::warn!(successor, "the transfer of leadership timed out");
+                tracing::warn!(successor, "no successor has confirmed the transfer of leadership in time");
                 Transfer::Failed
             }
         }

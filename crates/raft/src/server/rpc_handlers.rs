@@ -137,6 +137,9 @@ impl GroupService {
             | Service::Forward
             | Service::Inspect
             | Service::Renewal
+            | Service::IndirectProbe
+            | Service::Probe
+            | Service::LargeProbe
             | Service::NodeHeartbeat => {
                 return Err(refusal("this service is not a call to a group"));
             }
@@ -204,6 +207,9 @@ impl GroupService {
             | Service::Forward
             | Service::Inspect
             | Service::Renewal
+            | Service::IndirectProbe
+            | Service::Probe
+            | Service::LargeProbe
             | Service::NodeHeartbeat
             | Service::IdleHeartbeat
             | Service::Time => Err(refusal("this service is a call, not a stream")),

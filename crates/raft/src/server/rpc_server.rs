@@ -20,6 +20,7 @@ use crate::server::rpc_handlers::GroupService;
 use crate::transport::frame::{Frame, Service};
 use crate::transport::leases::Leases;
 use crate::transport::message_trace;
+use crate::transport::peers::Peers;
 use crate::transport::responder::{Refusal, RequestStream, Responder};
 use crate::types::NodeId;
 
@@ -92,6 +93,7 @@ impl ServedGroups {
 #[derive(Debug)]
 pub(crate) struct Services {
     pub(crate) groups: ServedGroups,
+    pub(crate) peers: Peers,
     pub(crate) forwarded: mpsc::Sender<ForwardedRequest>,
     pub(crate) inspections: mpsc::Sender<ForwardedRequest>,
 }
@@ -105,6 +107,15 @@ impl Services {
             let _ = self.group(GroupId(group)).and_then(|group| group.check_leader(&vote));
         }
         Ok(Bytes::new())
+    }
+
+    /// Answers a call that may take a while.
+    async fn answer(&self, from: NodeId, service: Service, group: GroupId, message: Bytes) -> Result<Bytes, Refusal> {
+        if service == Service::IndirectProbe {
+            let target = codec::decode(&message).map_err(|error| error.to_string())?;
+            return Ok(codec::encode(&self.peers.probe(target).await).into());
+        }
+        self.group(group)?.answer(from, service, message).await
     }
 
     fn group(&self, group: GroupId) -> Result<Arc<GroupService>, Refusal> {
@@ -203,6 +214,7 @@ impl RunningRpcs {
                 self.running.spawn(async move { drop(services.inspections.send(forwarded).await) });
             }
             Service::NodeHeartbeat => responder.answer(self.services.handle_node_heartbeat(&message)).await,
+            Service::Probe | Service::LargeProbe => responder.answer(Ok(message)).await,
             Service::PreVote
             | Service::Vote
             | Service::TransferLeader
@@ -219,6 +231,7 @@ impl RunningRpcs {
             | Service::DataStatus
             | Service::Bootstrap
             | Service::Renewal
+            | Service::IndirectProbe
             | Service::Time => self.answer(responder, group, message),
         }
     }
@@ -253,10 +266,7 @@ impl RunningRpcs {
         let services = self.services.clone();
         let rpc_id = responder.rpc_id;
         let task = self.running.spawn(async move {
-            let answered = match services.group(group) {
-                Ok(group) => group.answer(responder.node, responder.service, message).await,
-                Err(refusal) => Err(refusal),
-            };
+            let answered = services.answer(responder.node, responder.service, group, message).await;
             responder.answer(answered).await;
         });
         self.insert(rpc_id, RunningRpc::Call(task));
@@ -315,13 +325,15 @@ mod tests {
     use super::*;
     use crate::test_clock::clock;
     use crate::transport::frame::FrameContent;
+    use crate::transport::peers::tests::peers;
 
     const GROUP: GroupId = GroupId(0);
 
     /// The RPCs of a node without groups, its forwarded requests, and the frames that it sends.
     fn rpcs() -> (RunningRpcs, mpsc::Receiver<ForwardedRequest>, mpsc::Receiver<Frame>) {
         let (forwarded, passed_on) = mpsc::channel(1);
-        let services = Services { groups: ServedGroups::default(), inspections: forwarded.clone(), forwarded };
+        let inspections = forwarded.clone();
+        let services = Services { groups: ServedGroups::default(), peers: peers().0, forwarded, inspections };
         let (frames, written) = mpsc::channel(1);
         (
             RunningRpcs::new(Arc::new(services), 2, frames, Recorder::default(), Arc::new(Leases::new(1, clock()))),
@@ -385,7 +397,7 @@ mod tests {
     async fn pending_console_queries_do_not_delay_client_requests() {
         let (inspections, _not_taken) = mpsc::channel(1);
         let (forwarded, mut passed_on) = mpsc::channel(1);
-        let services = Services { groups: ServedGroups::default(), forwarded, inspections };
+        let services = Services { groups: ServedGroups::default(), peers: peers().0, forwarded, inspections };
         let (frames, _written) = mpsc::channel(1);
         let mut rpcs =
             RunningRpcs::new(Arc::new(services), 2, frames, Recorder::default(), Arc::new(Leases::new(1, clock())));

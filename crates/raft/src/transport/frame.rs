@@ -115,6 +115,12 @@ services! {
     Entries = 19 on Snapshot,
     /// Which forwarded calls are still open. Only for a node that has sent a [`FrameContent::Grant`].
     Renewal = 20 on Control,
+    /// Asks the node to [probe](crate::transport::probes) another one.
+    IndirectProbe = 21 on Control,
+    /// An empty call that the node echoes.
+    Probe = 22 on Request,
+    /// A large call that the node echoes.
+    LargeProbe = 23 on Snapshot,
 }
 
 /// A frame. The side that opened the connection chooses the `rpc_id`.

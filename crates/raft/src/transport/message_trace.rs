@@ -1,4 +1,4 @@
-//! Records the messages of RPCs between nodes, except renewals of leases, and emits a trace event for each. The
+//! Records the messages of RPCs between nodes, except renewals and probes, and emits a trace event for each. The
 //! simulator draws its reports from these events.
 //!
 //! A message is identified by its two nodes, service, RPC id, direction, and its number within the RPC.
@@ -19,8 +19,8 @@ pub(crate) fn note(
     service: Service,
     (exchange, part): (u64, u32),
 ) {
-    // Renewals of leases are not recorded: like pings, they only keep something alive.
-    if service == Service::Renewal {
+    // Like pings, renewals of leases and probes only show that something is alive.
+    if matches!(service, Service::Renewal | Service::IndirectProbe | Service::Probe | Service::LargeProbe) {
         return;
     }
     tracing::trace!(target: TARGET, ?step, peer, ?service, exchange, part);

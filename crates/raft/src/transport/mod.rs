@@ -18,6 +18,7 @@ pub mod message_trace;
 pub(crate) mod peer;
 pub(crate) mod peers;
 pub(crate) mod pending_rpcs;
+pub(crate) mod probes;
 mod reachability;
 pub(crate) mod recent_times;
 pub(crate) mod responder;

@@ -337,4 +337,4 @@ impl Peers {
 }
 
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;

@@ -56,7 +56,8 @@ pub(crate) struct Reachability {
     is_logged: bool,
     is_lost: AtomicBool,
     closed_connections: AtomicU64,
-    refuses_connections: AtomicBool,
+    /// Why the latest connection could not be opened.
+    dial_error: Mutex<Option<io::ErrorKind>>,
     refusals: LogThrottle,
     /// Whether the peer has answered the greeting on the current connection.
     is_greeted: AtomicBool,
@@ -83,7 +84,7 @@ impl Reachability {
             is_logged: class == TrafficClass::Control,
             is_lost: AtomicBool::new(false),
             closed_connections: AtomicU64::new(0),
-            refuses_connections: AtomicBool::new(false),
+            dial_error: Mutex::default(),
             refusals: LogThrottle::default(),
             is_greeted: AtomicBool::new(false),
             unanswered: Unanswered::default(),
@@ -159,7 +160,12 @@ impl Reachability {
 
     /// Whether the peer's machine has refused the latest connection, as it does when no process listens.
     pub(crate) fn refuses_connections(&self) -> bool {
-        self.refuses_connections.load(Ordering::Relaxed)
+        *self.dial_error.lock() == Some(io::ErrorKind::ConnectionRefused)
+    }
+
+    /// Whether the latest connection could not be opened, for any reason.
+    pub(super) fn has_failed_to_dial(&self) -> bool {
+        self.dial_error.lock().is_some()
     }
 
     pub(super) fn lost(&self, peer: &PeerAddresses, error: &io::Error) {
@@ -173,8 +179,7 @@ impl Reachability {
     }
 
     pub(super) fn dialed(&self, error: Option<&io::Error>) {
-        let is_refused = error.is_some_and(|it| it.kind() == io::ErrorKind::ConnectionRefused);
-        self.refuses_connections.store(is_refused, Ordering::Relaxed);
+        *self.dial_error.lock() = error.map(io::Error::kind);
     }
 
     pub(super) fn closed(&self) {

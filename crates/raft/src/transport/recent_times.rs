@@ -82,15 +82,24 @@ impl RecentTimes {
 
     /// The range of the periods that have ended. `None` if nothing was measured in them.
     pub fn range(&self, now: Instant) -> Option<TimeRange> {
-        let current = self.number_at(now);
-        let window = current.saturating_sub(PERIODS.into())..current;
-        let periods = self.periods.iter().filter(|it| window.contains(&it.number));
-        let means = periods.map(|it| it.sum / it.count);
+        let means = self.means(now);
         Some(TimeRange {
             best: means.clone().min()?,
             worst: means.clone().max()?,
             is_complete: means.count() == PERIODS as usize,
         })
+    }
+
+    /// The lowest mean of the periods that have ended, if there are several. A single measurement may only have waited
+    /// for the end of an outage.
+    pub(crate) fn best_of_several(&self, now: Instant) -> Option<Duration> {
+        self.means(now).min().filter(|_| self.means(now).count() > 1)
+    }
+
+    fn means(&self, now: Instant) -> impl Iterator<Item = Duration> + Clone {
+        let current = self.number_at(now);
+        let window = current.saturating_sub(PERIODS.into())..current;
+        self.periods.iter().filter(move |it| window.contains(&it.number)).map(|it| it.sum / it.count)
     }
 
     fn latest_periods(&self, now: Instant) -> impl Iterator<Item = &Period> {

@@ -7,7 +7,7 @@ use zonemq_queue::command::{Command, CommandError, Reply};
 use zonemq_wire_samples::{Format, Message, Samples};
 
 use crate::clock::queue_time::TimeReply;
-use crate::clock_sync::{TimeDetails, TimeRequest, WITH_DETAILS};
+use crate::clock_sync::{TimeDetails, TimeRequest};
 use crate::codec;
 use crate::disk_times::DiskTime;
 use crate::elections::data_status::DataStatus;
@@ -26,8 +26,9 @@ use crate::storage::content_repair::{ContentsReply, ContentsRequest};
 use crate::storage::entry::BatchHead;
 use crate::transport::frame::{Frame, FrameContent, Service};
 use crate::transport::leases::{RenewalReply, RenewalRequest};
+use crate::transport::probes::ProbeResult;
 use crate::transport::write_buffer::WriteBuffer;
-use crate::types::{StreamAppendResult, TypeConfig, VoteRequest, VoteResponse};
+use crate::types::{NodeId, StreamAppendResult, TypeConfig, VoteRequest, VoteResponse};
 
 struct Codec;
 
@@ -100,7 +101,6 @@ fn add_messages(samples: &mut Samples<Codec>, service: Service) {
         }
         Service::Time => {
             samples.add::<TimeRequest>("request");
-            samples.add_value("optional end of the request", &WITH_DETAILS);
             samples.add::<TimeReply>("reply");
             samples.add::<TimeDetails>("optional end of the reply");
         }
@@ -109,13 +109,17 @@ fn add_messages(samples: &mut Samples<Codec>, service: Service) {
             samples.add::<RenewalRequest>("request");
             samples.add::<RenewalReply>("reply");
         }
+        Service::IndirectProbe => {
+            samples.add::<NodeId>("request");
+            samples.add::<ProbeResult>("reply");
+        }
         Service::Backup => {
             samples.add::<Order>("request");
             samples.add::<Captured>("reply to Capture");
             samples.add::<SnapshotMessage>("reply to NextPart");
         }
-        // The crate `node` defines and tests their messages.
-        Service::Forward | Service::Inspect => {}
+        // The crate `node` tests the messages of the first two, and probes can have any content.
+        Service::Forward | Service::Inspect | Service::Probe | Service::LargeProbe => {}
     }
 }
 

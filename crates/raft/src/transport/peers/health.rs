@@ -59,6 +59,11 @@ impl Peers {
         client.is_ok_and(|client| client.reach.answers_within(2 * PING_INTERVAL))
     }
 
+    /// Whether the last connection for forwarded requests to this peer has failed, and no new one has been opened.
+    pub fn has_lost_requests_to(&self, node: NodeId) -> bool {
+        self.client(node, Service::Forward).is_ok_and(|client| client.reach.is_lost())
+    }
+
     /// Returns whether a peer responds within this time, and pings it unless it has just done so. Regular calls notice
     /// a cut link sooner than Raft does, whose idle groups leave out heartbeats.
     pub fn answers_pings(&self, node: NodeId, limit: Duration) -> bool {
@@ -93,12 +98,11 @@ impl Peers {
         }
     }
 
-    /// The lowest mean round trip of large messages to a peer within [`RecentTimes::WINDOW`], or zero if none was
+    /// The lowest mean round trip of large messages to a peer within [`RecentTimes::WINDOW`], or zero if too few were
     /// measured.
     pub fn large_round_trip(&self, node: NodeId) -> Duration {
         let client = self.client(node, Service::Snapshot).ok();
-        let range = client.and_then(|it| it.reach.round_trips.times().range(Instant::now()));
-        range.map_or(Duration::ZERO, |it| it.best)
+        client.and_then(|it| it.reach.round_trips.times().best_of_several(Instant::now())).unwrap_or_default()
     }
 
     /// The time in which a majority of `members` answers. `read` chooses the round trip of each peer from its

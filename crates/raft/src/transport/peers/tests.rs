@@ -11,7 +11,7 @@ use crate::transport::link_security::LinkKey;
 use crate::transport::rpc_client::tests::{GROUP, ToTest, accept, next_frame};
 
 /// Node 1 without peers. Its connections reach the test.
-fn peers() -> (Peers, mpsc::UnboundedReceiver<DuplexStream>) {
+pub(crate) fn peers() -> (Peers, mpsc::UnboundedReceiver<DuplexStream>) {
     let (accepted, connections) = mpsc::unbounded_channel();
     let me = NodeIdentity::new("test", 1, &[LinkKey::None]).unwrap();
     let peer_report = watch::Sender::default();
